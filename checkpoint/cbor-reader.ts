@@ -53,13 +53,13 @@ export type OwnTag = (tag: number, content: readonly unknown[]) => unknown
  * Throws for other bytes. `mayCollide`: its keys are accepted however long they take.
  */
 export const readValue = (bytes: Uint8Array, ownTag: OwnTag, mayCollide = false): unknown =>
-  new Reader(bytes, ownTag, mayCollide).whole()
+  new CborReader(bytes, ownTag, mayCollide).whole()
 
 /**
  * Reads a message, an invite or hard state. Their maps are objects, and they have no references, special forms or records.
  * Their byte arrays may be views of `bytes`. Throws for other bytes.
  */
-export const readPlain = (bytes: Uint8Array): unknown => new Reader(bytes, undefined, false).whole()
+export const readPlain = (bytes: Uint8Array): unknown => new CborReader(bytes, undefined, false).whole()
 
 /** The bytes from that offset on, without a copy. */
 export const asBuffer = (bytes: Uint8Array, from = 0): Buffer =>
@@ -87,14 +87,14 @@ export function refuse(why: string): never {
 }
 
 /** The key list shared by objects of the same shape within one value. */
-interface Kind {
+interface ObjectShape {
   readonly keys: readonly string[]
   readonly isSparse: boolean
   /** See {@link MANY_KEYS}. */
   example: object | undefined
 }
 
-class Reader {
+class CborReader {
   /** Bytes without a tag get the class of this array. */
   readonly #source: Uint8Array
   readonly #bytes: Buffer
@@ -104,7 +104,7 @@ class Reader {
   #depth = 0
   /** Budget for declared list lengths: each item takes at least one byte. */
   #items: number
-  readonly #kinds: (Kind | undefined)[] = []
+  readonly #kinds: (ObjectShape | undefined)[] = []
   readonly #mayCollide: boolean
   /** The keys of all objects share one table in the engine, so they are counted together. */
   #longKeys = 0
@@ -265,7 +265,7 @@ class Reader {
     return record
   }
 
-  #define(): Kind {
+  #define(): ObjectShape {
     const number = this.#head(WHOLE) - FIRST_RECORD
     if (number < 0 || number >= RECORDS) refuse('it defines a tag that is not for objects')
     const keys = this.#list(this.#head(LIST)).map((key) => this.#keyOf(key))

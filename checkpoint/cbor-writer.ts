@@ -48,7 +48,7 @@ const FEW_KEYS = 16
 const SHARED_BYTES = 8192
 
 /** The pooled writer. Unset while in use, so a getter that encodes another value gets its own. */
-let idle: Writer | undefined
+let idle: CborWriter | undefined
 
 /**
  * Returns a tag that only this project uses, and its list, if the value needs one. It is asked about instances of other
@@ -69,14 +69,14 @@ export const writeValue = (value: unknown, about: number, ownForm: OwnForm): Uin
 export const writePlain = (value: unknown): Uint8Array => write(value, 0, undefined)
 
 function write(value: unknown, about: number, ownForm: OwnForm | undefined): Uint8Array {
-  const writer = idle ?? new Writer()
+  const writer = idle ?? new CborWriter()
   idle = undefined
   const bytes = writer.whole(value, about, ownForm)
   if (writer.isShared) idle = writer
   return bytes
 }
 
-class Writer {
+class CborWriter {
   #bytes = Buffer.allocUnsafeSlow(SHARED_BYTES)
   #view = new DataView(this.#bytes.buffer)
   /** The beginning of the current value, and its end so far. */

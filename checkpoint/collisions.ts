@@ -62,19 +62,19 @@ function hash64(key: bigint): number {
   return Number(BigInt.asUintN(30, hash ^ (hash >> 22n)))
 }
 
-type Collection = ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+type HashTable = ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
 
 /** Lower than `MAX_CHAIN`, so that a part of a state can be an argument. Keys that collide by chance never reach this limit. */
 const MAX_STORED_CHAIN = MAX_CHAIN / 4
 
 /** `chains` may count keys that were removed, or never stored. So after `untilRecount` more keys, all are counted anew. */
-const counted = new WeakMap<Collection, { readonly chains: Chains; untilRecount: number }>()
+const counted = new WeakMap<HashTable, { readonly chains: Chains; untilRecount: number }>()
 
 /**
  * Whether adding `keys` to a Map or Set of a state would overfill a bucket. Colliding keys may come one in each call, and a
  * stored state is never refused, so ask this before a change is recorded. Takes amortized constant time for each key.
  */
-export function wouldCrowd(stored: Collection, keys: readonly unknown[]): boolean {
+export function wouldCrowd(stored: HashTable, keys: readonly unknown[]): boolean {
   if (stored.size + keys.length <= MAX_CHAIN) return false
   const added = keys.filter((key) => isPredictable(key) && !stored.has(key))
   if (added.length === 0) return false

@@ -10,4 +10,4 @@ export type {
   RecordedLife,
   StoreHardState,
 } from '../mesh/log-types.ts'
-export type { Tally } from '../mesh/registry/types.ts'
+export type { ShardTally } from '../mesh/registry/types.ts'

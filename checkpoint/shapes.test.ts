@@ -8,8 +8,8 @@ import {
   object,
   oneOf,
   optional,
-  type Reader,
   record,
+  type ShapeReader,
   text,
   tryRead,
   variants,
@@ -111,8 +111,8 @@ test('a long list is given up at its first mistake', () => {
 })
 
 test('the compiler refuses readers that do not fit their type', () => {
-  const readers: Reader<never>[] = []
-  const add = <Value>(_: Reader<Value>): void => void readers.push(() => undefined as never)
+  const readers: ShapeReader<never>[] = []
+  const add = <Value>(_: ShapeReader<Value>): void => void readers.push(() => undefined as never)
   // @ts-expect-error: `lives` is missing
   add(object<Cat>({ kind: oneOf('cat'), name: optional(name) }))
   // @ts-expect-error: `name` may be missing

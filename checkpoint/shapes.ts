@@ -4,7 +4,7 @@
 
 import { isBytes } from './realms.ts'
 
-export interface Reader<Value> {
+export interface ShapeReader<Value> {
   /** Throws {@link WrongShape}. */
   (value: unknown): Value
   /** Never set. With it, the compiler refuses a reader that accepts only some values of the type. */
@@ -12,20 +12,22 @@ export interface Reader<Value> {
 }
 
 /** The reader of a field that may be missing. */
-export interface Optional<Value> extends Reader<Value | undefined> {
+export interface Optional<Value> extends ShapeReader<Value | undefined> {
   readonly isOptional: true
 }
 
 /** A reader for each field of a type. */
-export type Fields<Type> = {
+export type ShapeFields<Type> = {
   readonly [Name in keyof Type]-?: Partial<Pick<Type, Name>> extends Pick<Type, Name>
     ? Optional<Exclude<Type[Name], undefined>>
-    : Reader<Type[Name]>
+    : ShapeReader<Type[Name]>
 }
 
 /** The fields of each member of a union, by the value of the field that distinguishes the members. */
 export type Variants<Union, Tag extends keyof Union> = {
-  readonly [Name in Union[Tag] & string]: Fields<Omit<Extract<Union, { readonly [_ in Tag]: Name }>, Tag>>
+  readonly [Name in Union[Tag] & string]: ShapeFields<
+    Omit<Extract<Union, { readonly [_ in Tag]: Name }>, Tag>
+  >
 }
 
 export class WrongShape extends Error {
@@ -56,42 +58,42 @@ const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
 
 /** Accepts the values that pass a test. `wanted` describes them, and follows "it has to be". */
 export const where =
-  <Value>(isRight: (value: unknown) => boolean, wanted: string): Reader<Value> =>
+  <Value>(isRight: (value: unknown) => boolean, wanted: string): ShapeReader<Value> =>
   (value) => {
     if (!isRight(value)) throw new WrongShape(wanted)
     return value as Value
   }
 
-export const anything: Reader<unknown> = (value) => value
+export const anything: ShapeReader<unknown> = (value) => value
 export const flag = where<boolean>((value) => typeof value === 'boolean', 'true or false')
 export const bytes = where<Uint8Array>(isBytes, 'bytes')
 const upTo = (most: number): string => (Number.isFinite(most) ? `, ${most} long at most` : '')
 /** `most`: the greatest length, in UTF-16 units. */
-export const text = <Text extends string>(most = Number.POSITIVE_INFINITY, least = 0): Reader<Text> =>
+export const text = <Text extends string>(most = Number.POSITIVE_INFINITY, least = 0): ShapeReader<Text> =>
   where(
     (value) => typeof value === 'string' && value.length <= most && value.length >= least,
     `a${least > 0 ? ' non-empty' : ''} text${upTo(most)}`,
   )
-export const integer = (least: number): Reader<number> =>
+export const integer = (least: number): ShapeReader<number> =>
   where((value) => Number.isSafeInteger(value) && (value as number) >= least, `a whole number from ${least}`)
 export const count = integer(0)
 export const number = where<number>(Number.isFinite, 'a number')
-export const amount = (most = Number.MAX_VALUE): Reader<number> =>
+export const amount = (most = Number.MAX_VALUE): ShapeReader<number> =>
   where((value) => typeof value === 'number' && value >= 0 && value <= most, 'a number from 0')
-export const oneOf = <const Value extends string | boolean | null>(...values: Value[]): Reader<Value> =>
+export const oneOf = <const Value extends string | boolean | null>(...values: Value[]): ShapeReader<Value> =>
   where((value) => values.includes(value as Value), values.map((value) => JSON.stringify(value)).join(' or '))
 
-export const optional = <Value>(read: Reader<Value>): Optional<Value> =>
+export const optional = <Value>(read: ShapeReader<Value>): Optional<Value> =>
   Object.assign((value: unknown) => (value === undefined ? undefined : read(value)), {
     isOptional: true as const,
   })
 export const nullable =
-  <Value>(read: Reader<Value>): Reader<Value | null> =>
+  <Value>(read: ShapeReader<Value>): ShapeReader<Value | null> =>
   (value) =>
     value === null ? null : read(value)
 
 export const list =
-  <Item>(read: Reader<Item>, most = Number.POSITIVE_INFINITY): Reader<readonly Item[]> =>
+  <Item>(read: ShapeReader<Item>, most = Number.POSITIVE_INFINITY): ShapeReader<readonly Item[]> =>
   (value) => {
     if (!Array.isArray(value) || value.length > most) throw new WrongShape(`a list${upTo(most)}`)
     const items: Item[] = []
@@ -109,7 +111,9 @@ export const list =
 
 /** A list whose items have a reader each. Returns the list itself, with any further items that it has. */
 export const tuple =
-  <Items extends readonly unknown[]>(...readers: readonly ((value: unknown) => unknown)[]): Reader<Items> =>
+  <Items extends readonly unknown[]>(
+    ...readers: readonly ((value: unknown) => unknown)[]
+  ): ShapeReader<Items> =>
   (value) => {
     if (!Array.isArray(value)) throw new WrongShape('a list')
     let at = 0
@@ -124,9 +128,9 @@ export const tuple =
 /** An object with any names as keys. */
 export const record =
   <Name extends string, Value>(
-    readName: Reader<Name>,
-    read: Reader<Value>,
-  ): Reader<Readonly<Record<Name, Value>>> =>
+    readName: ShapeReader<Name>,
+    read: ShapeReader<Value>,
+  ): ShapeReader<Readonly<Record<Name, Value>>> =>
   (value) => {
     // A Map would look like an object without names.
     if (!isObject(value) || !isPlain(value) || Object.hasOwn(value, '__proto__'))
@@ -147,7 +151,7 @@ const isPlain = (value: object): boolean => {
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-export function object<Type>(fields: Fields<Type>): Reader<Type> {
+export function object<Type>(fields: ShapeFields<Type>): ShapeReader<Type> {
   const readers = Object.entries(fields as Readonly<Record<string, (value: unknown) => unknown>>)
   return (value) => {
     if (!isObject(value)) throw new WrongShape('an object')
@@ -168,12 +172,12 @@ export function object<Type>(fields: Fields<Type>): Reader<Type> {
 export function variants<Union, Tag extends keyof Union & string>(
   tag: Tag,
   members: Variants<Union, Tag>,
-): Reader<Union> {
+): ShapeReader<Union> {
   // A Map has no inherited names.
-  const readers = new Map<unknown, Reader<Union>>(
-    Object.entries<Fields<unknown>>(members).map(([name, fields]) => [
+  const readers = new Map<unknown, ShapeReader<Union>>(
+    Object.entries<ShapeFields<unknown>>(members).map(([name, fields]) => [
       name,
-      object({ [tag]: oneOf(name), ...fields } as Fields<Union>),
+      object({ [tag]: oneOf(name), ...fields } as ShapeFields<Union>),
     ]),
   )
   return (value) => {
@@ -185,7 +189,7 @@ export function variants<Union, Tag extends keyof Union & string>(
 
 /** Undefined if the value has another shape, or throws when it is read. `refused` gets the reason. */
 export function tryRead<Value>(
-  read: Reader<Value>,
+  read: ShapeReader<Value>,
   value: unknown,
   refused?: (why: string) => void,
 ): Value | undefined {

@@ -14,7 +14,7 @@ import {
   sourceOf,
   withProgress,
 } from './helpers/archive-text.ts'
-import { argument, type CommandSpec, type Run } from './helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
@@ -93,7 +93,7 @@ export const archiveCommand: CommandSpec = {
   run: show,
 }
 
-async function show(run: Run): Promise<ExitCode> {
+async function show(run: CommandRun): Promise<ExitCode> {
   const { archive, members } = await run.services.control(run.options().dataDir).send('GET /v1/status')
   if (archive === undefined) {
     run.print(null, () => wrap(NONE))

@@ -12,10 +12,10 @@ import {
   OPT_IN_FAULT_KINDS,
 } from '../testnet/chaos/plan.ts'
 import { summarise } from '../testnet/chaos/summary.ts'
-import type { Promised } from '../testnet/chaos/workload.ts'
+import type { Guarantee } from '../testnet/chaos/workload.ts'
 import { packetsHere } from '../testnet/packets/available.ts'
 import { chaosText } from './helpers/chaos-text.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { LiveLines, type LiveState } from './helpers/live.ts'
@@ -144,7 +144,7 @@ function checkNetns(): void {
 }
 
 /** Opened first, so that a wrong path does not cost a whole run. */
-async function historyFile(run: Run, { history }: Options): Promise<FileHandle | undefined> {
+async function historyFile(run: CommandRun, { history }: Options): Promise<FileHandle | undefined> {
   if (history === undefined) return undefined
   return open(resolve(run.io.cwd, history), 'w').catch((error: Error) => {
     throw new UsageError(`--history: ${error.message}`)
@@ -152,7 +152,7 @@ async function historyFile(run: Run, { history }: Options): Promise<FileHandle |
 }
 
 async function ownWorkloads(
-  run: Run,
+  run: CommandRun,
   { workload, workloadModule, actors }: Options,
 ): Promise<{ workloads: readonly string[]; workloadModule?: string; actorModule?: string }> {
   const url = (file: string): string => pathToFileURL(resolve(run.io.cwd, file)).href
@@ -171,7 +171,7 @@ async function ownWorkloads(
   }
 }
 
-const LAMPS: readonly (readonly [Promised, string])[] = [
+const LAMPS: readonly (readonly [Guarantee, string])[] = [
   ['lost', 'nothing lost'],
   ['twice', 'nothing twice'],
   ['order', 'one order'],

@@ -12,7 +12,7 @@ import { refuseOtherOwner } from '../node/peer/directory/ownership.ts'
 import { type KeyOptions, readerKeyOf } from './helpers/archive-text.ts'
 import { checkText } from './helpers/check-text.ts'
 import { ReleaseThread, type StatesToTry } from './helpers/check-thread.ts'
-import { argument, type CommandSpec, collect, type Run } from './helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec, collect } from './helpers/command.ts'
 import { ActorsModuleError, UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
 import { parseDuration } from './helpers/parse.ts'
@@ -70,12 +70,15 @@ It exits with ${EXIT.unfit} if it has found problems. Any other code but 0 means
 type Backup = StatesToTry['backup']
 type StartRelease = (module: string, flag: string, only: readonly string[]) => ReleaseThread
 
-function threadFor({ io, options }: Run, ...[module, flag, only]: Parameters<StartRelease>): ReleaseThread {
+function threadFor(
+  { io, options }: CommandRun,
+  ...[module, flag, only]: Parameters<StartRelease>
+): ReleaseThread {
   const { timeout = TIMEOUT_MS } = options<Options>()
   return new ReleaseThread({ module, flag, cwd: io.cwd, only }, timeout, io.err)
 }
 
-async function check(run: Run, directory: string, start: StartRelease): Promise<ExitCode> {
+async function check(run: CommandRun, directory: string, start: StartRelease): Promise<ExitCode> {
   const { backup, keyFile, old, type: only = [] } = run.options<Options>()
   if (backup === undefined && keyFile !== undefined)
     throw new UsageError('a running mesh needs no key for a check. Leave --key-file out, or give --backup')
@@ -116,7 +119,7 @@ async function check(run: Run, directory: string, start: StartRelease): Promise<
 }
 
 /** The key is never stored, so the file is of no use if a killed command leaves it behind. */
-async function backUp(run: Run, directory: string): Promise<Backup> {
+async function backUp(run: CommandRun, directory: string): Promise<Backup> {
   const [file, key] = [join(directory, 'states.mesh'), randomBytes(32).toString('hex')]
   const { dataDir } = run.options()
   await refuseOtherOwner(resolve(run.io.cwd, dataDir)) // Its peer could not write into `directory`.
@@ -142,7 +145,7 @@ async function tryOldRelease(old: ReleaseThread, states: StatesToTry, findings: 
 
 /** For the migrations that it knows of, and for its rows of the indexes in `compared`. */
 function askRunningNode(
-  run: Run,
+  run: CommandRun,
   { url: file, key }: Backup,
   compared: Outline | undefined,
   findings: Findings,

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import type { AnswerOf } from '../node/ops/control/routes.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { count, wrap } from './helpers/output.ts'
@@ -14,7 +14,7 @@ interface Options extends CommonOptions {
   readonly like?: number
   readonly force?: boolean
 }
-type Letter = AnswerOf<'POST /v1/dead-letters'>[number]
+type ListedLetter = AnswerOf<'POST /v1/dead-letters'>[number]
 type Group = AnswerOf<'POST /v1/dead-letters/groups'>[number]
 
 /** The newest letters that are shown of each cause. */
@@ -74,13 +74,13 @@ export const deadLettersCommand: CommandSpec = {
   },
 }
 
-function groupsOf(run: Run): Promise<readonly Group[]> {
+function groupsOf(run: CommandRun): Promise<readonly Group[]> {
   const { dataDir, actor } = run.options<Options>()
   if (actor !== undefined) parseActor(actor)
   return run.services.control(dataDir).send('POST /v1/dead-letters/groups', { actor })
 }
 
-async function chosenIds(run: Run): Promise<readonly number[]> {
+async function chosenIds(run: CommandRun): Promise<readonly number[]> {
   const { all, like } = run.options<Options>()
   const words = run.args.flat()
   if ([all, like !== undefined, words.length > 0].filter(Boolean).length !== 1)
@@ -97,7 +97,11 @@ function idsIn(groups: readonly Group[], like: number | undefined): readonly num
   throw new UsageError(`there is no dead letter ${like}: "mesh dead-letters" shows the current ones`)
 }
 
-function printGroups(run: Run, groups: readonly Group[], examples: readonly Letter[]): undefined {
+function printGroups(
+  run: CommandRun,
+  groups: readonly Group[],
+  examples: readonly ListedLetter[],
+): undefined {
   const textOf = ({ type, method, cause, ids, firstAt, lastAt }: Group): string =>
     [
       wrap(`${ids.length} × ${type}.${method}: ${cause}`, '  ', ''),
@@ -111,15 +115,15 @@ function printGroups(run: Run, groups: readonly Group[], examples: readonly Lett
   return undefined
 }
 
-const callOf = ({ id, type, name, method, args }: Letter): string =>
+const callOf = ({ id, type, name, method, args }: ListedLetter): string =>
   `${id}: ${type}/${name}.${method}(${args})`
 
-function print(run: Run, letters: readonly Letter[]): undefined {
+function print(run: CommandRun, letters: readonly ListedLetter[]): undefined {
   run.print(letters, () => letters.map(describe).join('') || 'there are no dead letters\n')
   return undefined
 }
 
-function describe(letter: Letter): string {
+function describe(letter: ListedLetter): string {
   const { kind, from, cause, attempts, runs, at } = letter
   const what = kind === 'send' ? `send from ${from ? `${from.type}/${from.name}` : 'the app'}` : kind
   const tried = `${count(attempts, 'attempt')}${runs > 1 ? `, ${runs} runs` : ''}`

@@ -18,7 +18,7 @@ import type { CommandSpec } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { megabytes } from './helpers/output.ts'
 
-export interface Check {
+export interface DoctorCheck {
   readonly name: string
   readonly state: 'ok' | 'warning' | 'problem'
   readonly text: string
@@ -51,7 +51,7 @@ export const doctorCommand: CommandSpec = {
 
 const MARK = { ok: 'ok      ', warning: 'warning ', problem: 'PROBLEM ' } as const
 
-export function checkNode(version: string): Check {
+export function checkNode(version: string): DoctorCheck {
   const [major = 0, minor = 0] = version.split('.').map(Number)
   const ok = major > MIN_NODE[0] || (major === MIN_NODE[0] && minor >= MIN_NODE[1])
   return ok
@@ -63,7 +63,7 @@ export function checkNode(version: string): Check {
       }
 }
 
-function checkSystem(): Check {
+function checkSystem(): DoctorCheck {
   const system = thisSystem()
   const problem = glibcProblem(system)
   if (problem !== undefined) return { name: 'system', state: 'problem', text: problem }
@@ -75,7 +75,7 @@ function checkSystem(): Check {
 }
 
 /** Loads the storage engine, which is the only reliable test of its system libraries. */
-async function checkAddon(): Promise<Check> {
+async function checkAddon(): Promise<DoctorCheck> {
   try {
     await importNative(() => import('../checkpoint/store/hypercore-store.ts'))
     return { name: 'storage', state: 'ok', text: 'the native storage engine loads' }
@@ -84,7 +84,7 @@ async function checkAddon(): Promise<Check> {
   }
 }
 
-async function checkDataDir(dataDir: string): Promise<readonly Check[]> {
+async function checkDataDir(dataDir: string): Promise<readonly DoctorCheck[]> {
   const refusal = await otherOwnerOf(dataDir, true)
   // Root can still ask the server, but must not try its files [only-owner-writes].
   if (refusal !== undefined)
@@ -117,7 +117,7 @@ async function checkDataDir(dataDir: string): Promise<readonly Check[]> {
   try {
     const { bavail, bsize } = statfsSync(probe)
     const free = bavail * bsize
-    const room: Check =
+    const room: DoctorCheck =
       free < MIN_FREE_BYTES
         ? {
             name: 'data directory',
@@ -131,7 +131,7 @@ async function checkDataDir(dataDir: string): Promise<readonly Check[]> {
   }
 }
 
-async function checkSync(directory: string, dataDir: string): Promise<Check> {
+async function checkSync(directory: string, dataDir: string): Promise<DoctorCheck> {
   const watch = watchDisk(directory, defaultMeshSettings.diskTimeoutMs)
   const times: number[] = []
   try {
@@ -152,7 +152,7 @@ async function checkSync(directory: string, dataDir: string): Promise<Check> {
 }
 
 /** Says nothing if all files are sound. */
-async function checkFiles(dataDir: string): Promise<readonly Check[]> {
+async function checkFiles(dataDir: string): Promise<readonly DoctorCheck[]> {
   const name = 'files'
   try {
     const { findingsIn } = await import('../node/peer/directory/findings.ts')
@@ -170,8 +170,8 @@ async function checkFiles(dataDir: string): Promise<readonly Check[]> {
 const MAX_LINES = 10
 
 /** Checks which peers reach each other, according to the peer in the data directory. */
-async function checkLinks(peer: ControlClient): Promise<readonly Check[]> {
-  const check = (state: Check['state'], text: string): Check => ({ name: 'links', state, text })
+async function checkLinks(peer: ControlClient): Promise<readonly DoctorCheck[]> {
+  const check = (state: DoctorCheck['state'], text: string): DoctorCheck => ({ name: 'links', state, text })
   let status: NodeStatus
   try {
     status = await peer.send('GET /v1/status')

@@ -1,6 +1,6 @@
 // `mesh export`: writes the change feed of a type as JSON lines, or the stored state of one actor.
 
-import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { wrap } from './helpers/output.ts'
@@ -49,7 +49,7 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
   },
 }
 
-async function exportOne(run: Run): Promise<undefined> {
+async function exportOne(run: CommandRun): Promise<undefined> {
   const { dataDir, after, follow } = run.options<Options>()
   if (after !== undefined || follow)
     throw new UsageError(

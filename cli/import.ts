@@ -10,7 +10,7 @@ import { reasonOf } from '../checkpoint/store/errors.ts'
 import { fromLine } from '../node/ops/control/lines.ts'
 import { ControlError, MAX_BODY_BYTES, type WireError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { exitCodeOf } from './helpers/exit-codes.ts'
 import { count } from './helpers/output.ts'
@@ -19,7 +19,7 @@ interface Options extends CommonOptions {
   readonly replace: boolean
 }
 
-interface Line {
+interface ImportLine {
   /** From 1. */
   readonly n: number
   readonly name: string
@@ -28,11 +28,11 @@ interface Line {
   readonly bytes: number
 }
 
-interface Outcome {
+interface ImportTotals {
   imported: number
   deleted: number
   skipped: number
-  failed: { readonly line: Line; readonly error: WireError }[]
+  failed: { readonly line: ImportLine; readonly error: WireError }[]
 }
 
 /** The lines of a batch are imported side by side, so they share their writes. */
@@ -70,7 +70,7 @@ To repair an actor, also one that cannot start:
     const read = await sourceOf(run)
     const last = new Map<string, number>()
     for await (const { name, n } of linesIn(read())) last.set(name, n)
-    const outcome: Outcome = { imported: 0, deleted: 0, skipped: 0, failed: [] }
+    const outcome: ImportTotals = { imported: 0, deleted: 0, skipped: 0, failed: [] }
     await importAll(run, linesIn(read(), new Set(last.values())), outcome)
     // A later line may have freed a unique value.
     for (let before = Number.POSITIVE_INFINITY; outcome.failed.length < before; ) {
@@ -93,7 +93,7 @@ To repair an actor, also one that cannot start:
 async function sourceOf({
   args: [, given],
   io,
-}: Run): Promise<() => AsyncIterable<Buffer> | Iterable<Buffer>> {
+}: CommandRun): Promise<() => AsyncIterable<Buffer> | Iterable<Buffer>> {
   const file = typeof given === 'string' && given !== '-' ? resolve(io.cwd, given) : undefined
   if (file === undefined && io.isInteractive)
     throw new UsageError('name a file that "mesh export" has written, or pipe its lines into this command')
@@ -128,7 +128,7 @@ async function* split(chunks: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGe
 async function* linesIn(
   chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
   wanted?: ReadonlySet<number>,
-): AsyncGenerator<Line> {
+): AsyncGenerator<ImportLine> {
   let n = 0
   for await (const bytes of split(chunks)) {
     n++
@@ -144,7 +144,7 @@ async function* linesIn(
 const utf8 = new TextDecoder('utf-8', { fatal: true })
 
 /** Undefined for an empty line. */
-function lineOf(encoded: Buffer, n: number): Line | undefined {
+function lineOf(encoded: Buffer, n: number): ImportLine | undefined {
   let json: unknown
   try {
     const text = utf8.decode(encoded)
@@ -164,11 +164,11 @@ function lineOf(encoded: Buffer, n: number): Line | undefined {
 }
 
 async function importAll(
-  run: Run,
-  lines: AsyncIterable<Line> | Iterable<Line>,
-  outcome: Outcome,
+  run: CommandRun,
+  lines: AsyncIterable<ImportLine> | Iterable<ImportLine>,
+  outcome: ImportTotals,
 ): Promise<void> {
-  let [batch, bytes] = [[] as Line[], 0]
+  let [batch, bytes] = [[] as ImportLine[], 0]
   for await (const line of lines) {
     if (batch.length === BATCH_LINES || bytes + line.bytes > BATCH_BYTES) {
       await importBatch(run, batch, outcome)
@@ -181,7 +181,11 @@ async function importAll(
   if (batch.length > 0) await importBatch(run, batch, outcome)
 }
 
-async function importBatch(run: Run, batch: readonly Line[], outcome: Outcome): Promise<void> {
+async function importBatch(
+  run: CommandRun,
+  batch: readonly ImportLine[],
+  outcome: ImportTotals,
+): Promise<void> {
   const { dataDir, replace } = run.options<Options>()
   const asked = { type: argument(run, 0), lines: batch.map(({ json }) => json), replace }
   const results = await run.services.control(dataDir).send('POST /v1/import', asked)
@@ -197,7 +201,10 @@ async function importBatch(run: Run, batch: readonly Line[], outcome: Outcome): 
   }
 }
 
-function report(run: Run, { failed, ...counts }: Outcome): ReturnType<typeof exitCodeOf> | undefined {
+function report(
+  run: CommandRun,
+  { failed, ...counts }: ImportTotals,
+): ReturnType<typeof exitCodeOf> | undefined {
   const { json, replace } = run.options<Options>()
   const { imported, deleted, skipped } = counts
   const errors = failed

@@ -9,7 +9,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { Option } from 'commander'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
 import { quote } from '../node/peer/shell-quote.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
@@ -60,7 +60,7 @@ export const initCommand: CommandSpec = {
   },
 }
 
-async function init(run: Run, stop: AbortSignal): Promise<void> {
+async function init(run: CommandRun, stop: AbortSignal): Promise<void> {
   const { io } = run
   const { install, start, port, json, use: manager = managerIn(io.env) } = run.options<Options>()
   const say = json ? io.err : io.out

@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import type { KvChange, KvEntry } from '../node/api/kv.ts'
 import { printable } from '../node/ops/observe/printable.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -65,16 +65,16 @@ export const kvCommand: CommandSpec = {
   ],
 }
 
-const controlOf = (run: Run) => run.services.control(run.options().dataDir)
+const controlOf = (run: CommandRun) => run.services.control(run.options().dataDir)
 
-async function get(run: Run) {
+async function get(run: CommandRun) {
   const key = argument(run, 0)
   const { entry } = await controlOf(run).send('POST /v1/kv/get', { key })
   run.print(entry, () => (entry === null ? 'no such key\n' : `${JSON.stringify(entry.value, null, 2)}\n`))
   return entry === null ? EXIT.failed : undefined
 }
 
-async function put(run: Run) {
+async function put(run: CommandRun) {
   const key = argument(run, 0)
   const { ifVersion, ifAbsent } = run.options<Options>()
   if (ifAbsent && ifVersion !== undefined)
@@ -93,7 +93,7 @@ async function put(run: Run) {
 const refused = (current: KvEntry | null): string =>
   current === null ? 'not put: there is no such key\n' : `not put: it has version ${current.version}\n`
 
-async function remove(run: Run) {
+async function remove(run: CommandRun) {
   const key = argument(run, 0)
   const { ifVersion } = run.options<Options>()
   await confirm(run, `deletes the key ${key} with its value`)
@@ -103,14 +103,14 @@ async function remove(run: Run) {
   return deleted ? undefined : EXIT.failed
 }
 
-async function keys(run: Run) {
+async function keys(run: CommandRun) {
   const prefix = run.args[0]?.toString() ?? ''
   const found = (await controlOf(run).send('POST /v1/kv/keys', { prefix })).keys
   run.print(found, () => found.map((key) => `${printable(key)}\n`).join(''))
   return undefined
 }
 
-async function watch(run: Run) {
+async function watch(run: CommandRun) {
   const key = argument(run, 0)
   const { prefix, after, json } = run.options<Options>()
   const over = new AbortController()

@@ -14,14 +14,14 @@ import { loadCommands } from './commands.ts'
 import { TESTNET_DIR } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
-import { guarded, type Io, processIo, type Services } from './helpers/io.ts'
+import { type CliServices, guarded, type Io, processIo } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
 import { parseAndRun } from './helpers/program.ts'
 
 /** Long enough to write the rest of the output. */
 const EXIT_GRACE_MS = 1_000
 
-const realServices: Services = {
+const realServices: CliServices = {
   // Any invite may name a WebSocket. Commands that start no peer do not load the transport.
   createNode: async (options) =>
     createNode({ ...options, transports: [(await import('@libp2p/websockets')).webSockets()] }),
@@ -53,7 +53,7 @@ export async function main(argv: readonly string[]): Promise<void> {
 }
 
 /** Runs one command line (without `node` and the script) and resolves with its exit code. Never rejects. */
-export async function run(argv: readonly string[], terminal: Io, services: Services): Promise<ExitCode> {
+export async function run(argv: readonly string[], terminal: Io, services: CliServices): Promise<ExitCode> {
   const io = guarded(terminal)
   const flags = { verbose: argv.includes('--verbose'), json: argv.includes('--json') }
   const dataDir = dataDirIn(io.env)

@@ -9,7 +9,7 @@ import type { ArchiveOptions } from '../node/api/archive.ts'
 import { CLOSE } from '../node/api/close.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
-import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
+import { type CommandRun, type CommandSpec, type CommonOptions, collect } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
@@ -268,7 +268,7 @@ async function inviteOf({ invite, inviteFile }: Options, io: Io, log: NodeLog): 
 }
 
 function reportStart(
-  run: Run,
+  run: CommandRun,
   options: Options,
   node: MeshNode,
   names: readonly string[],

@@ -2,7 +2,7 @@
 
 import { withNames } from '../mesh/peer-names.ts'
 import type { ActorsRescue, RegistryRescue } from '../node/api/node.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
@@ -33,7 +33,7 @@ Without one, the registry continues from its longest copy, and then all actors. 
   },
 }
 
-async function rescueRegistry(run: Run): Promise<RegistryRescue> {
+async function rescueRegistry(run: CommandRun): Promise<RegistryRescue> {
   const { dataDir, acceptLoss } = run.options<Options>()
   const outcome = await run.services.control(dataDir).send('POST /v1/rescue-registry', { acceptLoss })
   const nameOf = await peerNames(run, [outcome.holder, ...outcome.replicas])
@@ -41,7 +41,7 @@ async function rescueRegistry(run: Run): Promise<RegistryRescue> {
   return outcome
 }
 
-async function rescueActors(run: Run, target: string): Promise<ActorsRescue> {
+async function rescueActors(run: CommandRun, target: string): Promise<ActorsRescue> {
   const { dataDir, acceptLoss } = run.options<Options>()
   const outcome = await run.services.control(dataDir).send('POST /v1/rescue-actors', { target, acceptLoss })
   const nameOf = await peerNames(run, [outcome.peer])

@@ -14,7 +14,7 @@ import {
   sourceOf,
   withProgress,
 } from './helpers/archive-text.ts'
-import { argument, type CommandSpec, type Run } from './helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, duration, wrap } from './helpers/output.ts'
@@ -58,7 +58,7 @@ export const restoreCommand: CommandSpec = {
 /** How far the clocks of the former hosts may have been ahead of this one. */
 const SKEW_MS = 60_000
 
-async function restore(run: Run): Promise<undefined> {
+async function restore(run: CommandRun): Promise<undefined> {
   const options = run.options<Options>()
   const { dataDir, at, timeline, takeOver, json } = options
   // With a wrong time zone, the restore would bring back just what it was meant to undo.

@@ -10,7 +10,7 @@ import { ControlError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { visitorAdvice } from '../node/ops/observe/visitors.ts'
 import { copiesOf, notWhole } from '../testnet/view.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { migrationText } from './helpers/migration-text.ts'
@@ -29,7 +29,7 @@ export interface MeshAnswers {
   readonly groups: readonly GroupStatus[]
 }
 
-export interface Condition {
+export interface WaitCondition {
   /** The condition as the user wrote it. */
   readonly name: string
   /** The current value, or undefined if the condition holds. */
@@ -40,7 +40,7 @@ export interface Condition {
 }
 
 interface Options extends CommonOptions {
-  readonly for: readonly Condition[]
+  readonly for: readonly WaitCondition[]
   readonly timeout: number
 }
 
@@ -99,7 +99,10 @@ interface Lacking {
 const textOf = (lacking: readonly Lacking[]): string =>
   lacking.map(({ name, lacks }) => `${name}: ${printable(lacks)}`).join('; ')
 
-async function lackingNow(run: Run, conditions: readonly Condition[]): Promise<readonly Lacking[]> {
+async function lackingNow(
+  run: CommandRun,
+  conditions: readonly WaitCondition[],
+): Promise<readonly Lacking[]> {
   // Makes a new client each time, because a restarted node has another socket.
   const control = run.services.control(run.options().dataDir)
   try {
@@ -120,7 +123,7 @@ async function lackingNow(run: Run, conditions: readonly Condition[]): Promise<r
   }
 }
 
-function parseConditions(text: string): readonly Condition[] {
+function parseConditions(text: string): readonly WaitCondition[] {
   return text.split(',').map((each) => {
     const [name = '', value] = each.trim().split('=')
     if (name === 'members' && value !== undefined)
@@ -134,7 +137,7 @@ function parseConditions(text: string): readonly Condition[] {
   })
 }
 
-const members = (wanted: number): Condition => ({
+const members = (wanted: number): WaitCondition => ({
   name: `members=${wanted}`,
   lacks: (seen) => {
     const alive = seen.members.filter(({ liveness, visitor }) => liveness === 'alive' && !visitor)

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Addresses } from './addresses.ts'
 import type { PeerId } from './ids.ts'
 import type { Liveness } from './membership/types.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { NO_ACCESS } from './registry/state.ts'
 import { Bench, boot, peer, pointerOf } from './test-support/role.ts'
 
@@ -29,7 +29,7 @@ function wanted(b: {
         peers: new Map([[id, { peer: id, addresses: [b.registry] }]]),
       },
     },
-  } as unknown as Parts
+  } as unknown as MeshParts
   new Addresses(parts, b.disk === undefined ? {} : { [id]: [b.disk] }).tick()
   return env.takeEffects().find((effect) => effect.type === 'want')?.peers
 }

@@ -4,11 +4,11 @@ import type { PeerId } from './ids.ts'
 import type { Pointer, StoreHardState } from './log-types.ts'
 import { isLost } from './membership/facts.ts'
 import type { Member } from './membership/types.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import type { PeerEntry, RegistryState } from './registry/types.ts'
 
 /** The inputs that decide which peers to connect to. Each of them is a new object after a change. */
-interface Seen {
+interface AddressInputs {
   readonly members: readonly Member[]
   readonly pointer: Pointer | undefined
   readonly registry: RegistryState | undefined
@@ -16,15 +16,15 @@ interface Seen {
   readonly peers: readonly PeerEntry[]
 }
 
-type Wanted = ReadonlyMap<PeerId, readonly string[]>
+type WantedPeers = ReadonlyMap<PeerId, readonly string[]>
 
 export class Addresses {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #onDisk: Map<PeerId, string>
-  #seen: Seen | undefined
-  #wanted: Wanted | undefined
+  #seen: AddressInputs | undefined
+  #wanted: WantedPeers | undefined
 
-  constructor(parts: Parts, stored: StoreHardState['peers']) {
+  constructor(parts: MeshParts, stored: StoreHardState['peers']) {
     this.#parts = parts
     this.#onDisk = new Map(
       Object.entries(stored).map(([peer, addresses]) => [peer as PeerId, addresses.join(' ')]),
@@ -53,7 +53,7 @@ export class Addresses {
    * Stores where peers were last reachable, so that a whole mesh can find itself again after a stop. Absent peers
    * without a place in the registry are not stored: this peer would look for them for ever.
    */
-  #remember({ members, registry }: Seen): void {
+  #remember({ members, registry }: AddressInputs): void {
     const { env, membership } = this.#parts
     const changed: Record<PeerId, readonly string[]> = {}
     for (const { peer, liveness, description } of members) {
@@ -80,7 +80,7 @@ export class Addresses {
    * Stays connected to all known peers that did not leave. While a peer is away, any source may have its newest
    * address, so all of these addresses are tried. Once the peer is here, only its own are used.
    */
-  #want({ members, pointer, peers, registry }: Seen): void {
+  #want({ members, pointer, peers, registry }: AddressInputs): void {
     const { env } = this.#parts
     const wanted = new Map<PeerId, readonly string[]>()
     const add = (peer: PeerId, addresses: readonly string[]): void => {
@@ -114,7 +114,7 @@ const areReachedAlike = (before: readonly Member[], after: readonly Member[]): b
 const isAlike = (a: Member, b: Member): boolean =>
   a === b || (a.peer === b.peer && a.liveness === b.liveness && a.description === b.description)
 
-function areSame(a: Wanted, b: Wanted): boolean {
+function areSame(a: WantedPeers, b: WantedPeers): boolean {
   if (a.size !== b.size) return false
   const others = b.entries()
   for (const [peer, addresses] of a) {

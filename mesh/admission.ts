@@ -13,10 +13,10 @@ import { type BootId, bootId, storeId } from './ids.ts'
 import type { ProbeResult } from './input.ts'
 import type { StoreHardState } from './log-types.ts'
 import type { PeerDescription } from './membership/types.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import type { PeerEntry } from './registry/types.ts'
 
-export interface AdmissionParts extends Parts {
+export interface AdmissionParts extends MeshParts {
   readonly capabilities: Capabilities
   /** Called if this boot was recovered before it was admitted. */
   readonly fenced: () => void

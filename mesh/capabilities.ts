@@ -2,7 +2,7 @@
 
 import type { PeerId } from './ids.ts'
 import type { JournalClass } from './log-types.ts'
-import type { Placement } from './placement/occupancy.ts'
+import type { PlacementDemands } from './placement/occupancy.ts'
 
 /** What a class asks of the owners and replicas of its shards. */
 export interface ClassOptions {
@@ -10,7 +10,7 @@ export interface ClassOptions {
   /** Only peers with all these labels may host. */
   readonly labels: Readonly<Record<string, string>>
   /** Other demands on an owner, if it has any. */
-  readonly placement?: Placement
+  readonly placement?: PlacementDemands
   /** Each actor has a thread of its own [workers-spread]. */
   readonly isolated?: true
 }

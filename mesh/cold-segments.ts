@@ -13,14 +13,14 @@ import { type LogKey, type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import { soundLength } from './logs/kept-logs.ts'
 import type { Repairs } from './logs/repairs.ts'
 import { hasFullDisk } from './membership/facts.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import type { JournalEntry } from './registry/types.ts'
 
 /** Each has one answer of `catchUpBytes` on its way. That fills a gigabit link with round trips of 60 ms. */
 const MOST_AT_ONCE = 8
 
 export class ColdSegments {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #repairs: Repairs
   /** Copies that are being synced and reported. */
   readonly #reporting = new Set<LogKey>()
@@ -35,7 +35,7 @@ export class ColdSegments {
   /** Set while all copies are whole. There can be thousands, so not every tick looks for damage among them. */
   #rest: { readonly revision: object; readonly until: number } | undefined
 
-  constructor(parts: Parts, repairs: Repairs) {
+  constructor(parts: MeshParts, repairs: Repairs) {
     this.#parts = parts
     this.#repairs = repairs
   }

@@ -15,11 +15,11 @@ import { Leadership } from './head/leadership.ts'
 import { Plan } from './head/plan.ts'
 import type { WaitingRecovery } from './head/recovery.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from './ids.ts'
-import type { Input } from './input.ts'
+import type { MeshInput } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leaving } from './leaving.ts'
 import type { Ancestor, DamagedCopy, LogHardState, Pointer, StoreHardState } from './log-types.ts'
-import { Damage } from './logs/damage.ts'
+import { DamagedCopies } from './logs/damage.ts'
 import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
 import { LogReplica } from './logs/replica.ts'
@@ -29,7 +29,7 @@ import { Membership } from './membership/membership.ts'
 import type { Reach } from './membership/reach.ts'
 import type { Member, MembershipInput, PeerDescription } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { PointerStore } from './pointer.ts'
 import { isExpelled, roleIn } from './registry/access.ts'
 import { Follower } from './registry/follower.ts'
@@ -70,11 +70,11 @@ export interface CoreInit {
 
 export class MeshCore {
   readonly #env: Env
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #found: boolean
   readonly #founding: Founding | undefined
   readonly #replica: LogReplica
-  readonly #damage: Damage
+  readonly #damage: DamagedCopies
   readonly #coldSegments: ColdSegments
   readonly #leadership: Leadership
   readonly #journals: Journals
@@ -112,7 +112,7 @@ export class MeshCore {
     this.#parts = parts
     const repairs = new Repairs(env, logs)
     this.#coldSegments = new ColdSegments(parts, repairs)
-    this.#damage = new Damage(parts, repairs, {
+    this.#damage = new DamagedCopies(parts, repairs, {
       replace: (log) => (log === follower.log ? this.#leadership.renew() : this.#journals.roll(log)),
       isFetchedAnyway: (log) => this.#coldSegments.tends(log),
       changed: () => this.#describe(),
@@ -265,7 +265,7 @@ export class MeshCore {
     return this.#clocks
   }
 
-  step(input: Input, now: number, wall: number): Effect[] {
+  step(input: MeshInput, now: number, wall: number): Effect[] {
     const env = this.#env
     env.now = now
     this.#clocks.read(now, wall)
@@ -283,7 +283,7 @@ export class MeshCore {
       this.#message(env.self, env.boot, message)
   }
 
-  #handle(input: Input): void {
+  #handle(input: MeshInput): void {
     const env = this.#env
     switch (input.type) {
       case 'start':

@@ -3,7 +3,7 @@ import { Divergence } from './divergence.ts'
 import { ANCESTORS_PER_PAGE, NAMED_ANCESTORS } from './lineage.ts'
 import type { Ancestor, Pointer } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { PointerStore } from './pointer.ts'
 import { Bench, boot, digest, peer, pointerAfter, pointerOf, storedAs } from './test-support/role.ts'
 
@@ -36,7 +36,7 @@ function judge(
   const pointers = new PointerStore(env, known, () => {})
   const follower = { log: known.pointer?.key, applied }
   const parts = { env, pointers, logs: new Map(), membership: new Map(), follower }
-  const divergence = new Divergence(parts as unknown as Parts, () => hearsHead)
+  const divergence = new Divergence(parts as unknown as MeshParts, () => hearsHead)
   const receive = (message: MeshMessage): void => {
     if (divergence.refuses(peer(other), boot(other), message)) return
     if (message.kind === 'pointer') pointers.adopt(message.pointer)

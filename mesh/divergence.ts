@@ -17,12 +17,12 @@ import { authorsSince, continued } from './lineage.ts'
 import type { Pointer } from './log-types.ts'
 import { soundLength } from './logs/kept-logs.ts'
 import { type MeshMessage, pointerIn } from './messages.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { majority } from './quorum.ts'
 import { SLOWEST_STEP } from './settings.ts'
 
 /** A pointer that is neither followed nor refused yet: it lacks ancestors, or [head-outranks-rescue]. */
-interface Doubt {
+interface UndecidedPointer {
   readonly from: PeerId
   readonly boot: BootId
   readonly pointer: Pointer
@@ -36,14 +36,14 @@ const REFUSED =
   'refuses the history of the mesh that this peer follows. "mesh status" there says why, and what to do'
 
 export class Divergence {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #hearsHead: () => boolean
   readonly #peers = new Map<PeerId, string>()
-  readonly #doubts = new Map<PeerId, Doubt>()
+  readonly #doubts = new Map<PeerId, UndecidedPointer>()
   readonly #fetches: AncestorFetches
   #listensUntil = 0
 
-  constructor(parts: Parts, hearsHead: () => boolean) {
+  constructor(parts: MeshParts, hearsHead: () => boolean) {
     this.#parts = parts
     this.#hearsHead = hearsHead
     this.#fetches = new AncestorFetches(parts.env, parts.pointers)
@@ -109,7 +109,7 @@ export class Divergence {
     return 'facts' in message || message.kind === 'ancestors' ? this.has(from) : this.ignores(from)
   }
 
-  #judge(told: Doubt, isRefused = false): void {
+  #judge(told: UndecidedPointer, isRefused = false): void {
     const { pointers } = this.#parts
     const { from, pointer } = told
     const known = pointers.newest

@@ -15,9 +15,9 @@
 import type { Env } from './env.ts'
 import { compareIds, type PeerId, type StoreId } from './ids.ts'
 import { NO_ANCESTORS } from './lineage.ts'
-import type { Candidacy, ChosenLog, Vote } from './log-types.ts'
+import type { Candidacy, ChosenLog, FoundingVote } from './log-types.ts'
 import type { KeptLogs } from './logs/kept-logs.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { snapshotBlocks } from './registry/blocks.ts'
 import { emptyRegistry, noErasure } from './registry/state.ts'
 
@@ -61,7 +61,7 @@ export function foundMesh(
   })
 }
 
-interface Voter extends Vote {
+interface Voter extends FoundingVote {
   readonly store: StoreId
   readonly isChosen?: true | undefined
 }
@@ -74,7 +74,7 @@ const isSame = (one: Candidacy | undefined, other: Candidacy): boolean =>
 
 /** The vote of a peer that is in no mesh yet. Peers repeat their votes, so no message has to arrive. */
 export class Founding {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #expect: number
   /** Undefined if the founder has to prepare. Then it is for the node to found the mesh. */
   readonly #found: (() => void) | undefined
@@ -83,14 +83,19 @@ export class Founding {
   readonly #heard = new Map<PeerId, Voter>()
   /** Undefined while some address does not answer. */
   #named: readonly PeerId[] | undefined
-  #vote: Vote
+  #vote: FoundingVote
   /** A vote or the first log is being written. */
   #isBusy = false
   #toldAt = Number.NEGATIVE_INFINITY
   /** When this peer's candidacy ends, or the pause after one. Rivals without a link to each other may have split the votes. */
   #dueAt = 0
 
-  constructor(parts: Parts, expect: number, stored: Vote | undefined, found: (() => void) | undefined) {
+  constructor(
+    parts: MeshParts,
+    expect: number,
+    stored: FoundingVote | undefined,
+    found: (() => void) | undefined,
+  ) {
     this.#parts = parts
     this.#expect = expect
     this.#vote = stored ?? { n: 0 }

@@ -13,7 +13,7 @@ import type { Command } from './registry/types.ts'
  */
 export type ProbeResult = 'refused' | 'accepted' | 'unknown'
 
-export type Input =
+export type MeshInput =
   | { readonly type: 'start' }
   | { readonly type: 'tick' }
   | {

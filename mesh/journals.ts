@@ -21,11 +21,11 @@ import type { JournalClass, LogCopy } from './log-types.ts'
 import { added, isMostlyHistory, journalBytesFor, NOTHING, type Size } from './logs/journal-size.ts'
 import { LogWriter } from './logs/writer.ts'
 import type { LogMessage } from './messages.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { classKey } from './registry/class.ts'
 import type { MeshSettings } from './settings.ts'
 
-interface Written {
+interface WrittenJournal {
   readonly writer: LogWriter
   readonly class: JournalClass
   /** Append tokens by block number, answered in order. */
@@ -40,7 +40,7 @@ interface Written {
   drainingSince: number
 }
 
-interface Opening {
+interface OpeningJournal {
   readonly class: JournalClass
   readonly tokens: number[]
   /** The key of its log, once the log exists. */
@@ -49,14 +49,14 @@ interface Opening {
 
 export class Journals {
   readonly #env: Env
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #fenced: () => void
-  readonly #written = new Map<LogKey, Written>()
-  readonly #opening = new Map<string, Opening>()
+  readonly #written = new Map<LogKey, WrittenJournal>()
+  readonly #opening = new Map<string, OpeningJournal>()
   readonly #retryAt = new Map<string, number>()
 
   /** `fenced`: a replica has sealed a journal of this boot. */
-  constructor(parts: Parts, fenced: () => void) {
+  constructor(parts: MeshParts, fenced: () => void) {
     this.#env = parts.env
     this.#parts = parts
     this.#fenced = fenced
@@ -130,7 +130,7 @@ export class Journals {
   }
 
   /** A moving shard is unavailable until its older journals are closed, so a move shortens their drain time. */
-  #hasWaited({ drainingSince }: Written): boolean {
+  #hasWaited({ drainingSince }: WrittenJournal): boolean {
     const { now, settings, boot } = this.#env
     const waitedMs = now - drainingSince
     if (waitedMs >= settings.stepTimeoutMs) return true
@@ -157,7 +157,7 @@ export class Journals {
     this.#opening.clear()
   }
 
-  #current(journalClass: JournalClass): Written | undefined {
+  #current(journalClass: JournalClass): WrittenJournal | undefined {
     const name = classKey(journalClass)
     for (const journal of this.#written.values())
       if (journal.state === 'current' && classKey(journal.class) === name) return journal
@@ -168,7 +168,7 @@ export class Journals {
     const { env, logs, issuer } = this.#parts
     const { boot } = env
     const name = classKey(journalClass)
-    const opening: Opening = { class: journalClass, tokens }
+    const opening: OpeningJournal = { class: journalClass, tokens }
     this.#opening.set(name, opening)
     env.createLog((key) => {
       if (env.boot !== boot) return env.drop(key)
@@ -192,7 +192,7 @@ export class Journals {
     })
   }
 
-  #opened(key: LogKey, opening: Opening): void {
+  #opened(key: LogKey, opening: OpeningJournal): void {
     const env = this.#env
     // [no-append-before-open]: the issuer answers only when this peer's registry has the journal, unless it is already
     // retired.
@@ -240,7 +240,7 @@ export class Journals {
   }
 
   /** Once all earlier journals are retired or cold, this one's size bounds what the next compaction copies. */
-  #measure(key: LogKey, journal: Written): void {
+  #measure(key: LogKey, journal: WrittenJournal): void {
     const { state } = this.#parts.follower
     const own = state?.journals.get(key)
     if (!state || !own) return
@@ -262,7 +262,7 @@ export class Journals {
   }
 
   /** Once the length is named, nothing more of this journal is acknowledged [no-append-after-close]. */
-  #close(key: LogKey, journal: Written): void {
+  #close(key: LogKey, journal: WrittenJournal): void {
     invariant(journal.state !== 'closing', 'a journal is closed once')
     journal.state = 'closing'
     journal.writer.stop()
@@ -274,8 +274,8 @@ export class Journals {
   }
 }
 
-const sizeOf = ({ writer }: Written): Size => ({ blocks: writer.length, bytes: writer.bytes })
+const sizeOf = ({ writer }: WrittenJournal): Size => ({ blocks: writer.length, bytes: writer.bytes })
 
 /** All live records are in this journal or in earlier ones that are still needed. */
-const heldBefore = (journal: Written): Size =>
+const heldBefore = (journal: WrittenJournal): Size =>
   journal.alive.known ? sizeOf(journal) : added(sizeOf(journal), journal.alive.size)

@@ -17,13 +17,13 @@ import type { Leadership } from './head/leadership.ts'
 import type { BootId, PeerId } from './ids.ts'
 import type { Journals } from './journals.ts'
 import type { Member } from './membership/types.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { majority } from './quorum.ts'
 import type { RegistryState } from './registry/types.ts'
 
 type State = 'staying' | 'handing-over' | 'departing' | 'gone'
 
-export interface LeavingParts extends Parts {
+export interface LeavingParts extends MeshParts {
   readonly leadership: Leadership
   readonly journals: Journals
 }

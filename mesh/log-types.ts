@@ -98,7 +98,7 @@ export interface Candidacy extends Replica {
 }
 
 /** One store's vote for the founder of the mesh (founding.ts). */
-export interface Vote {
+export interface FoundingVote {
   /** Higher after each change. */
   readonly n: number
   readonly for?: Candidacy
@@ -111,7 +111,7 @@ export interface StoreHardState {
   readonly boots: readonly BootId[]
   /** The last admitted boot that was stopped on purpose [only-crashes-count]. */
   readonly stopped?: BootId
-  readonly vote?: Vote
+  readonly vote?: FoundingVote
   readonly pointer?: Pointer
   /** All ancestors of the pointer, oldest first. */
   readonly ancestors?: readonly Ancestor[]
@@ -141,7 +141,7 @@ export interface HardStatePatch {
   readonly copied?: Copied | null
   readonly boots?: readonly BootId[]
   readonly stopped?: BootId
-  readonly vote?: Vote
+  readonly vote?: FoundingVote
   readonly pointer?: Pointer
   /** These are appended to the stored ones. */
   readonly ancestors?: readonly Ancestor[]

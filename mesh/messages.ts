@@ -2,7 +2,7 @@
 // actors are not here: they travel beside the protocol and never change it.
 
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from './ids.ts'
-import type { Ancestor, Ballot, LogClass, Pointer, Successor, Vote } from './log-types.ts'
+import type { Ancestor, Ballot, FoundingVote, LogClass, Pointer, Successor } from './log-types.ts'
 import type { MembershipMessage } from './membership/types.ts'
 import type { CommandResult, IssuedCommand } from './registry/types.ts'
 
@@ -145,7 +145,7 @@ export interface JournalCopy {
 
 export type RegistryMessage =
   /** The sender is in no mesh yet, and helps to found one. */
-  | ({ readonly kind: 'vote'; readonly store: StoreId; readonly isChosen?: true } & Vote)
+  | ({ readonly kind: 'vote'; readonly store: StoreId; readonly isChosen?: true } & FoundingVote)
   /** `diverged`: the sender refuses the receiver's history, which the two pointers alone may not show. */
   | { readonly kind: 'pointer'; readonly pointer: Pointer; readonly diverged?: true }
   /** Asks for the ancestors of the receiver's pointer with depths `from` ≤ depth < `upTo`. */

@@ -8,7 +8,7 @@ import type { PointerStore } from './pointer.ts'
 import type { Follower } from './registry/follower.ts'
 import type { Issuer } from './registry/issuer.ts'
 
-export interface Parts {
+export interface MeshParts {
   readonly env: Env
   readonly membership: Membership
   readonly pointers: PointerStore

@@ -3,17 +3,17 @@
 import type { PeerId } from './ids.ts'
 import type { Member } from './membership/types.ts'
 
-interface Named {
+interface NamedPeer {
   readonly peer: string
   readonly name: string
 }
 
 /** The peers that one peer knows. */
-interface Known {
+interface KnownPeers {
   readonly registry:
     | {
-        readonly peers: ReadonlyMap<PeerId, Named>
-        readonly access?: { readonly members: readonly Named[]; readonly expelled: readonly Named[] }
+        readonly peers: ReadonlyMap<PeerId, NamedPeer>
+        readonly access?: { readonly members: readonly NamedPeer[]; readonly expelled: readonly NamedPeer[] }
       }
     | undefined
   members(): readonly Member[]
@@ -29,7 +29,7 @@ export const shortId = (id: string): string => (id.length > 12 ? `…${id.slice(
  * `shop`, `shop…x7Kq3fTz` if several peers are called shop, or the short ID of an unknown peer. Later entries replace
  * earlier ones.
  */
-export function namesOf(peers: Iterable<Named>): (peer: string) => string {
+export function namesOf(peers: Iterable<NamedPeer>): (peer: string) => string {
   const names = new Map([...peers].map(({ peer, name }) => [peer, name]))
   const all = [...names.values()]
   return (peer) => {
@@ -39,19 +39,19 @@ export function namesOf(peers: Iterable<Named>): (peer: string) => string {
   }
 }
 
-const presentPeers = (known: Known): readonly Named[] => [
+const presentPeers = (known: KnownPeers): readonly NamedPeer[] => [
   ...(known.registry?.peers.values() ?? []),
   ...known.members().map(({ peer, description }) => ({ peer, name: description.name })),
 ]
 
 /** Includes peers that have left or were expelled. A peer can be listed twice. */
-export function knownPeers(known: Known): readonly Named[] {
+export function knownPeers(known: KnownPeers): readonly NamedPeer[] {
   const { members = [], expelled = [] } = known.registry?.access ?? {}
   return [...members, ...expelled, ...presentPeers(known)]
 }
 
 /** Like {@link namesOf}, but a current peer needs no ID suffix if only departed peers share its name. */
-export function knownNames(known: Known): (peer: string) => string {
+export function knownNames(known: KnownPeers): (peer: string) => string {
   const present = presentPeers(known)
   const [ofPresent, ofAll] = [namesOf(present), namesOf(knownPeers(known))]
   const isPresent = new Set(present.map(({ peer }) => peer))
@@ -63,5 +63,5 @@ export const withNames = (text: string, nameOf: (peer: string) => string): strin
   text.replace(IDS, (_all, peer: string, nonce = '') => `${nameOf(peer)}${nonce}`)
 
 /** Whether `text` can mean this peer: it is its name, its ID or the end of that, or both as in {@link namesOf}. */
-export const isCalled = ({ peer, name }: Named, text: string): boolean =>
+export const isCalled = ({ peer, name }: NamedPeer, text: string): boolean =>
   [peer, name, shortId(peer), shortId(peer).slice(1), `${name}${shortId(peer)}`].includes(text)

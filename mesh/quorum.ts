@@ -17,7 +17,7 @@ export function decides(answers: readonly { readonly copied?: true }[], size: nu
 }
 
 /** The replies of damaged replicas that once had more blocks than any reply has [seal-counts-owed-blocks]. */
-export function owing<Answer extends Held>(answers: readonly Answer[]): readonly Answer[] {
+export function owing<Answer extends ReplicaLength>(answers: readonly Answer[]): readonly Answer[] {
   const longest = Math.max(0, ...answers.map(({ length }) => length))
   return answers.filter(({ owed = 0 }) => owed > longest)
 }
@@ -26,11 +26,11 @@ export function owing<Answer extends Held>(answers: readonly Answer[]): readonly
  * Whether the longest of these sealed copies, out of `size`, has all that a majority acknowledged. A later block can have
  * been acknowledged only by replicas that are silent or have lost it, so these must be no majority.
  */
-export function coversAcknowledged(answers: readonly Held[], size: number): boolean {
+export function coversAcknowledged(answers: readonly ReplicaLength[], size: number): boolean {
   return size - answers.length + owing(answers).length < majority(size)
 }
 
-interface Held {
+interface ReplicaLength {
   readonly length: number
   readonly owed?: number
 }

@@ -35,7 +35,7 @@ export interface PeerOpinions {
   reach(): { areApart(one: PeerId, other: PeerId): boolean }
 }
 
-export interface Sending {
+export interface AddressedMessage {
   readonly to: PeerId
   readonly message: MeshMessage
 }
@@ -137,7 +137,7 @@ export class Relays {
   }
 
   /** How to send the message: over the link, through a relay, or not at all. */
-  sending(to: PeerId, message: MeshMessage): Sending | undefined {
+  sending(to: PeerId, message: MeshMessage): AddressedMessage | undefined {
     if (isRelayable(message)) {
       const relay = this.answering(to) ?? this.asking(to)
       if (relay) return { to: relay, message: { kind: 'relay', to, message } }

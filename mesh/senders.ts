@@ -22,11 +22,11 @@ import type { Pointer, Successor } from './log-types.ts'
 import { compareFacts } from './membership/facts.ts'
 import type { Fact } from './membership/types.ts'
 import { type MeshMessage, pointerIn } from './messages.ts'
-import type { Parts } from './parts.ts'
+import type { MeshParts } from './parts.ts'
 import { ADMINS, HOSTS, isAmong, withinRole } from './registry/roles.ts'
 
 /** The message without the parts that its sender may not send; undefined if it is refused. */
-export function believed(parts: Parts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
+export function believed(parts: MeshParts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
   const role = parts.env.door.roleOf(from)
   if (!isAmong(role, GRANTS.message[message.kind])) return undefined // [message-needs-role]
   if (isForged(parts, message)) return undefined
@@ -39,7 +39,7 @@ export function believed(parts: Parts, from: PeerId, message: MeshMessage): Mesh
 
 /** [only-hosts-accuse] */
 export function believedFacts(
-  { env, membership }: Parts,
+  { env, membership }: MeshParts,
   from: PeerId,
   facts: readonly Fact[],
 ): readonly Fact[] {
@@ -57,14 +57,14 @@ export function believedFacts(
 }
 
 /** [proposal-needs-signature]. Without the registry of this term, a peer may not know every host. */
-function mayBeChosen(parts: Parts, successor: Successor): boolean {
+function mayBeChosen(parts: MeshParts, successor: Successor): boolean {
   const { env, follower } = parts
   if (follower.stateTerm === follower.term) return isOfHost(parts, successor)
   return !env.door.isExpelled(peerOfBoot(successor.writer)) && isSigned(env.door, successor)
 }
 
 /** [pointer-needs-signature], [proposal-needs-signature] */
-function isForged(parts: Parts, message: MeshMessage): boolean {
+function isForged(parts: MeshParts, message: MeshMessage): boolean {
   if (message.kind === 'accept') return !mayBeChosen(parts, message.successor)
   if (message.kind === 'sealed' && message.accepted) return !mayBeChosen(parts, message.accepted.successor)
   const { newest } = parts.pointers
@@ -82,7 +82,7 @@ function isAboveHosts(message: MeshMessage): boolean {
   return kind === 'nominate' || GRANTS.command[kind] === ADMINS
 }
 
-function isOwnBusiness(parts: Parts, from: PeerId, message: MeshMessage): boolean {
+function isOwnBusiness(parts: MeshParts, from: PeerId, message: MeshMessage): boolean {
   if ('store' in message && isOfAnother(parts, from, message.store)) return false // [replica-speaks-for-itself]
   switch (message.kind) {
     case 'pingAck':
@@ -103,7 +103,7 @@ function isOwnBusiness(parts: Parts, from: PeerId, message: MeshMessage): boolea
 
 /** Whether the store is another peer's. A peer with a new disk may still answer `unknown` for its old store. */
 function isOfAnother(
-  { follower: { state }, pointers, membership }: Parts,
+  { follower: { state }, pointers, membership }: MeshParts,
   from: PeerId,
   store: StoreId,
 ): boolean {
@@ -118,7 +118,7 @@ function isOfAnother(
 }
 
 /** [pointer-needs-signature]. No signature covers the rescues, so only hosts can tell of a new one. */
-function isHarmless(parts: Parts, from: PeerId, pointer: Pointer): boolean {
+function isHarmless(parts: MeshParts, from: PeerId, pointer: Pointer): boolean {
   const known = parts.pointers.current
   // The only host may have lost its store.
   if (known === undefined) return parts.env.door.roleOf(from) === 'keep' && isOfHost(parts, pointer)
@@ -126,5 +126,5 @@ function isHarmless(parts: Parts, from: PeerId, pointer: Pointer): boolean {
   return pointer.term <= known.term || (!isRescued && isOfHost(parts, pointer))
 }
 
-const isOfHost = ({ env }: Parts, successor: Successor): boolean =>
+const isOfHost = ({ env }: MeshParts, successor: Successor): boolean =>
   env.isHost(peerOfBoot(successor.writer)) && isSigned(env.door, successor)

@@ -34,7 +34,7 @@ export const ENTRIES = {
   'chaos-workloads': 'testnet/chaos/workloads/index.ts',
 } as const
 
-export type Entry = keyof typeof ENTRIES
+export type PackageEntry = keyof typeof ENTRIES
 
 /** In a variable, because bundlers of apps take `new URL('..', import.meta.url)` for an import. */
 const HERE: string | undefined = import.meta.url
@@ -46,5 +46,5 @@ const IS_BUILT = !HERE.endsWith('.ts')
 export const PACKAGE_ROOT = new URL(IS_BUILT ? '../..' : '..', HERE)
 
 /** The URL of an entry: by default in the build if the build is running, else in the sources. */
-export const entryUrl = (entry: Entry, isBuilt = IS_BUILT): string =>
+export const entryUrl = (entry: PackageEntry, isBuilt = IS_BUILT): string =>
   new URL(isBuilt ? `dist/${ENTRIES[entry].replace(/ts$/, 'js')}` : ENTRIES[entry], PACKAGE_ROOT).href

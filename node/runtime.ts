@@ -12,7 +12,7 @@ import { declaredIndexes } from './modules/queries/rows/indexes.ts'
 import { RecheckLog } from './modules/rechecks/recheck-log.ts'
 import { Watches } from './modules/watches/watches.ts'
 import { type WorkersOptions, workers } from './modules/workers/workers.ts'
-import { Workflows } from './modules/workflows/workflows.ts'
+import { WorkflowsModule } from './modules/workflows/workflows.ts'
 
 export type RuntimeInit = KernelInit &
   PastOptions &
@@ -28,7 +28,7 @@ export class Runtime extends Kernel {
   readonly past: Past
   readonly watches: Watches
   readonly queries: Queries
-  readonly workflows: Workflows
+  readonly workflows: WorkflowsModule
   readonly jobs: DeclaredJobs
   readonly consumers: DeclaredConsumers
   readonly eraser: Eraser
@@ -38,7 +38,7 @@ export class Runtime extends Kernel {
     this.past = this.add(new Past(this, init))
     this.watches = this.add(new Watches(this))
     this.queries = this.add(new Queries(this, this.past, this.watches, init))
-    this.workflows = this.add(new Workflows(this))
+    this.workflows = this.add(new WorkflowsModule(this))
     this.jobs = this.add(new DeclaredJobs(this, init))
     this.consumers = this.add(new DeclaredConsumers(this, this.queries, init))
     this.eraser = this.add(new Eraser(this, this.past, this.queries))

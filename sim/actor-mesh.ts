@@ -7,7 +7,7 @@ import type { JournalEntry, RegistryState, ShardEntry } from '../mesh/registry/t
 import type { MeshSettings } from '../mesh/settings.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { type MeshHandle, type RequestType, requestType } from '../node/driver/mesh-handle.ts'
-import type { Frame } from '../node/kernel/messages/frames.ts'
+import type { CallProtocolFrame } from '../node/kernel/messages/frames.ts'
 import {
   BLOCKS,
   DUE,
@@ -32,7 +32,7 @@ export interface SentFrame {
   readonly from: PeerId
   readonly boot: BootId
   readonly to: PeerId
-  readonly frame: Frame
+  readonly frame: CallProtocolFrame
 }
 
 export interface ActorMeshOptions {
@@ -251,7 +251,7 @@ export class ActorMesh {
       get: (target, property) => {
         if (property === 'sendService')
           return (to: PeerId, sent: { service: string; body: unknown }, isLate?: boolean) => {
-            const frame = { from: id, boot: driver.boot, to, frame: sent.body as Frame }
+            const frame = { from: id, boot: driver.boot, to, frame: sent.body as CallProtocolFrame }
             if (sent.service === 'call' && !this.onFrame(frame)) return true
             return driver.sendService(to, sent, isLate)
           }

@@ -10,7 +10,7 @@ import {
   foundRestoredMesh,
   lengthOf,
   type Moment,
-  type Restored,
+  type RestoredStoreInit,
   reachOf,
 } from '../node/modules/past/index.ts'
 import { leave } from '../node/peer/leave.ts'
@@ -129,7 +129,7 @@ export abstract class AppRun {
     return moment.at - EPOCH
   }
 
-  async #restore(moment: Moment, blocksOf: Restored['blocksOf']): Promise<void> {
+  async #restore(moment: Moment, blocksOf: RestoredStoreInit['blocksOf']): Promise<void> {
     const { mesh, peers } = this
     this.count('restore')
     for (const id of peers) this.kill(id)

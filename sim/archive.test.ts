@@ -11,10 +11,10 @@ import type { PeerId } from '../mesh/ids.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ArchiveInit } from '../node/modules/past/index.ts'
 import {
+  ArchiveLease,
   ArchiveReader,
   asFounder,
   LEASE_MS,
-  Lease,
   lengthOf,
   newestIn,
   type PlacedBlock,
@@ -844,7 +844,10 @@ test('[founder-holds-lease]: one of two founders follows an orderly stop at once
 
 test('[highest-lease-counts]: a holder that wakes up does not get a number that was used and removed', async () => {
   const [objects, clock] = [new MemoryObjects(), { now: () => 0 } as never]
-  const [frozen, successor] = [new Lease(objects, undefined, clock), new Lease(objects, undefined, clock)]
+  const [frozen, successor] = [
+    new ArchiveLease(objects, undefined, clock),
+    new ArchiveLease(objects, undefined, clock),
+  ]
   await frozen.write('frozen')
   await successor.look()
   for (let n = 0; n < 5; n++) await successor.write('successor')
@@ -1081,7 +1084,7 @@ test('[damage-ends-timeline]: a successor goes on after nothing but damage to it
 test('[highest-lease-counts]: an object with the last number does not make a lease that nobody can see', async () => {
   const [objects, clock] = [new MemoryObjects(), { now: () => 0 } as never]
   await objects.put('leases/900000000000', Uint8Array.of(1))
-  const lease = new Lease(objects, undefined, clock)
+  const lease = new ArchiveLease(objects, undefined, clock)
   await lease.look()
   await expect(lease.write('holder')).rejects.toThrow('Remove the objects below leases/')
 })
@@ -1094,7 +1097,7 @@ test('[highest-lease-counts]: in a store that deletes nothing and lists in any o
       yield* [oldestFirst.slice(0, 100), oldestFirst.slice(100)]
     },
   })
-  const [holder, other] = [0, 1].map(() => new Lease(objects, undefined, { now: () => 0 } as never))
+  const [holder, other] = [0, 1].map(() => new ArchiveLease(objects, undefined, { now: () => 0 } as never))
   for (let n = 0; n < 101; n++) await holder!.write(n < 100 ? 'former' : 'present')
   await other!.look()
   expect(other!.seen?.holder).toBe('present')

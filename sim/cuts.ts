@@ -1,7 +1,7 @@
 // Partly broken networks, as the pairs of peers between which no message passes.
 
 import type { PeerId } from '../mesh/ids.ts'
-import type { Cut, SimNetwork } from '../testnet/in-process/network.ts'
+import type { CutKind, SimNetwork } from '../testnet/in-process/network.ts'
 
 export type Pairs = readonly (readonly [PeerId, PeerId])[]
 
@@ -23,7 +23,7 @@ export const ring = (all: readonly PeerId[]): Pairs =>
   all.flatMap((a, index) => all.slice(index + 2, index === 0 ? -1 : undefined).map((b) => [a, b] as const))
 
 /** Cuts these links in both directions. Returns the function that repairs them. */
-export function cutPairs(network: SimNetwork, pairs: Pairs, cut: Cut = 'unnoticed'): () => void {
+export function cutPairs(network: SimNetwork, pairs: Pairs, cut: CutKind = 'unnoticed'): () => void {
   for (const [a, b] of pairs) {
     network.cut(a, b, cut)
     network.cut(b, a, cut)

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import type { ReplicaStatus, Verdict } from '../node/modules/queries/index.ts'
+import type { ReplicaStatus, UnreadyType } from '../node/modules/queries/index.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'
 import { risksOf } from '../node/ops/observe/risks.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
@@ -15,7 +15,7 @@ async function readyMesh(size: number, maxCopies = 5) {
   await at.place('a', ids[0], 'first')
   await at.settled('a')
   const indexes = new Map<PeerId, ReplicaStatus[]>()
-  const verdicts = new Map<PeerId, Verdict[]>()
+  const verdicts = new Map<PeerId, UnreadyType[]>()
   const all = new Map(
     at.live.map(({ id, driver, clock }) => [
       id,

@@ -4,11 +4,12 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { RECORD_KINDS } from '../checkpoint/records/records.ts'
+import { CHANGE_KINDS } from '../checkpoint/records/task-queue.ts'
 import { checkRuleNames } from './rule-names.ts'
 import { blank, type SourceFile, type Violation } from './source-text.ts'
 import {
   checkAll,
-  checkClassNames,
   checkConfinement,
   checkDefaultExports,
   checkFileCycles,
@@ -22,7 +23,9 @@ import {
   checkOwnLocation,
   checkPurity,
   checkRooms,
+  checkTypeNames,
   importsOf,
+  isTest,
 } from './structure.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -65,6 +68,23 @@ test('the checks find all files and their imports', () => {
 
 test('the project breaks none of its rules', () => {
   expect(checkAll(project)).toEqual([])
+})
+
+// Everybody who wants to understand an actor has to read the kernel. So a feature belongs into a module, and whoever adds to the
+// kernel takes something else out. Lower these numbers when you can.
+const KERNEL_BUDGET = { lines: 29_700, frameFields: 34, recordKinds: 3, taskQueueChanges: 18 }
+
+test('the kernel keeps within its budget', () => {
+  const kernel = project.filter(({ path }) => /^node\/kernel\/.*\.ts$/.test(path) && !isTest(path))
+  const frames = kernel.find(({ path }) => path.endsWith('messages/frames.ts'))!.text
+  const used: typeof KERNEL_BUDGET = {
+    lines: kernel.reduce((sum, { text }) => sum + text.split('\n').length - 1, 0),
+    frameFields: /^export interface CallFrame \{.*?^\}/ms.exec(frames)![0].match(/^ {2}readonly /gm)!.length,
+    recordKinds: RECORD_KINDS.length,
+    taskQueueChanges: CHANGE_KINDS.length,
+  }
+  for (const [name, most] of Object.entries(KERNEL_BUDGET))
+    expect(used[name as keyof typeof used], name).toBeLessThanOrEqual(most)
 })
 
 const at = (path: string, text: string): SourceFile => ({ path, text })
@@ -150,9 +170,9 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
   ],
   ['a code in place of a name', checkRuleNames, [at('mesh/x.ts', 'sync() // K1')]],
   [
-    'two classes of one name',
-    checkClassNames,
-    ['mesh/x.ts', 'node/y.ts'].map((path) => at(path, 'export class A {}')),
+    'two types of one name',
+    checkTypeNames,
+    [at('mesh/x.ts', 'export class A {}'), at('node/y.ts', 'interface A {}')],
   ],
   ['a comment names a file that is gone', checkMentions, [at('node/x.ts', '// As in gone.ts.')]],
   ['node: in the protocol', checkPurity, [at('mesh/x.ts', "import { hash } from 'node:crypto'")]],

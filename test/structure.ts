@@ -107,7 +107,7 @@ const IMPURE: readonly (readonly [RegExp, string])[] = [
   [/\bconsole\b|\bglobalThis\b|\bprocess\.(env|argv|on|nextTick|hrtime|pid|stdout|exit)\b/, 'no environment'],
 ]
 
-const isTest = (path: string): boolean => /\.test\.ts$|\/test-support\//.test(path)
+export const isTest = (path: string): boolean => /\.test\.ts$|\/test-support\//.test(path)
 const isCode = (path: string): boolean => /\.(ts|mts|js|mjs)$/.test(path)
 const folderOf = (path: string): string => (path.includes('/') ? path.slice(0, path.indexOf('/')) : '')
 const isPackage = (specifier: string): boolean => !specifier.startsWith('.') && !specifier.startsWith('/')
@@ -202,19 +202,27 @@ export function checkFileCycles(files: readonly SourceFile[]): Violation[] {
   }))
 }
 
-/** A search for an exported class of the package must find one class. */
-export function checkClassNames(files: readonly SourceFile[]): Violation[] {
+/** Unexported types with these names mean the same everywhere: those of the file's subject. */
+const ROLES: readonly string[] = ['Options', 'Parts', 'State', 'Listener']
+
+/** A search for a type of the package must find one type. */
+export function checkTypeNames(files: readonly SourceFile[]): Violation[] {
   const first = new Map<string, string>()
   return files
     .filter(
       ({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && isCode(path) && !isTest(path),
     )
     .flatMap(({ path, text }) =>
-      [...codeOf(text).matchAll(/^export (?:abstract )?class (\w+)/gm)].flatMap(([, name]) => {
-        const other = first.get(name!)
-        first.set(name!, other ?? path)
-        return other === undefined ? [] : [{ rule: 'class name', path, detail: `${other} has a ${name} too` }]
-      }),
+      [...codeOf(text).matchAll(/^(export )?(?:abstract )?(?:class|interface|type) (\w+)/gm)].flatMap(
+        ([, exported, name]) => {
+          if (exported === undefined && ROLES.includes(name!)) return []
+          const other = first.get(name!)
+          first.set(name!, other ?? path)
+          return (other ?? path) === path
+            ? []
+            : [{ rule: 'type name', path, detail: `${other} has a ${name} too` }]
+        },
+      ),
     )
 }
 
@@ -374,7 +382,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkKernelTests(files),
   ...checkFolderCycles(files),
   ...checkFileCycles(files),
-  ...checkClassNames(files),
+  ...checkTypeNames(files),
   ...checkMentions(files),
   ...checkRuleNames(files),
   ...checkPurity(files),

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { restoreMesh } from '../node/peer/restoring.ts'
-import { machineNow, type Operation, type Recorded } from './chaos/workload.ts'
+import { machineNow, type Recorded, type WorkloadCall } from './chaos/workload.ts'
 import { bank } from './chaos/workloads/bank.ts'
 import { seededRandom } from './random.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
@@ -13,7 +13,7 @@ const actors = new URL('./chaos/workloads/actors.ts', import.meta.url).href
 const PEERS = 3
 const CLIENTS = 6
 
-async function operate(net: Testnet, peer: number, id: string, operation: Operation): Promise<Recorded> {
+async function operate(net: Testnet, peer: number, id: string, operation: WorkloadCall): Promise<Recorded> {
   const { type, name, method, args } = operation
   const start = machineNow()
   const result = await net.call(peer, type, name, method, args)

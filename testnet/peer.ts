@@ -34,12 +34,12 @@ const PROGRAM = fileURLToPath(entryUrl('peer-process'))
 
 export const canFreeze = (): boolean => process.platform !== 'win32'
 
-export type PeerState =
+export type PeerProcessState =
   | { readonly kind: 'stopped'; readonly why: string }
   | { readonly kind: 'running'; readonly child: ChildProcess }
   | { readonly kind: 'frozen'; readonly child: ChildProcess }
 
-interface Waiting {
+interface PendingPeerRequest {
   readonly resolve: (value: never) => void
   readonly reject: (error: Error) => void
   readonly timer: NodeJS.Timeout
@@ -51,20 +51,20 @@ export class Peer {
   onEvent: (event: PeerEvent) => void = () => {}
   onLoad: (report: LoadReport) => void = () => {}
   onOperation: (event: OperationEvent) => void = () => {}
-  #state: PeerState = { kind: 'stopped', why: 'never started' }
+  #state: PeerProcessState = { kind: 'stopped', why: 'never started' }
   #peerId: string | undefined
   #addresses: readonly string[] = []
   #httpPort: number | undefined
   #starts = 0
   #requests = 0
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #waiting = new Map<number, PendingPeerRequest>()
 
   constructor(number: number, dir: string) {
     this.number = number
     this.dir = dir
   }
 
-  get state(): PeerState {
+  get state(): PeerProcessState {
     return this.#state
   }
   /** Undefined before the first start. A start with a wiped disk gives it another ID. */
@@ -241,7 +241,7 @@ export class Peer {
     }
   }
 
-  #settle(id: number): Waiting | undefined {
+  #settle(id: number): PendingPeerRequest | undefined {
     const waiting = this.#waiting.get(id)
     this.#waiting.delete(id)
     clearTimeout(waiting?.timer)

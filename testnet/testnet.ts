@@ -96,7 +96,7 @@ export interface TestnetOptions {
   readonly onLoad?: (number: number, report: LoadReport) => void
 }
 
-interface Start {
+interface PeerStartOptions {
   readonly wipe?: boolean
   readonly isLowest?: boolean
   /** The process begins at once, and its node after this. */
@@ -199,7 +199,7 @@ export class Testnet {
     return this.#start(number, { wipe, isLowest })
   }
 
-  async #start(number: number, { wipe, isLowest, after }: Start): Promise<PeerSnapshot> {
+  async #start(number: number, { wipe, isLowest, after }: PeerStartOptions): Promise<PeerSnapshot> {
     // Starts run in parallel. If one fails, the testnet ends, and the others must not add peers to it afterwards.
     if (this.#ended) throw new Error('this testnet has ended')
     const peer = this.peer(number)

@@ -3,7 +3,7 @@
 import { ANSWERED_MS } from '../../testnet/bounds.ts'
 import { bridged, LINK_FAULTS } from '../../testnet/chaos/link-faults.ts'
 import type { FaultKind } from '../../testnet/chaos/plan.ts'
-import { among, at, type Choose, hostsOf, others, type Target } from '../../testnet/chaos/target.ts'
+import { among, at, type Choose, type FaultTarget, hostsOf, others } from '../../testnet/chaos/target.ts'
 import type { Testnet, TestnetOptions } from '../../testnet/testnet.ts'
 import { headIn, isWholeNow } from '../../testnet/view.ts'
 
@@ -22,7 +22,7 @@ export interface Scenario {
   readonly choose: Choose
 }
 
-const cutOff = (peers: readonly number[], { net }: Target) => ({
+const cutOff = (peers: readonly number[], { net }: FaultTarget) => ({
   peers,
   links: among(peers, { cut: true }, others(net, peers)),
 })
@@ -31,7 +31,7 @@ const cutOff = (peers: readonly number[], { net }: Target) => ({
 const cast =
   (
     choose: (
-      target: Target,
+      target: FaultTarget,
       cast: { head: number; host: number },
       draws: readonly number[],
     ) => ReturnType<Choose>,

@@ -3,7 +3,7 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { DAMAGES, type Damage, damageFile } from '../../testnet/disk/damage.ts'
+import { DAMAGES, type DamageKind, damageFile } from '../../testnet/disk/damage.ts'
 import { createTestnet, type Testnet } from '../../testnet/testnet.ts'
 import { answering, isWholeNow } from '../../testnet/view.ts'
 import { type Outcome, sleep, type Trial } from './trial.ts'
@@ -42,7 +42,7 @@ const REMEDIES: readonly (readonly [string, RegExp])[] = [
 
 export async function damagedFiles({ only, parallel, say, teardown }: Trial): Promise<Outcome> {
   const files = FILES.filter((file) => new RegExp(only).test(file))
-  const table = new Map(files.map((file) => [file, new Map<Damage, string>()]))
+  const table = new Map(files.map((file) => [file, new Map<DamageKind, string>()]))
   const cells = files.flatMap((file) => DAMAGES.map((damage) => ({ file, damage }))).values()
   let ok = true
   const lane = async (): Promise<void> => {
@@ -87,7 +87,7 @@ class Mesh {
   }
 
   /** Returns what the damaged peer did. Throws if a call is lost, or if the mesh does not become whole by itself. */
-  async survive(file: string, damage: Damage): Promise<string> {
+  async survive(file: string, damage: DamageKind): Promise<string> {
     const net = this.#net
     await this.#healed()
     const host = await net.hostOf(...ACTOR)

@@ -1,7 +1,7 @@
 // A testnet as its operator sees it: peers with `/readyz`, and a steady load whose answers are checked at the end.
 
 import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
-import { Tally } from '../../testnet/demo/tally.ts'
+import { DemoTally } from '../../testnet/demo/tally.ts'
 import type { LoadReport } from '../../testnet/ipc.ts'
 import type { Testnet } from '../../testnet/testnet.ts'
 import { type Outcome, round, sleep } from './trial.ts'
@@ -36,7 +36,7 @@ export async function untilReady(address: string): Promise<number> {
 
 export class LedgerLoad {
   readonly #names: readonly string[]
-  readonly #tally = new Tally()
+  readonly #tally = new DemoTally()
   readonly #failures: string[] = []
   #longestMs = 0
 

@@ -29,7 +29,7 @@ function decodedBytes(content: Uint8Array, most: number): number {
 let heapLimit: number | undefined
 
 /** The memory for values that are kept together, such as the manifests of a catalog. */
-export class Allowance {
+export class MemoryAllowance {
   /** In bytes. */
   left: number
 

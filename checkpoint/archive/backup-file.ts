@@ -11,7 +11,7 @@ import { FORMAT, OtherFormat } from '../format.ts'
 import { decode, encode } from '../records/codec.ts'
 import { count, list, text, tryRead, tuple } from '../shapes.ts'
 import { openFile, renameWhenFree, syncDirectory } from '../store/files.ts'
-import { Allowance } from './allowance.ts'
+import { MemoryAllowance } from './allowance.ts'
 import {
   type ByteRange,
   MOST_READ_BYTES,
@@ -26,8 +26,8 @@ export const BACKUP_MARK = 'ACTOR-MESH BACKUP '
 const MAGIC = Buffer.from(`${BACKUP_MARK}${FORMAT}\n`)
 const END_BYTES = 4 + HASH_BYTES
 
-type Line = readonly [name: string, bytes: number]
-const table = list(tuple<Line>(text(), count))
+type BackupLine = readonly [name: string, bytes: number]
+const table = list(tuple<BackupLine>(text(), count))
 
 /** The file is no backup, or its end is missing. The message is a clause, such as "its end is missing". */
 export class NoBackup extends Error {
@@ -57,7 +57,7 @@ export class BackupFile implements ObjectStore {
       const backup = new BackupFile(name, handle)
       await handle.writeFile(MAGIC)
       await fill(backup)
-      const lines = encode([...backup.#places].map(([each, [, length]]): Line => [each, length]))
+      const lines = encode([...backup.#places].map(([each, [, length]]): BackupLine => [each, length]))
       const end = Buffer.concat([lines, Buffer.alloc(4), hashOf(lines)])
       end.writeUInt32BE(lines.length, lines.length)
       await handle.writeFile(end)
@@ -96,7 +96,7 @@ export class BackupFile implements ObjectStore {
     const from = size - END_BYTES - end.readUInt32BE(0)
     if (from < MAGIC.length || end.readUInt32BE(0) > MOST_READ_BYTES) throw damaged
     const lines = await this.#read(from, end.readUInt32BE(0))
-    if (!end.subarray(4).equals(hashOf(lines)) || !new Allowance().spend(lines)) throw damaged
+    if (!end.subarray(4).equals(hashOf(lines)) || !new MemoryAllowance().spend(lines)) throw damaged
     for (const [name, length] of tryRead(() => table(decode(lines)), lines) ?? []) this.#add(name, length)
     if (this.#size !== from) throw damaged
   }

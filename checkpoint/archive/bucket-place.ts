@@ -1,6 +1,6 @@
 // Reads `s3://bucket/prefix?endpoint=…&region=…`. People put secrets into addresses, so no error repeats a part of one.
 
-export interface Credentials {
+export interface BucketCredentials {
   readonly accessKeyId: string
   readonly secretAccessKey: string
   readonly sessionToken?: string

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { inspect, promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { BucketObjects } from './bucket.ts'
-import { bucketPlaceOf, type Credentials } from './bucket-place.ts'
+import { type BucketCredentials, bucketPlaceOf } from './bucket-place.ts'
 import { MOST_READ_BYTES, StoreUnavailable } from './object-store.ts'
 import { probe, probeName } from './probe.ts'
 import { conformsToObjectStore, namesIn, textOf } from './test-support/conformance.ts'
@@ -16,7 +16,7 @@ import { hasSeaweed, listen, type Seaweed, startSeaweed } from './test-support/s
 const BYTES = Buffer.from('bytes')
 const WRONG = { accessKeyId: 'HUSHID', secretAccessKey: 'HUSHSECRET', sessionToken: 'HUSHTOKEN' }
 
-function open(url: string, credentials: Credentials, options = {}): BucketObjects {
+function open(url: string, credentials: BucketCredentials, options = {}): BucketObjects {
   const store = new BucketObjects(bucketPlaceOf(url), credentials, options)
   onTestFinished(() => store.close())
   return store

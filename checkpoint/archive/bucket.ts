@@ -18,7 +18,7 @@ import {
   PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3'
-import type { BucketPlace, Credentials } from './bucket-place.ts'
+import type { BucketCredentials, BucketPlace } from './bucket-place.ts'
 import { inParallel } from './in-parallel.ts'
 import {
   type ByteRange,
@@ -57,7 +57,7 @@ export class BucketObjects implements ObjectStore {
   #conditions: 'unproven' | 'kept' | 'refused' = 'unproven'
 
   /** Makes no request. Without `credentials`, the SDK looks for some in its usual places. */
-  constructor(place: BucketPlace, credentials?: Credentials, { patienceMs = PATIENCE_MS } = {}) {
+  constructor(place: BucketPlace, credentials?: BucketCredentials, { patienceMs = PATIENCE_MS } = {}) {
     const { env } = process
     const isCustom = Boolean(place.endpoint ?? (env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL']))
     const agent = { keepAlive: true, maxSockets: SOCKETS }

@@ -12,7 +12,7 @@
 import type { ClockStep } from '../../mesh/registry/types.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { bytes, count, flag, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
-import { Allowance } from './allowance.ts'
+import { MemoryAllowance } from './allowance.ts'
 import { inParallel } from './in-parallel.ts'
 import { highestNumbers } from './object-store.ts'
 import { BadObject, type PartStore } from './parts.ts'
@@ -37,34 +37,34 @@ export interface ArchivedLog extends LogEntry {
 }
 
 /** All blocks up to `stamp`, and the commands up to it in the first `blocks` of the registry log with that ordinal. */
-export interface Cut {
+export interface ArchiveCut {
   readonly stamp: number
   readonly ordinal: number
   readonly blocks: number
 }
 
 /** Any stamp from `from` up to `to` can be restored. Without `to`, the upload has not got so far yet. */
-export interface Span {
+export interface RestorableSpan {
   readonly from: number
-  readonly to?: Cut | undefined
+  readonly to?: ArchiveCut | undefined
   /** Why the time between the span before and this one is missing. */
   readonly gap?: string | undefined
 }
 
 /** How far the registry is archived, with all that it has retired. `depth` and `generation` are those of its pointer. */
-export interface Position {
+export interface RegistryPosition {
   readonly mark: string
   readonly depth: number
   readonly generation: number
   readonly blocks: number
 }
 
-export interface Summary {
+export interface CatalogSummary {
   readonly meshId: string
   /** Oldest first. */
-  readonly spans: readonly Span[]
+  readonly spans: readonly RestorableSpan[]
   readonly clockSteps: readonly ClockStep[]
-  readonly position: Position
+  readonly position: RegistryPosition
   /** How far back the archive keeps its moments. A backup file has none. */
   readonly retentionMs?: number | undefined
   /** Of a backup file, whose registry is cut already: the types that its moment lacks. */
@@ -72,32 +72,32 @@ export interface Summary {
 }
 
 /** The first `kept` frames are those that the catalog has already. */
-type Change = ArchivedLog & { readonly kept: number }
+type ArchivedLogChange = ArchivedLog & { readonly kept: number }
 
-interface Manifest extends Summary {
+interface ArchiveManifest extends CatalogSummary {
   readonly base: number
   readonly previous: Uint8Array
-  readonly logs: readonly Change[]
+  readonly logs: readonly ArchivedLogChange[]
   readonly removed: readonly LogKey[]
 }
 
-const manifest = object<Manifest>({
+const manifest = object<ArchiveManifest>({
   meshId: text(64),
   spans: list(
-    object<Span>({
+    object<RestorableSpan>({
       from: storedStamp,
-      to: optional(object<Cut>({ stamp: storedStamp, ordinal: count, blocks: count })),
+      to: optional(object<ArchiveCut>({ stamp: storedStamp, ordinal: count, blocks: count })),
       gap: optional(text()),
     }),
   ),
   clockSteps: list(tuple(storedStamp, storedStamp)),
-  position: object<Position>({ mark: text(), depth: count, generation: count, blocks: count }),
+  position: object<RegistryPosition>({ mark: text(), depth: count, generation: count, blocks: count }),
   retentionMs: optional(count),
   lacks: optional(list(text())),
   base: count,
   previous: bytes,
   logs: list(
-    object<Change>({
+    object<ArchivedLogChange>({
       ...LOG_ENTRY,
       class: oneOf('journal', 'registry'),
       ordinal: count,
@@ -118,7 +118,7 @@ export const manifestsIn = ({ objects, path }: PartStore): Promise<readonly numb
   highestNumbers(objects, `${path}manifests/`, /^\d{10}$/)
 
 /** That of the newest manifest that can be read by itself. If none can, the problem of one: a wrong key before any other. */
-export async function newestSummaryIn(store: PartStore): Promise<Summary | BadObject | undefined> {
+export async function newestSummaryIn(store: PartStore): Promise<CatalogSummary | BadObject | undefined> {
   let problem: BadObject | undefined
   for (const n of (await manifestsIn(store)).slice(-BASE_EVERY).reverse())
     try {
@@ -134,7 +134,7 @@ export class Catalog {
   readonly store: PartStore
   readonly logs = new Map<LogKey, ArchivedLog>()
   /** Undefined if no manifest was read or written. */
-  summary: Summary | undefined
+  summary: CatalogSummary | undefined
   /** The manifests that kept it from being the newest state. */
   readonly problems: BadObject[] = []
   /** The highest number in use. */
@@ -154,7 +154,7 @@ export class Catalog {
     catalog.newest = numbers.at(-1) ?? 0
     let below = Number.POSITIVE_INFINITY
     // The last manifest of a chain is read twice, and may be its base.
-    const [forEnds, forChains] = [new Allowance(), new Allowance()]
+    const [forEnds, forChains] = [new MemoryAllowance(), new MemoryAllowance()]
     for (const n of numbers.toReversed()) {
       if (n >= below || catalog.summary !== undefined || catalog.problems.length > 2 * BASE_EVERY) continue
       const last = await catalog.#fetch(n, forEnds)
@@ -168,7 +168,7 @@ export class Catalog {
     return catalog
   }
 
-  async #readFrom(base: number, last: number, allowance: Allowance): Promise<void> {
+  async #readFrom(base: number, last: number, allowance: MemoryAllowance): Promise<void> {
     // Without a key, a forger chooses the numbers.
     if (last - base >= BASE_EVERY) return void this.problems.push(this.store.bad(nameOf(last), 'is forged'))
     const numbers = Array.from({ length: last - base + 1 }, (_, n) => base + n)
@@ -186,14 +186,14 @@ export class Catalog {
     }
   }
 
-  #fetch(n: number, allowance?: Allowance) {
+  #fetch(n: number, allowance?: MemoryAllowance) {
     return this.store.getValue(nameOf(n), manifest, allowance).catch((error: unknown) => {
       if (error instanceof BadObject) return error
       throw error
     })
   }
 
-  #apply({ base, previous: _, logs, removed, ...summary }: Manifest, hash: Uint8Array): void {
+  #apply({ base, previous: _, logs, removed, ...summary }: ArchiveManifest, hash: Uint8Array): void {
     // Each key once, or a forger could have the frames of one log copied a million times.
     for (const { kept, ...log } of new Map(logs.map((each) => [each.key, each])).values()) {
       const before = this.logs.get(log.key)?.frames.slice(0, kept) ?? []
@@ -228,19 +228,19 @@ export class Catalog {
 
   /** Writes the next manifest [manifest-commits]. False if somebody else has [one-manifest-per-number]. */
   async commit(
-    summary: Summary,
+    summary: CatalogSummary,
     changed: readonly ArchivedLog[],
     removed: readonly LogKey[] = [],
   ): Promise<boolean> {
     const n = this.newest + 1
     const isBase = this.isBaseDue
     const all = new Map([...(isBase ? this.logs : []), ...changed.map((log) => [log.key, log] as const)])
-    const logs = [...all.values()].map((log): Change => {
+    const logs = [...all.values()].map((log): ArchivedLogChange => {
       const { frames: known = [] } = (!isBase && this.logs.get(log.key)) || {}
       const kept = log.frames[known.length - 1] === known.at(-1) ? known.length : 0
       return { ...log, frames: log.frames.slice(kept), kept }
     })
-    const value: Manifest = {
+    const value: ArchiveManifest = {
       ...summary,
       base: isBase ? n : this.#base!,
       previous: this.#hash,

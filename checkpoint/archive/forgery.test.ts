@@ -14,8 +14,8 @@ import { temporaryDirectory } from '../store/test-support/temporary-directory.ts
 import { type ArchivedLog, Catalog, manifestsIn } from './catalog.ts'
 import { Cipher } from './cipher.ts'
 import { MemoryObjects } from './object-store.ts'
-import { BadObject, type Part, type PartStore } from './parts.ts'
-import { emptyLog, type Frame, type LogEntry, LogUpload, logsIn, StoredLog } from './stored-log.ts'
+import { type ArchivePart, BadObject, type PartStore } from './parts.ts'
+import { emptyLog, type LogEntry, LogUpload, logsIn, type StoredFrame, StoredLog } from './stored-log.ts'
 import { ForgingStore, manyItems, objectWith, plainPart } from './test-support/forgery.ts'
 import { Timelines } from './timelines.ts'
 
@@ -65,7 +65,7 @@ test('the largest and the smallest blocks are read, however well they compress, 
 
 test('a catalog of a day, and the page of an actor that is in every block, are read', async () => {
   const store = newStore()
-  const frames = Array.from({ length: 43_200 }, (_, n): Frame => {
+  const frames = Array.from({ length: 43_200 }, (_, n): StoredFrame => {
     return [[`logs/${KEY}/${n}-${'0'.repeat(16)}`, 0, 100, randomBytes(16)], n + 1, n]
   })
   await new Catalog(store).commit(SUMMARY, [archived({ ...emptyLog(KEY), frames })])
@@ -103,7 +103,7 @@ test('a process with a small heap survives many manifests that each fit, and a b
   expect(stdout.match(/too much memory/g)).toHaveLength(2)
 })
 
-test.each<[string, (part: Part) => Part]>([
+test.each<[string, (part: ArchivePart) => ArchivePart]>([
   ['a path that leads out', ([, ...rest]) => ['../../etc/passwd', ...rest]],
   ['an absolute path', ([, ...rest]) => ['/etc/passwd', ...rest]],
   ['a foreign name', ([, ...rest]) => ['notes', ...rest]],
@@ -131,8 +131,8 @@ test.each([
 test('a table of frames that repeats a part, or claims other blocks, is refused', async () => {
   const store = newStore()
   const entry = await logOf(store, [Uint8Array.of(1)])
-  const [[part]] = entry.frames as [Frame]
-  const tables: Frame[][] = [[1, 2].map((end) => [part, end, 0]), [[part, 2, 0]], [[part, 1, 0]], []]
+  const [[part]] = entry.frames as [StoredFrame]
+  const tables: StoredFrame[][] = [[1, 2].map((end) => [part, end, 0]), [[part, 2, 0]], [[part, 1, 0]], []]
   for (const frames of tables)
     await expect(stepsOf(store, { ...entry, length: 2, frames })).rejects.toThrow(BadObject)
 })

@@ -18,16 +18,16 @@ import zlib from 'node:zlib'
 import { FORMAT, FORMAT_OF_0_4, OtherFormat } from '../format.ts'
 import { freeOutput } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
-import { bytes, count, type Reader, tuple, where } from '../shapes.ts'
+import { bytes, count, type ShapeReader, tuple, where } from '../shapes.ts'
 import { codeOf } from '../store/errors.ts'
 import { MAX_BLOCK_BYTES } from '../store/port.ts'
-import { Allowance, TOO_LARGE } from './allowance.ts'
+import { MemoryAllowance, TOO_LARGE } from './allowance.ts'
 import type { Cipher } from './cipher.ts'
 import { isObjectName, MOST_LISTED, MOST_READ_BYTES, type ObjectStore, pagesIn } from './object-store.ts'
 
-export type Part = readonly [object: string, offset: number, length: number, hash: Uint8Array]
+export type ArchivePart = readonly [object: string, offset: number, length: number, hash: Uint8Array]
 const upTo = (most: number) => where((value) => count(value) <= most, `${most} at most`)
-export const part = tuple<Part>(
+export const part = tuple<ArchivePart>(
   where((name) => typeof name === 'string' && isOwnName(name), 'the name of an object'),
   upTo(16 * MOST_READ_BYTES), // A server that ignores ranges sends all before the part, too.
   upTo(MOST_READ_BYTES),
@@ -130,9 +130,9 @@ export class PartStore {
   #unpack<Value>(
     object: string,
     packed: Uint8Array,
-    reader: Reader<Value>,
+    reader: ShapeReader<Value>,
     freeBytes: number,
-    allowance: Allowance,
+    allowance: MemoryAllowance,
   ): Value {
     const most = Math.min(freeBytes + MOST_EXPANSION * packed.length, allowance.left)
     let why = 'is damaged'
@@ -170,7 +170,7 @@ export class PartStore {
    * Writes wrapped parts as one object, and frees them. Its name is `stem` with a hash of its content, so two writers never disagree
    * about an object, and a repeated upload does no harm.
    */
-  async write(stem: string, wrapped: readonly Uint8Array[]): Promise<readonly Part[]> {
+  async write(stem: string, wrapped: readonly Uint8Array[]): Promise<readonly ArchivePart[]> {
     const hashes = wrapped.map(hashOf)
     const object = `${stem}-${hexOf(hashOf(Buffer.concat(hashes))).slice(0, 16)}`
     const [name, content] = [this.path + object, Buffer.concat(wrapped)]
@@ -183,7 +183,7 @@ export class PartStore {
         throw this.bad(object, 'is damaged, and cannot be replaced')
     }
     let end = 0
-    const parts = wrapped.map(({ length }, n): Part => {
+    const parts = wrapped.map(({ length }, n): ArchivePart => {
       end += length
       return [object, end - length, length, hashes[n]!]
     })
@@ -192,7 +192,7 @@ export class PartStore {
   }
 
   /** Writes plain values as the parts of one object. */
-  writeValues(stem: string, values: readonly unknown[]): Promise<readonly Part[]> {
+  writeValues(stem: string, values: readonly unknown[]): Promise<readonly ArchivePart[]> {
     return this.write(
       stem,
       values.map((value) => this.wrap(value)),
@@ -200,12 +200,12 @@ export class PartStore {
   }
 
   /** The value in that part. Rejects with BadObject. */
-  async read<Value>(one: Part, reader: Reader<Value>): Promise<Value> {
+  async read<Value>(one: ArchivePart, reader: ShapeReader<Value>): Promise<Value> {
     return (await this.values([one], reader).next()).value as Value
   }
 
   /** The values in those parts, each unpacked when it is wanted. The next ones are fetched meanwhile. Rejects with BadObject. */
-  async *values<Value>(parts: readonly Part[], reader: Reader<Value>): AsyncGenerator<Value> {
+  async *values<Value>(parts: readonly ArchivePart[], reader: ShapeReader<Value>): AsyncGenerator<Value> {
     const fetch = (from: number) => {
       const window = windowAt(parts, from)
       const fetched = Promise.all(runsOf(window).map((run) => this.#fetchRun(run)))
@@ -222,13 +222,13 @@ export class PartStore {
           this.#decrypted(object, stored, ''),
           reader,
           FREE_FRAME_BYTES,
-          new Allowance(),
+          new MemoryAllowance(),
         )
       }
     }
   }
 
-  async #fetchRun(run: readonly Part[]): Promise<Uint8Array[]> {
+  async #fetchRun(run: readonly ArchivePart[]): Promise<Uint8Array[]> {
     const [object, from] = run[0]!
     const fetched = await this.objects.get(this.path + object, [from, endOf(run.at(-1)!) - from])
     if (fetched === undefined) throw this.bad(object, 'is missing')
@@ -255,7 +255,7 @@ export class PartStore {
   }
 
   /** Reads an object of {@link putValue}. Values that are kept together share an `allowance`. Rejects with BadObject. */
-  async getValue<Value>(object: string, reader: Reader<Value>, allowance = new Allowance()) {
+  async getValue<Value>(object: string, reader: ShapeReader<Value>, allowance = new MemoryAllowance()) {
     const fetched = await this.#fetchWhole(this.path + object)
     if (fetched === undefined) throw this.bad(object, 'is missing')
     const hash = hashOf(fetched.subarray(HASH_BYTES))
@@ -298,10 +298,10 @@ export class PartStore {
   }
 }
 
-const endOf = ([, offset, length]: Part): number => offset + length
+const endOf = ([, offset, length]: ArchivePart): number => offset + length
 
 /** At least one part, unless none is left. */
-function windowAt(parts: readonly Part[], from: number): readonly Part[] {
+function windowAt(parts: readonly ArchivePart[], from: number): readonly ArchivePart[] {
   let bytes = 0
   return parts.slice(from, from + WINDOW_PARTS).filter(([, , length], n) => {
     bytes += length
@@ -309,8 +309,8 @@ function windowAt(parts: readonly Part[], from: number): readonly Part[] {
   })
 }
 
-function runsOf(parts: readonly Part[]): readonly (readonly Part[])[] {
-  const runs: Part[][] = []
+function runsOf(parts: readonly ArchivePart[]): readonly (readonly ArchivePart[])[] {
+  const runs: ArchivePart[][] = []
   for (const each of parts) {
     const last = runs.at(-1)?.at(-1)
     const skipped = last?.[0] === each[0] ? each[1] - endOf(last) : -1

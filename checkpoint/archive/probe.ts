@@ -9,7 +9,7 @@ const PROBES = /^probes\/(\d+)-[0-9a-f-]{36}$/
 const LEFT_OVER_MS = 3600_000
 
 /** What a bucket does not do. */
-export interface Lack {
+export interface MissingAbility {
   readonly ability: 'write' | 'conditions' | 'read' | 'list' | 'delete'
   /** A clause with advice. */
   readonly why: string
@@ -19,11 +19,15 @@ export interface Lack {
 export const probeName = (now: number): string => `probes/${Math.floor(now)}-${randomUUID()}`
 
 /** Empty if the store does it all. Rejects with StoreUnavailable if the store is merely away. */
-export async function probe(objects: ObjectStore, name: string, now: number): Promise<readonly Lack[]> {
-  const lacks: Lack[] = []
+export async function probe(
+  objects: ObjectStore,
+  name: string,
+  now: number,
+): Promise<readonly MissingAbility[]> {
+  const lacks: MissingAbility[] = []
   /** `attempt` resolves with false if the store has answered, but wrongly. */
   async function can(
-    ability: Lack['ability'],
+    ability: MissingAbility['ability'],
     why: string,
     attempt: () => Promise<boolean>,
   ): Promise<boolean> {

@@ -10,10 +10,21 @@
 
 import type { ActorKey, LogKey } from '../mesh-types.ts'
 import { headerIn, readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
-import { anything, bytes, count, type Fields, list, object, optional, text, tuple, where } from '../shapes.ts'
-import { Allowance, TOO_LARGE } from './allowance.ts'
+import {
+  anything,
+  bytes,
+  count,
+  list,
+  object,
+  optional,
+  type ShapeFields,
+  text,
+  tuple,
+  where,
+} from '../shapes.ts'
+import { MemoryAllowance, TOO_LARGE } from './allowance.ts'
 import { MOST_LISTED } from './object-store.ts'
-import { type Part, type PartStore, part } from './parts.ts'
+import { type ArchivePart, type PartStore, part } from './parts.ts'
 
 /** Large enough to compress well, and small enough to be fetched for one record. */
 const FRAME_BYTES = 128 * 1024
@@ -24,8 +35,8 @@ const PAGE_BYTES = 32 * 1024
 const SCAN_BLOCKS = 32 * 1024
 
 /** `end`: the length of the log with this frame. `stamp`: that of its last block, or 0 if the log is no journal. */
-export type Frame = readonly [part: Part, end: number, stamp: number]
-const frame = tuple<Frame>(part, count, count)
+export type StoredFrame = readonly [part: ArchivePart, end: number, stamp: number]
+const frame = tuple<StoredFrame>(part, count, count)
 
 /** The archiver moves its clock up to these. Without a key a forger chooses them, and must not use up all stamps. */
 export const storedStamp = where<number>(
@@ -51,10 +62,10 @@ export interface LogEntry {
   /** That of its last block. */
   readonly stamp: number
   /** Empty once it has an inventory. */
-  readonly frames: readonly Frame[]
-  readonly inventory?: Part | undefined
+  readonly frames: readonly StoredFrame[]
+  readonly inventory?: ArchivePart | undefined
 }
-export const LOG_ENTRY: Fields<LogEntry> = {
+export const LOG_ENTRY: ShapeFields<LogEntry> = {
   key: storedKey,
   length: count,
   bytes: count,
@@ -86,8 +97,8 @@ export async function logsIn(store: PartStore): Promise<ReadonlySet<LogKey>> {
 }
 
 interface Inventory {
-  readonly frames: Part
-  readonly pages: readonly (readonly [first: string, page: Part])[]
+  readonly frames: ArchivePart
+  readonly pages: readonly (readonly [first: string, page: ArchivePart])[]
   /** A block whose header cannot be read, and which may have records of anybody. */
   readonly unreadable?: number | undefined
 }
@@ -133,7 +144,7 @@ class Names {
   }
 }
 
-type Source = (from: number, to: number) => AsyncIterable<readonly Uint8Array[]>
+type ReadBlocks = (from: number, to: number) => AsyncIterable<readonly Uint8Array[]>
 
 /** Writes a log, or continues one. It must not be used after a method has rejected, nor by two calls at once. */
 export class LogUpload {
@@ -197,7 +208,7 @@ export class LogUpload {
       bytes: before.bytes + sizeOf(parts),
       plainBytes: before.plainBytes + this.#chunkBytes,
       stamp: this.#stamp,
-      frames: [...before.frames, ...frames.map(([, end, stamp], n): Frame => [parts[n]!, end, stamp])],
+      frames: [...before.frames, ...frames.map(([, end, stamp], n): StoredFrame => [parts[n]!, end, stamp])],
     }
     this.#frames = []
     this.#chunkBytes = 0
@@ -208,7 +219,7 @@ export class LogUpload {
    * Writes the rest, and the inventory. That needs the blocks which the log had before this upload. `earlier` can supply the
    * first of them more cheaply than the archive.
    */
-  async finish(earlier?: Source): Promise<LogEntry> {
+  async finish(earlier?: ReadBlocks): Promise<LogEntry> {
     const entry = await this.flush()
     const names = this.#isJournal && this.#begunAt > 0 ? await this.#allNames(earlier) : this.#names
     const pages = pagesOf(names.blocks)
@@ -223,7 +234,7 @@ export class LogUpload {
     return { ...entry, bytes: entry.bytes + sizeOf([...parts, ...root]), frames: [], inventory: root[0]! }
   }
 
-  async #allNames(earlier: Source | undefined): Promise<Names> {
+  async #allNames(earlier: ReadBlocks | undefined): Promise<Names> {
     const names = new Names()
     const add = (blocks: readonly Uint8Array[]): void => {
       for (const block of blocks.slice(0, this.#begunAt - names.length)) names.add(block)
@@ -238,7 +249,7 @@ export class LogUpload {
   }
 }
 
-const sizeOf = (parts: readonly Part[]): number => parts.reduce((sum, [, , length]) => sum + length, 0)
+const sizeOf = (parts: readonly ArchivePart[]): number => parts.reduce((sum, [, , length]) => sum + length, 0)
 
 function pagesOf(names: ReadonlyMap<ActorKey, readonly number[]>): readonly (readonly NameBlocks[])[] {
   const pages: NameBlocks[][] = []
@@ -257,7 +268,7 @@ export class StoredLog {
   readonly entry: LogEntry
   readonly #store: PartStore
   #inventory: Promise<Inventory> | undefined
-  #frames: Promise<readonly Frame[]> | undefined
+  #frames: Promise<readonly StoredFrame[]> | undefined
   #scanned: Promise<Names> | undefined
 
   constructor(store: PartStore, entry: LogEntry) {
@@ -308,7 +319,7 @@ export class StoredLog {
   }
 
   /** The blocks of the frames at those places of the table, each with the number of its first block. */
-  async *#contents(frames: readonly Frame[], places: readonly number[]) {
+  async *#contents(frames: readonly StoredFrame[], places: readonly number[]) {
     let n = 0
     for await (const blocks of this.#store.values(
       places.map((place) => frames[place]![0]),
@@ -319,7 +330,7 @@ export class StoredLog {
       const begin = frames[place - 1]?.[1] ?? 0
       if (blocks.length !== end - begin) throw this.#store.bad(object, 'does not fit its table of frames')
       // Each reader of a journal decodes the headers [bound-before-unpacking].
-      const allowance = new Allowance()
+      const allowance = new MemoryAllowance()
       if (blocks.some((block) => block.length > FRAME_BYTES && !allowance.spend(headerIn(block))))
         throw this.#store.bad(object, TOO_LARGE)
       yield { place, begin, blocks }
@@ -349,25 +360,25 @@ export class StoredLog {
   }
 
   /** All parts of the log. */
-  async parts(): Promise<readonly Part[]> {
+  async parts(): Promise<readonly ArchivePart[]> {
     const frames = (await this.frames()).map(([each]) => each)
     if (this.entry.inventory === undefined) return frames
     const content = await this.#readInventory()
     return [...frames, content.frames, ...content.pages.map(([, each]) => each), this.entry.inventory]
   }
 
-  frames(): Promise<readonly Frame[]> {
+  frames(): Promise<readonly StoredFrame[]> {
     this.#frames ??= this.#readFrames()
     return this.#frames
   }
 
   /** Refuses a table that leaves out blocks, or leads to a part twice: a few bytes could then stand for a log without end. */
-  async #readFrames(): Promise<readonly Frame[]> {
+  async #readFrames(): Promise<readonly StoredFrame[]> {
     const { key, length, inventory, frames: listed } = this.entry
     const frames = inventory
       ? await this.#store.read((await this.#readInventory()).frames, list(frame))
       : listed
-    const follows = ([[object, offset], end]: Frame, n: number): boolean => {
+    const follows = ([[object, offset], end]: StoredFrame, n: number): boolean => {
       const [[former, formerOffset = 0] = [], begin = 0] = frames[n - 1] ?? []
       return (
         end > begin &&
@@ -394,7 +405,7 @@ export class StoredLog {
     throw this.#store.bad(pathOf(this.entry.key), `has a block that cannot be read (${found.unreadable})`)
   }
 
-  #frameWith(frames: readonly Frame[], block: number): number {
+  #frameWith(frames: readonly StoredFrame[], block: number): number {
     if (block >= this.entry.length) throw this.#store.bad(pathOf(this.entry.key), `lacks block ${block}`)
     return firstWhere(frames, ([, end]) => end > block)
   }

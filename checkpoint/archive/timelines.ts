@@ -11,7 +11,7 @@
 //   is damaged, the manifests of its timeline show the key and the mesh.
 
 import { object, text } from '../shapes.ts'
-import { Allowance } from './allowance.ts'
+import { MemoryAllowance } from './allowance.ts'
 import { manifestsIn, newestSummaryIn } from './catalog.ts'
 import type { Cipher } from './cipher.ts'
 import { inParallel } from './in-parallel.ts'
@@ -63,7 +63,7 @@ export class Timelines {
   /** Oldest first. Rejects with BadObject for a wrong key, or with OtherFormat before anybody can begin a timeline among those of another release. */
   async all(): Promise<readonly Timeline[]> {
     const numbers = await this.numbers()
-    const allowance = new Allowance()
+    const allowance = new MemoryAllowance()
     const read = (number: number) =>
       this.#markers.getValue(markerOf(number), marker, allowance).then(
         ({ value }) => ({ ...value, number }),

@@ -22,7 +22,7 @@
 //   acknowledged yet, they are written into the next one at once. The first acknowledgement counts.
 
 import { invariant, must, type Stoppable } from '../../mesh/invariant.ts'
-import type { CallerId, LogKey, Tally } from '../mesh-types.ts'
+import type { CallerId, LogKey, ShardTally } from '../mesh-types.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, CallTableData, SettledCall } from './call-table.ts'
 import { Chain } from './chain.ts'
@@ -30,15 +30,15 @@ import { encode, NO_PATCH } from './codec.ts'
 import type { ActorEpoch } from './journal-inventory.ts'
 import { KeyTable, type SettledKey } from './key-table.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
-import { ChainEnd, type Link, linksOf } from './links.ts'
+import { ChainEnd, type ChainLink, linksOf } from './links.ts'
 import {
   type Absence,
   type Base,
+  type BlockPosition,
   type EncodedRecord,
   encodeDelta,
   encodeSnapshot,
   type FoldedChange,
-  type Place,
   type RecordHead,
   type RecordKind,
   type Restated,
@@ -48,7 +48,7 @@ import {
   wakeTimeOf,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
-import type { Replayed, Stored } from './replay.ts'
+import type { ReplayedActor, StateAndInit } from './replay.ts'
 import { inSlices, type Slicing } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
@@ -61,17 +61,17 @@ const LARGE_COPY_BYTES = 16 * 1024
 /** Waking a small actor reads at most this many blocks. If its chain has more, the actor writes a snapshot before it sleeps. */
 const MOST_BLOCKS = 9
 
-interface Pending {
+interface PendingRecord {
   readonly sequence: number
   /** Undefined in a snapshot or hand-over record, which only repeats the state. */
-  readonly change?: Change
+  readonly change?: ActorChange
   readonly tags?: Tags | undefined
   readonly kind: RecordKind
   /** Set if a delta without a change may be written instead of the snapshot or hand-over record, to spare a large state. */
   readonly asDelta?: { readonly unrecorded: CallTableData | undefined }
 }
 
-interface Change {
+interface ActorChange {
   readonly patches: Uint8Array
   /** Undefined without a caller: the actor ran an alarm, or its task queue changed. */
   readonly call: SettledCall | undefined
@@ -103,20 +103,20 @@ interface First {
   readonly tags: Tags | undefined
 }
 
-interface Waiter {
+interface DurabilityWaiter {
   readonly sequence: number
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
 
 /** What a log begins with: the result of a replay, or the first state of a new actor. */
-export interface LogContents extends Partial<Omit<Replayed, 'kind' | 'endsWithCall'>> {
+export interface LogContents extends Partial<Omit<ReplayedActor, 'kind' | 'endsWithCall'>> {
   readonly state: object
   readonly calls: CallTable
   /** The sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
   readonly sequence: number
   /** Where the restored records are. With `written` and `chain`, the next record may be a delta. */
-  readonly written?: Link
+  readonly written?: ChainLink
 }
 
 export interface ActorLogOptions {
@@ -126,7 +126,7 @@ export interface ActorLogOptions {
   /** A state whose snapshot has at most this size is written whole into each new journal. Default: every state is. */
   readonly smallBytes?: number | undefined
   /** The base by which a delta refers to the end of `last`. Undefined if nothing may build on that link. */
-  readonly baseOf?: (last: Link) => Base | undefined
+  readonly baseOf?: (last: ChainLink) => Base | undefined
   /** Default: every snapshot is made at once. */
   readonly slicing?: Slicing | undefined
   /** Whether a caller is refused for ever, so that its results need not be kept. */
@@ -134,7 +134,7 @@ export interface ActorLogOptions {
   /** Turns the stored references to actors in a patch into usable ones. Without `makeRef`, a patch must not contain any. */
   readonly makeRef?: MakeRef
   /** Called when the next record creates or deletes the actor. Returns that record's tally. */
-  readonly count?: (change: 'created' | 'deleted', log: ActorLog) => Tally | undefined
+  readonly count?: (change: 'created' | 'deleted', log: ActorLog) => ShardTally | undefined
   /** The next owner starts the actor even if nothing is due, unless the actor was passivated. */
   readonly staysAwake?: boolean
   readonly onChange?: OnChange | undefined
@@ -149,11 +149,17 @@ export interface ActorLogOptions {
 /** Called with each change before it is written. `method` is empty if only the task queue changes. */
 export type OnChange = (
   actor: ActorEpoch['actor'],
-  change: Change,
+  change: ActorChange,
   onceDurable: (then: () => void) => void,
 ) => void
 
-const NO_CHANGE: Change = { patches: NO_PATCH, call: undefined, taskQueue: [], method: '', key: undefined }
+const NO_CHANGE: ActorChange = {
+  patches: NO_PATCH,
+  call: undefined,
+  taskQueue: [],
+  method: '',
+  key: undefined,
+}
 const NOTHING = new Uint8Array()
 
 const isDeletion = ([kind]: TaskQueueChange): boolean => kind === 'deleted'
@@ -173,9 +179,9 @@ export class ActorLog implements RecordSource {
   #absence: Absence | undefined
   #existenceChanged = 0
   /** Where the last record is that changed the state or the absence. Until that record is acknowledged, its sequence instead. */
-  #changedAt: Place | number
+  #changedAt: BlockPosition | number
   /** Every record carries this tally until record `sequence` is acknowledged. */
-  #tally: { readonly tally: Tally | undefined; readonly sequence: number } | undefined
+  #tally: { readonly tally: ShardTally | undefined; readonly sequence: number } | undefined
   /** The `wakeAt` of the newest record that was taken. */
   #wakeAtWritten: number | undefined
   readonly #options: ActorLogOptions
@@ -187,14 +193,14 @@ export class ActorLog implements RecordSource {
   #changed: number
   #revision = 0
   #durable: number
-  #pending: Pending[] = []
+  #pending: PendingRecord[] = []
   /** The size of the deferred changes in `#pending`. */
   #pendingBytes = 0
   /** The batcher has been asked to write the records up to this sequence. Later ones are deferred [deferred-gets-written]. */
   #requested: number
   /** The sequence of the last record that the batcher has taken. Undefined once that record is acknowledged. */
   #unacknowledged: number | undefined
-  #waiters: Waiter[] = []
+  #waiters: DurabilityWaiter[] = []
   #failure: { readonly error: unknown } | undefined
   /** The journal in which the next delta needs no base. */
   #journal: LogKey | undefined
@@ -257,7 +263,7 @@ export class ActorLog implements RecordSource {
     return this.#endedAt
   }
   /** See {@link Tags.changedAt}. Undefined while the record of the last change is not acknowledged. */
-  get changedAt(): Place | undefined {
+  get changedAt(): BlockPosition | undefined {
     return typeof this.#changedAt === 'number' ? undefined : this.#changedAt
   }
   get isHalted(): boolean {
@@ -309,7 +315,7 @@ export class ActorLog implements RecordSource {
   }
 
   /** Where the acknowledged records of the chain are. Once all records are acknowledged, a replay of these rebuilds the log. */
-  get written(): Link | undefined {
+  get written(): ChainLink | undefined {
     return this.#end.last
   }
   /** See {@link ChainEnd.isSettled}. */
@@ -413,7 +419,7 @@ export class ActorLog implements RecordSource {
    * Replaces the state by its migrated form, in a snapshot of its own. A large state gets a delta instead if there are `patches`,
    * which must lead to the new state, and may be given only if `version` and `init` stay the same.
    */
-  migrate({ state, version, fields, init }: Stored, patches?: Uint8Array): void {
+  migrate({ state, version, fields, init }: StateAndInit, patches?: Uint8Array): void {
     invariant(this.taskQueue.prepared === undefined, '[prepared-state-stays]', this.#options.owner)
     const sequence = this.#sequence + 1
     this.#fields = fields
@@ -460,8 +466,8 @@ export class ActorLog implements RecordSource {
    * throws if nothing may be written any more.
    */
   async vacate(
-    mustGo: (link: Link) => boolean,
-    read: (last: Link, kept: Link) => Promise<readonly Restated[]>,
+    mustGo: (link: ChainLink) => boolean,
+    read: (last: ChainLink, kept: ChainLink) => Promise<readonly Restated[]>,
     check: () => void,
   ): Promise<void> {
     await this.whenDurable(this.#sequence) // Later records begin links only in the current journal.
@@ -582,7 +588,7 @@ export class ActorLog implements RecordSource {
   }
 
   /** The pending changes as deltas whose base is in another journal or epoch. Undefined if a snapshot is needed instead. */
-  #newLink(pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] | undefined {
+  #newLink(pending: readonly PendingRecord[], journal: LogKey): readonly EncodedRecord[] | undefined {
     const { last } = this.#end
     if (last === undefined || this.#isSmall || this.#chain.isTooScatteredWith(linksOf(last).length + 1))
       return undefined
@@ -603,7 +609,7 @@ export class ActorLog implements RecordSource {
    */
   #fromInitial(
     { copy: { state }, tables, tags }: First,
-    pending: readonly Pending[],
+    pending: readonly PendingRecord[],
     journal: LogKey,
   ): readonly EncodedRecord[] | undefined {
     const { life, slicing } = this.#options
@@ -628,7 +634,11 @@ export class ActorLog implements RecordSource {
    * Makes a snapshot of the current state [atomic-log-step]. For a large state, this returns no record and starts to encode in
    * slices. A later `take` returns the finished snapshot.
    */
-  #takeSnapshot(head: RecordHead, pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] {
+  #takeSnapshot(
+    head: RecordHead,
+    pending: readonly PendingRecord[],
+    journal: LogKey,
+  ): readonly EncodedRecord[] {
     this.calls.forget(this.#options.isGone)
     const { slicing } = this.#options
     const isAsleep = this.wakeAt !== undefined
@@ -757,7 +767,7 @@ export class ActorLog implements RecordSource {
     this.#setPending([{ sequence: this.#sequence, kind }])
   }
 
-  #push(item: Pending, deferred = false): void {
+  #push(item: PendingRecord, deferred = false): void {
     if (this.#failure !== undefined) throw this.#failure.error
     const { owner } = this.#options
     invariant(!this.#isHandedOver || item.kind === 'handOver', 'no commit after a hand-over', owner)
@@ -774,7 +784,7 @@ export class ActorLog implements RecordSource {
   }
 
   /** Only deferred changes count in `#pendingBytes`, and `pending` has none. */
-  #setPending(pending: Pending[]): void {
+  #setPending(pending: PendingRecord[]): void {
     this.#pending = pending
     this.#pendingBytes = 0
   }
@@ -785,7 +795,7 @@ export class ActorLog implements RecordSource {
   }
 
   /** Encodes `pending` as deltas. Undefined if a snapshot was requested, or is cheaper by now. */
-  #deltas(pending: readonly Pending[], base?: Base): readonly EncodedRecord[] | undefined {
+  #deltas(pending: readonly PendingRecord[], base?: Base): readonly EncodedRecord[] | undefined {
     // Check a lower bound first. Otherwise a delta with a large array would be encoded only to be dropped.
     const leastBytes = pending.reduce((sum, item) => sum + sizeOf(item), 0)
     if (this.#chain.isTooLongWith(pending.length, leastBytes)) return undefined
@@ -826,7 +836,7 @@ function absenceAtEnd(before: Absence | undefined, wasKept: boolean, keepsName?:
 }
 
 /** For the history: the pending records that a snapshot replaces, including earlier snapshots that were never written. */
-function foldedOf(pending: readonly Pending[]): readonly FoldedChange[] {
+function foldedOf(pending: readonly PendingRecord[]): readonly FoldedChange[] {
   const folded: FoldedChange[] = []
   for (const item of pending.slice(-MAX_FOLDED)) {
     const { sequence, change } = item
@@ -836,7 +846,7 @@ function foldedOf(pending: readonly Pending[]): readonly FoldedChange[] {
   return folded
 }
 
-const sizeOf = ({ change }: Pending): number =>
+const sizeOf = ({ change }: PendingRecord): number =>
   change === undefined ? 0 : change.patches.length + (change.call?.result.length ?? 0)
 
 const recordOf = ({ head, folded, tags }: Snapshot, body: Uint8Array): EncodedRecord => ({

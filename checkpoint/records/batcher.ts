@@ -96,14 +96,14 @@ interface Flushed {
   blocks: number
 }
 
-interface Piece {
+interface BatchedPart {
   readonly part: RecordPart
   /** Set on the last part of the last record of a source. */
   readonly done?: Flushed
 }
 
-interface Sent {
-  readonly pieces: readonly Piece[]
+interface SentBatch {
+  readonly pieces: readonly BatchedPart[]
   readonly bytes: number
   readonly changes: number
   readonly at: number
@@ -115,7 +115,7 @@ interface Sent {
 interface Flight {
   readonly journal: BlockLog
   /** Oldest first. */
-  readonly sent: Sent[]
+  readonly sent: SentBatch[]
   bytes: number
   changes: number
 }
@@ -124,7 +124,7 @@ export class Batcher {
   readonly #options: Required<BatcherOptions>
   readonly #dirty = new Set<RecordSource>()
   /** The pieces that did not fit into the last block. They go first into the next block, which must be in `#restJournal`. */
-  #rest: Piece[] = []
+  #rest: BatchedPart[] = []
   #restJournal: BlockLog | undefined
   /** The blocks in flight in the newest journal. Once that journal has rolled, no block waits for them. */
   #flight: Flight | undefined
@@ -265,7 +265,7 @@ export class Batcher {
     const parts = pieces.map((piece) => piece.part)
     const stamp = this.#options.stamp()
     const block = encodeBlock(parts, stamp)
-    const sent: Sent = { pieces, bytes, changes, at: clock.now(), blockNumber: undefined }
+    const sent: SentBatch = { pieces, bytes, changes, at: clock.now(), blockNumber: undefined }
     if (this.#flight?.journal !== journal) this.#flight = { journal, sent: [], bytes: 0, changes: 0 }
     const flight = this.#flight
     invariant(flight.sent.length < MOST_BLOCKS, '[paced-pipeline]: the blocks in flight are limited')
@@ -286,7 +286,7 @@ export class Batcher {
     )
   }
 
-  #acknowledged(flight: Flight, { pieces, bytes, changes, at }: Sent, blockNumber: number): void {
+  #acknowledged(flight: Flight, { pieces, bytes, changes, at }: SentBatch, blockNumber: number): void {
     const { clock, blockBytes } = this.#options
     flight.bytes -= bytes
     flight.changes -= changes
@@ -308,12 +308,13 @@ export class Batcher {
   }
 
   /** Fills one block: first with parts that were left over, then with records of the actors in their turn. */
-  #gather(journal: BlockLog): readonly Piece[] {
+  #gather(journal: BlockLog): readonly BatchedPart[] {
     const { blockBytes } = this.#options
-    const pieces: Piece[] = []
+    const pieces: BatchedPart[] = []
     let bytes = 0
-    const room = (next: Piece): boolean => pieces.length === 0 || bytes + next.part.bytes.length <= blockBytes
-    const add = (piece: Piece): void => {
+    const room = (next: BatchedPart): boolean =>
+      pieces.length === 0 || bytes + next.part.bytes.length <= blockBytes
+    const add = (piece: BatchedPart): void => {
       pieces.push(piece)
       bytes += piece.part.bytes.length
     }
@@ -356,8 +357,8 @@ export class Batcher {
   }
 }
 
-function piecesOf(source: RecordSource, journal: LogKey): readonly Piece[] {
-  const pieces: Piece[] = []
+function piecesOf(source: RecordSource, journal: LogKey): readonly BatchedPart[] {
+  const pieces: BatchedPart[] = []
   for (const record of source.take(journal)) for (const part of cut(record, PART_BYTES)) pieces.push({ part })
   const last = pieces.pop()?.part
   if (last !== undefined) pieces.push({ part: last, done: { source, sequence: last.sequence, blocks: 1 } })

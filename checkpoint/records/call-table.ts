@@ -71,20 +71,20 @@ export type Lookup =
   | { readonly kind: 'settled'; readonly result: Uint8Array; readonly sequence: number }
 
 /** An encoded result, or a function that encodes it on demand, because few results are ever needed again. */
-type Result = Uint8Array | (() => Uint8Array)
-const bytesOf = (result: Result): Uint8Array => (typeof result === 'function' ? result() : result)
+type LazyResult = Uint8Array | (() => Uint8Array)
+const bytesOf = (result: LazyResult): Uint8Array => (typeof result === 'function' ? result() : result)
 
 /**
  * Payloads are counted in bytes from this size on. A smaller one weighs about as much as its call, and calls are limited anyway.
  */
 export const LARGE_PAYLOAD_BYTES = 8 * 1024
-const largeBytesOf = (result: Result | undefined): number =>
+const largeBytesOf = (result: LazyResult | undefined): number =>
   typeof result === 'object' && result.length >= LARGE_PAYLOAD_BYTES ? result.length : 0
 
-interface Entry {
+interface CallTableEntry {
   readonly n: number
   readonly path: string
-  readonly result: Result
+  readonly result: LazyResult
   readonly sequence: number
 }
 
@@ -97,7 +97,7 @@ interface Caller {
   sent: number
   /** The size of this caller's large results. */
   bytes: number
-  readonly entries: Map<number | string, Entry>
+  readonly entries: Map<number | string, CallTableEntry>
   /** The paths of the nested calls among `entries`, by call number and place. Undefined until the first nested call. */
   places?: Map<number, Map<string, string>>
 }
@@ -227,7 +227,7 @@ export class CallTable {
     return this.#callers.get(caller)?.places?.get(n)?.get(place)
   }
 
-  settle(call: Omit<SettledCall, 'result'> & { readonly result: Result }, sequence: number): void {
+  settle(call: Omit<SettledCall, 'result'> & { readonly result: LazyResult }, sequence: number): void {
     this.raise(call.caller, call.lowWaterMarks)
     const { n, path } = call
     const result = typeof call.result === 'function' ? call.result : kept(call.result)
@@ -290,7 +290,7 @@ export class CallTable {
     return hasErased
   }
 
-  #put(caller: Caller, entry: Entry): void {
+  #put(caller: Caller, entry: CallTableEntry): void {
     const key = entryKey(entry)
     this.#count(caller, key, entry.result)
     caller.entries.set(key, entry)
@@ -301,7 +301,7 @@ export class CallTable {
     caller.entries.delete(key)
   }
 
-  #count(caller: Caller, key: number | string, next: Result | undefined): void {
+  #count(caller: Caller, key: number | string, next: LazyResult | undefined): void {
     const growth = largeBytesOf(next) - (caller.bytes && largeBytesOf(caller.entries.get(key)?.result))
     caller.bytes += growth
     this.#bytes += growth

@@ -67,7 +67,7 @@ type Root = string | (() => string)
  */
 export function checkUser(value: unknown, root: Root, levels = 0, isNew = false): number {
   try {
-    const check = new Check(root, levels, isNew)
+    const check = new ValueChecker(root, levels, isNew)
     check.value(value)
     return check.bytes
   } catch (error) {
@@ -79,7 +79,7 @@ export function checkUser(value: unknown, root: Root, levels = 0, isNew = false)
 /** Whether the object itself can be stored, whatever its members are. */
 export function isOrdinary(value: object): boolean {
   try {
-    new Check('', undefined).value(value)
+    new ValueChecker('', undefined).value(value)
     return true
   } catch {
     return false
@@ -101,7 +101,7 @@ function handleRejections(refused: unknown): void {
   }
 }
 
-class Check {
+class ValueChecker {
   readonly #root: Root
   /** How deep in a state the checked value will be. Undefined: only the value itself is checked, and not its members. */
   readonly #levels: number | undefined

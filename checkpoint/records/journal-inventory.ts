@@ -5,9 +5,9 @@
 // A request names the journal's committed length. An answer never contains anything at or beyond it [read-only-committed].
 
 import { invariant } from '../../mesh/invariant.ts'
-import type { ActorKey, LogKey, RecordedLife, Tally } from '../mesh-types.ts'
+import type { ActorKey, LogKey, RecordedLife, ShardTally } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
-import { type Mark, Marks } from './marks.ts'
+import { JournalMarks, type Mark } from './marks.ts'
 import { type BlockEntry, NEVER, readHeader, type Tags, UnreadableBlock } from './records.ts'
 import type { Throttle } from './slices.ts'
 
@@ -32,7 +32,7 @@ const STEP_BYTES = 4 * 1024 * 1024
 const BLOCK_RECORDS = 4
 
 /** A journal's inventory entry for one incarnation and epoch of an actor, built from block headers alone. */
-export interface Trace extends Omit<Tags, 'tally' | 'changedAt'> {
+export interface InventoryTrace extends Omit<Tags, 'tally' | 'changedAt'> {
   readonly incarnation: number
   readonly epoch: number
   /** The sequence of the last record. */
@@ -45,13 +45,13 @@ export interface Trace extends Omit<Tags, 'tally' | 'changedAt'> {
  * What a journal has of a name. `incarnation`: null if there is no record, or the records are of several incarnations.
  * `onlySnapshot`: the sequence of the only record, if that is a snapshot.
  */
-export type Contents = readonly [incarnation: number | null, onlySnapshot: number | null]
+export type NameInJournal = readonly [incarnation: number | null, onlySnapshot: number | null]
 
-type Header = ReadonlyMap<ActorKey, readonly BlockEntry[]>
-const headers = new WeakMap<Uint8Array, Header>()
+type BlockHeader = ReadonlyMap<ActorKey, readonly BlockEntry[]>
+const headers = new WeakMap<Uint8Array, BlockHeader>()
 
 /** The records of a block by actor. Decoded once, because many actors of a lost host are restored from the same blocks. */
-export function headerOf(block: Uint8Array): Header {
+export function headerOf(block: Uint8Array): BlockHeader {
   const known = headers.get(block)
   if (known !== undefined) return known
   // Map.groupBy would over-allocate each list by 16 slots.
@@ -86,7 +86,7 @@ export class JournalInventory {
   readonly #throttle: Throttle
   readonly #keep: KeepBlock | undefined
   readonly #witness: ((stamp: number) => void) | undefined
-  readonly #marks = new Marks()
+  readonly #marks = new JournalMarks()
   readonly #mayBeDue = new Set<ActorKey>()
   #sorted: readonly ActorKey[] = []
   /** The blocks from `#from` up to, but not including, `#to` have been read. */
@@ -141,8 +141,8 @@ export class JournalInventory {
   }
 
   /** The actor's traces in the blocks read so far, newest first. A record counts only with its last part. */
-  traces(actor: ActorKey, length: number): readonly Trace[] {
-    const traces: Trace[] = []
+  traces(actor: ActorKey, length: number): readonly InventoryTrace[] {
+    const traces: InventoryTrace[] = []
     let last: Mark | undefined
     let blocks: number[] | undefined
     for (const mark of this.#marks.of(actor, length)) {
@@ -176,7 +176,7 @@ export class JournalInventory {
     return [...new Set(this.#marks.of(actor, length).map(({ block }) => block))].reverse()
   }
 
-  contents(actor: ActorKey, length: number): Contents {
+  contents(actor: ActorKey, length: number): NameInJournal {
     const marks = this.#marks.of(actor, length)
     const first = marks.at(-1)
     if (first === undefined || marks.some(({ incarnation }) => incarnation !== first.incarnation))
@@ -188,7 +188,7 @@ export class JournalInventory {
     ]
   }
 
-  tallies(actor: ActorKey, length: number): readonly Tally[] {
+  tallies(actor: ActorKey, length: number): readonly ShardTally[] {
     return this.#marks.of(actor, length).flatMap(({ tally }) => (tally ? [tally] : []))
   }
 

@@ -72,10 +72,10 @@ type AnswerData = readonly [n: number, digest: string, result: Uint8Array, isErr
 /**
  * The entry of one key or session. A line is replaced and never changed, so a snapshot that is made in slices need not copy it.
  */
-type Line = readonly [name: string, until: number, floor: number, answers: readonly AnswerData[]]
+type KeyTableLine = readonly [name: string, until: number, floor: number, answers: readonly AnswerData[]]
 
 /** The entries as a snapshot stores them. */
-export type KeyTableData = readonly Line[]
+export type KeyTableData = readonly KeyTableLine[]
 
 const bytesOf = (answers: readonly AnswerData[] = []): number =>
   answers.reduce((sum, answer) => sum + ANSWER_BYTES + answer[2].length, 0)
@@ -94,7 +94,7 @@ export const keyTableData = list(
 )
 
 export class KeyTable {
-  readonly #lines = new Map<string, Line>()
+  readonly #lines = new Map<string, KeyTableLine>()
   #bytes = 0
   readonly #bytesByOwner = new Map<string, number>()
   #sweptAt = Number.NEGATIVE_INFINITY
@@ -195,7 +195,7 @@ export class KeyTable {
     ])
   }
 
-  #put(name: string, line: Line | undefined): void {
+  #put(name: string, line: KeyTableLine | undefined): void {
     const growth = bytesOf(line?.[3]) - bytesOf(this.#lines.get(name)?.[3])
     if (line === undefined) this.#lines.delete(name)
     else this.#lines.set(name, line)

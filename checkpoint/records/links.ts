@@ -19,7 +19,7 @@ import type { LogKey } from '../mesh-types.ts'
 import type { Restated } from './records.ts'
 
 /** The acknowledged records of a chain in one journal and epoch. */
-export interface Link {
+export interface ChainLink {
   readonly journal: LogKey
   readonly epoch: number
   /** The sequence of the link's last record. `blocks` may have later records, which do not belong to the chain. */
@@ -27,18 +27,18 @@ export interface Link {
   /** The numbers of the blocks with the link's records, ascending. */
   readonly blocks: readonly number[]
   /** The previous link. Undefined if this link begins with the snapshot. */
-  readonly before: Link | undefined
+  readonly before: ChainLink | undefined
 }
 
 /** The links of the chain that ends with `last`, oldest first. With `after`, only the links after that link. */
-export function linksOf(last: Link | undefined, after?: Link): readonly Link[] {
-  const links: Link[] = []
+export function linksOf(last: ChainLink | undefined, after?: ChainLink): readonly ChainLink[] {
+  const links: ChainLink[] = []
   for (let link = last; link !== undefined && link !== after; link = link.before) links.push(link)
   return links.reverse()
 }
 
 /** A copy of a link that stays as it is while the original grows. Drops the further fields of a subtype. */
-export const copyOf = ({ journal, epoch, sequence, blocks, before }: Link) => ({
+export const copyOf = ({ journal, epoch, sequence, blocks, before }: ChainLink) => ({
   journal,
   epoch,
   sequence,
@@ -55,12 +55,12 @@ export class ChainEnd {
   /** During {@link cutBack}: the tail as it would be without the acknowledgements that came meanwhile. */
   #wholeTail: Restated[] | undefined
 
-  constructor(last?: Link) {
+  constructor(last?: ChainLink) {
     this.#last = last && copyOf(last)
   }
 
   /** The newest link, which grows in place. Undefined until the snapshot is acknowledged. */
-  get last(): Link | undefined {
+  get last(): ChainLink | undefined {
     return this.#last
   }
   /** The deltas after {@link last}. */
@@ -103,8 +103,8 @@ export class ChainEnd {
    * not overlap.
    */
   async cutBack(
-    base: Link,
-    read: (last: Link) => Promise<readonly Restated[]>,
+    base: ChainLink,
+    read: (last: ChainLink) => Promise<readonly Restated[]>,
     then: () => void,
   ): Promise<void> {
     this.#wholeTail = [...this.#tail]

@@ -29,7 +29,7 @@ const offsetOf = (row: number): number => (row % ROWS_PER_CHUNK) * COLUMNS
 const cell = (chunk: Float64Array, at: number): number => must(chunk[at], 'a cell of a row')
 const given = (value: number): number | undefined => (value === NONE ? undefined : value)
 
-export class Marks {
+export class JournalMarks {
   /** An actor's rows form a ring, which can grow at both ends. Each row links to the next older row, the oldest to the newest. */
   readonly #oldest = new Map<ActorKey, number>()
   readonly #chunks: Float64Array[] = []

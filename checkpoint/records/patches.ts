@@ -118,7 +118,7 @@ function patchedEntries(collection: Collection, patch: Patch, owned?: WeakSet<ob
 }
 
 /** A range of the old value, or of something to insert. */
-interface Span<Items> {
+interface PatchSlice<Items> {
   readonly items: Items
   readonly from: number
   readonly to: number
@@ -132,9 +132,9 @@ function spansOf<Items extends { readonly length: number }>(
   old: Items,
   pieces: readonly unknown[],
   isInserted: (piece: unknown) => boolean,
-): readonly Span<Items>[] {
-  const spans: Span<Items>[] = []
-  const kept: Span<Items>[] = []
+): readonly PatchSlice<Items>[] {
+  const spans: PatchSlice<Items>[] = []
+  const kept: PatchSlice<Items>[] = []
   for (let at = 0; at < pieces.length; at++) {
     const piece = pieces[at]
     if (isInserted(piece)) spans.push({ items: piece as Items, from: 0, to: (piece as Items).length })
@@ -199,7 +199,7 @@ function patchList(list: unknown[], patch: Patch, owned?: WeakSet<object>): void
 }
 
 /** `splice` cannot reorder the ranges of `list`, and takes what is inserted as arguments. */
-function canSplice(list: unknown[], spans: readonly Span<unknown[]>[]): boolean {
+function canSplice(list: unknown[], spans: readonly PatchSlice<unknown[]>[]): boolean {
   let end = 0
   for (const { items, from, to } of spans) {
     if (items === list ? from < end : !canSpread(items)) return false
@@ -209,7 +209,7 @@ function canSplice(list: unknown[], spans: readonly Span<unknown[]>[]): boolean 
 }
 
 /** Works from the end of `list`, so that the indexes of the earlier spans stay valid. */
-function spliceInto(list: unknown[], spans: readonly Span<unknown[]>[]): void {
+function spliceInto(list: unknown[], spans: readonly PatchSlice<unknown[]>[]): void {
   let end = list.length
   let inserted: unknown[] = []
   const replaceFrom = (start: number): void => {
@@ -228,7 +228,7 @@ function spliceInto(list: unknown[], spans: readonly Span<unknown[]>[]): void {
   replaceFrom(0)
 }
 
-function rebuild(list: unknown[], spans: readonly Span<unknown[]>[]): void {
+function rebuild(list: unknown[], spans: readonly PatchSlice<unknown[]>[]): void {
   const parts = spans.map(({ items, from, to }) => items.slice(from, to))
   list.length = 0
   for (const part of parts)

@@ -17,10 +17,10 @@ const BYTES = 3
 const CHUNK = 4
 
 /** `bare`: an object without a prototype. */
-type Kind = 'array' | 'object' | 'bare' | 'map' | 'set'
-type Piece =
+type ContainerKind = 'array' | 'object' | 'bare' | 'map' | 'set'
+type ValuePiece =
   | readonly [typeof ITEMS, readonly unknown[]]
-  | readonly [typeof OPEN, Kind]
+  | readonly [typeof OPEN, ContainerKind]
   | readonly [typeof CLOSE]
   | readonly [typeof BYTES, string, number]
   | readonly [typeof CHUNK, Uint8Array]
@@ -50,7 +50,7 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
   let weight = 0
   function* flush(): Generator<Uint8Array, void> {
     if (items.length === 0) return
-    yield encode([ITEMS, items] satisfies Piece)
+    yield encode([ITEMS, items] satisfies ValuePiece)
     items = []
     weight = 0
   }
@@ -69,10 +69,10 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
     }
   }
   function* container(item: object): Generator<Uint8Array, void> {
-    yield encode([OPEN, kindOf(item)] satisfies Piece)
+    yield encode([OPEN, kindOf(item)] satisfies ValuePiece)
     yield* visit(childrenOf(item))
     yield* flush()
-    yield encode([CLOSE] satisfies Piece)
+    yield encode([CLOSE] satisfies ValuePiece)
   }
   yield* visit([value])
   yield* flush()
@@ -80,9 +80,9 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
 
 function* chunks(view: ArrayBufferView, pieceBytes: number): Generator<Uint8Array, void> {
   const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
-  yield encode([BYTES, view.constructor.name, bytes.length] satisfies Piece)
+  yield encode([BYTES, view.constructor.name, bytes.length] satisfies ValuePiece)
   for (let at = 0; at < bytes.length; at += pieceBytes)
-    yield encode([CHUNK, bytes.subarray(at, at + pieceBytes)] satisfies Piece)
+    yield encode([CHUNK, bytes.subarray(at, at + pieceBytes)] satisfies ValuePiece)
 }
 
 /** Rebuilds a value from its pieces, which must arrive in order. */
@@ -104,7 +104,7 @@ export class Builder {
 
   /** Throws if `bytes` are not a result of {@link encodePieces}. */
   add(bytes: Uint8Array): void {
-    const piece = decodeUser(bytes, this.#makeRef) as Piece
+    const piece = decodeUser(bytes, this.#makeRef) as ValuePiece
     if (piece[0] === ITEMS) for (const item of list(anything)(piece[1])) this.#put(item)
     else if (piece[0] === OPEN) {
       const opened = containerOf(piece[1])
@@ -153,7 +153,7 @@ interface Container {
   readonly put: (child: unknown) => void
 }
 
-function containerOf(kind: Kind): Container {
+function containerOf(kind: ContainerKind): Container {
   if (kind === 'array') {
     const value: unknown[] = []
     return { value, put: (child) => void value.push(child) }
@@ -200,7 +200,7 @@ const isDivisible = (value: unknown): value is object =>
 const hasHoles = (list: readonly unknown[]): boolean =>
   list.includes(undefined) && Object.keys(list).length < list.length
 
-function kindOf(value: object): Kind {
+function kindOf(value: object): ContainerKind {
   if (Array.isArray(value)) return 'array'
   if (value instanceof Map) return 'map'
   if (value instanceof Set) return 'set'

@@ -8,7 +8,7 @@
 // cut in the middle of a record ends before it.
 
 import { must } from '../../mesh/invariant.ts'
-import type { ActorKey, CallerId, Tally } from '../mesh-types.ts'
+import type { ActorKey, CallerId, ShardTally } from '../mesh-types.ts'
 import {
   bytes,
   count,
@@ -18,7 +18,7 @@ import {
   number,
   oneOf,
   optional,
-  type Reader,
+  type ShapeReader,
   text,
   tryRead,
   tuple,
@@ -44,7 +44,7 @@ const PREFIX_BYTES = 5
 export const PART_BYTES = 1024 * 1024
 
 /** Reads an item of a tuple that is missing at the end, or null before a later item. */
-const maybe = <Value>(read: Reader<Value>) => optional(nullable(read))
+const maybe = <Value>(read: ShapeReader<Value>) => optional(nullable(read))
 
 /** A `handOver` is a snapshot after which the actor writes nothing more in this epoch. */
 export type RecordKind = 'snapshot' | 'delta' | 'handOver'
@@ -87,9 +87,9 @@ export const isKept = (of: Tagged): boolean =>
 export const isTaken = (of: Tagged): boolean => of !== undefined && (of.absence === undefined || isKept(of))
 
 /** Where a record is: the ordinal of its journal, and the number of its block. */
-export type Place = readonly [ordinal: number, block: number]
+export type BlockPosition = readonly [ordinal: number, block: number]
 /** A place before all records. */
-export const BEGINNING: Place = [0, 0]
+export const BEGINNING: BlockPosition = [0, 0]
 
 /**
  * The record on which a delta builds. Its journal is named by the ordinal, which outlasts the restore of a backup, unlike the
@@ -109,7 +109,7 @@ export interface Tags {
   /** The actor is passivated, and work waits in a section of its task queue, perhaps without a due time (sections.ts). */
   readonly hasWaitingWork?: boolean | undefined
   /** The shard's totals of created and deleted actors, if this actor has just been created or deleted. */
-  readonly tally?: Tally | undefined
+  readonly tally?: ShardTally | undefined
   readonly absence?: Absence | undefined
   /** In a tombstone: when the actor ended, in wall-clock milliseconds. A provisional actor on a kept name repeats that time. */
   readonly endedAt?: number | undefined
@@ -118,7 +118,7 @@ export interface Tags {
   /**
    * Where the actor's state, or its absence, last changed. A feed can skip a record that only repeats it [copies-are-no-changes].
    */
-  readonly changedAt?: Place | undefined
+  readonly changedAt?: BlockPosition | undefined
   /** The record on which a delta builds, if that is not the actor's previous record in the same journal. */
   readonly base?: Base | undefined
 }
@@ -208,7 +208,7 @@ export interface BlockEntry extends RecordHead {
   readonly at: number
 }
 
-/** A {@link BlockEntry} as the header stores it. `kind` is an index into `KINDS`. */
+/** A {@link BlockEntry} as the header stores it. `kind` is an index into `RECORD_KINDS`. */
 type HeaderLine = [
   actor: ActorKey,
   incarnation: number,
@@ -220,15 +220,15 @@ type HeaderLine = [
   length: number,
   note?: Note | null,
   wakeAt?: number | null,
-  tally?: Tally | null,
+  tally?: ShardTally | null,
   hasWaitingWork?: boolean | null,
   absence?: Absence | null,
   endedAt?: number | null,
   isHalted?: boolean | null,
-  changedAt?: Place | null,
+  changedAt?: BlockPosition | null,
   base?: Base | null,
 ]
-const KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
+export const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
 /** Trailing fields without a value are left out: most actors have none of them. */
 export function encodeSnapshot(snapshot: SnapshotBody): Uint8Array {
@@ -291,7 +291,7 @@ export function snapshotOf<State>(
 export function encodeDelta(delta: DeltaBody): Uint8Array {
   const { patches, calls, taskQueue, key, restated, unrecorded, isHandOver, fields } = delta
   const lines = calls.map(
-    ({ caller, n, path, lowWaterMarks: { own, all, confirmed }, result, retryOf }): CallLine => {
+    ({ caller, n, path, lowWaterMarks: { own, all, confirmed }, result, retryOf }): SettledCallLine => {
       if (confirmed) return [caller, n, path, own, all, result, retryOf ?? null, confirmed]
       return retryOf ? [caller, n, path, own, all, result, retryOf] : [caller, n, path, own, all, result]
     },
@@ -306,7 +306,7 @@ export function encodeDelta(delta: DeltaBody): Uint8Array {
   return encode(taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue], about)
 }
 
-type CallLine = [
+type SettledCallLine = [
   caller: CallerId,
   n: number,
   path: string,
@@ -326,7 +326,7 @@ function keyLineOf(key: SettledKey, call: SettledCall | undefined): KeyLine {
 
 type DeltaLine = [
   patches: Uint8Array,
-  calls: CallLine[],
+  calls: SettledCallLine[],
   taskQueue?: readonly TaskQueueChange[],
   key?: KeyLine | null,
   restated?: readonly Restated[],
@@ -408,7 +408,7 @@ const slices = (body: Uint8Array, bytes: number): readonly Uint8Array[] =>
 
 function lineOf(record: RecordPart): HeaderLine {
   const { actor, incarnation, epoch, sequence, kind, part, parts, bytes, note, tags } = record
-  const kindNumber = KINDS.indexOf(kind)
+  const kindNumber = RECORD_KINDS.indexOf(kind)
   const line: HeaderLine = [actor, incarnation, epoch, sequence, kindNumber, part, parts, bytes.length]
   if (tags !== undefined) {
     const { wakeAt = null, tally = null, hasWaitingWork = null, absence = null, endedAt = null } = tags
@@ -451,8 +451,8 @@ export function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Arr
 }
 
 const folded = list(tuple(number, text(), nullable(text())))
-const note: Reader<unknown> = (value) => (typeof value === 'string' ? value : folded(value))
-const kind = where((value) => typeof value === 'number' && value in KINDS, 'a kind of record')
+const note: ShapeReader<unknown> = (value) => (typeof value === 'string' ? value : folded(value))
+const kind = where((value) => typeof value === 'number' && value in RECORD_KINDS, 'a kind of record')
 const headerLines = list(
   tuple<HeaderLine>(
     text(),
@@ -534,7 +534,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
       incarnation,
       epoch,
       sequence,
-      kind: must(KINDS[kind], 'the kind that `headerLines` has checked'),
+      kind: must(RECORD_KINDS[kind], 'the kind that `headerLines` has checked'),
       part,
       parts,
       offset,

@@ -37,12 +37,12 @@ export interface StoredState {
 }
 
 /** All that a release can change when it converts a state. */
-export interface Stored extends StoredState {
+export interface StateAndInit extends StoredState {
   /** The encoded arguments of the actor's constructor, if there are any. */
   readonly init?: Uint8Array | undefined
 }
 
-export interface Replayed extends Stored, Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
+export interface ReplayedActor extends StateAndInit, Pick<Tags, 'absence' | 'endedAt' | 'changedAt'> {
   readonly calls: CallTable
   readonly taskQueue: TaskQueue
   /** Undefined if the actor has no idempotency keys or sessions. */
@@ -65,7 +65,7 @@ export interface Replayed extends Stored, Pick<Tags, 'absence' | 'endedAt' | 'ch
 /**
  * A replayed actor as it is once its prepared change commits. Writes nothing, but changes `actor`, which must not be used again.
  */
-export function asCommitted<Actor extends Pick<Replayed, 'state' | 'taskQueue' | 'absence'>>(
+export function asCommitted<Actor extends Pick<ReplayedActor, 'state' | 'taskQueue' | 'absence'>>(
   actor: Actor,
   makeRef: MakeRef,
 ): Actor {
@@ -83,7 +83,7 @@ export function asCommitted<Actor extends Pick<Replayed, 'state' | 'taskQueue' |
 /** Applying a delta, however small, takes about as long as this many bytes of a large patch. */
 const DELTA_WORK = 1024
 
-interface Whole {
+interface AssembledRecord {
   readonly entry: BlockEntry
   readonly parts: readonly Uint8Array[]
 }
@@ -97,7 +97,7 @@ export const replay = (
   blocks: readonly Uint8Array[],
   makeRef?: MakeRef,
   upTo?: number,
-): Replayed | undefined => atOnce(replaying(life, blocks, makeRef, upTo))
+): ReplayedActor | undefined => atOnce(replaying(life, blocks, makeRef, upTo))
 
 /** {@link replay} in slices of work. */
 export function* replaying(
@@ -105,7 +105,7 @@ export function* replaying(
   blocks: readonly Uint8Array[],
   makeRef?: MakeRef,
   upTo = Number.POSITIVE_INFINITY,
-): Sliced<Replayed | undefined> {
+): Sliced<ReplayedActor | undefined> {
   const [first, ...records] = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo)
   if (first === undefined || first.entry.kind === 'delta') return undefined
   const { parts } = first
@@ -219,8 +219,12 @@ function* unfolded(
 }
 
 /** Goes back from the last wanted record to its snapshot, or as far as `records` reach. Returns that chain, oldest first. */
-function chainIn(records: readonly Whole[], lastEpoch: number, upTo: number): readonly Whole[] {
-  const chain: Whole[] = []
+function chainIn(
+  records: readonly AssembledRecord[],
+  lastEpoch: number,
+  upTo: number,
+): readonly AssembledRecord[] {
+  const chain: AssembledRecord[] = []
   for (const record of records.toReversed()) {
     const { actor, epoch, sequence, kind } = record.entry
     const next = chain.at(-1)?.entry
@@ -252,8 +256,8 @@ const joined = (parts: readonly Uint8Array[]): Uint8Array =>
 /** Decoding the headers of this many blocks takes a millisecond, or some tens if they are crowded. */
 const HEADERS_PER_SLICE = 256
 
-function* wholeRecords(life: ActorEpoch, blocks: readonly Uint8Array[]): Sliced<readonly Whole[]> {
-  const whole: Whole[] = []
+function* wholeRecords(life: ActorEpoch, blocks: readonly Uint8Array[]): Sliced<readonly AssembledRecord[]> {
+  const whole: AssembledRecord[] = []
   let parts: Uint8Array[] = []
   let previous: BlockEntry | undefined
   for (const [n, block] of blocks.entries()) {

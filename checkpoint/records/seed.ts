@@ -31,7 +31,7 @@ export const seed = object<Seed>({
 })
 
 /** A restore has brought the work back, so its further calls may have run before. `long ago`: their keys may have expired. */
-export type Restored = 'lately' | 'long ago'
-export const restored = optional(oneOf<Restored>('lately', 'long ago'))
+export type RestoreAge = 'lately' | 'long ago'
+export const restored = optional(oneOf<RestoreAge>('lately', 'long ago'))
 
 export const afterThrow = (before: Seed): Seed => ({ ...before, throws: (before.throws ?? 0) + 1 })

@@ -25,7 +25,7 @@ export interface StateCopy {
   letGo(): void
 }
 
-class Copy implements StateCopy {
+class SharedStateCopy implements StateCopy {
   state: object
   holders = 0
   /** The containers that this copy may change in place. Undefined: all of them, because there is no other copy. */
@@ -54,15 +54,15 @@ class Copy implements StateCopy {
 }
 
 export class StateCopies {
-  #newest: Copy
+  #newest: SharedStateCopy
   /** Older copies that are held, or can catch up. Undefined if there are none: a host has many idle actors. */
-  #older: Copy[] | undefined
+  #older: SharedStateCopy[] | undefined
   /** The state shares containers with the state that was given to {@link borrowing}, so it never owns all of them. */
   #isBorrowed = false
 
   /** Takes ownership of `state`. */
   constructor(state: object) {
-    this.#newest = new Copy(state)
+    this.#newest = new SharedStateCopy(state)
   }
 
   /** Begins with `state`, but never changes it: patches copy the containers that they change. */
@@ -109,15 +109,15 @@ export class StateCopies {
   }
 
   /** A new copy that shares containers with the newest copy. From now on, neither owns any of those [copy-on-write]. */
-  #share(state: object): Copy {
-    const copy = new Copy(state)
+  #share(state: object): SharedStateCopy {
+    const copy = new SharedStateCopy(state)
     copy.owned = new WeakSet()
     this.#newest.owned = new WeakSet()
     return copy
   }
 
   /** Takes an older copy that nobody holds, and brings it up to date. */
-  #takeFree(): Copy | undefined {
+  #takeFree(): SharedStateCopy | undefined {
     const free = this.#older?.findLast(({ holders, missed }) => holders === 0 && missed !== undefined)
     if (free?.missed === undefined) return undefined
     this.#older?.splice(this.#older.indexOf(free), 1)
@@ -125,7 +125,7 @@ export class StateCopies {
     return free
   }
 
-  #makeNewest(next: Copy): void {
+  #makeNewest(next: SharedStateCopy): void {
     this.#newest.missed = []
     this.#newest.missedBytes = 0
     this.#older ??= []

@@ -23,8 +23,8 @@ import {
   object,
   oneOf,
   optional,
-  type Reader,
   record,
+  type ShapeReader,
   text,
   tuple,
   where,
@@ -36,10 +36,10 @@ import { type SectionChange, Sections, type SectionType } from './sections.ts'
 import { afterThrow, MAX_SEED_ID, type Seed, seed } from './seed.ts'
 
 /** The caller's tracing context, as HTTP headers. */
-type Trace = Readonly<Record<string, string>>
+type TraceContext = Readonly<Record<string, string>>
 
 /** Who first made a call, if that is not the actor with this task queue. A dead letter and its retry carry the origin. */
-export interface Origin {
+export interface CallIssuer {
   /** The actor that made the call. Left out if the app did. */
   readonly from?: ActorKey | undefined
   /** The ID of the alarm, if the call was an alarm. */
@@ -64,21 +64,21 @@ export interface Origin {
 
 /** Optional fields of a send. */
 interface SendExtras {
-  readonly trace?: Trace | undefined
+  readonly trace?: TraceContext | undefined
   /** Left out in the runtime's own sends. */
   readonly seed?: Seed | undefined
   /** How many attempts have failed. */
   readonly failures?: number | undefined
   /** The time of the next attempt, in wall-clock milliseconds. */
   readonly retryAt?: number | undefined
-  readonly origin?: Origin | undefined
+  readonly origin?: CallIssuer | undefined
   /** The version of the target's class for which the arguments are meant. Left out if they are right for every version. */
   readonly version?: number | undefined
 }
 
 /** Optional fields of an alarm. */
 interface AlarmExtras {
-  readonly trace?: Trace | undefined
+  readonly trace?: TraceContext | undefined
   /** The scheduled time before any retry, from which an interval continues. */
   readonly plannedAt?: number | undefined
   /** The ID of the alarm's seed. Left out if it follows from the alarm's ID and time, as for each run of an interval. */
@@ -126,7 +126,7 @@ export interface AlarmEntry extends AlarmExtras {
 }
 
 /** The last checkpoint of a call, from which the call's next run goes on. */
-export interface Progress {
+export interface CallProgress {
   /** How many checkpoints the call has taken. */
   readonly count: number
   /** When the checkpoint was taken, in wall-clock milliseconds. */
@@ -168,7 +168,7 @@ export interface CallEntry {
   readonly until: number
   /** The call runs again only if its caller retries it. */
   readonly isInterrupted: boolean
-  readonly progress: Progress | undefined
+  readonly progress: CallProgress | undefined
 }
 
 /** The task number under which the next run of `call` makes nested calls. That number has to stay open. 0 if there is none. */
@@ -200,7 +200,7 @@ export interface Decision {
 }
 
 /** An actor's supervision state. */
-export interface Health {
+export interface SupervisionState {
   /** How many failed starts, kills and crashes of the host the actor has had in a row. */
   readonly failures: number
   /** Why the actor is halted until an operator restarts it; empty if it is not. */
@@ -212,8 +212,8 @@ export interface Health {
   readonly isSetUp?: boolean | undefined
 }
 
-const HEALTHY: Health = { failures: 0, haltedBy: '', kills: 0, countedCrashes: 0 }
-const health = object<Health>({
+const HEALTHY: SupervisionState = { failures: 0, haltedBy: '', kills: 0, countedCrashes: 0 }
+const health = object<SupervisionState>({
   failures: count,
   haltedBy: text(),
   kills: count,
@@ -222,7 +222,7 @@ const health = object<Health>({
 })
 
 export type TaskQueueChange =
-  | readonly ['health', health: Health]
+  | readonly ['health', health: SupervisionState]
   /** Adds a send, and replaces an earlier send with the same number. */
   | readonly ['send', ...entry: SendLine]
   /** The send's method threw, and will be tried again at the time `at`. */
@@ -237,8 +237,8 @@ export type TaskQueueChange =
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
   /** Adds a call. It replaces a call with the same ID, but keeps that call's progress. Only a snapshot has the last two items. */
-  | readonly ['entered', ...entry: CallLine]
-  | readonly ['checkpoint', id: string, until: number, progress: Progress]
+  | readonly ['entered', ...entry: CallEntryLine]
+  | readonly ['checkpoint', id: string, until: number, progress: CallProgress]
   | readonly ['interrupted', id: string]
   | readonly ['ended', id: string]
   | readonly ['prepared', entry: PreparedEntry]
@@ -251,7 +251,7 @@ export type TaskQueueChange =
   | readonly ['deleted', keepsName?: boolean]
   | SectionChange
 
-type CallLine = readonly [
+type CallEntryLine = readonly [
   id: string,
   n: number,
   key: CallKey | undefined,
@@ -262,7 +262,7 @@ type CallLine = readonly [
   by?: CallId | undefined,
   ofStep?: true | undefined,
   version?: number | undefined,
-  progress?: Progress | undefined,
+  progress?: CallProgress | undefined,
   isInterrupted?: boolean,
 ]
 type SendLine = readonly [
@@ -292,11 +292,11 @@ const name = text()
 const time = where<number>((value) => typeof value === 'number', 'a time')
 const trueIfSet = optional(oneOf(true))
 const trace = optional(record(name, name))
-const origin = object<Origin>({
+const origin = object<CallIssuer>({
   from: optional(text<ActorKey>()),
   alarm: optional(name),
   call: optional(name),
-  job: optional(tuple<NonNullable<Origin['job']>>(name, name, name)),
+  job: optional(tuple<NonNullable<CallIssuer['job']>>(name, name, name)),
   isRequested: optional(flag),
   key: optional(callKey),
   resumes: optional(callId),
@@ -326,8 +326,8 @@ const alarmExtras = optional(
   }),
 )
 const calendar = tuple<[string, string]>(name, name)
-const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
-const progress = object<Progress>({
+const rhythm: ShapeReader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
+const progress = object<CallProgress>({
   count,
   at: time,
   n: number,
@@ -348,7 +348,7 @@ const prepared = object<PreparedEntry>({
   moves: optional(bytes),
 })
 
-const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> } = {
+const CHANGES: { readonly [Kind in TaskQueueChange[0]]: ShapeReader<TaskQueueChange> } = {
   send: tuple(name, number, name, number, name, bytes, bytes, sendExtras),
   threw: tuple(name, number, time, optional(flag)),
   answered: tuple(name, number),
@@ -371,7 +371,7 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: Reader<TaskQueueChange> 
 /** A module adds no kind: it stores its changes under `section`. */
 export const CHANGE_KINDS = Object.keys(CHANGES)
 const anyChange = tuple<TaskQueueChange>(oneOf(...CHANGE_KINDS))
-export const taskQueueChange: Reader<TaskQueueChange> = (value) => CHANGES[anyChange(value)[0]](value)
+export const taskQueueChange: ShapeReader<TaskQueueChange> = (value) => CHANGES[anyChange(value)[0]](value)
 export const taskQueueData = tuple<TaskQueueData>(number, list(taskQueueChange))
 
 /** The optional last item of an encoded entry, left out if no extra is set. */
@@ -390,7 +390,7 @@ export class TaskQueue {
   #last = 0
   #sendBytes = 0
   #alarmBytes = 0
-  #health: Health | undefined
+  #health: SupervisionState | undefined
   // Allocated lazily: most actors have no tasks.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
@@ -435,7 +435,7 @@ export class TaskQueue {
   get last(): number {
     return Math.max(this.#last, this.sections.last)
   }
-  get health(): Health {
+  get health(): SupervisionState {
     return this.#health ?? HEALTHY
   }
   get hasOnlyAlarms(): boolean {

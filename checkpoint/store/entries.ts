@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib'
 
 export const HEADER_BYTES = 20
 
-export interface Entry {
+export interface FileEntry {
   readonly number: number
   readonly payload: Buffer
   readonly end: number
@@ -40,7 +40,7 @@ function endOf(bytes: Buffer, kind: Buffer, offset: number): number | 'cut' | 'b
 }
 
 /** The entry at `offset`, as a view of `bytes`. `cut`: the file ends within the entry. `bad`: a checksum is wrong. */
-export function entryAt(bytes: Buffer, kind: Buffer, offset: number): Entry | 'cut' | 'bad' {
+export function entryAt(bytes: Buffer, kind: Buffer, offset: number): FileEntry | 'cut' | 'bad' {
   const end = endOf(bytes, kind, offset)
   if (typeof end === 'string') return end
   const payload = bytes.subarray(offset + HEADER_BYTES, end)
@@ -52,7 +52,7 @@ export function entryAt(bytes: Buffer, kind: Buffer, offset: number): Entry | 'c
  * All complete entries from `offset` on. Skips damaged bytes between them. It does not search the payload behind a good
  * header, which may hold users' bytes that look like thousands of headers.
  */
-export function* entriesBehind(bytes: Buffer, kind: Buffer, offset: number): Generator<Entry> {
+export function* entriesBehind(bytes: Buffer, kind: Buffer, offset: number): Generator<FileEntry> {
   for (let at = bytes.indexOf(kind, offset); at !== -1; ) {
     const entry = entryAt(bytes, kind, at)
     if (typeof entry === 'object') yield entry

@@ -26,7 +26,6 @@ import { codeOf, DamagedCopyError, InvalidProofError } from './errors.ts'
 import {
   blockOf,
   encodeProof,
-  type Head,
   headAfter,
   headBefore,
   manifestOf,
@@ -35,6 +34,7 @@ import {
   type Signer,
   seamOf,
   signerOf,
+  type TreeHead,
   treeOf,
   verifyProofs,
   withHeader,
@@ -60,7 +60,7 @@ type Options = Readonly<Record<string, unknown>>
 export type Unreadable = ReadonlyMap<LogKey, number>
 
 /** What an open log needs of its corestore. */
-interface Shared {
+interface CorestoreParts {
   readonly gate: RepairGate
   readonly opened: Set<OpenLog>
 }
@@ -68,7 +68,7 @@ interface Shared {
 export class HypercoreLogs {
   /** Every corestore operation goes through this gate. */
   readonly gate = new RepairGate()
-  readonly #shared: Shared = { gate: this.gate, opened: new Set() }
+  readonly #shared: CorestoreParts = { gate: this.gate, opened: new Set() }
   readonly #directory: string
   readonly #options: Options
   #store: Corestore
@@ -361,16 +361,16 @@ export interface NewLog {
 export class OpenLog {
   /** Changes when the corestore is replaced. */
   core: Hypercore
-  readonly #shared: Shared
+  readonly #shared: CorestoreParts
   readonly #signer: Signer | undefined
   readonly #publicKey: Buffer
   readonly #verifier: Verifier
   readonly #settling = new SharedRun(() => this.#settle())
-  #head: Head
+  #head: TreeHead
   /** Blocks that hypercore does not have yet, in its format. */
   readonly #waiting: Buffer[] = []
 
-  constructor(core: Hypercore, shared: Shared, keyPair?: KeyPair) {
+  constructor(core: Hypercore, shared: CorestoreParts, keyPair?: KeyPair) {
     this.core = core
     this.#shared = shared
     shared.opened.add(this)

@@ -37,14 +37,14 @@ export interface Proof {
 }
 
 /** The end of a log, on which the next block builds. */
-export interface Head {
+export interface TreeHead {
   readonly length: number
   readonly roots: readonly TreeNode[]
   /** Null for an empty log. */
   readonly signature: Buffer | null
 }
 
-export interface Writer {
+export interface LogSigner {
   readonly publicKey: Buffer
   readonly verifier: Verifier
 }
@@ -145,14 +145,14 @@ export function verifyProofs(key: Buffer, proofs: readonly Proof[]): void {
 }
 
 /** Throws {@link InvalidProofError} unless the proof names the writer of that log. */
-export function writerOfProof(key: Buffer, { publicKey }: Proof): Writer {
+export function writerOfProof(key: Buffer, { publicKey }: Proof): LogSigner {
   const manifest = manifestOf(publicKey)
   if (!Hypercore.key(manifest).equals(key)) throw new InvalidProofError("its writer is not the log's")
   return { publicKey, verifier: Verifier.fromManifest(manifest) }
 }
 
 /** Verifies a run of proofs that begins at the end of a log. Throws {@link InvalidProofError}. */
-export function headAfter(head: Head, writer: Writer, run: readonly Proof[]): Head {
+export function headAfter(head: TreeHead, writer: LogSigner, run: readonly Proof[]): TreeHead {
   const tree = treeOf(head.roots, head.length)
   let seam = head.signature ?? Buffer.alloc(0)
   for (const { publicKey, roots, blockNumber, stored, signature } of run) {
@@ -170,7 +170,7 @@ export function headAfter(head: Head, writer: Writer, run: readonly Proof[]): He
 }
 
 /** The log before that block, as its proof describes it. {@link headAfter} verifies that, too. */
-export const headBefore = ({ blockNumber, roots, stored }: Proof): Head => ({
+export const headBefore = ({ blockNumber, roots, stored }: Proof): TreeHead => ({
   length: blockNumber,
   roots,
   signature: blockNumber === 0 ? null : seamOf(blockNumber, stored),

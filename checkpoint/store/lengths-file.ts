@@ -31,14 +31,14 @@ const NO_KEY = Buffer.alloc(NAME_BYTES)
 const SYNC_AFTER_MS = 100
 
 /** What a store must have when it opens. */
-export interface Promised {
+export interface PromisedLengths {
   readonly lengths: ReadonlyMap<LogKey, number>
   readonly hardStateVersion: number
   /** False if the file is damaged or missing. Then the store may have promised more. */
   readonly isComplete: boolean
 }
 
-interface Slot {
+interface LengthSlot {
   readonly position: number
   readonly key: Buffer
   written: number
@@ -46,9 +46,9 @@ interface Slot {
 
 export class LengthsFile {
   readonly #file: FileHandle
-  readonly #slots: Map<LogKey, Slot>
+  readonly #slots: Map<LogKey, LengthSlot>
   readonly #free: number[] = []
-  readonly #unsynced = new Set<Slot>()
+  readonly #unsynced = new Set<LengthSlot>()
   /** Records that wait for room, by position [write-awaits-room]. */
   readonly #unwritten = new Map<number, Buffer>()
   readonly #syncing = new SharedRun(() => this.#sync())
@@ -59,7 +59,7 @@ export class LengthsFile {
   /** A sync failed. The operating system reports that only once. */
   #failure: unknown
 
-  private constructor(file: FileHandle, slots: Map<LogKey, Slot>, hardStateVersion: number) {
+  private constructor(file: FileHandle, slots: Map<LogKey, LengthSlot>, hardStateVersion: number) {
     this.#file = file
     this.#slots = slots
     this.#records = slots.size + 1
@@ -73,7 +73,7 @@ export class LengthsFile {
     lengths: ReadonlyMap<LogKey, number>,
     hardStateVersion: number,
   ): Promise<LengthsFile> {
-    const slots = new Map<LogKey, Slot>()
+    const slots = new Map<LogKey, LengthSlot>()
     const records = [record(NO_KEY, lengths.size + 1, hardStateVersion)]
     for (const [log, length] of lengths) {
       const key = Buffer.from(log, 'hex')
@@ -135,7 +135,7 @@ export class LengthsFile {
     await this.#file.close()
   }
 
-  #newSlot(log: LogKey): Slot {
+  #newSlot(log: LogKey): LengthSlot {
     const position = this.#free.pop() ?? this.#records++
     const slot = { position, key: Buffer.from(log, 'hex'), written: 0 }
     this.#slots.set(log, slot)
@@ -186,7 +186,7 @@ export class LengthsFile {
 }
 
 /** Takes all sound records of the file, whatever its content. */
-export async function readPromised(path: string): Promise<Promised> {
+export async function readPromised(path: string): Promise<PromisedLengths> {
   const bytes = (await readIfThere(path)) ?? Buffer.alloc(0)
   const header = recordAt(bytes, 0)
   const [records, hardStateVersion] = header?.numbers ?? [1, 0]

@@ -17,14 +17,14 @@ export type MemoryWrite =
   | { readonly kind: 'drop'; readonly log: LogKey }
 
 /** The store that has a disk open. */
-interface Owner {
+interface DiskOwner {
   readonly inFlight: ReadonlySet<MemoryWrite>
   crash(keepInFlight: boolean): void
 }
 
 type Logs = Map<LogKey, MemoryBlock[]>
 
-export interface Crash {
+export interface DiskCrash {
   /** The power failed: unsynced writes are lost. */
   readonly loseUnsynced: boolean
   /** With `loseUnsynced`: number of the oldest unsynced writes that survive. Default 0. */
@@ -51,11 +51,11 @@ export class MemoryDisk {
   /** Blocks whose bits have flipped. */
   readonly #rotten = new Set<MemoryBlock>()
   /** The store that has the disk open. */
-  #owner: Owner | undefined
+  #owner: DiskOwner | undefined
   #fault: 'none' | 'sync' | 'write' = 'none'
 
   /** Ends the process that has the disk open, if there is one. Its promises never settle. */
-  crash({ loseUnsynced, keepUnsynced = 0, keepWhole = () => false, keepInFlight = false }: Crash): void {
+  crash({ loseUnsynced, keepUnsynced = 0, keepWhole = () => false, keepInFlight = false }: DiskCrash): void {
     this.#owner?.crash(keepInFlight)
     this.#owner = undefined
     if (!loseUnsynced) return
@@ -167,13 +167,13 @@ export class MemoryDisk {
   // The rest is for memory-store.ts.
 
   /** False if another store has the disk open. */
-  own(owner: Owner): boolean {
+  own(owner: DiskOwner): boolean {
     if (this.#owner !== undefined) return false
     this.#owner = owner
     return true
   }
 
-  disown(owner: Owner): void {
+  disown(owner: DiskOwner): void {
     if (this.#owner === owner) this.#owner = undefined
   }
 

@@ -24,7 +24,7 @@ import { replaceFile } from './files.ts'
 import { BLOBS_STAY } from './garbage.ts'
 import { type FoundHardState, HardStateJournal, readHardState } from './hard-state-journal.ts'
 import { HypercoreLogs, isLogKey, type Unreadable } from './hypercore-logs.ts'
-import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
+import { LengthsFile, type PromisedLengths, readPromised } from './lengths-file.ts'
 import { isMarkerDamaged, judgeCopy, writePlace } from './place.ts'
 import { replay } from './replay.ts'
 import { memoryOptions } from './rocks-table.ts'
@@ -75,14 +75,14 @@ interface Loaded {
 export async function openFiles(options: OpeningOptions): Promise<OpenFiles> {
   const opened: Closable[] = []
   try {
-    return await new Opening(await prepareDirectory(options.directory), options, opened).run()
+    return await new StoreOpener(await prepareDirectory(options.directory), options, opened).run()
   } catch (error) {
     for (const each of opened.reverse()) await each.close().catch(() => {})
     throw meaningOf(error, options.directory)
   }
 }
 
-class Opening {
+class StoreOpener {
   readonly #directory: StoreDirectory
   readonly #options: OpeningOptions
   readonly #opened: Closable[]
@@ -236,7 +236,7 @@ class Opening {
   }
 
   /** [open-despite-one-damage]. */
-  #assertKnown({ isComplete }: Promised, damaged: string): void {
+  #assertKnown({ isComplete }: PromisedLengths, damaged: string): void {
     if (!isComplete) throw new StoreDamagedError(`Both ${this.#directory.lengths} and ${damaged} are damaged`)
   }
 
@@ -247,7 +247,7 @@ class Opening {
 }
 
 /** The logs that are not retired, each with the length that was recorded for it. */
-function neededLogs({ logs }: StoreHardState, { lengths }: Promised): Map<LogKey, number> {
+function neededLogs({ logs }: StoreHardState, { lengths }: PromisedLengths): Map<LogKey, number> {
   const keys = [...Object.keys(logs).filter(isLogKey), ...lengths.keys()]
   return new Map(keys.filter((log) => !logs[log]?.retired).map((log) => [log, lengths.get(log) ?? 0]))
 }

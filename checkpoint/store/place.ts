@@ -20,7 +20,7 @@ import { anything, object, text } from '../shapes.ts'
 import { StoreCopiedError } from './errors.ts'
 import { readIfThere, replaceFile } from './files.ts'
 
-interface Place {
+interface StoreLocation {
   readonly store: string
   readonly path: string
   readonly stopped: boolean
@@ -30,15 +30,15 @@ interface Place {
 
 const FILE = 'place.info'
 /** `stopped` is read leniently, so that a bad value cannot disable [no-copy-beside-original]. */
-const content = object<Omit<Place, 'stopped'> & { readonly stopped: unknown }>({
+const content = object<Omit<StoreLocation, 'stopped'> & { readonly stopped: unknown }>({
   store: text(),
   path: text(),
   stopped: anything,
   marker: anything,
 })
 
-export async function writePlace(directory: string, facts: Omit<Place, 'path'>): Promise<void> {
-  const place: Place = { ...facts, path: await realpath(directory) }
+export async function writePlace(directory: string, facts: Omit<StoreLocation, 'path'>): Promise<void> {
+  const place: StoreLocation = { ...facts, path: await realpath(directory) }
   await (await replaceFile(join(directory, FILE), Buffer.from(`${JSON.stringify(place)}\n`))).close()
 }
 
@@ -69,7 +69,7 @@ export async function judgeCopy(directory: string, hardState: StoreHardState): P
 }
 
 /** Undefined if there is no readable file. */
-async function readPlace(directory: string): Promise<Place | undefined> {
+async function readPlace(directory: string): Promise<StoreLocation | undefined> {
   try {
     const place = content(JSON.parse(await readFile(join(directory, FILE), 'utf8')))
     return { ...place, stopped: place.stopped === true }

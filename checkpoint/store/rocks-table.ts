@@ -11,7 +11,7 @@ import { readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import RocksDB from 'rocksdb-native'
 import { StoreClosedError } from './errors.ts'
-import type { Change, Row, SortedTable } from './sorted-table.ts'
+import type { SortedTable, TableChange, TableRow } from './sorted-table.ts'
 
 /** Two of these can be in memory. The default would take as much as ten thousand active actors. */
 const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
@@ -90,9 +90,9 @@ export class RocksTable implements SortedTable {
     })
   }
 
-  async range(from: string, to: string, limit: number, reverse = false): Promise<readonly Row[]> {
+  async range(from: string, to: string, limit: number, reverse = false): Promise<readonly TableRow[]> {
     if (limit === 0) return [] // RocksDB's iterator would never end
-    const rows: Row[] = []
+    const rows: TableRow[] = []
     const range = {
       gte: bytesOf(from),
       lt: bytesOf(to),
@@ -121,7 +121,7 @@ export class RocksTable implements SortedTable {
     return count
   }
 
-  async write(changes: readonly Change[]): Promise<void> {
+  async write(changes: readonly TableChange[]): Promise<void> {
     await this.#use((opened) => {
       opened.link = opened.link.then((before) => writeAfter(opened.db, before, changes))
       return opened.link
@@ -213,7 +213,7 @@ async function lastLink(db: RocksDB): Promise<Buffer | undefined> {
 async function writeAfter(
   db: RocksDB,
   before: Buffer | undefined,
-  changes: readonly Change[],
+  changes: readonly TableChange[],
 ): Promise<Buffer> {
   const batch = db.write({ autoDestroy: true })
   for (const [key, value] of changes) {

@@ -27,7 +27,6 @@ import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './f
 import {
   blockOf,
   encodeProof,
-  type Head,
   headAfter,
   headBefore,
   type Proof,
@@ -37,6 +36,7 @@ import {
   type Signer,
   seamBytes,
   seamOf,
+  type TreeHead,
   treeOf,
   writerOfProof,
 } from './hypercore-proof.ts'
@@ -61,9 +61,9 @@ const PAGE_BYTES = 4096
 const NO_DESCRIPTOR_PAUSE_MS = 100
 
 /** A draft is still being imported, or copied from another place in this store, and is deleted after a crash. */
-type Stage = 'draft' | 'growing' | 'finished'
+type SegmentStage = 'draft' | 'growing' | 'finished'
 
-interface Entry {
+interface SegmentEntry {
   readonly blockNumber: number
   /** Of the block with its seam before it and its signature behind it. */
   readonly start: number
@@ -74,7 +74,7 @@ interface Entry {
   readonly blockCheck: number
 }
 
-type Signed = Entry & Pick<Proof, 'stored' | 'signature'>
+type Signed = SegmentEntry & Pick<Proof, 'stored' | 'signature'>
 
 /** Calls must not overlap. Those that meet damage throw {@link DamagedCopyError}. */
 export class SegmentFile {
@@ -82,15 +82,15 @@ export class SegmentFile {
   /** The number of blocks for which the table has room. */
   readonly capacity: number
   readonly #directory: string
-  #stage: Stage
+  #stage: SegmentStage
   #length: number
   /** The end of the last signature in the file. */
   #bytes: number
   /** Only while the file grows. */
-  #head: Head | undefined
+  #head: TreeHead | undefined
 
   /** Touches no file. `bytes`: the size of a finished one. */
-  constructor(directory: string, log: LogKey, capacity: number, stage: Stage, bytes?: number) {
+  constructor(directory: string, log: LogKey, capacity: number, stage: SegmentStage, bytes?: number) {
     this.#directory = directory
     this.log = log
     this.capacity = capacity
@@ -118,7 +118,7 @@ export class SegmentFile {
     const end = { draft: '.draft', growing: '', finished: `.${this.#bytes}` }[this.#stage]
     return join(this.#directory, `${this.log}.${this.capacity}${end}`)
   }
-  get stage(): Stage {
+  get stage(): SegmentStage {
     return this.#stage
   }
   get length(): number {
@@ -256,7 +256,7 @@ export class SegmentFile {
   }
 
   /** Verifies a run that follows `before`. Returns its entries, and the pieces that lie from `start` to `end`. */
-  #laidOut(before: Head, run: readonly Proof[]) {
+  #laidOut(before: TreeHead, run: readonly Proof[]) {
     const head = headAfter(before, writerOfProof(Buffer.from(this.log, 'hex'), run[0]!), run)
     const { byteLength } = treeOf(before.roots, before.length)
     const start = this.capacity * ENTRY_BYTES + byteLength + seamBytes(before.length)
@@ -280,7 +280,7 @@ export class SegmentFile {
 
   read(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     let bytes = 0
-    const isLast = ({ blockBytes }: Entry): boolean => {
+    const isLast = ({ blockBytes }: SegmentEntry): boolean => {
       bytes += blockBytes
       return bytes >= maxBytes
     }
@@ -297,7 +297,7 @@ export class SegmentFile {
   async prove(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     if (from >= this.#length) return []
     let bytes = 0
-    const fits = ({ blockNumber, blockBytes }: Entry): boolean => {
+    const fits = ({ blockNumber, blockBytes }: SegmentEntry): boolean => {
       bytes += proofBytes(blockNumber, blockBytes)
       return blockNumber === from || bytes <= maxBytes
     }
@@ -315,7 +315,7 @@ export class SegmentFile {
     })
   }
 
-  async #readHead(file: FileHandle): Promise<Head> {
+  async #readHead(file: FileHandle): Promise<TreeHead> {
     const length = this.#length
     let signature: Buffer | null = null
     for await (const last of this.#signed(file, Math.max(0, length - 1), length, () => true))
@@ -344,11 +344,11 @@ export class SegmentFile {
     file: FileHandle,
     from: number,
     to: number,
-    isWanted: (entry: Entry) => boolean | 'last',
+    isWanted: (entry: SegmentEntry) => boolean | 'last',
   ): AsyncGenerator<Signed> {
     for (let next = from, end = to; next < end; ) {
       const table = await readAt(file, next * ENTRY_BYTES, Math.min(end - next, WINDOW_BLOCKS) * ENTRY_BYTES)
-      const window: Entry[] = []
+      const window: SegmentEntry[] = []
       for (let bytes = 0; next < end && bytes < WINDOW_BYTES; next++) {
         const entry = this.#decode(table.subarray(window.length * ENTRY_BYTES), next)
         if (entry === undefined && window.length === 0) throw new DamagedCopyError(this.log, next)
@@ -375,7 +375,7 @@ export class SegmentFile {
     }
   }
 
-  #encode(into: Buffer, proof: Omit<Proof, 'roots'>, start: number, root: Entry['root']): void {
+  #encode(into: Buffer, proof: Omit<Proof, 'roots'>, start: number, root: SegmentEntry['root']): void {
     const { blockNumber, stored, signature, publicKey } = proof
     into.writeUIntBE(start, AT.start, 6)
     into.writeUInt32BE(stored.byteLength - seamBytes(blockNumber), AT.bytes)
@@ -387,7 +387,7 @@ export class SegmentFile {
   }
 
   /** Undefined if it is cut off, or its checksum is wrong. */
-  #decode(bytes: Buffer, blockNumber: number): Entry | undefined {
+  #decode(bytes: Buffer, blockNumber: number): SegmentEntry | undefined {
     if (bytes.byteLength < ENTRY_BYTES) return undefined
     if (bytes.readUInt32BE(AT.check) !== this.#checkOf(bytes, blockNumber)) return undefined
     const [start, blockBytes] = [bytes.readUIntBE(AT.start, 6), bytes.readUInt32BE(AT.bytes)]
@@ -406,7 +406,7 @@ export class SegmentFile {
     return crc32(entry.subarray(0, AT.check), (Number.parseInt(this.log.slice(0, 8), 16) ^ blockNumber) >>> 0)
   }
 
-  async #rename(stage: Stage): Promise<void> {
+  async #rename(stage: SegmentStage): Promise<void> {
     const before = this.path
     this.#stage = stage
     await untilRoom(() => renameWhenFree(before, this.path))

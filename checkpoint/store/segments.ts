@@ -18,7 +18,7 @@ import { SegmentFile } from './segment-file.ts'
 /** A draft leaves this much of the disk to the writes that calls wait for. */
 const SPARE_BYTES = 16 * 1024 * 1024
 
-type Source = Pick<SegmentFile, 'length' | 'byteLength' | 'prove'>
+type SegmentSource = Pick<SegmentFile, 'length' | 'byteLength' | 'prove'>
 
 export class Segments {
   readonly #directory: string
@@ -58,13 +58,13 @@ export class Segments {
   }
 
   /** False if the disk has no room for the rest of the draft. */
-  async hasRoomFor(log: LogKey, source: Source): Promise<boolean> {
+  async hasRoomFor(log: LogKey, source: SegmentSource): Promise<boolean> {
     const { bavail, bsize } = await statfs(this.#directory)
     return bavail * bsize >= source.byteLength - (this.#drafts.get(log)?.byteLength ?? 0) + SPARE_BYTES
   }
 
   /** Copies the next blocks. Returns the file once it has them all, and has taken the place of `source`. */
-  async copyStep(log: LogKey, source: Source, end: number): Promise<SegmentFile | undefined> {
+  async copyStep(log: LogKey, source: SegmentSource, end: number): Promise<SegmentFile | undefined> {
     const capacity = Math.max(end, source.length)
     if (this.#drafts.get(log)?.capacity !== capacity) {
       await this.discardDraft(log)

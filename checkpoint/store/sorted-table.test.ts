@@ -6,10 +6,10 @@ import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { StoreClosedError } from './errors.ts'
 import { RocksTable } from './rocks-table.ts'
-import { type Change, MemoryTable, type SortedTable } from './sorted-table.ts'
+import { MemoryTable, type SortedTable, type TableChange } from './sorted-table.ts'
 
 const ALL = Number.POSITIVE_INFINITY
-const MANY = Array.from({ length: 1000 }, (_, n): Change => [`k${n}`, Uint8Array.of(n)])
+const MANY = Array.from({ length: 1000 }, (_, n): TableChange => [`k${n}`, Uint8Array.of(n)])
 
 async function stage() {
   const parent = await mkdtemp(join(tmpdir(), 'table-'))

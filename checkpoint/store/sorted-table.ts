@@ -3,18 +3,18 @@
 // The contract: a write is atomic. After a crash, the table has the writes up to some moment, which may be its beginning.
 // The same holds after any damage to its files, or else reading fails. It never lacks a write and has a later one.
 
-export type Row = readonly [key: string, value: Uint8Array]
+export type TableRow = readonly [key: string, value: Uint8Array]
 
 /** Without a value, the key is deleted. */
-export type Change = readonly [key: string, value?: Uint8Array]
+export type TableChange = readonly [key: string, value?: Uint8Array]
 
 export interface SortedTable {
   get(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]>
   /** The first rows with `from` ≤ key < `to`, as `<` compares texts. With `reverse`, the last ones, descending. */
-  range(from: string, to: string, limit: number, reverse?: boolean): Promise<readonly Row[]>
+  range(from: string, to: string, limit: number, reverse?: boolean): Promise<readonly TableRow[]>
   /** Like a range, it shows the table at one moment. It may stop counting at `enough`. */
   count(from: string, to: string, enough?: number): Promise<number>
-  write(changes: readonly Change[]): Promise<void>
+  write(changes: readonly TableChange[]): Promise<void>
   /** Removes deleted rows from the files. */
   purge(): Promise<void>
   /** Deletes everything, also if the table cannot be read any more. */
@@ -42,7 +42,7 @@ export class MemoryTable implements SortedTable {
     return keys.map((key) => this.#rows.get(key))
   }
 
-  async range(from: string, to: string, limit: number, reverse = false): Promise<readonly Row[]> {
+  async range(from: string, to: string, limit: number, reverse = false): Promise<readonly TableRow[]> {
     const [first, end] = this.#between(from, to)
     const keys = reverse
       ? this.#sorted!.slice(Math.max(first, end - limit), end).reverse()
@@ -60,7 +60,7 @@ export class MemoryTable implements SortedTable {
     return [placeOf(this.#sorted, from), placeOf(this.#sorted, to)]
   }
 
-  async write(changes: readonly Change[]): Promise<void> {
+  async write(changes: readonly TableChange[]): Promise<void> {
     this.#sorted = undefined
     for (const [key, value] of changes) {
       if (value === undefined) this.#rows.delete(key)

@@ -4,7 +4,7 @@
 import { withNames } from '../../mesh/peer-names.ts'
 import { LARGEST_PAGE } from '../../node/api/actor-list.ts'
 import type { ActorStatus } from '../../node/api/status.ts'
-import type { CommandSpec, CommonOptions, Run } from '../helpers/command.ts'
+import type { CommandRun, CommandSpec, CommonOptions } from '../helpers/command.ts'
 import { UsageError } from '../helpers/errors.ts'
 import { EXIT } from '../helpers/exit-codes.ts'
 import { type Column, table, wrap } from '../helpers/output.ts'
@@ -75,7 +75,7 @@ export const actorsCommand: CommandSpec = {
   },
 }
 
-async function tableOf(run: Run, actors: readonly ActorStatus[]): Promise<string> {
+async function tableOf(run: CommandRun, actors: readonly ActorStatus[]): Promise<string> {
   const refs = actors.flatMap(({ peer, replicas }) => (peer === null ? replicas : [peer, ...replicas]))
   const nameOf = await peerNames(run, refs)
   const note = ({ cause = '' }: ActorStatus) => withNames(cause, nameOf)

@@ -5,7 +5,7 @@ import type { IndexStatus } from '../../node/api/indexes.ts'
 import type { AnswerOf } from '../../node/ops/control/routes.ts'
 import { ControlError } from '../../node/ops/control/wire.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
-import { argument, type CommandSpec, type CommonOptions, type Run } from '../helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
 import { count, table, wrap } from '../helpers/output.ts'
 import { parseArgument, parseCount, parseDuration } from '../helpers/parse.ts'
 
@@ -64,7 +64,10 @@ export const findCommand: CommandSpec = {
   },
 }
 
-async function untilReady(run: Run, asked: { readonly type: string; readonly index: string }): Promise<void> {
+async function untilReady(
+  run: CommandRun,
+  asked: { readonly type: string; readonly index: string },
+): Promise<void> {
   const { dataDir, json, timeout = WAIT_MS } = run.options<Options>()
   const deadline = performance.now() + timeout
   for (let said = ''; ; ) {

@@ -4,7 +4,7 @@ import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
 import type { IndexStatus } from '../../node/api/indexes.ts'
 import type { ControlClient } from '../../node/ops/control/client.ts'
 import { ControlError } from '../../node/ops/control/wire.ts'
-import type { CommandSpec, CommonOptions, Run } from '../helpers/command.ts'
+import type { CommandRun, CommandSpec, CommonOptions } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
 import { EXIT } from '../helpers/exit-codes.ts'
@@ -62,7 +62,7 @@ export const migrateCommand: CommandSpec = {
   },
 }
 
-async function follow(run: Run, control: ControlClient, type: string): Promise<MigrationStatus> {
+async function follow(run: CommandRun, control: ControlClient, type: string): Promise<MigrationStatus> {
   const { to, json } = run.options<Options>()
   // Only the first request names the version. Otherwise two commands with different versions would take turns for ever.
   for (let said = '', requested = to; ; requested = undefined) {

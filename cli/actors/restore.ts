@@ -6,7 +6,7 @@ import type { Counted, RestoredActors } from '../../node/api/restoring.ts'
 import type { RequestOf } from '../../node/ops/control/routes.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 import { type KeyOptions, keyOf } from '../helpers/archive-text.ts'
-import { argument, type CommandSpec, type Run } from '../helpers/command.ts'
+import { argument, type CommandRun, type CommandSpec } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
 import { EXIT, type ExitCode } from '../helpers/exit-codes.ts'
@@ -25,7 +25,7 @@ interface Options extends KeyOptions {
   readonly yes?: boolean
 }
 
-type Request = Omit<RequestOf<'POST /v1/restore-actors'>, 'id'>
+type RestoreActorsRequest = Omit<RequestOf<'POST /v1/restore-actors'>, 'id'>
 
 /** Between two looks at the progress. */
 const LOOK_MS = 1000
@@ -87,7 +87,7 @@ export const restoreCommand: CommandSpec = {
   },
 }
 
-async function restore(run: Run, request: Request): Promise<ExitCode | undefined> {
+async function restore(run: CommandRun, request: RestoreActorsRequest): Promise<ExitCode | undefined> {
   let { at } = request
   if (!request.dryRun && !run.options<Options>().yes) {
     const plan = await send(run, { ...request, dryRun: true })
@@ -110,7 +110,7 @@ async function restore(run: Run, request: Request): Promise<ExitCode | undefined
   return result.failed.count > 0 || isNone(result) ? EXIT.failed : undefined
 }
 
-async function send(run: Run, request: Request): Promise<RestoredActors> {
+async function send(run: CommandRun, request: RestoreActorsRequest): Promise<RestoredActors> {
   const { dataDir, json } = run.options()
   const control = run.services.control(dataDir)
   const id = randomUUID()
@@ -137,7 +137,7 @@ const iso = (time: number): string => new Date(time).toISOString()
 const isNone = ({ changed, broughtBack, createdSince, unchanged, failed }: RestoredActors): boolean =>
   [changed, broughtBack, createdSince, unchanged, failed].every(({ count }) => count === 0)
 
-function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Request): string {
+function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: RestoreActorsRequest): string {
   const line = <Item>(
     { count, first }: Counted<Item>,
     what: string,

@@ -9,7 +9,7 @@ import {
   lacksText,
   type Progress,
 } from '../../node/api/archive.ts'
-import type { CommonOptions, Run } from './command.ts'
+import type { CommandRun, CommonOptions } from './command.ts'
 import { duration, megabytes, wrap } from './output.ts'
 
 const REWRITE_MS = 200
@@ -21,7 +21,7 @@ export interface KeyOptions extends CommonOptions {
 }
 
 /** The option `key`, if --key-file is given. */
-export function keyOf(run: Run): { readonly key?: string } {
+export function keyOf(run: CommandRun): { readonly key?: string } {
   const file = run.options<KeyOptions>().keyFile
   return file === undefined ? {} : { key: readKey('--key-file', resolve(run.io.cwd, file)) }
 }
@@ -30,14 +30,14 @@ export function keyOf(run: Run): { readonly key?: string } {
  * The same for a command that reads an archive or a backup without a peer. It falls back on the variable of the peers,
  * because a reader without a key would accept a forged archive that is not encrypted.
  */
-export function readerKeyOf(run: Run): { readonly key?: string } {
+export function readerKeyOf(run: CommandRun): { readonly key?: string } {
   const file = run.io.env[KEY_VARIABLE]
   if (file === undefined || run.options<KeyOptions>().keyFile !== undefined) return keyOf(run)
   return { key: readKey(KEY_VARIABLE, resolve(run.io.cwd, file)) }
 }
 
 /** A path becomes absolute. Whatever has a scheme stays as it is, and is checked when it is opened. */
-export const sourceOf = ({ io }: Run, text: string): string =>
+export const sourceOf = ({ io }: CommandRun, text: string): string =>
   /^[a-z][a-z0-9+.-]+:/i.test(text) ? text : resolve(io.cwd, text)
 
 export const iso = (time: number): string => new Date(time).toISOString()
@@ -72,7 +72,7 @@ export function archiveFacts(archive: ArchiveStatus): readonly (readonly [string
 
 /** Shows how far the work is: in one line on a terminal, else now and then on stderr, and not at all with --json. */
 export async function withProgress<Result>(
-  run: Run,
+  run: CommandRun,
   doing: string,
   work: (onProgress: (progress: Progress) => void) => Promise<Result>,
 ): Promise<Result> {

@@ -1,7 +1,7 @@
 // The summary of a chaos run for people.
 
 import type { Spread } from '../../testnet/chaos/measure.ts'
-import { METRICS, type Metric, type Metrics, metricsOf } from '../../testnet/chaos/metrics.ts'
+import { type FaultMetric, type FaultMetrics, METRICS, metricsOf } from '../../testnet/chaos/metrics.ts'
 import type { ChaosSummary, Growth } from '../../testnet/chaos/summary.ts'
 import { count, table } from './output.ts'
 
@@ -52,8 +52,8 @@ const TITLES: Readonly<Record<(typeof METRICS)[number], string>> = {
 }
 
 /** A Markdown table of median / maximum ≤ bound, in milliseconds. */
-export function availabilityTable(title: string, rows: Readonly<Record<string, Metrics>>): string {
-  const cellOf = (metric: Metric | undefined): string => {
+export function availabilityTable(title: string, rows: Readonly<Record<string, FaultMetrics>>): string {
+  const cellOf = (metric: FaultMetric | undefined): string => {
     if (metric === undefined) return ''
     const { median, max, bound } = metric
     return `${median} / ${max}${bound === undefined ? '' : ` ≤ ${bound}`}`

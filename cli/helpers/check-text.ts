@@ -1,6 +1,6 @@
 // The report of `mesh check` for people.
 
-import type { CheckReport, Finding, IndexForecast } from '../../node/modules/release-check/index.ts'
+import type { CheckReport, IndexForecast, ReleaseFinding } from '../../node/modules/release-check/index.ts'
 import { wrap } from './output.ts'
 
 const counted = (count: number, one: string, many = `${one}s`): string =>
@@ -10,7 +10,9 @@ const REPAIR =
   'Correct the release. Or repair a state: "mesh export <type>/<name> > f.jsonl", edit that, and "mesh import --replace <type> f.jsonl".'
 
 /** The heading and the advice for each kind of finding. */
-const WORDS: Readonly<Record<Finding['kind'], (finding: Finding) => readonly [string, string?]>> = {
+const WORDS: Readonly<
+  Record<ReleaseFinding['kind'], (finding: ReleaseFinding) => readonly [string, string?]>
+> = {
   crash: () => ['the release has stopped the check, so the other actors were not tried'],
   layout: () => ['the mesh would refuse a peer with this class'],
   migration: () => ['it is too early for a higher version'],
@@ -37,7 +39,7 @@ const WORDS: Readonly<Record<Finding['kind'], (finding: Finding) => readonly [st
   rollback: () => ['warning: this release cannot simply be rolled back'],
 }
 
-function findingText(finding: Finding): string {
+function findingText(finding: ReleaseFinding): string {
   const { subject, count, examples } = finding
   const [heading, advice] = WORDS[finding.kind](finding)
   return [

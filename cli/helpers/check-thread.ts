@@ -4,7 +4,7 @@
 import { Worker } from 'node:worker_threads'
 import type { ActorKey } from '../../mesh/ids.ts'
 import { entryUrl } from '../../node/entries.ts'
-import type { Outline, Problem, Trial } from '../../node/modules/release-check/index.ts'
+import type { Outline, ReleaseProblem, ReleaseTrial } from '../../node/modules/release-check/index.ts'
 import { ControlError, type WireError } from '../../node/ops/control/wire.ts'
 import { ActorsModuleError } from './errors.ts'
 
@@ -26,15 +26,15 @@ export interface StatesToTry {
 
 export type FromRelease =
   | { readonly t: 'loaded'; readonly outline: Outline }
-  | { readonly t: 'head'; readonly at: number; readonly problems: readonly Problem[] }
+  | { readonly t: 'head'; readonly at: number; readonly problems: readonly ReleaseProblem[] }
   | { readonly t: 'reading' }
   | { readonly t: 'trying'; readonly actor: ActorKey }
-  | { readonly t: 'tried'; readonly trial: Trial }
+  | { readonly t: 'tried'; readonly trial: ReleaseTrial }
   | { readonly t: 'done' }
   | { readonly t: 'failed'; readonly error: WireError }
 
 /** The code of the release has ended its thread, or blocks it. */
-export interface Crash {
+export interface ReleaseCrash {
   /** Undefined if no actor was being tried. */
   readonly actor: ActorKey | undefined
   /** Follows "the release". */
@@ -77,7 +77,7 @@ export class ReleaseThread {
   }
 
   /** Resolves with undefined if all actors were tried. Rejects if the states cannot be read. */
-  try(states: StatesToTry, listener: Listener): Promise<Crash | undefined> {
+  try(states: StatesToTry, listener: Listener): Promise<ReleaseCrash | undefined> {
     this.#worker.postMessage(states)
     return this.#until('done', listener)
   }
@@ -88,8 +88,8 @@ export class ReleaseThread {
     this.#worker.unref()
   }
 
-  #until(last: FromRelease['t'], listener: Listener): Promise<Crash | undefined> {
-    const { promise, resolve, reject } = Promise.withResolvers<Crash | undefined>()
+  #until(last: FromRelease['t'], listener: Listener): Promise<ReleaseCrash | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<ReleaseCrash | undefined>()
     let actor: ActorKey | undefined
     const why = `has not gone on for ${this.#timeoutMs} ms. If it is only slow, raise --timeout`
     const timer = setTimeout(() => resolve({ actor, why }), this.#timeoutMs)

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import type { ExitCode } from './exit-codes.ts'
-import type { Io, Services } from './io.ts'
+import type { CliServices, Io } from './io.ts'
 
 /** Where a testnet in the background lives, unless its commands name another directory. */
 export const TESTNET_DIR = './mesh-testnet'
@@ -27,17 +27,17 @@ export interface CommandSpec {
   /** Adds the command's own options. */
   options?(command: Command): void
   /** Resolves with the exit code; undefined means 0. Errors become one line and a code (errors.ts, exit-codes.ts). */
-  run?(run: Run): Promise<ExitCode | undefined>
+  run?(run: CommandRun): Promise<ExitCode | undefined>
 }
 
 export const nameOf = ({ usage }: CommandSpec): string => usage.split(' ')[0]!
 
 /** One run of a command. */
-export interface Run {
+export interface CommandRun {
   readonly args: readonly (string | readonly string[])[]
   options<Options extends CommonOptions>(): Options
   readonly io: Io
-  readonly services: Services
+  readonly services: CliServices
   /** Prints `value` as JSON with --json, else the text. */
   print(value: unknown, text: () => string): void
 }
@@ -48,7 +48,7 @@ export const collect = (value: string, before: readonly string[] | undefined): r
   value,
 ]
 
-export const argument = (run: Run, index: number): string => {
+export const argument = (run: CommandRun, index: number): string => {
   const value = run.args[index]
   if (typeof value !== 'string') throw new TypeError(`argument ${index} is missing`) // commander checked it
   return value

@@ -1,11 +1,11 @@
 // The question before a command destroys something.
 
-import type { CommonOptions, Run } from './command.ts'
+import type { CommandRun, CommonOptions } from './command.ts'
 import { UsageError } from './errors.ts'
 import { wrap } from './output.ts'
 
 /** `effect` continues "This …". Rejects unless the person agrees, or has given --yes. */
-export async function confirm(run: Run, effect: string): Promise<void> {
+export async function confirm(run: CommandRun, effect: string): Promise<void> {
   const { yes, dataDir } = run.options<CommonOptions & { readonly yes: boolean }>()
   if (yes) return
   await run.services.control(dataDir).send('GET /v1/status') // Without a node, there is nothing to ask about.

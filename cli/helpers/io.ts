@@ -34,7 +34,7 @@ export interface Io {
 }
 
 /** The parts of the package that commands use. Tests replace them. */
-export interface Services {
+export interface CliServices {
   createNode(options: NodeOptions): Promise<MeshNode>
   control(dataDir: string): ControlClient
 }

@@ -10,19 +10,24 @@ import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { quote } from '../../node/peer/shell-quote.ts'
 import { count, facts, shortAddress } from './output.ts'
 
-type Env = Readonly<Record<string, string | undefined>>
+type EnvVariables = Readonly<Record<string, string | undefined>>
 
 const LISTEN_FOR_ALL = '--listen 0.0.0.0:4001'
 
 /** The command that started this program: `npx mesh` or `mesh`. */
-const invocation = (env: Env): string => (env['npm_command'] === 'exec' ? 'npx mesh' : 'mesh')
+const invocation = (env: EnvVariables): string => (env['npm_command'] === 'exec' ? 'npx mesh' : 'mesh')
 
 /**
  * The command that adds a peer, to be typed elsewhere. Other users can see arguments, but not the environment.
  * `dataDir` is for a peer on this machine. One on another machine must listen: else the invited peers would reach each
  * other only through this one, and the mesh would stop with it.
  */
-export function inviteCommandLine(invite: string, env: Env, actors?: string, dataDir?: string): string {
+export function inviteCommandLine(
+  invite: string,
+  env: EnvVariables,
+  actors?: string,
+  dataDir?: string,
+): string {
   const where = dataDir === undefined ? LISTEN_FOR_ALL : `--data-dir ${quote(dataDir)}`
   const command = `${invocation(env)} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
   // Each shell of Windows sets a variable in another way, and only administrators see the arguments of others there.
@@ -48,7 +53,7 @@ export const startingText = ({ dataDir, invite, join }: NodeOptions): string =>
 export interface StartText {
   readonly node: Pick<MeshNode, 'name' | 'peerId' | 'dataDir' | 'status' | 'members'>
   readonly types: readonly string[]
-  readonly env: Env
+  readonly env: EnvVariables
   /** Shows the whole peer ID. */
   readonly isVerbose: boolean
   readonly archive?: ArchiveOptions | undefined

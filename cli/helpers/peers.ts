@@ -2,12 +2,12 @@
 
 import { namesOf } from '../../mesh/peer-names.ts'
 import type { PeerRef } from '../../node/api/status.ts'
-import type { Run } from './command.ts'
+import type { CommandRun } from './command.ts'
 
 export type NameOf = (peer: string) => string
 
 /** Resolves with the names of the peers that the node knows, and of `others`. */
-export async function peerNames(run: Run, others: readonly PeerRef[] = []): Promise<NameOf> {
+export async function peerNames(run: CommandRun, others: readonly PeerRef[] = []): Promise<NameOf> {
   const { dataDir, verbose } = run.options()
   const members = await run.services.control(dataDir).send('GET /v1/members')
   const nameOf = namesOf([...others, ...members].map(({ peerId, name }) => ({ peer: peerId, name })))

@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
 import { PACKAGE_ROOT } from '../../node/entries.ts'
-import type { CommandSpec, CommonOptions, Run } from './command.ts'
+import type { CommandRun, CommandSpec, CommonOptions } from './command.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
-import type { Io, Services } from './io.ts'
+import type { CliServices, Io } from './io.ts'
 import { overview } from './overview.ts'
 import { refuseUnknownCommand } from './unknown-command.ts'
 
@@ -13,7 +13,7 @@ import { refuseUnknownCommand } from './unknown-command.ts'
 export async function parseAndRun(
   argv: readonly string[],
   specs: readonly CommandSpec[],
-  { io, services, dataDir }: { readonly io: Io; readonly services: Services; readonly dataDir: string },
+  { io, services, dataDir }: { readonly io: Io; readonly services: CliServices; readonly dataDir: string },
 ): Promise<ExitCode> {
   const words = argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv]
   refuseUnknownCommand(words, specs)
@@ -24,7 +24,7 @@ export async function parseAndRun(
     addCommand(program, spec, dataDir, async (spec, command) => {
       const given = { ...command.opts<CommonOptions>(), ...givenBefore(command) }
       const options = <Options>() => given as Options
-      const print: Run['print'] = (value, text) =>
+      const print: CommandRun['print'] = (value, text) =>
         io.out(given.json ? `${JSON.stringify(value, null, 2)}\n` : text())
       exitCode = (await spec.run?.({ args: command.processedArgs, options, io, services, print })) ?? EXIT.ok
     })

@@ -13,7 +13,7 @@ const ASIDE = 45
 /** Deeper objects are only counted. */
 const MOST_DEPTH = 6
 
-type Fields = Readonly<Record<string, unknown>>
+type StateFields = Readonly<Record<string, unknown>>
 
 /** `value` is plain JSON. */
 export const valueText = (value: unknown): string =>
@@ -23,7 +23,7 @@ function lines(value: unknown, indent: string, depth: number): string {
   if (typeof value === 'string') return clipped(value, WIDTH - ASIDE - indent.length)
   if (typeof value !== 'object' || value === null) return String(value)
   const isList = Array.isArray(value)
-  const all = Object.entries(value as Fields)
+  const all = Object.entries(value as StateFields)
   const [open, close] = isList ? '[]' : '{}'
   if (all.length === 0) return `${open}${close}`
   if (depth >= MOST_DEPTH) return `${open}… ${sizeOf(all.length, isList)}${close}`
@@ -62,7 +62,7 @@ export function partAt(value: unknown, path: string): unknown {
     const step = quoted === undefined ? (index ?? name!) : (JSON.parse(`"${quoted}"`) as string)
     if (typeof at !== 'object' || at === null || !Object.hasOwn(at, step))
       throw new UsageError(`--path: there is no ${all.replace(/^\./, '')} in ${way || 'the state'}`)
-    at = (at as Fields)[step]
+    at = (at as StateFields)[step]
     way += all
   }
   return at

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { ControlClient } from '../../node/ops/control/client.ts'
 import { FakeNode, startControlServer } from '../../node/ops/control/test-support/fake-node.ts'
-import type { Io, Services } from '../helpers/io.ts'
+import type { CliServices, Io } from '../helpers/io.ts'
 import { run } from '../main.ts'
 
 export interface CliRun {
@@ -29,7 +29,7 @@ export interface CliSetup {
   /** Until then, nobody reads standard output. */
   readonly flushed?: Promise<void>
   readonly cwd?: string
-  readonly createNode?: Services['createNode']
+  readonly createNode?: CliServices['createNode']
 }
 
 export function tempDir(): string {
@@ -70,7 +70,7 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
       exits.push(code)
     },
   }
-  const services: Services = {
+  const services: CliServices = {
     createNode: setup.createNode ?? (() => Promise.reject(new Error('this test has no createNode'))),
     control: (dataDir) => new ControlClient(dataDir),
   }

@@ -8,7 +8,7 @@ import { quote } from '../../node/peer/shell-quote.ts'
 import { BackgroundTestnet, upInBackground } from '../../testnet/background/client.ts'
 import type { BackgroundPeer, BackgroundStatus } from '../../testnet/background/wire.ts'
 import { DEMO_ACTORS } from '../../testnet/testnet.ts'
-import { type CommandSpec, type CommonOptions, type Run, TESTNET_DIR } from '../helpers/command.ts'
+import { type CommandRun, type CommandSpec, type CommonOptions, TESTNET_DIR } from '../helpers/command.ts'
 import { EXIT } from '../helpers/exit-codes.ts'
 import { loadActors } from '../helpers/load-actors.ts'
 import { loadGateway, pageFolder } from '../helpers/load-gateway.ts'
@@ -20,7 +20,7 @@ interface Options extends CommonOptions {
   readonly dir?: string
 }
 
-interface UpOptions extends Options {
+interface UpCommandOptions extends Options {
   readonly peers: number
   readonly actors?: string
   readonly http?: number
@@ -30,10 +30,10 @@ interface UpOptions extends Options {
 export const dirOption = (command: Command): Command =>
   command.option('--dir <dir>', `the testnet's directory; also MESH_TESTNET_DIR (default: "${TESTNET_DIR}")`)
 
-export const testnetDir = (run: Run): string =>
+export const testnetDir = (run: CommandRun): string =>
   resolve(run.io.cwd, run.options<Options>().dir ?? (run.io.env['MESH_TESTNET_DIR'] || TESTNET_DIR))
 
-export const testnetOf = (run: Run): BackgroundTestnet => new BackgroundTestnet(testnetDir(run))
+export const testnetOf = (run: CommandRun): BackgroundTestnet => new BackgroundTestnet(testnetDir(run))
 
 export const upCommand: CommandSpec = {
   usage: 'up',
@@ -54,9 +54,9 @@ export const upCommand: CommandSpec = {
       .option('--page <folder>', 'serve these files there, too')
   },
   async run(run) {
-    const { peers, actors, http } = run.options<UpOptions>()
+    const { peers, actors, http } = run.options<UpCommandOptions>()
     const dir = testnetDir(run)
-    const page = pageFolder(run.options<UpOptions>(), dir, run.io.cwd)
+    const page = pageFolder(run.options<UpCommandOptions>(), dir, run.io.cwd)
     const app = actors === undefined ? undefined : await loadActors(actors, run.io.cwd) // reports errors in the module here
     if (http !== undefined) await loadGateway(String(http), app, page) // and those of its gateway
     warnIfCrowded(run.io, peers)

@@ -27,7 +27,7 @@ interface Options extends CommonOptions {
   readonly lines: number
 }
 
-interface Line {
+interface PeerLogLine {
   readonly peer: number
   /** Wall-clock milliseconds. A line without a time has that of the line before. */
   readonly time: number
@@ -52,8 +52,8 @@ export const logsCommand: CommandSpec = {
     const unknown = wanted.find((peer) => peer >= peers)
     if (unknown !== undefined)
       throw new UsageError(`there is no peer ${unknown} in this testnet: it has ${peers}, from 0`)
-    const tails = wanted.map((peer) => new Tail(peer, peerLog(dir, peer)))
-    const print = (found: readonly Line[]): void => {
+    const tails = wanted.map((peer) => new LogFileTail(peer, peerLog(dir, peer)))
+    const print = (found: readonly PeerLogLine[]): void => {
       for (const line of found.toSorted((a, b) => a.time - b.time))
         run.io.out(json ? `${JSON.stringify(jsonOf(line))}\n` : textOf(line))
     }
@@ -79,7 +79,7 @@ const noTestnet = (dir: string): ControlError =>
   })
 
 /** Reads the lines of a growing file, beginning near its end. */
-class Tail {
+class LogFileTail {
   readonly #peer: number
   readonly #path: string
   #offset: number | undefined
@@ -92,7 +92,7 @@ class Tail {
   }
 
   /** Returns the complete lines since the last call. */
-  read(): readonly Line[] {
+  read(): readonly PeerLogLine[] {
     const size = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0
     const begins = this.#offset === undefined && size > TAIL_BYTES
     this.#offset ??= Math.max(0, size - TAIL_BYTES)
@@ -107,7 +107,7 @@ class Tail {
     return lines.slice(begins ? 1 : 0).map((text) => this.#line(text))
   }
 
-  #line(text: string): Line {
+  #line(text: string): PeerLogLine {
     const entry = entryOf(text)
     if (typeof entry?.['time'] === 'number') this.#time = entry['time']
     return { peer: this.#peer, time: this.#time, text, ...(entry && { entry }) }
@@ -123,9 +123,9 @@ function entryOf(text: string): Readonly<Record<string, unknown>> | undefined {
   }
 }
 
-const jsonOf = ({ peer, text, entry }: Line) => ({ peer, ...(entry ?? { msg: text }) })
+const jsonOf = ({ peer, text, entry }: PeerLogLine) => ({ peer, ...(entry ?? { msg: text }) })
 
-function textOf({ peer, text, entry }: Line): string {
+function textOf({ peer, text, entry }: PeerLogLine): string {
   if (entry === undefined) return `peer-${peer}                     ${printable(text)}\n`
   const { level, time, msg, ...rest } = entry
   const at = new Date(Number(time)).toISOString().slice(11, 23)

@@ -3,17 +3,17 @@
 // A peer that returns is admitted like any peer that has left.
 
 import type { BootId } from '../ids.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import { isGone } from '../registry/access.ts'
 import { keepsAnything } from '../registry/copies.ts'
 import type { Command, RegistryState } from '../registry/types.ts'
 
 export class Absentees {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   /** When this peer, as head, first saw that the boot was over and had no successor. */
   #since: ReadonlyMap<BootId, number> = new Map()
 
-  constructor(parts: Parts) {
+  constructor(parts: MeshParts) {
     this.#parts = parts
   }
 

@@ -10,7 +10,7 @@
 //   the head are moved at once.
 
 import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../ids.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import type { Places } from '../placement/hosts.ts'
 import { chooseMoves } from '../placement/rebalance.ts'
 import type { JournalEntry, MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
@@ -18,7 +18,7 @@ import type { Head } from './head.ts'
 import { hostedShardOf } from './owner-plan.ts'
 import type { RollOut } from './roll-out.ts'
 
-export interface BalancerParts extends Parts {
+export interface BalancerParts extends MeshParts {
   readonly head: Head
   readonly rollOut: RollOut
 }

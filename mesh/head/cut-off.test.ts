@@ -1,11 +1,15 @@
 import { expect, test } from 'vitest'
 import { bootId, peerId } from '../ids.ts'
 import { Reach } from '../membership/reach.ts'
-import type { Verdict } from '../membership/verdict.ts'
+import type { PeerVerdict } from '../membership/verdict.ts'
 import { CutOffHosts } from './cut-off.ts'
 
 /** Whether the head recovers a host that has lacked links to some of its replicas `a` and `b` for `ms`. */
-function isRecovered(unreached: string[], verdicts: Record<string, Partial<Verdict>>, ms = 1000): boolean {
+function isRecovered(
+  unreached: string[],
+  verdicts: Record<string, Partial<PeerVerdict>>,
+  ms = 1000,
+): boolean {
   const boot = bootId(peerId('host'), '1')
   const replicas = [{ peer: 'host', unreached }, { peer: 'a' }, { peer: 'b' }]
   const env = { now: 0 }

@@ -2,7 +2,7 @@
 // reads. If the head reaches those replicas, it recovers the host's shards as if the process had crashed.
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import { majority } from '../quorum.ts'
 import { openJournalsOf } from '../registry/recover.ts'
 import type { JournalEntry, RegistryState } from '../registry/types.ts'
@@ -11,10 +11,10 @@ import type { JournalEntry, RegistryState } from '../registry/types.ts'
 const PATIENCE_MS = 500
 
 export class CutOffHosts {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #since = new Map<BootId, number>()
 
-  constructor(parts: Parts) {
+  constructor(parts: MeshParts) {
     this.#parts = parts
   }
 

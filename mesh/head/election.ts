@@ -4,11 +4,11 @@
 import { type BootId, compareIds, peerOfBoot } from '../ids.ts'
 import type { PeerDescription } from '../membership/types.ts'
 import type { Force } from '../messages.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import type { Candidate } from './candidate.ts'
 import type { Head } from './head.ts'
 
-export interface ElectionParts extends Parts {
+export interface ElectionParts extends MeshParts {
   readonly head: Head
   readonly candidate: Candidate
 }

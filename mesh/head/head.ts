@@ -15,7 +15,7 @@ import { invariant } from '../invariant.ts'
 import type { Pointer, Replica } from '../log-types.ts'
 import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
-import type { Applied, Follower } from '../registry/follower.ts'
+import type { AppliedCommand, Follower } from '../registry/follower.ts'
 import { refusalAtHead } from '../registry/permissions.ts'
 import { MAX_COMMAND_BYTES, sizeOrRefusal } from '../registry/storable.ts'
 import type { Command, IssuedCommand } from '../registry/types.ts'
@@ -27,7 +27,7 @@ export interface HeadDelegate {
   /** Fills in the parts of commands that the head decides. */
   decide(commands: readonly Command[]): readonly Command[]
   /** Committed commands were applied. */
-  applied(applied: readonly Applied[]): void
+  applied(applied: readonly AppliedCommand[]): void
   /** A candidate sealed the log, so another term is coming. */
   sealed(): void
 }
@@ -238,7 +238,7 @@ export class Head {
     return commands
   }
 
-  #refuse(issued: IssuedCommand, refusal: Applied['result'] | 'later'): void {
+  #refuse(issued: IssuedCommand, refusal: AppliedCommand['result'] | 'later'): void {
     this.#queued.delete(`${issued.boot}#${issued.n}`)
     if (refusal !== 'later') this.#answer(issued, refusal, this.#follower.applied - 1)
   }
@@ -263,7 +263,7 @@ export class Head {
     if (!term || length < term.snapshot) return
     const from = term.applied
     const blocks: Uint8Array[] = []
-    const applied: Applied[] = []
+    const applied: AppliedCommand[] = []
     while (term.applied < length) {
       const block = term.blocks.get(term.applied)
       if (!block) break
@@ -283,7 +283,7 @@ export class Head {
     this.flush()
   }
 
-  #answer(issued: IssuedCommand, result: Applied['result'], position: number): void {
+  #answer(issued: IssuedCommand, result: AppliedCommand['result'], position: number): void {
     const term = this.#term
     if (!term) return
     const { key: log, term: number } = term.pointer

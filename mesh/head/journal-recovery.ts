@@ -33,7 +33,7 @@ import type { Force, LogMessage, SealedMessage } from '../messages.ts'
 import { coversAcknowledged, majority, meetsEveryMajority, owing } from '../quorum.ts'
 import type { JournalEnd, JournalEntry } from '../registry/types.ts'
 
-interface Goal extends JournalEnd {
+interface RecoveryGoal extends JournalEnd {
   /** The replica with that length. */
   readonly source: PeerId | undefined
   readonly since: number
@@ -52,7 +52,7 @@ export class JournalRecovery {
   readonly #heardAt = new Map<StoreId, number>()
   readonly #holders = new Set<StoreId>()
   /** The length to repair to, known once enough replicas have sealed. It changes only if no reachable replica has all of it. */
-  #goal: Goal | undefined
+  #goal: RecoveryGoal | undefined
   /** Counts requests, so that each asks another holder: the last one may be dead, or out of reach of the receiver. */
   #asked = 0
   /** When the replicas that have answered were last asked. */
@@ -224,7 +224,7 @@ export class JournalRecovery {
     this.#goal = undefined
   }
 
-  #isRepaired({ length, since }: Goal): boolean {
+  #isRepaired({ length, since }: RecoveryGoal): boolean {
     // If the journal had ended before, one complete copy is enough.
     const need = this.#known === undefined ? this.#enough() : 1
     if (this.#holders.size >= need) return true

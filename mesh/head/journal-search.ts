@@ -18,14 +18,14 @@ export interface SearchInit {
   readonly done: (found: readonly FoundJournal[]) => void
 }
 
-type Copy = JournalCopy & Replica
+type JournalReplica = JournalCopy & Replica
 
 export class JournalSearch {
   readonly #env: Env
   readonly #init: SearchInit
   readonly #found = new Map<LogKey, FoundJournal>()
   /** The longest first. A shorter copy is read only if the longer ones turn out to be damaged. */
-  readonly #unread: Copy[] = []
+  readonly #unread: JournalReplica[] = []
   #reading: LogReading | undefined
 
   constructor(env: Env, init: SearchInit) {

@@ -6,7 +6,7 @@ import { generationOf } from '../generation.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Ballot, ChosenLog, Pointer } from '../log-types.ts'
 import type { LogMessage, RegistryMessage } from '../messages.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import type { RegistryState } from '../registry/types.ts'
 import { Candidate, type CandidateDelegate } from './candidate.ts'
 import { Election } from './election.ts'
@@ -29,7 +29,7 @@ export interface LeadershipDelegate {
 }
 
 export class Leadership {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   readonly #delegate: LeadershipDelegate
   readonly #candidate: Candidate
   readonly #rescue: Rescue
@@ -39,7 +39,7 @@ export class Leadership {
   /** The log whose head was reported last. */
   #reported: LogKey | undefined
 
-  constructor(parts: Parts, delegate: LeadershipDelegate) {
+  constructor(parts: MeshParts, delegate: LeadershipDelegate) {
     const { env, membership, pointers, follower, logs, plan } = parts
     this.#parts = parts
     this.#delegate = delegate

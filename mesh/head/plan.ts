@@ -5,7 +5,7 @@ import type { Env } from '../env.ts'
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { Verdict } from '../membership/verdict.ts'
+import type { PeerVerdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
 import { areSameReplicas, canKeepNow, isAmong, withAbsent } from '../placement/candidates.ts'
 import { chooseRegistryReplicas } from '../placement/registry-replicas.ts'
@@ -155,7 +155,7 @@ export class Plan {
     )
   }
 
-  #link(peer: PeerId): Verdict['link'] {
+  #link(peer: PeerId): PeerVerdict['link'] {
     return this.#membership.verdict(peer).link
   }
 

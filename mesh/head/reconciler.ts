@@ -5,7 +5,7 @@
 
 import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Force, LogMessage } from '../messages.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
 import { isNeeded } from '../registry/apply.ts'
 import { dueErasure, isCompacted } from '../registry/erasure.ts'
@@ -25,7 +25,7 @@ import type { OwnerPlan } from './owner-plan.ts'
 import { Recovery, type WaitingRecovery } from './recovery.ts'
 import { RollOut } from './roll-out.ts'
 
-export interface ReconcilerParts extends Parts {
+export interface ReconcilerParts extends MeshParts {
   readonly head: Head
   readonly candidate: Candidate
 }

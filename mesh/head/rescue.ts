@@ -36,10 +36,10 @@ import { NextLog } from './next-log.ts'
 import type { RescueAccount, RescueResult } from './rescue-result.ts'
 
 /** `at`: when the reply arrived. */
-type Survey = RegistryMessage & { kind: 'surveyed' } & { readonly at: number }
+type SurveyReply = RegistryMessage & { kind: 'surveyed' } & { readonly at: number }
 
 /** A copy of the registry, and the peer that has it. `follower`: the blocks that this peer has applied, which are only in memory. */
-interface Found extends RegistryCopy {
+interface HeldRegistryCopy extends RegistryCopy {
   readonly holder: PeerId
   readonly follower: boolean
 }
@@ -51,11 +51,11 @@ interface RescueRequest {
 
 type State =
   | { readonly kind: 'idle' }
-  | { readonly kind: 'asking'; readonly request: RescueRequest; readonly answers: Map<PeerId, Survey> }
+  | { readonly kind: 'asking'; readonly request: RescueRequest; readonly answers: Map<PeerId, SurveyReply> }
   | {
       readonly kind: 'reading'
       readonly request: RescueRequest
-      readonly answers: ReadonlyMap<PeerId, Survey>
+      readonly answers: ReadonlyMap<PeerId, SurveyReply>
       readonly account: RescueAccount
       /** First the registry, then the journals. */
       readonly reading: LogReading | JournalSearch
@@ -221,7 +221,7 @@ export class Rescue {
   }
 
   /** The reply may refer to a heartbeat from before the survey, so the head may be gone. */
-  #isOldNews({ hearsHead, at }: Survey): boolean {
+  #isOldNews({ hearsHead, at }: SurveyReply): boolean {
     return hearsHead && at - this.#since < this.#env.settings.headTimeoutMs
   }
 
@@ -293,7 +293,7 @@ export class Rescue {
   }
 
   /** The replicas that can take part in a new term. A damaged copy would be repaired by now if another one had its blocks. */
-  #present(answers: ReadonlyMap<PeerId, Survey>, pointer: Pointer): ReadonlySet<StoreId> {
+  #present(answers: ReadonlyMap<PeerId, SurveyReply>, pointer: Pointer): ReadonlySet<StoreId> {
     const all = [{ store: this.#env.store, damaged: this.#isDamaged() }, ...answers.values()]
     const here = new Set(all.flatMap(({ store, damaged }) => (damaged ? [] : store)))
     return new Set(pointer.replicas.flatMap(({ store }) => (here.has(store) ? store : [])))
@@ -306,22 +306,25 @@ export class Rescue {
   }
 
   /** The longest copy of the newest term. A log that only a candidate wrote also has everything that was committed before it. */
-  #best(answers: ReadonlyMap<PeerId, Survey>): Found | undefined {
+  #best(answers: ReadonlyMap<PeerId, SurveyReply>): HeldRegistryCopy | undefined {
     const { self } = this.#env
     const pointer = this.#pointers.current!
-    const own: Found[] = this.#stored().map((copy) => ({ ...copy, holder: self, follower: false }))
+    const own: HeldRegistryCopy[] = this.#stored().map((copy) => ({ ...copy, holder: self, follower: false }))
     const { applied } = this.#follower
     if (this.#follower.stateTerm === pointer.term)
       own.push({ log: pointer.key, term: pointer.term, length: applied, holder: self, follower: true })
     const others = [...answers].flatMap(([holder, { copies }]) =>
       copies.map((copy) => ({ ...copy, holder, follower: false })),
     )
-    const newer = (a: Found, b: Found) => a.term - b.term || a.length - b.length
-    const counts = ({ holder, log, term }: Found) =>
+    const newer = (a: HeldRegistryCopy, b: HeldRegistryCopy) => a.term - b.term || a.length - b.length
+    const counts = ({ holder, log, term }: HeldRegistryCopy) =>
       (term !== pointer.term || log === pointer.key) && !this.#parts.has(`${holder} ${log}`) // [rescue-from-complete-copy]
     return [...own, ...others]
       .filter(counts)
-      .reduce<Found | undefined>((best, copy) => (best && newer(best, copy) >= 0 ? best : copy), undefined)
+      .reduce<HeldRegistryCopy | undefined>(
+        (best, copy) => (best && newer(best, copy) >= 0 ? best : copy),
+        undefined,
+      )
   }
 
   /** Registry logs with blocks in this store. */
@@ -345,9 +348,9 @@ export class Rescue {
 
   #read(
     request: RescueRequest,
-    answers: ReadonlyMap<PeerId, Survey>,
+    answers: ReadonlyMap<PeerId, SurveyReply>,
     account: RescueAccount,
-    { log, length, holder, follower }: Found,
+    { log, length, holder, follower }: HeldRegistryCopy,
   ): void {
     const failed = () => {
       this.#parts.add(`${holder} ${log}`) // [rescue-from-complete-copy]
@@ -376,7 +379,7 @@ export class Rescue {
 
   #search(
     request: RescueRequest,
-    answers: ReadonlyMap<PeerId, Survey>,
+    answers: ReadonlyMap<PeerId, SurveyReply>,
     account: RescueAccount,
     table: RegistryTable,
   ): void {

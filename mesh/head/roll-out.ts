@@ -8,18 +8,18 @@
 //   that may be its replacement, or is lost. Open journals and the registry never wait: they need a majority to go on.
 
 import { type PeerId, peerOfBoot } from '../ids.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import type { PeerEntry, RegistryState } from '../registry/types.ts'
 
 const stepOf = ({ boot, leaving }: PeerEntry): string => `${leaving ? 'stop' : 'return'} ${boot}`
 
 export class RollOut {
-  readonly #parts: Parts
+  readonly #parts: MeshParts
   /** The time of each peer's last stop or return. It is taken once, so that a flapping peer prolongs no wait. */
   #steps: ReadonlyMap<string, number> = new Map()
   #lastHostStepAt = Number.NEGATIVE_INFINITY
 
-  constructor(parts: Parts) {
+  constructor(parts: MeshParts) {
     this.#parts = parts
   }
 

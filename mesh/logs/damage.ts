@@ -11,7 +11,7 @@
 
 import { type BootId, type LogKey, peerOfBoot } from '../ids.ts'
 import type { DamagedCopy, Replica } from '../log-types.ts'
-import type { Parts } from '../parts.ts'
+import type { MeshParts } from '../parts.ts'
 import { formerLength, type KeptLog, soundLength } from './kept-logs.ts'
 import type { Repairs } from './repairs.ts'
 
@@ -24,14 +24,14 @@ export interface DamageDelegate {
   changed(): void
 }
 
-export class Damage {
-  readonly #parts: Parts
+export class DamagedCopies {
+  readonly #parts: MeshParts
   readonly #repairs: Repairs
   readonly #delegate: DamageDelegate
   #copies: readonly DamagedCopy[] = []
   #checkedAt = Number.NEGATIVE_INFINITY
 
-  constructor(parts: Parts, repairs: Repairs, delegate: DamageDelegate) {
+  constructor(parts: MeshParts, repairs: Repairs, delegate: DamageDelegate) {
     this.#parts = parts
     this.#repairs = repairs
     this.#delegate = delegate

@@ -5,7 +5,7 @@ import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
 import type { LogMessage } from '../messages.ts'
 
-export interface ReadingInit {
+export interface LogReadingInit {
   readonly log: LogKey
   readonly length: number
   /** Its first blocks, if this peer has applied them. */
@@ -23,11 +23,11 @@ export interface ReadingInit {
 
 export class LogReading {
   readonly #env: Env
-  readonly #init: ReadingInit
+  readonly #init: LogReadingInit
   #blocks: readonly Uint8Array[]
   #state: 'looking' | 'fetching' | 'stopped' = 'looking'
 
-  constructor(env: Env, init: ReadingInit) {
+  constructor(env: Env, init: LogReadingInit) {
     this.#env = env
     this.#init = init
     this.#blocks = init.known.slice(0, init.length)

@@ -34,7 +34,7 @@ export interface PromisesDelegate {
   reachesWriter(log: LogKey): boolean
 }
 
-type Held = Partial<Pick<SealedMessage, 'length' | 'hash' | 'owed' | 'filled'>>
+type HeldLog = Partial<Pick<SealedMessage, 'length' | 'hash' | 'owed' | 'filled'>>
 
 export class Promises {
   readonly #env: Env
@@ -81,7 +81,7 @@ export class Promises {
       return this.#nack(from, message, promised)
     this.#promise(log, message.ballot, undefined, ({ seal, accepted }) => {
       if (!seal) return
-      const answer = (held: Held) =>
+      const answer = (held: HeldLog) =>
         env.send(from, {
           kind: 'sealed',
           log: message.log,
@@ -100,7 +100,7 @@ export class Promises {
    * How the copy differs from its seal: a repair has added blocks [seal-reply-is-stable], or some are lost
    * [seal-counts-owed-blocks].
    */
-  #withHeld(log: KeptLog, sealed: number, then: (held: Held) => void): void {
+  #withHeld(log: KeptLog, sealed: number, then: (held: HeldLog) => void): void {
     const { key, class: logClass, owed } = log.hardState
     const before = this.#heldLength(log)
     const isFilled = logClass !== 'registry' && before > sealed

@@ -54,7 +54,7 @@ export interface WriterDelegate {
   replicaLost?(replica: Replica): void
 }
 
-interface Progress {
+interface ReplicaProgress {
   readonly replica: Replica
   /** Acknowledged length; -1 before the first answer. */
   acknowledged: number
@@ -82,7 +82,7 @@ export class LogWriter {
   readonly #env: Env
   readonly #delegate: WriterDelegate
   readonly #pointer: Pointer | undefined
-  readonly #progress: Progress[]
+  readonly #progress: ReplicaProgress[]
   #length: number
   #appending = 0
   #bytes = 0
@@ -90,12 +90,12 @@ export class LogWriter {
   #done = false
   /** The log's length when the replicas were last compared with it. */
   #compared = { at: Number.NEGATIVE_INFINITY, length: 0 }
-  #behind: readonly Progress[] = []
+  #behind: readonly ReplicaProgress[] = []
   #round = 0
   /** When the open round goes to all replicas that have not answered it. */
   #roundDueAt = 0
   /** The replicas whose answers decided the last round. */
-  #quorum: readonly Progress[] | undefined
+  #quorum: readonly ReplicaProgress[] | undefined
   #roundWaiting: (() => void)[] = []
   #nextRoundWaiting: (() => void)[] = []
 
@@ -245,7 +245,7 @@ export class LogWriter {
   tick(): void {
     if (this.#done) return
     const { now, settings } = this.#env
-    const lacks = ({ lost, acknowledged }: Progress) =>
+    const lacks = ({ lost, acknowledged }: ReplicaProgress) =>
       lost || Math.max(0, acknowledged) < this.#compared.length
     // One that will pass the next comparison counts at once, because a rolling restart waits for it.
     this.#behind = this.#behind.filter(lacks)
@@ -274,7 +274,7 @@ export class LogWriter {
   }
 
   /** Sends the replica its missing blocks, or asks for its length if none is known to be missing. */
-  #ask(progress: Progress): void {
+  #ask(progress: ReplicaProgress): void {
     if (this.#done || progress.lost || !this.#env.reaches(progress.replica.peer)) return
     const own = progress.replica.store === this.#env.store
     if (own || progress.acknowledged < 0 || progress.sent >= this.#length)
@@ -291,7 +291,7 @@ export class LogWriter {
     })
   }
 
-  #send(progress: Progress, from: number, proofs: readonly Uint8Array[]): void {
+  #send(progress: ReplicaProgress, from: number, proofs: readonly Uint8Array[]): void {
     progress.askedAt = this.#env.now
     progress.sent = Math.max(progress.sent, from + proofs.length)
     const pointer = this.#pointer && !progress.informed ? { pointer: this.#pointer } : {}
@@ -309,7 +309,7 @@ export class LogWriter {
     })
   }
 
-  #acknowledged(progress: Progress, length: number): void {
+  #acknowledged(progress: ReplicaProgress, length: number): void {
     const { now } = this.#env
     const isStalled = length <= progress.acknowledged && progress.acknowledged < progress.sent
     progress.stall = isStalled ? { from: progress.stall?.from ?? now, to: now } : undefined
@@ -347,7 +347,10 @@ export class LogWriter {
     this.#sendRound(quorum, 0) // [confirm-widens]
   }
 
-  #sendRound(to: readonly Progress[] = this.#progress, patienceMs = this.#env.settings.resendMs): void {
+  #sendRound(
+    to: readonly ReplicaProgress[] = this.#progress,
+    patienceMs = this.#env.settings.resendMs,
+  ): void {
     this.#roundDueAt = this.#env.now + patienceMs
     for (const { replica, confirmedRound, lost } of to)
       if (confirmedRound < this.#round && !lost)
@@ -359,7 +362,7 @@ export class LogWriter {
         })
   }
 
-  #confirmed(progress: Progress, round: number): void {
+  #confirmed(progress: ReplicaProgress, round: number): void {
     progress.confirmedRound = Math.max(progress.confirmedRound, round)
     if (this.#roundWaiting.length === 0) return
     const answers = this.#progress.filter((each) => each.confirmedRound >= this.#round)
@@ -372,7 +375,7 @@ export class LogWriter {
     for (const then of waiting) then()
   }
 
-  #progressOf(store: StoreId): Progress | undefined {
+  #progressOf(store: StoreId): ReplicaProgress | undefined {
     return this.#progress.find((progress) => progress.replica.store === store)
   }
 }

@@ -29,18 +29,18 @@ const REVIEW_MS = 1000
 
 const RANK: Readonly<Record<ClockReading['standing'], number>> = { wrong: 0, new: 1, used: 2 }
 
-interface Vote {
+interface ClockVote {
   readonly offset: number
   readonly standing: ClockReading['standing']
 }
 
 const isStep = (a: number, b: number): boolean => Math.abs(a - b) >= STEP_MS
 
-const supportOf = ({ offset }: Vote, votes: readonly Vote[], toleranceMs: number): number =>
+const supportOf = ({ offset }: ClockVote, votes: readonly ClockVote[], toleranceMs: number): number =>
   votes.filter((other) => Math.abs(other.offset - offset) < toleranceMs).length
 
 /** [majority-sets-time]. The offset of the mesh's time; undefined if the own clock agrees with it. */
-function outvoted(own: Vote, others: readonly Vote[]): number | undefined {
+function outvoted(own: ClockVote, others: readonly ClockVote[]): number | undefined {
   const votes = [own, ...others]
   const toleranceMs = own.standing === 'wrong' ? TOLERANCE_MS / 2 : TOLERANCE_MS
   if (2 * supportOf(own, votes, toleranceMs) > votes.length) return undefined
@@ -54,7 +54,7 @@ export class Clocks {
   readonly #membership: Pick<Membership, 'get' | 'asks'>
   readonly #changed: () => void
   /** `stale`: from before this machine's clock was set [stepped-clock-has-no-vote]. */
-  readonly #votes = new Map<PeerId, Vote | 'stale'>()
+  readonly #votes = new Map<PeerId, ClockVote | 'stale'>()
   /** The message of each peer whose reading will count: its first view, or the answer to a ping. */
   readonly #views = new Set<PeerId>()
   readonly #pings = new Map<PeerId, { readonly seq: number; readonly at: number }>()

@@ -24,7 +24,7 @@ import {
   REPUBLISH_MS,
   SWEEP_MS,
 } from './settings.ts'
-import type { Table } from './table.ts'
+import type { ViewTable } from './table.ts'
 import { TcpProbes } from './tcp-probes.ts'
 import type {
   Fact,
@@ -34,8 +34,8 @@ import type {
   MembershipMessage,
   MembershipSettings,
 } from './types.ts'
-import { type Verdict, Verdicts } from './verdict.ts'
-import { View } from './view.ts'
+import { type PeerVerdict, Verdicts } from './verdict.ts'
+import { MembershipView } from './view.ts'
 import { ViewExchange } from './view-exchange.ts'
 
 export interface MembershipOptions {
@@ -47,14 +47,14 @@ export interface MembershipOptions {
   /** Uniform in [0, 1). */
   readonly random: RandomNumber
   /** The initial members and connections, including `self`. Default: only `self`. */
-  readonly table?: Table
+  readonly table?: ViewTable
 }
 
 export class Membership {
   readonly #self: PeerId
   readonly #env: MembershipEnv
-  readonly #table: Table
-  readonly #view: View
+  readonly #table: ViewTable
+  readonly #view: MembershipView
   readonly #own: OwnFact
   readonly #links: Links
   readonly #tcpProbes: TcpProbes
@@ -86,7 +86,7 @@ export class Membership {
       ask: (fact: Fact) => this.#prober.start(fact),
     }
     this.#tcpProbes = new TcpProbes(env, busyTimeoutMs, () => this.#table.liveCount)
-    this.#view = new View(self, env, port, this.#tcpProbes, table)
+    this.#view = new MembershipView(self, env, port, this.#tcpProbes, table)
     this.#table = this.#view.table
     this.#own = new OwnFact(env, this.#view)
     this.#exchange = new ViewExchange(env, this.#table)
@@ -125,7 +125,7 @@ export class Membership {
   }
 
   /** The health of a peer, and of this peer's link to it. */
-  verdict(peer: PeerId): Verdict {
+  verdict(peer: PeerId): PeerVerdict {
     return this.#verdicts.of(peer)
   }
 

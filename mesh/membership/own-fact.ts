@@ -6,15 +6,15 @@ import type { MembershipEnv } from './env.ts'
 import { isSane, outrank, renew, sameDescription } from './facts.ts'
 import { MAX_RELAYED, SELF_PUBLISH_GAP_MS } from './settings.ts'
 import type { Fact, PeerDescription, RelayedPeer } from './types.ts'
-import type { View } from './view.ts'
+import type { MembershipView } from './view.ts'
 
 export class OwnFact {
   readonly #env: MembershipEnv
-  readonly #view: View
+  readonly #view: MembershipView
   #publishAt = 0
   #publishedAt = Number.NEGATIVE_INFINITY
 
-  constructor(env: MembershipEnv, view: View) {
+  constructor(env: MembershipEnv, view: MembershipView) {
     this.#env = env
     this.#view = view
   }

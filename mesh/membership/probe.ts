@@ -16,7 +16,7 @@ import type { Links } from './links.ts'
 import { insert, type RandomNumber, sample, shuffle } from './random.ts'
 import { INDIRECT_WAIT, MAX_RELAYS } from './settings.ts'
 import type { Fact } from './types.ts'
-import type { View } from './view.ts'
+import type { MembershipView } from './view.ts'
 
 /** The order in which members are probed: a shuffled round, so that no member waits longer than two rounds. */
 export class Rotation {
@@ -66,7 +66,7 @@ interface Probe {
 }
 
 /** A probe on behalf of another peer. */
-interface Relay {
+interface RelayedProbe {
   readonly requester: PeerId
   readonly seq: number
   readonly target: PeerId
@@ -75,14 +75,14 @@ interface Relay {
 
 export class Prober {
   readonly #env: MembershipEnv
-  readonly #view: View
+  readonly #view: MembershipView
   readonly #links: Links
   /** At most one per target. */
   readonly #probes = new Map<PeerId, Probe>()
-  readonly #relays = new Map<number, Relay>()
+  readonly #relays = new Map<number, RelayedProbe>()
   #seq = 0
 
-  constructor(env: MembershipEnv, view: View, links: Links) {
+  constructor(env: MembershipEnv, view: MembershipView, links: Links) {
     this.#env = env
     this.#view = view
     this.#links = links
@@ -213,7 +213,7 @@ export class Prober {
     }
   }
 
-  #answer(own: number, relay: Relay, ok: boolean): void {
+  #answer(own: number, relay: RelayedProbe, ok: boolean): void {
     this.#relays.delete(own)
     this.#env.send(relay.requester, { kind: 'pingAck', seq: relay.seq, target: relay.target, ok })
   }

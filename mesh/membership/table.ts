@@ -5,18 +5,18 @@ import { isLive } from './facts.ts'
 import { MAX_MEMBERS } from './settings.ts'
 import type { Fact, Member } from './types.ts'
 
-interface Entry {
+interface MemberTableEntry {
   readonly fact: Fact
   /** The fact in its public form. */
   readonly member: Member
 }
 
 /** What a view needs of its table: the simulator has one whose unchanged entries are shared between peers. */
-export type Table = Pick<MemberTable, keyof MemberTable>
+export type ViewTable = Pick<MemberTable, keyof MemberTable>
 
 export class MemberTable {
   readonly #self: PeerId
-  readonly #entries = new Map<PeerId, Entry>()
+  readonly #entries = new Map<PeerId, MemberTableEntry>()
   readonly #connections = new Map<PeerId, BootId>()
   #order: readonly PeerId[] | undefined
   #members: readonly Member[] | undefined

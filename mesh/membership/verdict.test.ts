@@ -5,7 +5,7 @@ import { MembershipEnv } from './env.ts'
 import type { Links } from './links.ts'
 import type { Reach } from './reach.ts'
 import { Verdicts } from './verdict.ts'
-import type { View } from './view.ts'
+import type { MembershipView } from './view.ts'
 
 test('a slow link that is needed stays good while a lossy one works for a moment', () => {
   const [self, far] = [peerId('self'), peerId('far')]
@@ -14,7 +14,7 @@ test('a slow link that is needed stays good while a lossy one works for a moment
   const reach = { lacksLinks: true, isCutOff: () => false, areApart: () => true }
   const verdicts = new Verdicts(
     env,
-    { self: { peer: self }, table } as unknown as View,
+    { self: { peer: self }, table } as unknown as MembershipView,
     { isSlow: () => true } as unknown as Links,
     () => reach as unknown as Reach,
   )

@@ -7,9 +7,9 @@ import { isLive } from './facts.ts'
 import type { Links } from './links.ts'
 import type { Reach } from './reach.ts'
 import type { Member } from './types.ts'
-import type { View } from './view.ts'
+import type { MembershipView } from './view.ts'
 
-type Health = 'good' | 'degraded' | 'down'
+type HealthLevel = 'good' | 'degraded' | 'down'
 
 /**
  * - `unknown`: this peer has not heard of it.
@@ -18,18 +18,18 @@ type Health = 'good' | 'degraded' | 'down'
  * - `exited`: its port refused a connection, which proves that the process has ended.
  * - `left`: it said so, or was expelled.
  */
-type Cause = 'unknown' | 'silent' | 'dead' | 'exited' | 'left'
+type DownCause = 'unknown' | 'silent' | 'dead' | 'exited' | 'left'
 
-export interface Verdict {
+export interface PeerVerdict {
   /** `degraded`: it runs, but is cut off from most peers, so it should neither own shards nor lead. */
-  readonly peer: Health
+  readonly peer: HealthLevel
   /**
    * `degraded`: the last ping is unanswered, or the link was bad within the hold-down time. Use it only for lack of a
    * better one. `down`: the peer is down, there is no connection, or either end reports the link as bad.
    */
-  readonly link: Health
+  readonly link: HealthLevel
   /** Why the peer is down; undefined if it is not. */
-  readonly cause: Cause | undefined
+  readonly cause: DownCause | undefined
   /** The boot that was judged: the newest one known here. */
   readonly boot: BootId | undefined
   /** Monotonic time at which the peer last started, was suspected, refuted that, or went down. */
@@ -38,7 +38,7 @@ export interface Verdict {
   readonly isStable: boolean
 }
 
-const UNKNOWN: Verdict = {
+const UNKNOWN: PeerVerdict = {
   peer: 'down',
   link: 'down',
   cause: 'unknown',
@@ -49,19 +49,19 @@ const UNKNOWN: Verdict = {
 
 export class Verdicts {
   readonly #env: MembershipEnv
-  readonly #view: View
+  readonly #view: MembershipView
   readonly #links: Links
   readonly #reach: () => Reach
   #lackedLinksAt = Number.NEGATIVE_INFINITY
 
-  constructor(env: MembershipEnv, view: View, links: Links, reach: () => Reach) {
+  constructor(env: MembershipEnv, view: MembershipView, links: Links, reach: () => Reach) {
     this.#env = env
     this.#view = view
     this.#links = links
     this.#reach = reach
   }
 
-  of(id: PeerId): Verdict {
+  of(id: PeerId): PeerVerdict {
     const member = this.#view.table.get(id)
     if (!member) return UNKNOWN
     const { boot, since, liveness } = member
@@ -77,13 +77,13 @@ export class Verdicts {
     if (this.#reach().lacksLinks) this.#lackedLinksAt = this.#env.now
   }
 
-  #cause({ peer, boot, liveness }: Member): Cause {
+  #cause({ peer, boot, liveness }: Member): DownCause {
     if (liveness === 'left') return 'left'
     if (liveness === 'dead' && this.#view.hasEnded(boot)) return 'exited'
     return this.#view.isSurelyDead(peer) ? 'dead' : 'silent'
   }
 
-  #link(member: Member): Health {
+  #link(member: Member): HealthLevel {
     const { peer, connected } = member
     const links = this.#links
     if (!connected) return 'down'

@@ -22,12 +22,12 @@ import { compareFacts, isLive, isLost, isSane, sameDescription } from './facts.t
 import { Rumours } from './rumours.ts'
 import { CONFIRMATIONS, LOOK_AGAIN_MS } from './settings.ts'
 import { Suspicion } from './suspicion.ts'
-import { MemberTable, type Table } from './table.ts'
+import { MemberTable, type ViewTable } from './table.ts'
 import type { TcpProbes } from './tcp-probes.ts'
 import type { Fact } from './types.ts'
 
 /** Where a fact came from, and whether it should be gossiped on. */
-export interface Origin {
+export interface FactOrigin {
   readonly from: PeerId
   readonly spread: boolean
 }
@@ -45,8 +45,8 @@ export interface ViewPort {
   ask(fact: Fact): void
 }
 
-export class View {
-  readonly table: Table
+export class MembershipView {
+  readonly table: ViewTable
   readonly #self: PeerId
   readonly #env: MembershipEnv
   readonly #port: ViewPort
@@ -63,7 +63,7 @@ export class View {
   /** When a dead peer was last found alive. */
   readonly #returnedAt = new Map<PeerId, number>()
 
-  constructor(self: Fact, env: MembershipEnv, port: ViewPort, tcpProbes: TcpProbes, table?: Table) {
+  constructor(self: Fact, env: MembershipEnv, port: ViewPort, tcpProbes: TcpProbes, table?: ViewTable) {
     this.#tcpProbes = tcpProbes
     this.#self = self.peer
     this.#env = env
@@ -81,7 +81,7 @@ export class View {
     this.#emitChange(before, fact)
   }
 
-  learn(fact: Fact, origin: Origin): void {
+  learn(fact: Fact, origin: FactOrigin): void {
     if (!isSane(fact)) return
     if (fact.peer === this.#self) {
       this.#port.learnedOfSelf(fact) // [self-is-alive]
@@ -98,7 +98,7 @@ export class View {
   }
 
   /** [own-link-beats-gossip], [ignore-cut-off-accuser], [busy-is-not-dead] */
-  #believe(said: Fact, known: Fact, origin: Origin): void {
+  #believe(said: Fact, known: Fact, origin: FactOrigin): void {
     const isThere = said.liveness === 'dead' && said.boot === known.boot && this.#tcpProbes.isThere(said.peer)
     const fact: Fact = isThere ? { ...said, liveness: 'busy' } : said
     if (compareFacts(fact, known) <= 0) return
@@ -217,7 +217,7 @@ export class View {
   }
 
   /** The one place where the table changes [adopt-only-newer]. */
-  #adopt(fact: Fact, origin: Origin): void {
+  #adopt(fact: Fact, origin: FactOrigin): void {
     const { peer } = fact
     const before = this.table.fact(peer)
     this.table.set(fact, this.#env.now)
@@ -264,7 +264,7 @@ export class View {
   }
 
   /** The same fact again: it can be a confirmation, a reason to stay silent, or a newer load. */
-  #hearAgain(fact: Fact, known: Fact, origin: Origin): void {
+  #hearAgain(fact: Fact, known: Fact, origin: FactOrigin): void {
     if (fact.liveness === 'dead' || fact.liveness === 'busy') this.#announcements.cancel(fact.peer)
     const suspicion = this.#suspicions.get(fact.peer)
     if (suspicion?.confirm(fact.by) && suspicion.settled) this.#announcements.cancel(fact.peer)

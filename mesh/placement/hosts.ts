@@ -12,7 +12,7 @@ import type { ActorKey, BootId, PeerId } from '../ids.ts'
 import { type HostCandidate, type HostedShard, hasRoom, isOpen, suits } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import type { Occupant } from './occupancy.ts'
-import { type Place, shardsPerCore, threadsPerCore } from './workers.ts'
+import { type HostSlot, shardsPerCore, threadsPerCore } from './workers.ts'
 
 /**
  * A peer with the oldest class starts a shard without a migration. So it may be busier than the mean, by this factor and
@@ -34,7 +34,7 @@ function smallest<Item>(items: readonly Item[], measure: (item: Item) => number)
 }
 
 /** The least busy place; rendezvous hashing decides among equals, so that equal peers share the shards. */
-function leastBusy(key: ActorKey, places: readonly Place[]): Place | undefined {
+function leastBusy(key: ActorKey, places: readonly HostSlot[]): HostSlot | undefined {
   const least = smallest(places, ({ occupancy }) => occupancy.plainLoad)
   return least.length < 2
     ? least[0]
@@ -42,12 +42,12 @@ function leastBusy(key: ActorKey, places: readonly Place[]): Place | undefined {
 }
 
 /** How busy a preferred place may be. */
-export function busiestPreferred(places: readonly Place[], factor = OLDEST_FACTOR): number {
+export function busiestPreferred(places: readonly HostSlot[], factor = OLDEST_FACTOR): number {
   const mean = places.reduce((sum, place) => sum + place.occupancy.load, 0) / Math.max(1, places.length)
   return factor * mean + EXTRA_SHARDS
 }
 
-function withOldestClass(type: string, able: readonly Place[]): readonly Place[] {
+function withOldestClass(type: string, able: readonly HostSlot[]): readonly HostSlot[] {
   const oldest = smallest(able, ({ candidate }) => versionAt(candidate, type))
   if (oldest.length === able.length) return able
   const limit = busiestPreferred(able)
@@ -55,7 +55,11 @@ function withOldestClass(type: string, able: readonly Place[]): readonly Place[]
   return free.length > 0 ? free : able
 }
 
-function nearest(key: ActorKey, able: readonly Place[], prefer: ReadonlySet<PeerId>): Place | undefined {
+function nearest(
+  key: ActorKey,
+  able: readonly HostSlot[],
+  prefer: ReadonlySet<PeerId>,
+): HostSlot | undefined {
   if (prefer.size > 0) {
     const limit = busiestPreferred(able, HOLDER_FACTOR)
     const holder = leastBusy(
@@ -70,9 +74,9 @@ function nearest(key: ActorKey, able: readonly Place[], prefer: ReadonlySet<Peer
 /** [workers-spread]. Equal peers have one order for the whole type, so that new workers go round them. */
 function forWorkers(
   shard: HostedShard,
-  able: readonly Place[],
+  able: readonly HostSlot[],
   prefer: ReadonlySet<PeerId>,
-): Place | undefined {
+): HostSlot | undefined {
   const idlest = shard.busyThreads ? smallest(able, (place) => threadsPerCore(place, shard, 1)) : able
   const near = smallest(idlest, ({ candidate }) => (prefer.has(candidate.peer) ? 0 : 1))
   const emptiest = smallest(near, (place) => shardsPerCore(place, shard, 1))
@@ -84,9 +88,9 @@ const GONE = { load: -1, room: -1 } as const
 
 /** The candidates with all planned moves. Each placed shard counts before the next one is placed. */
 export class Places {
-  readonly #places: readonly Place[]
-  readonly #byBoot: ReadonlyMap<BootId, Place>
-  readonly #suitable = new Map<string, readonly Place[]>()
+  readonly #places: readonly HostSlot[]
+  readonly #byBoot: ReadonlyMap<BootId, HostSlot>
+  readonly #suitable = new Map<string, readonly HostSlot[]>()
 
   constructor(candidates: readonly HostCandidate[]) {
     this.#places = candidates.map((candidate) => ({ candidate, occupancy: candidate.occupancy.copy() }))
@@ -94,10 +98,10 @@ export class Places {
   }
 
   /** Places that take shards. */
-  get open(): readonly Place[] {
+  get open(): readonly HostSlot[] {
     return this.#places.filter(({ candidate }) => isOpen(candidate))
   }
-  at(boot: BootId): Place | undefined {
+  at(boot: BootId): HostSlot | undefined {
     return this.#byBoot.get(boot)
   }
 
@@ -132,8 +136,8 @@ export class Places {
   choose(
     shard: HostedShard,
     prefer: readonly PeerId[] = [],
-    may: (place: Place) => boolean = () => true,
-  ): Place | undefined {
+    may: (place: HostSlot) => boolean = () => true,
+  ): HostSlot | undefined {
     const able = this.#suitableFor(shard).filter((place) => may(place) && this.#hasRoom(place, shard))
     const onTime = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0))
     const steady = smallest(withOldestClass(shard.type, onTime), ({ candidate }) => (candidate.shaky ? 1 : 0))
@@ -141,11 +145,11 @@ export class Places {
     return nearest(shard.key, steady, new Set(prefer))
   }
 
-  #hasRoom({ candidate, occupancy }: Place, shard: HostedShard): boolean {
+  #hasRoom({ candidate, occupancy }: HostSlot, shard: HostedShard): boolean {
     return hasRoom(shard, candidate.resources, occupancy)
   }
 
-  #suitableFor(shard: HostedShard): readonly Place[] {
+  #suitableFor(shard: HostedShard): readonly HostSlot[] {
     const { type, labels, version } = shard
     const needs = JSON.stringify([type, Object.entries(labels), version, shard.placement?.owner])
     let suitable = this.#suitable.get(needs)

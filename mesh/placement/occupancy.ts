@@ -6,7 +6,7 @@
 import { fromThousandths, type Resources, thousandths } from '../resources.ts'
 
 /** The demands of a shard's type on its owner, except for required labels. */
-export interface Placement {
+export interface PlacementDemands {
   /** Amounts that it needs. All shards of an owner together never need more than it offers. */
   readonly resources?: Resources
   /** Lives on the head. */
@@ -15,7 +15,7 @@ export interface Placement {
 
 export interface Occupant {
   readonly type: string
-  readonly placement?: Placement
+  readonly placement?: PlacementDemands
   /** Set if the shard has workers: how many of them compute [workers-spread]. */
   readonly busyThreads?: number
 }

@@ -19,7 +19,7 @@ import type { ActorKey, BootId } from '../ids.ts'
 import type { HostedShard } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import { busiestPreferred, type Places } from './hosts.ts'
-import { type Place, shardsPerCore, threadsPerCore } from './workers.ts'
+import { type HostSlot, shardsPerCore, threadsPerCore } from './workers.ts'
 
 /**
  * The tolerated difference in shards between two owners. A move pauses callers, and placement causes such differences
@@ -72,12 +72,12 @@ export function chooseMoves(request: RebalanceRequest): Move[] {
   return moves
 }
 
-type Found = (Settled & { readonly to: BootId }) | undefined
+type FoundMove = (Settled & { readonly to: BootId }) | undefined
 
 const isPinned = ({ placement }: HostedShard): boolean => placement?.owner === 'head'
 
 /** Reason 1. */
-function offTheHead({ places, shards, steady }: RebalanceRequest): Found {
+function offTheHead({ places, shards, steady }: RebalanceRequest): FoundMove {
   for (const { shard, owner } of shards) {
     if (!isPinned(shard) || places.at(owner)!.candidate.head) continue
     const head = places.choose(shard, [], ({ candidate }) => steady.has(candidate.boot))
@@ -87,7 +87,7 @@ function offTheHead({ places, shards, steady }: RebalanceRequest): Found {
 }
 
 /** By how much a move of the shard would even out the load; 0 or less if it is no reason for one. */
-type Gain = (shard: HostedShard, from: Place, to: Place) => number
+type Gain = (shard: HostedShard, from: HostSlot, to: HostSlot) => number
 
 /** Reason 2. */
 const gainInThreads: Gain = (shard, from, to) =>
@@ -98,11 +98,11 @@ const gainInShards: Gain = (shard, from, to) =>
   shard.busyThreads ? 0 : (1 - MARGIN_SHARE) * shardsPerCore(from, shard, -1) - shardsPerCore(to, shard, 1)
 
 /** The move of a shard of workers with the highest gain. */
-function bestMove({ places, shards, steady }: RebalanceRequest, gainOf: Gain): Found {
+function bestMove({ places, shards, steady }: RebalanceRequest, gainOf: Gain): FoundMove {
   const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
   const targets = open.filter(({ candidate }) => steady.has(candidate.boot))
   const busiest = busiestPreferred(open)
-  let best: Found
+  let best: FoundMove
   let bestGain = 0
   for (const { shard, owner } of shards) {
     if (shard.busyThreads === undefined) continue
@@ -117,13 +117,13 @@ function bestMove({ places, shards, steady }: RebalanceRequest, gainOf: Gain): F
   return best
 }
 
-const mayGo = (places: Places, shard: HostedShard, from: Place, to: Place, busiest: number): boolean =>
+const mayGo = (places: Places, shard: HostedShard, from: HostSlot, to: HostSlot, busiest: number): boolean =>
   !isPinned(shard) &&
   places.allows(shard, to.candidate.boot) &&
   (from.occupancy.load > busiest || !isMigrated(shard, from, to))
 
 /** Reason 4: from the busiest to the least busy, where anything can be moved between the two. */
-function overload({ places, shards, steady }: RebalanceRequest): Found {
+function overload({ places, shards, steady }: RebalanceRequest): FoundMove {
   const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
   const total = open.reduce((sum, { occupancy }) => sum + occupancy.plainLoad, 0)
   const margin = Math.max(MARGIN_SHARDS, (MARGIN_SHARE * total) / Math.max(1, open.length))
@@ -147,11 +147,11 @@ function overload({ places, shards, steady }: RebalanceRequest): Found {
 }
 
 /** The target has a newer class, so the shard could not move back [owner-preference-order]. */
-const isMigrated = ({ type }: HostedShard, from: Place, to: Place): boolean =>
+const isMigrated = ({ type }: HostedShard, from: HostSlot, to: HostSlot): boolean =>
   versionAt(to.candidate, type) > versionAt(from.candidate, type)
 
 /** Any shard would do. Rendezvous hashing is deterministic, and picks different shards for each target. */
-function nearest(shards: readonly Settled[], { candidate }: Place): Settled | undefined {
+function nearest(shards: readonly Settled[], { candidate }: HostSlot): Settled | undefined {
   let best: Settled | undefined
   let bestScore = 0
   for (const settled of shards) {

@@ -12,7 +12,7 @@ import type { HostCandidate } from './fit.ts'
 import type { Occupancy, Occupant } from './occupancy.ts'
 
 /** A candidate, and its shards after all planned moves. */
-export interface Place {
+export interface HostSlot {
   readonly candidate: HostCandidate
   readonly occupancy: Occupancy
 }
@@ -26,9 +26,12 @@ const coresOf = ({ resources }: HostCandidate): number => Math.max(FEWEST_CORES,
 type Direction = 1 | -1
 
 /** The busy threads for each core, halfway through the shard's move. */
-export const threadsPerCore = (place: Place, { busyThreads = 0 }: Occupant, direction: Direction): number =>
-  (place.occupancy.busyThreads + (direction * busyThreads) / 2) / coresOf(place.candidate)
+export const threadsPerCore = (
+  place: HostSlot,
+  { busyThreads = 0 }: Occupant,
+  direction: Direction,
+): number => (place.occupancy.busyThreads + (direction * busyThreads) / 2) / coresOf(place.candidate)
 
 /** The same for the shards that have workers of the shard's type. */
-export const shardsPerCore = (place: Place, { type }: Occupant, direction: Direction): number =>
+export const shardsPerCore = (place: HostSlot, { type }: Occupant, direction: Direction): number =>
   (place.occupancy.workerShards(type) + direction / 2) / coresOf(place.candidate)

@@ -18,11 +18,11 @@ import { lowerCopies } from './copies.ts'
 import { HOSTS, isAmong, isPromotion, KEEPERS, losesRights, type Role, withinRole } from './roles.ts'
 import type { RegistryTable } from './state.ts'
 import type {
-  Access,
-  Command,
+  CommandOf,
   CommandResult,
   InviteEntry,
   MemberEntry,
+  MeshAccess,
   PeerEntry,
   RegistryState,
   RejectReason,
@@ -41,23 +41,22 @@ const done: CommandResult = { ok: true }
 const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
 const unknown = reject('not-allowed', 'that peer is no member. "mesh members" lists them')
 
-type Table = Pick<RegistryState, 'access'>
-type Of<Kind extends Command['kind']> = Command & { kind: Kind }
+type AccessTable = Pick<RegistryState, 'access'>
 
 /** Cached, because the sender's role is looked up for every message. */
-const byPeer = new WeakMap<Access, ReadonlyMap<PeerId, MemberEntry>>()
+const byPeer = new WeakMap<MeshAccess, ReadonlyMap<PeerId, MemberEntry>>()
 
-export function memberOf({ access }: Table, peer: PeerId): MemberEntry | undefined {
+export function memberOf({ access }: AccessTable, peer: PeerId): MemberEntry | undefined {
   if (!byPeer.has(access)) byPeer.set(access, new Map(access.members.map((each) => [each.peer, each])))
   return byPeer.get(access)!.get(peer)
 }
 
-export const hasSecret = ({ access }: Table): boolean => access.secrets.length > 0
+export const hasSecret = ({ access }: AccessTable): boolean => access.secrets.length > 0
 
-export const isExpelled = ({ access }: Table, peer: PeerId): boolean =>
+export const isExpelled = ({ access }: AccessTable, peer: PeerId): boolean =>
   access.expelled.some((each) => each.peer === peer)
 
-export const roleIn = (state: Table, peer: PeerId): Role | undefined =>
+export const roleIn = (state: AccessTable, peer: PeerId): Role | undefined =>
   memberOf(state, peer)?.role ?? (hasSecret(state) || isExpelled(state, peer) ? undefined : 'admin') // [first-admin-sets-secret]
 
 /** The boot is dead. An unknown one counts too, because the registry forgets old dead boots. */
@@ -74,7 +73,7 @@ export const runningAs = ({ access, peers, boots }: RegistryState, role: Role): 
     return member.role === role && boot !== undefined && boots.get(boot)?.status === 'live'
   })
 
-function change(table: RegistryTable, changes: Partial<Access>): CommandResult {
+function change(table: RegistryTable, changes: Partial<MeshAccess>): CommandResult {
   table.access = { ...table.access, ...changes, version: table.access.version + 1 }
   return done
 }
@@ -130,7 +129,7 @@ export function notMissed(table: RegistryTable, peer: PeerId): CommandResult {
 export function invite(
   table: RegistryTable,
   by: PeerId,
-  { id, key, role, uses, at, endsAt }: Of<'invite'>,
+  { id, key, role, uses, at, endsAt }: CommandOf<'invite'>,
 ): CommandResult {
   const { invites } = table.access
   if (invites.some((each) => each.id === id)) return done
@@ -140,7 +139,7 @@ export function invite(
 }
 
 /** An existing member can redeem an invite too, if that only adds rights. Only an admin takes any away. */
-export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem'>): CommandResult {
+export function redeem(table: RegistryTable, { key, peer, name, at }: CommandOf<'redeem'>): CommandResult {
   if (isExpelled(table, peer)) return reject('expelled', 'this peer was expelled') // [expulsion-is-final]
   const { invites, secrets } = table.access
   const member = memberOf(table, peer)
@@ -155,7 +154,7 @@ export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem
   return enter(table, { peer, name, role: found.role, invitedBy: found.by })
 }
 
-export const withdraw = (table: RegistryTable, { id }: Of<'withdraw'>): CommandResult =>
+export const withdraw = (table: RegistryTable, { id }: CommandOf<'withdraw'>): CommandResult =>
   change(table, { invites: table.access.invites.filter((each) => each.id !== id) })
 
 /** Also revokes all invites: a holder of the old secret may have made them. */
@@ -165,7 +164,11 @@ export function rotate(table: RegistryTable, key: string): CommandResult {
   return change(table, { invites: [], secrets: [key, ...secrets].slice(0, MAX_SECRETS) })
 }
 
-export function expel(table: RegistryTable, by: PeerId, { peer, at, key }: Of<'expel'>): CommandResult {
+export function expel(
+  table: RegistryTable,
+  by: PeerId,
+  { peer, at, key }: CommandOf<'expel'>,
+): CommandResult {
   if (isExpelled(table, peer)) return done
   const member = memberOf(table, peer)
   if (member === undefined) return unknown
@@ -181,7 +184,11 @@ export function expel(table: RegistryTable, by: PeerId, { peer, at, key }: Of<'e
   })
 }
 
-export function setRole(table: RegistryTable, by: PeerId, { peer, role, key }: Of<'role'>): CommandResult {
+export function setRole(
+  table: RegistryTable,
+  by: PeerId,
+  { peer, role, key }: CommandOf<'role'>,
+): CommandResult {
   const member = memberOf(table, peer)
   if (member === undefined) return unknown
   if (!losesRights(member.role, role)) return enter(table, { ...member, role })
@@ -218,7 +225,7 @@ function endBoots({ boots }: RegistryTable, peer: PeerId): void {
 }
 
 /** [hosts-can-appoint-admin] */
-export function nominate(table: RegistryTable, by: PeerId, { peer }: Of<'nominate'>): CommandResult {
+export function nominate(table: RegistryTable, by: PeerId, { peer }: CommandOf<'nominate'>): CommandResult {
   const [admin] = runningAs(table, 'admin')
   if (admin) return reject('not-allowed', `only an admin changes roles. Run the command on ${admin.name}`)
   const [voter, chosen] = [memberOf(table, by), memberOf(table, peer)]

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import type { JournalClass } from '../log-types.ts'
-import type { Placement } from '../placement/occupancy.ts'
+import type { PlacementDemands } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
 import { PLAIN, withClasses } from '../test-support/classes.ts'
@@ -367,7 +367,7 @@ test('a snapshot holds everything', () => {
 
 describe('[registry-checks-placement] an owner has room', () => {
   const [first, second] = [actorKey('First', 'x'), actorKey('Second', 'x')]
-  const town = (ofFirst: Placement, ofSecond = ofFirst) => {
+  const town = (ofFirst: PlacementDemands, ofSecond = ofFirst) => {
     const table = new Table()
     table.classes = withClasses({
       First: { options: { ...PLAIN, placement: ofFirst } },

@@ -10,11 +10,9 @@ import type { Replica } from '../log-types.ts'
 import { majority } from '../quorum.ts'
 import { sharing } from './segment-lists.ts'
 import type { RegistryTable } from './state.ts'
-import type { ColdSegment, Command, CommandResult, JournalEntry, RegistryState } from './types.ts'
+import type { ColdSegment, CommandOf, CommandResult, JournalEntry, RegistryState } from './types.ts'
 
 const done: CommandResult = { ok: true }
-
-type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
 /** A cold segment of which a majority has reported complete copies. */
 export const isOnDisks = ({ coldSegment, replicas }: JournalEntry): boolean =>
@@ -30,7 +28,10 @@ export function coldLength(state: RegistryState | undefined, log: LogKey): numbe
 export const wholeReplicas = ({ coldSegment, replicas }: JournalEntry): readonly Replica[] =>
   coldSegment === undefined ? replicas : replicas.filter(({ store }) => coldSegment.whole.includes(store))
 
-export function markCold(table: RegistryTable, { journal: key, bytes }: Of<'markCold'>): CommandResult {
+export function markCold(
+  table: RegistryTable,
+  { journal: key, bytes }: CommandOf<'markCold'>,
+): CommandResult {
   const journal = table.journals.get(key)
   if (journal !== undefined && journal.status.kind !== 'open' && journal.coldSegment === undefined)
     table.journals.set(key, { ...journal, coldSegment: { bytes, wanted: journal.replicas, whole: [] } })
@@ -39,7 +40,7 @@ export function markCold(table: RegistryTable, { journal: key, bytes }: Of<'mark
 
 export function rekeep(
   table: RegistryTable,
-  { journal: key, replicas: wanted }: Of<'rekeep'>,
+  { journal: key, replicas: wanted }: CommandOf<'rekeep'>,
 ): CommandResult {
   const journal = table.journals.get(key)
   if (journal?.coldSegment !== undefined && wanted.length > 0)
@@ -47,7 +48,7 @@ export function rekeep(
   return done
 }
 
-export function stored(table: RegistryTable, { journal: key, store }: Of<'stored'>): CommandResult {
+export function stored(table: RegistryTable, { journal: key, store }: CommandOf<'stored'>): CommandResult {
   const journal = table.journals.get(key)
   const replica = journal?.coldSegment?.wanted.find((each) => each.store === store)
   if (
@@ -76,7 +77,7 @@ function settle(table: RegistryTable, journal: JournalEntry, next: ColdSegment):
 
 export function surveyed(
   table: RegistryTable,
-  { journal, dueFrom, survey, shards }: Of<'surveyed'>,
+  { journal, dueFrom, survey, shards }: CommandOf<'surveyed'>,
 ): CommandResult {
   const ordinal = table.journals.get(journal)?.ordinal
   const shared = sharing()

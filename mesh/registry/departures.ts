@@ -9,12 +9,10 @@ import { keepsAnything, lowerCopies, stayingPeers } from './copies.ts'
 import { forgetOldBoots, journalsOf } from './recover.ts'
 import { followClasses } from './shards.ts'
 import type { RegistryTable } from './state.ts'
-import type { Command, CommandResult, JournalEntry, PeerEntry, RejectReason } from './types.ts'
+import type { CommandOf, CommandResult, JournalEntry, PeerEntry, RejectReason } from './types.ts'
 
 const done: CommandResult = { ok: true }
 const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
-
-type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
 /** The end of this boot is planned [only-crashes-count]. */
 export function stopping(table: RegistryTable, key: BootId): CommandResult {
@@ -23,7 +21,7 @@ export function stopping(table: RegistryTable, key: BootId): CommandResult {
   return done
 }
 
-export function leaving(table: RegistryTable, { peer, boot }: Of<'leaving'>): CommandResult {
+export function leaving(table: RegistryTable, { peer, boot }: CommandOf<'leaving'>): CommandResult {
   const entry = table.peers.get(peer)
   if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
   table.peers.set(peer, { ...entry, leaving: true })
@@ -35,7 +33,7 @@ export function leaving(table: RegistryTable, { peer, boot }: Of<'leaving'>): Co
 }
 
 /** The head also issues this for an absent peer, once its replicas are replaced. */
-export function left(table: RegistryTable, { peer, boot }: Of<'left'>): CommandResult {
+export function left(table: RegistryTable, { peer, boot }: CommandOf<'left'>): CommandResult {
   const entry = table.peers.get(peer)
   if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
   if (!entry.leaving) return reject('not-leaving', 'it may still be made an owner') // [commit-before-departure]
@@ -59,7 +57,7 @@ function forget(table: RegistryTable, entry: PeerEntry): void {
     if (old.store === entry.store) table.boots.set(old.boot, { ...old, store: null })
 }
 
-export function remove(table: RegistryTable, { peer }: Of<'remove'>): CommandResult {
+export function remove(table: RegistryTable, { peer }: CommandOf<'remove'>): CommandResult {
   const entry = table.peers.get(peer)
   if (entry === undefined) return notMissed(table, peer)
   const refusal = whyIrreplaceable(table, entry)

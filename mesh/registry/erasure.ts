@@ -18,7 +18,7 @@
 import { type BootId, compareIds, type PeerId } from '../ids.ts'
 import type { RegistryTable } from './state.ts'
 import type {
-  Command,
+  CommandOf,
   CommandResult,
   Erasure,
   JournalEntry,
@@ -33,7 +33,6 @@ export const TERMS_KEPT = 2
 export const RETAINED_MS = 24 * 3600_000
 
 const done: CommandResult = { ok: true }
-type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
 /** Whether the journal with that ordinal is from before the newest erasure. */
 export const isBeforeErasure = ({ erasure }: RegistryState, { ordinal }: { ordinal: number }): boolean =>
@@ -94,7 +93,7 @@ export function dueErasure(
   { erasure }: RegistryState,
   wall: number,
   everyMs: number,
-): Of<'erase'> | undefined {
+): CommandOf<'erase'> | undefined {
   const since = erasure.left ? erasure.at : erasure.neededAt // What was left is tried again.
   if (since === undefined) return undefined
   // A time in the future is from a wrong clock, and must not defer the next erasure for good.
@@ -123,7 +122,7 @@ export function erasable(table: RegistryTable, { at }: { readonly at: number }):
 
 export function erase(
   table: RegistryTable,
-  { at, answers, all, purgeAt }: Omit<Of<'erase'>, 'kind'>,
+  { at, answers, all, purgeAt }: Omit<CommandOf<'erase'>, 'kind'>,
 ): CommandResult {
   const { round, term, rewriteBelow, condemned, answers: before } = table.erasure
   table.erasure = {
@@ -141,7 +140,10 @@ export function erase(
   return done
 }
 
-export function inspected(table: RegistryTable, { round, below, condemned }: Of<'inspected'>): CommandResult {
+export function inspected(
+  table: RegistryTable,
+  { round, below, condemned }: CommandOf<'inspected'>,
+): CommandResult {
   const { erasure } = table
   if (round !== erasure.round || below < erasure.inspected) return done
   const keys = new Set(condemnedJournals(table).map(({ key }) => key))
@@ -160,7 +162,7 @@ const TAKEN: CommandResult = {
   detail: 'another peer has taken a shard meanwhile',
 }
 
-export function lend(table: RegistryTable, { shards }: Of<'lend'>): CommandResult {
+export function lend(table: RegistryTable, { shards }: CommandOf<'lend'>): CommandResult {
   if (!areUntouched(table, shards)) return TAKEN
   for (const { shard, epoch } of shards)
     table.shards.set(shard, { ...table.shards.get(shard)!, epoch: epoch + 1 })
@@ -170,7 +172,7 @@ export function lend(table: RegistryTable, { shards }: Of<'lend'>): CommandResul
 export function copied(
   table: RegistryTable,
   issuer: BootId,
-  { journal, length, shards }: Of<'copied'>,
+  { journal, length, shards }: CommandOf<'copied'>,
 ): CommandResult {
   const entry = table.journals.get(journal)
   if (entry?.boot !== issuer)
@@ -187,7 +189,7 @@ export function copied(
   return done
 }
 
-export function compacted(table: RegistryTable, { term }: Of<'compacted'>): CommandResult {
+export function compacted(table: RegistryTable, { term }: CommandOf<'compacted'>): CommandResult {
   if (!isCompacted(table)) return done
   const { answers: _, ...erasure } = table.erasure
   const left = condemnedJournals(table).length
@@ -195,7 +197,11 @@ export function compacted(table: RegistryTable, { term }: Of<'compacted'>): Comm
   return done
 }
 
-export function purged(table: RegistryTable, peer: PeerId, { round, retains }: Of<'purged'>): CommandResult {
+export function purged(
+  table: RegistryTable,
+  peer: PeerId,
+  { round, retains }: CommandOf<'purged'>,
+): CommandResult {
   const { erasure } = table
   if (round === erasure.round && unpurgedPeers(table).includes(peer))
     table.erasure = { ...erasure, purged: [...erasure.purged, { peer, retains }] }

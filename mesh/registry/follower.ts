@@ -28,7 +28,7 @@ import { copyRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
 import { validateRegistry } from './validate.ts'
 
-export interface Applied {
+export interface AppliedCommand {
   readonly issued: IssuedCommand
   readonly result: CommandResult
 }
@@ -174,7 +174,7 @@ export class Follower {
       this.#askFrom(this.#met.peer)
   }
 
-  records(from: PeerId, message: RegistryMessage & { kind: 'records' }): Applied[] {
+  records(from: PeerId, message: RegistryMessage & { kind: 'records' }): AppliedCommand[] {
     const pointer = this.#pointer
     if (!pointer) this.#askForPointer(from, message.log)
     if (message.log !== pointer?.key) return []
@@ -208,7 +208,7 @@ export class Follower {
   }
 
   /** Applies the next committed block. */
-  apply(block: Uint8Array): Applied[] {
+  apply(block: Uint8Array): AppliedCommand[] {
     const read = this.#reader.next(block, this.#table)
     this.#blocks.push(new Uint8Array(block)) // A copy: it stays, and may be a small part of a frame.
     this.#digests.push(this.#env.door.digest(this.#digests.at(-1)!, block))

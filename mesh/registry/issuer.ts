@@ -15,7 +15,7 @@ import { type Peeked, QuorumRead } from './quorum-read.ts'
 import { sizeOrRefusal } from './storable.ts'
 import type { Command, CommandResult } from './types.ts'
 
-interface Waiting {
+interface PendingCommand {
   readonly n: number
   readonly command: Command
   readonly then: (result: CommandResult) => void
@@ -40,7 +40,7 @@ export class Issuer {
   readonly #env: Env
   readonly #pointers: PointerStore
   readonly #follower: Follower
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #waiting = new Map<number, PendingCommand>()
   /** Deferred to the next tick, because a callback may issue the next command. */
   #refusals: (() => void)[] = []
   #next = 1
@@ -82,8 +82,8 @@ export class Issuer {
     this.#send(this.#add(n, command, then, token))
   }
 
-  #add(n: number, command: Command, then: Waiting['then'], token: number | undefined): Waiting {
-    const waiting: Waiting = {
+  #add(n: number, command: Command, then: PendingCommand['then'], token: number | undefined): PendingCommand {
+    const waiting: PendingCommand = {
       n,
       command,
       then,
@@ -96,7 +96,7 @@ export class Issuer {
     return waiting
   }
 
-  #read(waiting: Waiting): void {
+  #read(waiting: PendingCommand): void {
     const pointer = this.#pointers.current
     if (pointer === undefined) return
     waiting.read = new QuorumRead(this.#env, pointer, waiting.n)
@@ -139,7 +139,7 @@ export class Issuer {
     }
   }
 
-  #end({ n, then }: Waiting, result: CommandResult): void {
+  #end({ n, then }: PendingCommand, result: CommandResult): void {
     this.#waiting.delete(n)
     then(result)
   }
@@ -159,7 +159,7 @@ export class Issuer {
     this.#next = 1
   }
 
-  #send(waiting: Waiting): void {
+  #send(waiting: PendingCommand): void {
     const pointer = this.#pointers.current
     if (!pointer) return
     const to = peerOfBoot(pointer.writer)

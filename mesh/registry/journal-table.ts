@@ -77,12 +77,14 @@ export class JournalTable extends Map<LogKey, JournalEntry> implements JournalsB
   }
 }
 
-type Placement = Pick<JournalEntry, 'class' | 'replicas'> & { readonly copies?: Omit<ColdSegment, 'bytes'> }
+type JournalPlacement = Pick<JournalEntry, 'class' | 'replicas'> & {
+  readonly copies?: Omit<ColdSegment, 'bytes'>
+}
 
 /** The journals in a snapshot. Boots and placements are long and repeat, so a row has only their numbers. */
 export interface PackedJournals {
   readonly boots: readonly BootId[]
-  readonly placements: readonly Placement[]
+  readonly placements: readonly JournalPlacement[]
   readonly rows: readonly (readonly [
     key: LogKey,
     ordinal: number,
@@ -94,7 +96,7 @@ export interface PackedJournals {
 }
 
 export function packJournals(journals: readonly JournalEntry[]): PackedJournals {
-  const [boots, placements] = [dictionary<BootId>(), dictionary<Placement>()]
+  const [boots, placements] = [dictionary<BootId>(), dictionary<JournalPlacement>()]
   const rows = journals.map(({ key, ordinal, status, boot, class: of, replicas, coldSegment }) => {
     const copies = coldSegment && { wanted: coldSegment.wanted, whole: coldSegment.whole }
     const placement = placements.numberOf({ class: of, replicas, ...(copies && { copies }) })

@@ -4,10 +4,10 @@ import { applyValidated } from '../test-support/apply-validated.ts'
 import { withClasses } from '../test-support/classes.ts'
 import { isProven, isQuarantined } from './poison-checks.ts'
 import { emptyRegistry } from './state.ts'
-import type { Command, ShardEntry, Work } from './types.ts'
+import type { Command, HostWork, ShardEntry } from './types.ts'
 
-const KILLER: Work = { method: 'parse', args: 'poison' }
-const INNOCENT: Work = { method: 'parse', args: 'a book' }
+const KILLER: HostWork = { method: 'parse', args: 'poison' }
+const INNOCENT: HostWork = { method: 'parse', args: 'a book' }
 
 /** One actor, owned by one boot of peer a after the other. */
 function lostAgainAndAgain() {
@@ -42,13 +42,13 @@ function lostAgainAndAgain() {
   admit()
   apply({ kind: 'shard', actor: key, owner: boot })
   const shard = (): ShardEntry => table.shards.get(key)!
-  const works = (...all: readonly Work[]) =>
+  const works = (...all: readonly HostWork[]) =>
     all.map((work) => ({ actor: key, epoch: shard().epoch, ...work }))
   return {
     shard,
     lost: () => Object.fromEntries((shard().poisonChecks ?? []).map(({ args, lost }) => [args, lost])),
-    trying: (...all: readonly Work[]) => apply({ kind: 'trying', boot, works: works(...all) }),
-    tried: (work: Work, isLost = false) =>
+    trying: (...all: readonly HostWork[]) => apply({ kind: 'trying', boot, works: works(...all) }),
+    tried: (work: HostWork, isLost = false) =>
       apply({ kind: 'tried', boot, ...(isLost && { lostAt: 0 }), works: works(work) }),
     /** Its host ends, is started again, and is its owner again. */
     loseHost: (isCutOff = false) => {

@@ -20,10 +20,10 @@ import type {
   ActorWork,
   Command,
   CommandResult,
+  HostWork,
   PoisonCheck,
   RegistryState,
   ShardEntry,
-  Work,
 } from './types.ts'
 
 /** Crashes during a poison check before the work is quarantined. With the crash that began the check, that makes three. */
@@ -44,7 +44,7 @@ export const isQuarantined = ({ lost }: Pick<PoisonCheck, 'lost'>): boolean => l
 /** Only such a send or alarm becomes a dead letter. Until then it waits. */
 export const isProven = ({ lost, isCulprit }: Pick<PoisonCheck, 'lost' | 'isCulprit'>): boolean =>
   isCulprit === true || lost >= PROVEN_LOST
-export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
+export const isSame = (a: HostWork, b: HostWork): boolean => a.method === b.method && a.args === b.args
 
 /**
  * The actors of the type whose start is quarantined, and has met fewer crashes than `below`. Neither their conversion nor their

@@ -13,7 +13,7 @@ import { sameClass } from './class.ts'
 import { erasable } from './erasure.ts'
 import { moveIn } from './owners.ts'
 import { blamed } from './poison-checks.ts'
-import { addReport, type Outcome } from './reports.ts'
+import { addReport, type ShardOutcome } from './reports.ts'
 import { sharing } from './segment-lists.ts'
 import { sizeOf } from './shard-table.ts'
 import { disowned, followClasses } from './shards.ts'
@@ -54,7 +54,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   // Mark the boot dead first, because the head may have chosen this very boot as a new owner.
   const { lossAccepted, planned, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
-  const reports: Outcome[] = []
+  const reports: ShardOutcome[] = []
   const shared = sharing()
   const journals = journalsOf(table, command.boot)
     .filter(({ key }) => wereOpen.has(key))

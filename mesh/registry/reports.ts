@@ -9,14 +9,14 @@ const MAX_REPORTED_SHARDS = 200
 const MAX_REPORTS = 50
 
 /** The outcome for a shard. Its text is made only if the report names the shard. */
-export type Outcome = Omit<ShardReport, 'detail'> & { readonly detail: () => string }
+export type ShardOutcome = Omit<ShardReport, 'detail'> & { readonly detail: () => string }
 
 export function addReport(
   table: RegistryTable,
   what: Pick<Report, 'kind' | 'at' | 'boot' | 'cause'>,
-  shards: readonly Outcome[],
+  shards: readonly ShardOutcome[],
 ): void {
-  const rank = ({ outcome }: Outcome): number =>
+  const rank = ({ outcome }: ShardOutcome): number =>
     outcome === 'recovered' ? 4 : outcome === 'uncertain' ? 2 : 0
   // If not all fit, those that need an operator are named first.
   const listed = shards.length > MAX_REPORTED_SHARDS ? shards.toSorted((a, b) => rank(a) - rank(b)) : shards

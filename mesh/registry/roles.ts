@@ -34,7 +34,7 @@ export function whyNotAllowed(what: string, roles: Roles, name: string, role: Ro
   return `${what} needs the role "${needed}", and ${name} has the role "${role}". Use another peer ("mesh members" shows the roles), or, if you trust ${name} that far, run "mesh members set-role ${name} ${advised}" on an admin`
 }
 
-interface Offer {
+interface RoleOffer {
   readonly canHost: boolean
   readonly canKeep: boolean
   readonly types: readonly string[]
@@ -43,8 +43,13 @@ interface Offer {
 }
 
 /** What a peer offers, as far as its role allows. The classes and the key of a peer that may not host must influence nothing. */
-export function withinRole<Given extends Offer>(offer: Given, role: Role): Given {
+export function withinRole<Given extends RoleOffer>(offer: Given, role: Role): Given {
   if (isAmong(role, HOSTS)) return offer
   const { capabilities: _, hasArchiveKey: __, ...rest } = offer
-  return { ...rest, types: [], canHost: false, canKeep: offer.canKeep && role === 'keep' } as Offer as Given
+  return {
+    ...rest,
+    types: [],
+    canHost: false,
+    canKeep: offer.canKeep && role === 'keep',
+  } as RoleOffer as Given
 }

@@ -7,7 +7,7 @@ import { isOnDisks, wholeReplicas } from './cold-segments.ts'
 import { MAX_ENDED_SENDERS } from './ended-senders.ts'
 import { sizeOf } from './shard-table.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
-import type { Command, Notice, Tally } from './types.ts'
+import type { Command, Notice, ShardTally } from './types.ts'
 
 const [a, b, c] = [bootId(peerId('a'), '1'), bootId(peerId('b'), '1'), bootId(peerId('c'), '1')]
 const [x, y] = [actorKey('T', 'x'), actorKey('T', 'y')]
@@ -168,7 +168,7 @@ describe('counted', () => {
   function counting() {
     const staged = stage()
     staged.use()
-    const count = (...tally: Tally) => {
+    const count = (...tally: ShardTally) => {
       staged.apply({ kind: 'counted', shards: [staged.shard().key, y].map((shard) => ({ shard, tally })) })
       return sizeOf(staged.shard())
     }

@@ -17,7 +17,7 @@ import { forget } from './forgotten.ts'
 import { endDowngrades, shardsOfType } from './migrations.ts'
 import { canMoveIn, moveIn } from './owners.ts'
 import type { RegistryTable } from './state.ts'
-import type { Command, CommandResult, PeerEntry, RegistryState, ShardEntry } from './types.ts'
+import type { CommandOf, CommandResult, PeerEntry, RegistryState, ShardEntry } from './types.ts'
 
 /** More than a host can hold. A census stops there, so that the sum over all shards stays a safe integer. */
 const MAX_COUNTED = 2 ** 32
@@ -31,8 +31,6 @@ export const MAX_NOTICES = 16
 const WORKER_SHARDS_FACTOR = 32
 
 const done: CommandResult = { ok: true }
-
-type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
 const canonical = (value: unknown): string =>
   JSON.stringify(value, (_key, part) =>
@@ -141,7 +139,7 @@ export function freshShard(state: RegistryState, actor: ActorKey): ShardEntry | 
   }
 }
 
-export function useShard(table: RegistryTable, { actor, owner }: Of<'shard'>): CommandResult {
+export function useShard(table: RegistryTable, { actor, owner }: CommandOf<'shard'>): CommandResult {
   const shard = freshShard(table, actor)
   if (shard === undefined) return { ok: false, why: 'unknown-type', detail: 'no host has had its class' }
   if (table.shards.has(shard.key)) return done
@@ -160,7 +158,7 @@ export const hostsOf = ({ peers }: RegistryState, type: string): readonly string
 export function occupy(
   table: RegistryTable,
   issuer: BootId,
-  { shard: key, epoch, by, forgotten = [] }: Of<'occupy'>,
+  { shard: key, epoch, by, forgotten = [] }: CommandOf<'occupy'>,
 ): CommandResult {
   const shard = table.shards.get(key)
   if (
@@ -188,7 +186,7 @@ export function occupy(
  * Tallies are running totals, so this is idempotent, and the next owner can complete a count. That of an earlier epoch is
  * complete once its segments are dropped or surveyed [count-before-drop].
  */
-export function counted(table: RegistryTable, { shards }: Of<'counted'>): CommandResult {
+export function counted(table: RegistryTable, { shards }: CommandOf<'counted'>): CommandResult {
   for (const { shard: key, tally } of shards) {
     const shard = table.shards.get(key)
     const epochs = new Set(
@@ -210,7 +208,7 @@ export function counted(table: RegistryTable, { shards }: Of<'counted'>): Comman
   return done
 }
 
-export function notice(table: RegistryTable, { boot, notices }: Of<'notice'>): CommandResult {
+export function notice(table: RegistryTable, { boot, notices }: CommandOf<'notice'>): CommandResult {
   for (const { epoch, ...next } of notices) {
     const shard = table.shards.servedBy(boot, next.actor, epoch)
     if (shard === undefined) continue
@@ -224,7 +222,7 @@ export function notice(table: RegistryTable, { boot, notices }: Of<'notice'>): C
   return done
 }
 
-export function busy(table: RegistryTable, { boot, shards }: Of<'busy'>): CommandResult {
+export function busy(table: RegistryTable, { boot, shards }: CommandOf<'busy'>): CommandResult {
   for (const { shard: key, epoch, busyThreads } of shards) {
     const shard = table.shards.servedBy(boot, key, epoch)
     if (shard === undefined) continue
@@ -237,7 +235,7 @@ export function busy(table: RegistryTable, { boot, shards }: Of<'busy'>): Comman
   return done
 }
 
-export function steady(table: RegistryTable, { boot, shards }: Of<'steady'>): CommandResult {
+export function steady(table: RegistryTable, { boot, shards }: CommandOf<'steady'>): CommandResult {
   for (const { shard: key, epoch } of shards) {
     const shard = table.shards.get(key)
     if (shard?.owner !== boot || shard.epoch !== epoch) continue

@@ -9,11 +9,11 @@ import { JournalTable, type PackedJournals, packJournals, unpackJournals } from 
 import { type PackedLists, packLists, unpackLists } from './segment-lists.ts'
 import { ShardTable } from './shard-table.ts'
 import type {
-  Access,
   BootEntry,
   ClockStep,
   CommandResult,
   Erasure,
+  MeshAccess,
   PeerEntry,
   RegistryState,
   Report,
@@ -34,7 +34,7 @@ export interface RegistryTable extends RegistryState {
   isPaused?: true
   isSuperseded?: true
   erasure: Erasure
-  access: Access
+  access: MeshAccess
   copies: number
   replicas: readonly Replica[]
   peers: Map<PeerId, PeerEntry>
@@ -52,7 +52,7 @@ export interface RegistryTable extends RegistryState {
   issued: Map<BootId, Issued>
 }
 
-export const NO_ACCESS: Access = { version: 0, members: [], invites: [], expelled: [], secrets: [] }
+export const NO_ACCESS: MeshAccess = { version: 0, members: [], invites: [], expelled: [], secrets: [] }
 
 /** The erasure state of a mesh whose files were created at `at`. */
 export const noErasure = (at: number): Erasure => ({
@@ -151,7 +151,7 @@ type Encoded = {
   isPaused?: true
   isSuperseded?: true
   erasure: Erasure
-  access?: Access
+  access?: MeshAccess
   copies: number
   replicas: Replica[]
   peers: PeerEntry[]

@@ -149,11 +149,11 @@ export interface ShardEntry {
 export interface Census {
   readonly count: number
   /** The newest tally of this epoch, and of each with a segment that is not surveyed. */
-  readonly tallies: readonly Tally[]
+  readonly tallies: readonly ShardTally[]
 }
 
 /** Running totals of a shard's actors in one epoch. */
-export type Tally = readonly [epoch: number, created: number, deleted: number]
+export type ShardTally = readonly [epoch: number, created: number, deleted: number]
 
 /** What every peer shows about an actor, also while it is passivated. */
 export interface Notice {
@@ -181,14 +181,14 @@ export interface ShardEpoch {
 }
 
 /** A task of an actor's host: a call, or the start of the actor's object. */
-export interface Work {
+export interface HostWork {
   /** Empty for a start. */
   readonly method: string
   /** A hash of the arguments; empty if they are secret. */
   readonly args: string
 }
 
-export interface PoisonCheck extends Work {
+export interface PoisonCheck extends HostWork {
   readonly actor: ActorKey
   /** Hosts that were lost while this work was registered. */
   readonly lost: number
@@ -201,7 +201,7 @@ export interface PoisonCheck extends Work {
 }
 
 /** Work of a certain actor, in a certain epoch. */
-export interface ActorWork extends Work {
+export interface ActorWork extends HostWork {
   readonly actor: ActorKey
   readonly epoch: number
 }
@@ -319,7 +319,7 @@ export interface MemberEntry {
 }
 
 /** Who belongs to the mesh: access.ts. A new object after each change. */
-export interface Access {
+export interface MeshAccess {
   /** Counts the changes. */
   readonly version: number
   readonly members: readonly MemberEntry[]
@@ -346,7 +346,7 @@ export interface RegistryState {
   /** Another mesh has taken over the archive of this one, which therefore takes no writes. */
   readonly isSuperseded?: true
   readonly erasure: Erasure
-  readonly access: Access
+  readonly access: MeshAccess
   /** No new log has fewer replicas, unless its class says so: copies.ts. */
   readonly copies: number
   /** The replicas of the registry in this term. */
@@ -463,7 +463,7 @@ export type Command =
     } & ShardEpoch)
   | {
       readonly kind: 'counted'
-      readonly shards: readonly { readonly shard: ActorKey; readonly tally: Tally }[]
+      readonly shards: readonly { readonly shard: ActorKey; readonly tally: ShardTally }[]
     }
   /** Changes nothing. An owner is about to carry out these admin calls, and every peer logs that. */
   | { readonly kind: 'audit'; readonly calls: readonly AuditedCall[] }
@@ -610,5 +610,7 @@ export type RejectReason =
   | 'unknown-invite'
   | 'invite-used'
   | 'invite-expired'
+
+export type CommandOf<Kind extends Command['kind']> = Command & { kind: Kind }
 
 export type MoveCommand = Command & { readonly kind: 'move' }

@@ -9,7 +9,7 @@ import type { App } from '../kernel/type/actors-module.ts'
 import { rememberNames } from '../kernel/type/class-origins.ts'
 import { createNode } from '../on-demand.ts'
 import { type Gateway, gatewayOver } from '../web/http/gateway.ts'
-import { Guard } from '../web/http/guard.ts'
+import { GatewayGuard } from '../web/http/guard.ts'
 import { type GatewayOptions, settingsOf } from '../web/http/options.ts'
 
 const NO_GATEWAY: GatewayOptions = {
@@ -26,7 +26,7 @@ export class AppPeer {
   readonly #node: ReloadableNode
   readonly #options: NodeOptions
   #app: App
-  #guard: Guard
+  #guard: GatewayGuard
   #phase: 'serving' | 'replacing' | 'over' = 'serving'
   /** Replacements and the end, one after the other. Never rejects. */
   #turns: Promise<unknown> = Promise.resolve()
@@ -126,8 +126,8 @@ export class AppPeer {
 /** Throws BadInputError. */
 const gatewayOf = (app: App) => settingsOf((app.gateway as GatewayOptions | undefined) ?? NO_GATEWAY)
 
-function guardOf(node: MeshNode, app: App): Guard {
-  const guard = new Guard(node, gatewayOf(app))
+function guardOf(node: MeshNode, app: App): GatewayGuard {
+  const guard = new GatewayGuard(node, gatewayOf(app))
   rememberNames(app.actors)
   return guard
 }

@@ -51,14 +51,14 @@ export interface Mesh<Definition = unknown> {
 }
 
 /** What a framework adds to the start. */
-export interface Host {
+export interface FrameworkHost {
   /** Whether saved files are loaded. */
   readonly isDev: boolean
   /** Ends the framework's own requests, as a part of `leave`. */
   readonly drain?: () => Promise<unknown>
 }
 
-interface Started {
+interface StartedMesh {
   readonly mesh: Mesh
   /** Tells the peer about a definition that server code has evaluated. */
   readonly meet: (app: App) => Promise<void>
@@ -72,7 +72,7 @@ const terminal: Reporter = {
 }
 
 /** The package stays outside of bundles, so this outlasts the modules that a framework evaluates again. */
-let started: Promise<Started> | undefined
+let started: Promise<StartedMesh> | undefined
 
 /**
  * Starts the peer of this process, with the settings of the environment (docs/reference/frameworks.md). It waits for the other
@@ -115,8 +115,8 @@ export async function startMesh<Definition extends MeshDefinition>(
 }
 
 /** The same for the adapters. Node.js loads the app from its file, whatever copies of it the framework makes. */
-export async function startFrom(file: string, options: StartOptions, host: Host): Promise<Mesh> {
-  const open: Open = async (nodeOptions) => {
+export async function startFrom(file: string, options: StartOptions, host: FrameworkHost): Promise<Mesh> {
+  const open: OpenPeer = async (nodeOptions) => {
     const source = new AppSource(file)
     const peer = await AppPeer.start(await source.load(), nodeOptions)
     return { peer, meet: host.isDev ? source.follow(peer, terminal) : async () => {} }
@@ -143,13 +143,13 @@ function checked(app: MeshDefinition): App {
   throw new BadInputError('this is no app: give the result of defineMesh({ actors: { Counter } })')
 }
 
-type Open = (options: NodeOptions) => Promise<Pick<Started, 'meet'> & { readonly peer: AppPeer }>
+type OpenPeer = (options: NodeOptions) => Promise<Pick<StartedMesh, 'meet'> & { readonly peer: AppPeer }>
 
 function start(
   { exits = true, ...given }: StartOptions,
-  open: Open,
-  drain?: Host['drain'],
-): Promise<Started> {
+  open: OpenPeer,
+  drain?: FrameworkHost['drain'],
+): Promise<StartedMesh> {
   // Joining can take long, and the first process of a container ignores signals for which it has no listener.
   let exit = (): void => exitNow(130)
   const onSignal = (): void => exit()

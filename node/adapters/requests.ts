@@ -19,7 +19,7 @@ const IDLE_GRACE_MS = 4000
 
 const REQUEST_START = 'http.server.request.start'
 
-interface Started {
+interface RequestStartMessage {
   readonly server: Server
   readonly response: ServerResponse
 }
@@ -28,7 +28,7 @@ interface Started {
 async function sendClientsAway(server: Server): Promise<void> {
   // A listener of the server would not see the requests of an attached gateway.
   const onStart = (message: unknown): void => {
-    const started = message as Started
+    const started = message as RequestStartMessage
     if (started.server === server) started.response.setHeader('connection', 'close')
   }
   subscribe(REQUEST_START, onStart)
@@ -57,7 +57,7 @@ export class AppRequests {
   #running = 0
 
   readonly #onStart = (message: unknown): void => {
-    const { server, response } = message as Started
+    const { server, response } = message as RequestStartMessage
     if (isPeerServer(server)) return
     this.#running++
     response.once('close', () => this.#running--)

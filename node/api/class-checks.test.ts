@@ -5,7 +5,7 @@ import { createTestMesh } from '../../testnet/in-process/index.ts'
 import { createNode, defineMesh, type MeshNode } from '../index.ts'
 import { Actor, type ActorClass, type ActorRef } from './actor.ts'
 import type { ActorOptions } from './actor-options.ts'
-import type { Checked, RESERVED_METHODS } from './class-checks.ts'
+import type { CheckedClass, RESERVED_METHODS } from './class-checks.ts'
 import type { Watch } from './watch.ts'
 
 class Room extends Actor<{ lines: string[] }> {
@@ -34,7 +34,7 @@ class Typo extends Room {
   static readonly options = { readOnly: ['lats'] } as const
 }
 
-type Verdict<Class> = Extract<Checked<Class>, string>
+type Verdict<Class> = Extract<CheckedClass<Class>, string>
 type With<Options> = Verdict<typeof Room & { options: Options }>
 
 test('each mistake in the options is named', () => {

@@ -26,9 +26,9 @@ export type WithCheckedClasses<Options, Classes> = Omit<Options, 'actors'> & {
   readonly actors?: CheckedClasses<Classes>
 }
 
-type EachChecked<Classes> = { readonly [K in keyof Classes]: Checked<Classes[K]> }
+type EachChecked<Classes> = { readonly [K in keyof Classes]: CheckedClass<Classes[K]> }
 
-export type Checked<Class> = [Mistakes<Class>] extends [never] ? Class : Mistakes<Class>
+export type CheckedClass<Class> = [Mistakes<Class>] extends [never] ? Class : Mistakes<Class>
 
 type Mistakes<Class> =
   Class extends ActorClass<infer A>
@@ -39,16 +39,16 @@ type Mistakes<Class> =
 
 type OptionMistakes<A, Options> =
   | `options.${UnknownKeys<Options, ActorOptions> | UnknownInnerKeys<Options>} does not exist`
-  | `options.readOnly names ${NotCallable<A, Listed<Options, 'readOnly'>>}, which is not a public method`
-  | `options.volatile names ${Exclude<Listed<Options, 'volatile'>, Listed<Options, 'readOnly'>>}, which is not in readOnly`
-  | `options.creates names ${NotCallable<A, Listed<Options, 'creates'>>}, which is not a public method`
-  | `options.creates names ${Listed<Options, 'creates'> & Listed<Options, 'readOnly'>}, which is in readOnly`
-  | `options.transactions names ${Missing<A, Listed<Options, 'transactions'>>}, which is not a method`
+  | `options.readOnly names ${NotCallable<A, NamesInOption<Options, 'readOnly'>>}, which is not a public method`
+  | `options.volatile names ${Exclude<NamesInOption<Options, 'volatile'>, NamesInOption<Options, 'readOnly'>>}, which is not in readOnly`
+  | `options.creates names ${NotCallable<A, NamesInOption<Options, 'creates'>>}, which is not a public method`
+  | `options.creates names ${NamesInOption<Options, 'creates'> & NamesInOption<Options, 'readOnly'>}, which is in readOnly`
+  | `options.transactions names ${Missing<A, NamesInOption<Options, 'transactions'>>}, which is not a method`
   | `options.checkpointPerMethod names ${Missing<A, KeysIn<Options, 'checkpointPerMethod'>>}, which is not a method`
 
 type Literal<Name> = string extends Name ? never : Name & string
 
-type Listed<Options, Option extends string> =
+type NamesInOption<Options, Option extends string> =
   Options extends Record<Option, readonly (infer Name)[]> ? Literal<Name> : never
 
 type KeysIn<Options, Option extends string> =

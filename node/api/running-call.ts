@@ -35,7 +35,7 @@ export interface AlarmsView {
 export type Strayed = (error: unknown) => void
 
 /** The work that has started the running code. */
-export interface Origin {
+export interface CodeOrigin {
   /** Work that belongs to no actor has a reserved type here. */
   readonly actor: ActorKey
   /** Empty for the actor's start and its hooks. */
@@ -47,7 +47,7 @@ export interface Origin {
 /** Whose code is running. */
 export interface Attribution {
   readonly strayed?: Strayed | undefined
-  readonly origin?: Origin | undefined
+  readonly origin?: CodeOrigin | undefined
 }
 
 export interface RunningCall extends Attribution {
@@ -84,14 +84,14 @@ export function runningCall(): RunningCall | undefined {
 /** The key of a method of every actor's context, which finds the call of its object (kernel/execute/open-calls.ts). */
 export const OWN_CALL = Symbol('own call')
 
-export type Owner = { readonly context: object }
+export type ContextOwner = { readonly context: object }
 
 /** The call of that actor to which the running code belongs, also in a callback that has another asynchronous context. */
-export const callOfActor = ({ context }: Owner): RunningCall | undefined =>
+export const callOfActor = ({ context }: ContextOwner): RunningCall | undefined =>
   (context as { [OWN_CALL](): RunningCall | undefined })[OWN_CALL]()
 
 /** The same for a member of the actor that needs a call. Throws StateError. */
-export function callFor(owner: Owner, member: string): RunningCall {
+export function callFor(owner: ContextOwner, member: string): RunningCall {
   const call = callOfActor(owner)
   if (call !== undefined) return call
   throw new StateError(
@@ -99,21 +99,21 @@ export function callFor(owner: Owner, member: string): RunningCall {
   )
 }
 
-export type Method = string | ((...args: never) => unknown)
+export type MethodOrName = string | ((...args: never) => unknown)
 
 /** The name under which the class has a method. A minifier or a decorator may have given the function another one. */
-export function methodName(owner: Owner, method: Method, { info }: AlarmsView): string {
+export function methodName(owner: ContextOwner, method: MethodOrName, { info }: AlarmsView): string {
   if (typeof method !== 'function') return method
   for (const name of info.allMethods) if (Reflect.get(owner, name) === method) return name
   return method.name
 }
 
 const nobody = new AsyncResource('ActorMesh')
-class Entry extends AsyncResource {}
-const begin = (): AsyncResource => new Entry('ActorCall')
+class AppCodeResource extends AsyncResource {}
+const begin = (): AsyncResource => new AppCodeResource('ActorCall')
 
 /** Whether {@link runAs} has called the running code itself. False in the callbacks and promises that inherit its context. */
-export const isCalledDirectly = (): boolean => executionAsyncResource() instanceof Entry
+export const isCalledDirectly = (): boolean => executionAsyncResource() instanceof AppCodeResource
 
 /**
  * Whether the running code may have inherited its context from something that many use, such as a socket. A promise

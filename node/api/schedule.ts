@@ -6,35 +6,35 @@ import { checkNames } from './option-names.ts'
 import {
   type AlarmsView,
   type AlarmTime,
+  type ContextOwner,
   callFor,
-  type Method,
+  type MethodOrName,
   methodName,
-  type Owner,
 } from './running-call.ts'
 import type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './schedule-types.ts'
 import type { Workflows } from './workflow-types.ts'
 
 class ActorSchedule {
-  readonly #owner: Owner
+  readonly #owner: ContextOwner
   readonly #options: ScheduleOptions
 
-  constructor(owner: Owner, options: ScheduleOptions) {
+  constructor(owner: ContextOwner, options: ScheduleOptions) {
     this.#owner = owner
     this.#options = options
   }
 
-  at(when: Date | number, method: Method, ...args: unknown[]): string {
+  at(when: Date | number, method: MethodOrName, ...args: unknown[]): string {
     return this.#set({ at: millisecondsIn(types.isDate(when) ? when.getTime() : when) }, method, args)
   }
-  after(ms: number, method: Method, ...args: unknown[]): string {
+  after(ms: number, method: MethodOrName, ...args: unknown[]): string {
     return this.#set({ afterMs: millisecondsIn(ms) }, method, args)
   }
-  every(ms: number, method: Method, ...args: unknown[]): string {
+  every(ms: number, method: MethodOrName, ...args: unknown[]): string {
     return this.#set({ afterMs: millisecondsIn(ms), repeats: true }, method, args)
   }
   cron(expression: string, ...rest: unknown[]): string {
     const hasOptions = typeof rest[0] === 'object' && rest[0] !== null
-    const [options, method, ...args] = (hasOptions ? rest : [{}, ...rest]) as [CronOptions, Method]
+    const [options, method, ...args] = (hasOptions ? rest : [{}, ...rest]) as [CronOptions, MethodOrName]
     checkNames(options, { timeZone: true }, 'options')
     return this.#set({ cron: String(expression), timeZone: String(options.timeZone || 'UTC') }, method, args)
   }
@@ -49,7 +49,7 @@ class ActorSchedule {
     return callFor(this.#owner, 'this.schedule').alarms()
   }
 
-  #set(when: AlarmTime, method: Method, args: readonly unknown[]): string {
+  #set(when: AlarmTime, method: MethodOrName, args: readonly unknown[]): string {
     const draft = this.#draft()
     const name = methodName(this.#owner, method, draft)
     return draft.set(this.#options.id, when, name, args)
@@ -68,10 +68,10 @@ function millisecondsIn(time: unknown): number {
   )
 }
 
-export const scheduleOf = <A extends Owner>(owner: A): Schedule<A> =>
+export const scheduleOf = <A extends ContextOwner>(owner: A): Schedule<A> =>
   new ActorSchedule(owner, {}) as Schedule<A>
 
-export function workflowsOf(owner: Owner): Workflows {
+export function workflowsOf(owner: ContextOwner): Workflows {
   const call = () => callFor(owner, 'this.workflows')
   return {
     start(id, method, ...args) {

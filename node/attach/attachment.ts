@@ -13,16 +13,22 @@ import { MESH } from '../driver/mesh-handle.ts'
 import { forwarding, goesToNextHolder } from '../kernel/call/forwarded.ts'
 import { ON_COST, SESSION } from '../kernel/call/internal-options.ts'
 import { lateCall } from '../kernel/call/scope.ts'
-import type { Enter } from '../kernel/call/through.ts'
+import type { EnterScope } from '../kernel/call/through.ts'
 import { toFrame } from '../kernel/messages/remote-error.ts'
-import type { Committer, Perform } from '../kernel/transaction/app-transactions.ts'
-import type { Page } from '../ops/metrics/server.ts'
+import type { Committer, RunAppFunction } from '../kernel/transaction/app-transactions.ts'
+import type { MetricsResponse } from '../ops/metrics/server.ts'
 import { OPERATIONS } from '../ops/operations.ts'
 import type { Node } from '../peer/node.ts'
 import { realRandom } from '../ports/real-world.ts'
 import { routeOf } from '../web/http/streams.ts'
-import type { Asked, Channel } from './channel.ts'
-import { ASK_NEXT_HOLDER, type Envelope, type Kind, REGISTER_AGAIN, type Requests } from './protocol.ts'
+import type { Channel, IncomingRequest } from './channel.ts'
+import {
+  ASK_NEXT_HOLDER,
+  type AttachKind,
+  type AttachRequests,
+  type Envelope,
+  REGISTER_AGAIN,
+} from './protocol.ts'
 import { ServedWatch, typeAt } from './watches.ts'
 
 /** A process that has not confirmed this many events misses further ones. Otherwise a frozen one would fill the holder's memory. */
@@ -30,14 +36,18 @@ const MOST_EVENTS = 10_000
 /** Shorter than a call waits, so that its error can name the cause. */
 const REGISTER_MS = 5000
 
-type Handlers = {
-  readonly [K in Kind]: (body: Requests[K][0], options: CallOptions, asked: Asked<Requests[K][1]>) => unknown
+type AttachHandlers = {
+  readonly [K in AttachKind]: (
+    body: AttachRequests[K][0],
+    options: CallOptions,
+    asked: IncomingRequest<AttachRequests[K][1]>,
+  ) => unknown
 }
 
 export interface AttachmentInit {
   readonly peer: Node
   readonly channel: Channel
-  readonly page: (path: string) => Promise<Page>
+  readonly page: (path: string) => Promise<MetricsResponse>
   /** Sends the process a new view. */
   readonly show: () => void
 }
@@ -48,10 +58,10 @@ export class Attachment {
   /** Its running requests that the next holder could not repeat. */
   unrepeatable = 0
   readonly #init: AttachmentInit
-  readonly #handlers: Handlers
+  readonly #handlers: AttachHandlers
   readonly #watches = new Map<number, ServedWatch>()
   /** For each running function of a transaction, the way into its attempt. */
-  readonly #runs = new Map<number, Enter>()
+  readonly #runs = new Map<number, EnterScope>()
   readonly #calls = new Set<Promise<unknown>>()
   #lastRun = 0
 
@@ -106,7 +116,11 @@ export class Attachment {
   }
 
   /** A call has begun when this returns [forwarded-keeps-order]. */
-  async handle(kind: Kind, { body, options: sent, call, run }: Envelope, asked: Asked): Promise<unknown> {
+  async handle(
+    kind: AttachKind,
+    { body, options: sent, call, run }: Envelope,
+    asked: IncomingRequest,
+  ): Promise<unknown> {
     const { peer, channel } = this.#init
     if (
       peer.isEnding &&
@@ -162,9 +176,9 @@ export class Attachment {
   }
 
   async #send(
-    { target, method, args, workVersion }: Requests['send'][0],
+    { target, method, args, workVersion }: AttachRequests['send'][0],
     options: CallOptions,
-    { back }: Asked<undefined>,
+    { back }: IncomingRequest<undefined>,
   ): Promise<void> {
     const { runtime } = this.#init.peer
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -175,7 +189,10 @@ export class Attachment {
     await promise
   }
 
-  async #method({ name, args, hasOptions }: Requests['method'][0], options: CallOptions): Promise<unknown> {
+  async #method(
+    { name, args, hasOptions }: AttachRequests['method'][0],
+    options: CallOptions,
+  ): Promise<unknown> {
     const { peer, show } = this.#init
     const { kind } = OPERATIONS[name]
     const count = Number(kind === 'once')
@@ -188,8 +205,11 @@ export class Attachment {
     }
   }
 
-  #transaction(options: CallOptions, { back }: Asked<Requests['transaction'][1]>): Promise<unknown> {
-    const work: Perform = (enter, signal) => {
+  #transaction(
+    options: CallOptions,
+    { back }: IncomingRequest<AttachRequests['transaction'][1]>,
+  ): Promise<unknown> {
+    const work: RunAppFunction = (enter, signal) => {
       const run = ++this.#lastRun
       this.#runs.set(run, enter)
       return back(run, signal).finally(() => this.#runs.delete(run))
@@ -201,7 +221,10 @@ export class Attachment {
     )
   }
 
-  async #events(event: Requests['events'][0], { signal, back }: Asked<Requests['events'][1]>): Promise<void> {
+  async #events(
+    event: AttachRequests['events'][0],
+    { signal, back }: IncomingRequest<AttachRequests['events'][1]>,
+  ): Promise<void> {
     const { peer, channel, show } = this.#init
     let unconfirmed = 0
     const stop = peer.on(event, async (detail) => {
@@ -221,8 +244,8 @@ export class Attachment {
   }
 }
 
-const isUnrepeatable = (kind: Kind, body: unknown): boolean =>
-  kind === 'method' && OPERATIONS[(body as Requests['method'][0]).name].kind === 'once'
+const isUnrepeatable = (kind: AttachKind, body: unknown): boolean =>
+  kind === 'method' && OPERATIONS[(body as AttachRequests['method'][0]).name].kind === 'once'
 
 /** If it fails, the holder's next look for dead processes repeats it. */
 export function detach(peer: Node, boot: BootId): void {

@@ -10,23 +10,23 @@ import { outside } from '../api/running-call.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../kernel/messages/remote-error.ts'
 
 /** Answers a question that the handler of a request asks back. */
-export type Back<Question = never> = (question: Question, signal?: AbortSignal) => unknown
+export type AskBackHandler<Question = never> = (question: Question, signal?: AbortSignal) => unknown
 
-export interface Asking<Question = never> {
+export interface AskOptions<Question = never> {
   readonly signal?: AbortSignal | undefined
-  readonly back?: Back<Question> | undefined
+  readonly back?: AskBackHandler<Question> | undefined
 }
 
-export interface Asked<Question = unknown> {
+export interface IncomingRequest<Question = unknown> {
   /** Undefined if the asker has given none. It is also aborted when the channel closes. */
   readonly signal: AbortSignal | undefined
   readonly back: (question: Question, signal?: AbortSignal) => Promise<unknown>
 }
 
-export type Handler = (kind: string, body: unknown, asked: Asked) => unknown
+export type Handler = (kind: string, body: unknown, asked: IncomingRequest) => unknown
 
 /** A kind that is a number asks back within the request of that number. */
-type Message =
+type ChannelMessage =
   | readonly ['ask', id: number, body: unknown, kind: string | number, hasSignal: boolean]
   | readonly ['answer' | 'error' | 'abort', id: number, value: unknown]
 
@@ -42,17 +42,17 @@ export class Channel {
   handler: Handler = () => {}
   /** Both ends are in this process, so values are not copied. */
   readonly isLocal: boolean
-  readonly #post: (message: Message) => void
+  readonly #post: (message: ChannelMessage) => void
   readonly #hangUp: () => void
   readonly #closed = Promise.withResolvers<void>()
-  readonly #asking = new Map<number, PromiseWithResolvers<unknown> & Pick<Asking, 'back'>>()
+  readonly #asking = new Map<number, PromiseWithResolvers<unknown> & Pick<AskOptions, 'back'>>()
   readonly #aborts = new Map<number, AbortController>()
   #next = 1
   #isOpen = true
 
   /** Each message is CBOR behind its length. Only the owner of the data directory gets such a socket, so shapes are trusted. */
   static over(socket: Duplex, makeRef: MakeRef): Channel {
-    const post = (message: Message): void => {
+    const post = (message: ChannelMessage): void => {
       const bytes = encode(message[0] === 'error' ? ['error', message[1], toFrame(message[2])] : message)
       const length = Buffer.allocUnsafe(LENGTH_BYTES)
       length.writeUInt32BE(bytes.length)
@@ -78,7 +78,7 @@ export class Channel {
           if (bytes?.length !== (length ?? LENGTH_BYTES)) return
           length = length === undefined ? bytes.readUInt32BE() : undefined
           if (length !== undefined) continue
-          const message = decodeUser(bytes, makeRef) as Message
+          const message = decodeUser(bytes, makeRef) as ChannelMessage
           const [type, id, value] = message
           channel.#hear(type === 'error' ? [type, id, fromFrame(value as ErrorFrame, makeRef)] : message)
         }
@@ -101,7 +101,7 @@ export class Channel {
     return ends
   }
 
-  private constructor(post: (message: Message) => void, hangUp: () => void, isLocal: boolean) {
+  private constructor(post: (message: ChannelMessage) => void, hangUp: () => void, isLocal: boolean) {
     this.#post = (message) => this.#isOpen && post(message)
     this.#hangUp = hangUp
     this.isLocal = isLocal
@@ -115,7 +115,7 @@ export class Channel {
   }
 
   /** Settles like the handler at the other end, or rejects with {@link ChannelClosed}. */
-  async ask(kind: string | number, body: unknown, { signal, back }: Asking = {}): Promise<unknown> {
+  async ask(kind: string | number, body: unknown, { signal, back }: AskOptions = {}): Promise<unknown> {
     if (!this.#isOpen) throw new ChannelClosed()
     const id = this.#next++
     const asking = { ...Promise.withResolvers(), back }
@@ -141,7 +141,7 @@ export class Channel {
     this.#closed.resolve()
   }
 
-  #hear(message: Message): void {
+  #hear(message: ChannelMessage): void {
     if (!this.#isOpen) return
     const [type, id, value] = message
     if (message[0] === 'ask') void this.#answer(id, value, message[3], message[4])

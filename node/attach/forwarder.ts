@@ -27,13 +27,13 @@ import { LIVE_MS } from '../modules/watches/subscription.ts'
 import { realClock } from '../ports/real-world.ts'
 import { NO_LIMIT_MS, sleep } from '../ports/timing.ts'
 import type { TraceHeaders } from '../ports/tracing.ts'
-import { type Back, type Channel, ChannelClosed } from './channel.ts'
+import { type AskBackHandler, type Channel, ChannelClosed } from './channel.ts'
 import {
   ASK_NEXT_HOLDER,
+  type AttachKind,
+  type AttachRequests,
   type Envelope,
-  type Kind,
   REGISTER_AGAIN,
-  type Requests,
   type SentOptions,
 } from './protocol.ts'
 
@@ -48,14 +48,14 @@ export interface RunAt {
   readonly n: number
 }
 
-export interface Request<K extends Kind = Kind> {
+export interface HolderRequest<K extends AttachKind = AttachKind> {
   readonly kind: K
   /** Is called for each holder. */
-  readonly body: (channel: Channel) => Requests[K][0]
+  readonly body: (channel: Channel) => AttachRequests[K][0]
   /** For errors. */
   readonly what: string
   readonly options?: InternalOptions & { readonly onProgress?: ((progress: never) => void) | undefined }
-  readonly back?: Back<Requests[K][1]>
+  readonly back?: AskBackHandler<AttachRequests[K][1]>
   /** Its time limit does not apply while a holder works on it, or not at all. */
   readonly lasts?: 'at the holder' | 'for ever'
   /** It rejects with {@link ChannelClosed} instead of going to the next holder. */
@@ -69,8 +69,8 @@ export interface Request<K extends Kind = Kind> {
   readonly run?: RunAt | undefined
 }
 
-interface Open {
-  readonly request: Request
+interface ForwardedRequest {
+  readonly request: HolderRequest
   readonly at: number
   readonly began: number
   readonly number: Required<CallIdentity> | undefined
@@ -91,10 +91,10 @@ export class Forwarder {
   readonly listeners = new Set<() => void>()
   readonly #dataDir: string
   readonly #mostWeight: number
-  readonly #open = new Set<Open>()
+  readonly #open = new Set<ForwardedRequest>()
   /** The caller is filled in when a call is sent. */
   readonly #numbers = new CallNumbers({ boot: '' as BootId })
-  readonly #unsentCalls = new Set<Open>()
+  readonly #unsentCalls = new Set<ForwardedRequest>()
   readonly #planned = new WeakSet<Channel>()
   #channel: Channel | undefined
   #caller: BootId | undefined
@@ -170,7 +170,7 @@ export class Forwarder {
     this.channel.ask('keepId', { options: {} }).catch(() => {})
   }
 
-  /** Like `Client.shut`: later work is not sent, and fails at the close. Transactions that have begun go on. */
+  /** Like `CallClient.shut`: later work is not sent, and fails at the close. Transactions that have begun go on. */
   shut(): void {
     this.#shut ??= Promise.withResolvers()
   }
@@ -184,8 +184,8 @@ export class Forwarder {
   }
 
   /** Settles like the holder's handler. The request has left, or has its place in the order, when this returns. */
-  async ask<K extends Kind>(given: Request<K>): Promise<unknown> {
-    const request = given as unknown as Request
+  async ask<K extends AttachKind>(given: HolderRequest<K>): Promise<unknown> {
+    const request = given as unknown as HolderRequest
     const { to, run, weight = 0, options = {}, what } = request
     const { signal } = options
     timeoutOf(options)
@@ -200,7 +200,7 @@ export class Forwarder {
     const { promise, resolve, reject } = Promise.withResolvers()
     const began = performance.now()
     const number = to === undefined || run !== undefined ? undefined : this.#numbers.take(to, began)
-    const open: Open = {
+    const open: ForwardedRequest = {
       request,
       number,
       resolve,
@@ -231,7 +231,7 @@ export class Forwarder {
     }
   }
 
-  #queue(open: Open): void {
+  #queue(open: ForwardedRequest): void {
     const { options = {}, lasts, what, to } = open.request
     // The holder may have waited for an hour, so the next one gets the full time to come.
     if (isRenewable(open.request) && open.sentTo?.isOpen === false) open.timer = void clearTimeout(open.timer)
@@ -259,7 +259,7 @@ export class Forwarder {
     for (const open of this.#open) this.#send(open) // [forwarded-keeps-order]
   }
 
-  #send(open: Open): void {
+  #send(open: ForwardedRequest): void {
     const { request, number } = open
     const channel = request.run?.channel ?? this.channel
     if (channel === undefined || open.sentTo !== undefined) return
@@ -291,7 +291,7 @@ export class Forwarder {
       .then(open.resolve, (error) => this.#failed(open, channel, error))
   }
 
-  #failed(open: Open, channel: Channel, error: unknown): void {
+  #failed(open: ForwardedRequest, channel: Channel, error: unknown): void {
     if (!this.#open.has(open)) return
     const { isOnce, run, options: { maxRetries = -1 } = {}, what } = open.request
     // The class of what an actor has thrown is another, so it cannot pass for a refusal.
@@ -332,11 +332,11 @@ export class Forwarder {
 }
 
 /** The holder decides how long such a call may take (call/long-calls.ts). This process waits while it hears the holder. */
-const isRenewable = ({ kind, run, options }: Request): boolean =>
+const isRenewable = ({ kind, run, options }: HolderRequest): boolean =>
   kind === 'call' && run === undefined && options?.timeoutMs === undefined
 
 /** A holder gets only the time that is left. A request without a time limit has defaults of its own. */
-function optionsOf({ request, began }: Open): SentOptions {
+function optionsOf({ request, began }: ForwardedRequest): SentOptions {
   const { signal: _, [SESSION]: session, [ON_COST]: onCost, onProgress, ...options } = request.options ?? {}
   const isTimed = !request.lasts && options.timeoutMs !== undefined
   const timeoutMs = timeoutOf(options)
@@ -349,7 +349,7 @@ function optionsOf({ request, began }: Open): SentOptions {
   }
 }
 
-const executedOf = ({ holders }: Open): Executed => (holders > 0 ? 'unknown' : 'no')
+const executedOf = ({ holders }: ForwardedRequest): Executed => (holders > 0 ? 'unknown' : 'no')
 
 export const nodeClosed = (executed: Executed): Error =>
   new MeshUnavailableError('this node is closed: create another', { executed })

@@ -11,39 +11,46 @@ import { fileOf } from '../kernel/type/class-origins.ts'
 import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
-import type { Page } from '../ops/metrics/server.ts'
+import type { MetricsResponse } from '../ops/metrics/server.ts'
 import { isView, OPERATION_NAMES } from '../ops/operations.ts'
 import type { Node } from '../peer/node.ts'
-import type { Receipt } from '../web/http/stream-socket.ts'
-import { type Batch, routeOf } from '../web/http/streams.ts'
+import type { BatchReceipt } from '../web/http/stream-socket.ts'
+import { type MessageBatch, routeOf } from '../web/http/streams.ts'
 import { Attachment, detach } from './attachment.ts'
 import { Channel } from './channel.ts'
-import { type Envelope, type Hello, type Kind, type Notices, VERSION, type View } from './protocol.ts'
-import { type Candidate, KnownReleases, lineOf, outranks } from './succession.ts'
+import {
+  type AttachKind,
+  type Envelope,
+  type Hello,
+  type NodeView,
+  type Notices,
+  VERSION,
+} from './protocol.ts'
+import { KnownReleases, lineOf, outranks, type SuccessionCandidate } from './succession.ts'
 
 const VIEW_EVERY_MS = 1000
 /** A process that has not come to a new holder after this time has died with the last one. */
 const ABSENT_MS = 5 * 60_000
 
-export interface HolderInit {
+export interface DirectoryHolderInit {
   readonly options: NodeOptions
   readonly dataDir: string
   readonly logger: Logger
   readonly hello: Hello
   readonly makeRef: MakeRef
-  readonly page: (path: string) => Promise<Page>
+  readonly page: (path: string) => Promise<MetricsResponse>
 }
 
 /** Why a process may not attach. It makes the error itself. */
 export type Refusal = 'version' | 'key' | 'mesh'
 
-export class Holder {
-  readonly #init: HolderInit
+export class DirectoryHolder {
+  readonly #init: DirectoryHolderInit
   readonly #releases: KnownReleases
   readonly #started = Promise.withResolvers<Node>()
   readonly #outranked = Promise.withResolvers<void>()
   readonly #channels = new Set<Channel>()
-  readonly #candidates = new Map<Channel, Candidate>()
+  readonly #candidates = new Map<Channel, SuccessionCandidate>()
   /** Including that of its own app. */
   readonly #attachments = new Map<Channel, Attachment>()
   /** Those that have not confirmed their last view get no further one. */
@@ -53,7 +60,7 @@ export class Holder {
   #dash: DashServer | undefined
   #isEnding = false
 
-  constructor(init: HolderInit) {
+  constructor(init: DirectoryHolderInit) {
     this.#init = init
     this.#releases = new KnownReleases(init.dataDir)
   }
@@ -146,7 +153,7 @@ export class Holder {
   async #welcome(
     channel: Channel,
     { version, candidate, hasArchiveKey, meshId }: Hello,
-  ): Promise<View | Refusal | undefined> {
+  ): Promise<NodeView | Refusal | undefined> {
     const own = this.#init.hello
     const peer = await this.#started.promise
     if (version !== VERSION) return 'version'
@@ -170,10 +177,11 @@ export class Holder {
     const show = (): void => void (channel.isLocal || tell(channel, 'view', this.#view(peer)))
     const attachment = new Attachment({ peer, channel, show, page: this.#init.page })
     this.#attachments.set(channel, attachment)
-    channel.handler = (kind, envelope, asked) => attachment.handle(kind as Kind, envelope as Envelope, asked)
+    channel.handler = (kind, envelope, asked) =>
+      attachment.handle(kind as AttachKind, envelope as Envelope, asked)
   }
 
-  #line(): readonly Candidate[] {
+  #line(): readonly SuccessionCandidate[] {
     return lineOf([...this.#candidates.values()], this.#init.hello.candidate, this.#releases.all)
   }
 
@@ -183,13 +191,13 @@ export class Holder {
       void tell(channel, 'place', line.includes(candidate) ? line.indexOf(candidate) : Infinity)
   }
 
-  #view(peer: Node): View {
+  #view(peer: Node): NodeView {
     const answers = Object.fromEntries(OPERATION_NAMES.filter(isView).map((name) => [name, peer[name]()]))
-    return { ...answers, dashboard: this.dashboard, isCutOff: routeOf(peer[MESH]).isCutOff() } as View
+    return { ...answers, dashboard: this.dashboard, isCutOff: routeOf(peer[MESH]).isCutOff() } as NodeView
   }
 
   #showAll(peer: Node): void {
-    let view: View | undefined
+    let view: NodeView | undefined
     for (const channel of this.#candidates.keys()) {
       if (this.#behind.has(channel) || peer.isClosing) continue
       view ??= this.#view(peer)
@@ -205,10 +213,10 @@ export class Holder {
   }
 
   /** The address of an event stream names only its peer, so each process is asked whether it has it. */
-  #deliver(batch: Batch): Promise<Receipt> {
+  #deliver(batch: MessageBatch): Promise<BatchReceipt> {
     const receipts = [...this.#attachments.keys()].map(async (channel) => {
       const receipt = await channel.ask('batch', batch)
-      return receipt === 'gone' ? Promise.reject(receipt) : (receipt as Receipt)
+      return receipt === 'gone' ? Promise.reject(receipt) : (receipt as BatchReceipt)
     })
     return Promise.any(receipts).catch(() => 'gone')
   }

@@ -42,7 +42,7 @@ import { feedLoops, type OpenFeed, onceEach } from '../modules/queries/feed/feed
 import type { Selection } from '../modules/queries/query-requests.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
 import { beginPresence, checkedIdentity } from '../modules/watches/presence.ts'
-import { Reader } from '../modules/watches/reader.ts'
+import { WatchReader } from '../modules/watches/reader.ts'
 import { serveMetrics } from '../ops/metrics/server.ts'
 import { isView, OPERATION_NAMES, OPERATIONS, type OperationName, type ViewName } from '../ops/operations.ts'
 import { checkOptions } from '../peer/checked-options.ts'
@@ -54,8 +54,8 @@ import { realClock, realMemoryLimits, realPause } from '../ports/real-world.ts'
 import { tracing } from '../ports/tracing.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type Channel, ChannelClosed } from './channel.ts'
-import { Forwarder, nodeClosed, type Request } from './forwarder.ts'
-import type { Kind, Queried, Source } from './protocol.ts'
+import { Forwarder, type HolderRequest, nodeClosed } from './forwarder.ts'
+import type { AttachKind, Queried, WatchSource } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
 import { currentRun, forwardTransaction } from './transactions.ts'
 import { type Holders, LastingWatch } from './watches.ts'
@@ -206,7 +206,7 @@ class ProcessNode {
     return currentRun() ? undefined : this.#tenancy.direct
   }
 
-  async #forward<K extends Kind>(request: Request<K>): Promise<unknown> {
+  async #forward<K extends AttachKind>(request: HolderRequest<K>): Promise<unknown> {
     if (currentScope() !== undefined)
       throw new MeshUnavailableError(
         `${request.what} comes from an actor that does not run on this node, or has left it. Use this.context in an actor`,
@@ -369,10 +369,10 @@ class ProcessNode {
     key: string,
     method: string,
     options: CallOptions,
-    source: (channel: Channel) => Source,
+    source: (channel: Channel) => WatchSource,
   ): Watch<unknown> {
     if (this.#forwarder.isClosed) throw nodeClosed('no')
-    return new Reader({
+    return new WatchReader({
       target: { key: parseActorKey(key) },
       method,
       options,
@@ -520,7 +520,7 @@ class ProcessNode {
     )
   }
 
-  #requestFor(name: OperationName, given: readonly unknown[]): Request<'method'> {
+  #requestFor(name: OperationName, given: readonly unknown[]): HolderRequest<'method'> {
     const { kind, forHolder } = OPERATIONS[name]
     const nameOf = <Given>(type: Given): Given | string =>
       typeof type === 'function' ? this.#tenancy.types.find(type as unknown as ActorClass)!.name : type

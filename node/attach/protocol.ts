@@ -7,7 +7,7 @@ import type { CallOptions } from '../api/call-options.ts'
 import type { Change, ChangesOptions } from '../api/indexes.ts'
 import type { MeshNode, NodeEvents } from '../api/node.ts'
 import type { PresenceIdentity, WatchState } from '../api/watch.ts'
-import type { Forwarded } from '../kernel/call/forwarded.ts'
+import type { HandedOnCall } from '../kernel/call/forwarded.ts'
 import type { CallSession } from '../kernel/call/internal-options.ts'
 import type { Target } from '../kernel/call/target.ts'
 import type { ErrorFrame } from '../kernel/messages/remote-error.ts'
@@ -15,34 +15,34 @@ import type { Commit } from '../kernel/transaction/app-transactions.ts'
 import type { PassEnd } from '../modules/queries/feed/change-feed.ts'
 import type { Selection } from '../modules/queries/query-requests.ts'
 import type { OperationName, ViewName } from '../ops/operations.ts'
-import type { Batch } from '../web/http/streams.ts'
-import type { Candidate } from './succession.ts'
+import type { MessageBatch } from '../web/http/streams.ts'
+import type { SuccessionCandidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
 export const VERSION = 3
 
 export interface Hello {
   readonly version: number
-  readonly candidate: Candidate
+  readonly candidate: SuccessionCandidate
   readonly hasArchiveKey: boolean
   /** That of its invite. */
   readonly meshId: string | undefined
 }
 
 /** From this, an attached process answers the synchronous methods of its node. */
-export type View = { readonly [Name in ViewName]: ReturnType<MeshNode[Name]> } & {
+export type NodeView = { readonly [Name in ViewName]: ReturnType<MeshNode[Name]> } & {
   readonly dashboard: string | undefined
   readonly isCutOff: boolean
 }
 
 /** What a holder tells an attached process. */
 export interface Notices {
-  readonly view: View
+  readonly view: NodeView
   /** How many come before it in the succession. Infinity if it must not take over. */
   readonly place: number
   /** `process`: the holder ends on purpose. `member`: an operator has ended the peer, so all its processes go. */
   readonly ending: 'process' | 'member'
-  readonly batch: Batch
+  readonly batch: MessageBatch
 }
 
 /** Options as plain data. The channel carries their signal and their callback, which `callback` names. */
@@ -54,7 +54,7 @@ export type SentOptions = Omit<CallOptions, 'signal'> & {
 /** The type of a query. A class cannot leave its process, so it becomes its name and its version. */
 export type Queried = string | ActorClass | readonly [name: string, version: number]
 
-export interface Called {
+export interface ForwardedCall {
   readonly target: Referent
   readonly method: string
   readonly args: Uint8Array
@@ -66,8 +66,8 @@ export interface Indexed {
 }
 
 /** What a watch follows. */
-export type Source =
-  | Called
+export type WatchSource =
+  | ForwardedCall
   | (Indexed & { readonly selection: Selection })
   | { readonly target: Referent; readonly identity: PresenceIdentity }
 
@@ -81,20 +81,20 @@ export interface Envelope<Body = unknown> {
   readonly body: Body
   readonly options: SentOptions
   /** For a call. */
-  readonly call: Forwarded | undefined
+  readonly call: HandedOnCall | undefined
   /** The run of a transaction's function that has made it. */
   readonly run: number | undefined
 }
 
 /** The requests of an attached process, each with its body, and with what the holder asks back. */
-export interface Requests {
+export interface AttachRequests {
   /** Answers with the ID under which the process calls: the given one if it is still listed, or a new one. */
   readonly register: [BootId | undefined, never]
   /** The ID stays listed when this channel closes, because the process will attach again. */
   readonly keepId: [undefined, never]
-  readonly call: [Called, never]
+  readonly call: [ForwardedCall, never]
   /** Asks back when the send is under way, and answers when it is over. */
-  readonly send: [Called & Pick<Target, 'workVersion'>, undefined]
+  readonly send: [ForwardedCall & Pick<Target, 'workVersion'>, undefined]
   readonly history: [{ readonly target: Referent; readonly given: unknown }, never]
   /** `hasOptions`: they are its last argument. */
   readonly method: [
@@ -114,7 +114,7 @@ export interface Requests {
   readonly watch: [
     {
       readonly id: number
-      readonly source: Source
+      readonly source: WatchSource
       readonly isRelay: boolean
       readonly present: Uint8Array | undefined
     },
@@ -122,10 +122,10 @@ export interface Requests {
   ]
   readonly fresh: [{ readonly id: number; readonly present: Uint8Array | undefined }, never]
   readonly events: [keyof NodeEvents, readonly [detail: object, error?: ErrorFrame]]
-  readonly batch: [{ readonly peer: string; readonly batch: Batch }, never]
+  readonly batch: [{ readonly peer: string; readonly batch: MessageBatch }, never]
   readonly page: [string, never]
 }
-export type Kind = keyof Requests
+export type AttachKind = keyof AttachRequests
 
 /** Codes with which a holder refuses a request that it has not begun: it is ending, or the caller has to register again. */
 export const ASK_NEXT_HOLDER = 'ASK_NEXT_HOLDER'

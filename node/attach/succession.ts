@@ -17,7 +17,7 @@ import { sourceDigestOf } from '../kernel/type/actors-module.ts'
 import { readOrDiscard, writeCheckedFile } from '../net/transport/checked-file.ts'
 
 /** A process, as far as succession is concerned. */
-export interface Candidate {
+export interface SuccessionCandidate {
   readonly pid: number
   readonly uid: number | undefined
   /** Wall-clock milliseconds. */
@@ -51,7 +51,7 @@ export function candidateOf(
   options: NodeOptions,
   releaseName: string | undefined,
   classes: Capabilities,
-): Candidate {
+): SuccessionCandidate {
   const hosted = options.host === false ? [] : Object.entries(classes).sort(([a], [b]) => (a < b ? -1 : 1))
   const given = { ...options, release: releaseName ?? sourceDigestOf(options), keep: options.keep !== false }
   return {
@@ -66,13 +66,17 @@ export function candidateOf(
 }
 
 /** Whether `a` can do all that `b` does, and as the same user. */
-const covers = (a: Candidate, b: Candidate): boolean =>
+const covers = (a: SuccessionCandidate, b: SuccessionCandidate): boolean =>
   a.uid === b.uid &&
   b.duties.every((duty) => a.duties.includes(duty)) &&
   b.versions.entries().every(([type, version]) => (a.versions.get(type) ?? -1) >= version)
 
 /** Whether the holder should step down for that process. `releases`: oldest first. */
-export function outranks(other: Candidate, holder: Candidate, releases: readonly string[]): boolean {
+export function outranks(
+  other: SuccessionCandidate,
+  holder: SuccessionCandidate,
+  releases: readonly string[],
+): boolean {
   if (!covers(other, holder)) return false
   if (releases.indexOf(other.release) > releases.indexOf(holder.release)) return true
   // An older release that has more is no reason: the new one may have dropped a class on purpose.
@@ -90,11 +94,11 @@ export function outranks(other: Candidate, holder: Candidate, releases: readonly
  * and a script under `sudo` would leave files that the server cannot open.
  */
 export function lineOf(
-  others: readonly Candidate[],
-  holder: Candidate,
+  others: readonly SuccessionCandidate[],
+  holder: SuccessionCandidate,
   releases: readonly string[],
-): readonly Candidate[] {
-  const merit = (each: Candidate): number =>
+): readonly SuccessionCandidate[] {
+  const merit = (each: SuccessionCandidate): number =>
     Number(outranks(each, holder, releases)) + Number(covers(each, holder))
   return others
     .filter(({ uid }) => uid === holder.uid)
@@ -125,7 +129,7 @@ export class KnownReleases {
     this.all = (await readOrDiscard(this.#file, content, () => {}).catch(() => undefined))?.releases ?? []
   }
 
-  meet({ release }: Candidate): void {
+  meet({ release }: SuccessionCandidate): void {
     if (this.all.includes(release)) return
     this.all = [...this.all, release].slice(-KEPT_RELEASES)
     this.#written = this.#written

@@ -32,7 +32,7 @@ import { handOver } from '../ops/control/hand-over.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
 import { ControlError } from '../ops/control/wire.ts'
 import type { MeasuredNode } from '../ops/metrics/peer-state.ts'
-import { type MetricsPages, type Page, pagesOf, unavailablePage } from '../ops/metrics/server.ts'
+import { type MetricsPages, type MetricsResponse, pagesOf, unavailablePage } from '../ops/metrics/server.ts'
 import { NOT_ADMITTED } from '../ops/observe/readiness.ts'
 import { readOptions, startPeer } from '../peer/create-node.ts'
 import type { HolderLock } from '../peer/directory/holder-lock.ts'
@@ -40,12 +40,12 @@ import { JOIN_TIMEOUT_MS } from '../peer/joining.ts'
 import type { Node } from '../peer/node.ts'
 import { realClock, until } from '../ports/real-world.ts'
 import { sleep, within } from '../ports/timing.ts'
-import type { Receipt } from '../web/http/stream-socket.ts'
-import type { Batch } from '../web/http/streams.ts'
+import type { BatchReceipt } from '../web/http/stream-socket.ts'
+import type { MessageBatch } from '../web/http/streams.ts'
 import { Channel } from './channel.ts'
 import type { Forwarder } from './forwarder.ts'
-import { Holder, type Refusal } from './holder.ts'
-import { type Hello, type Notices, VERSION, type View } from './protocol.ts'
+import { DirectoryHolder, type Refusal } from './holder.ts'
+import { type Hello, type NodeView, type Notices, VERSION } from './protocol.ts'
 import { candidateOf } from './succession.ts'
 
 const LOOK_EVERY_MS = 15
@@ -63,13 +63,13 @@ export interface TenancyInit {
   readonly forwarder: Forwarder
   readonly makeRef: MakeRef
   /** Gives a POST to an event stream of this process. */
-  readonly receive: (batch: Batch) => Receipt | Promise<Receipt>
+  readonly receive: (batch: MessageBatch) => BatchReceipt | Promise<BatchReceipt>
 }
 
-type Phase =
+type TenancyPhase =
   | { readonly kind: 'seeking' | 'starting' | 'over' }
   | { readonly kind: 'attached'; readonly channel: Channel }
-  | { readonly kind: 'holding' | 'stepping down'; readonly peer: Node; readonly holder: Holder }
+  | { readonly kind: 'holding' | 'stepping down'; readonly peer: Node; readonly holder: DirectoryHolder }
 
 export class Tenancy {
   readonly types: ActorTypes
@@ -77,7 +77,7 @@ export class Tenancy {
   /** The peer of this process, from before it joins until the process is attached to another. */
   peer: Node | undefined
   /** What the last other holder has shown. */
-  view: View | undefined
+  view: NodeView | undefined
   /** Requests of the app that went straight to the peer, and are still open. The runtime knows of calls itself. */
   directRequests = 0
   readonly #options: NodeOptions
@@ -85,7 +85,7 @@ export class Tenancy {
   readonly #hello: Hello
   readonly #started = Promise.withResolvers<void>()
   #ended: Promise<void> = Promise.resolve()
-  #phase: Phase = { kind: 'seeking' }
+  #phase: TenancyPhase = { kind: 'seeking' }
   #services: OpenServices | undefined
   #pages: MetricsPages | undefined
   #place = 0
@@ -135,7 +135,7 @@ export class Tenancy {
   }
 
   /** A page of the option `metrics`. */
-  readonly page = async (path: string): Promise<Page> => {
+  readonly page = async (path: string): Promise<MetricsResponse> => {
     if (this.#pages !== undefined) return this.#pages.answer(path)
     const { forwarder } = this.#init
     if (!this.#hasStarted) return unavailablePage(NOT_ADMITTED)
@@ -146,7 +146,7 @@ export class Tenancy {
       what: path,
       options: { timeoutMs: PAGE_MS },
     })
-    return (asking as Promise<Page>).catch(() => unavailablePage(forwarder.why))
+    return (asking as Promise<MetricsResponse>).catch(() => unavailablePage(forwarder.why))
   }
 
   /** Lets the open requests finish first, if need be by taking over. */
@@ -255,7 +255,7 @@ export class Tenancy {
     this.#listen(channel)
     if (this.#end) channel.close()
     const answer = (await channel.ask('hello', this.#hello).catch(() => channel.close())) as
-      | View
+      | NodeView
       | Refusal
       | undefined
     if (typeof answer === 'string') {
@@ -271,7 +271,7 @@ export class Tenancy {
 
   async #hold(): Promise<void> {
     const { lock, makeRef } = this.#init
-    const holder = new Holder({
+    const holder = new DirectoryHolder({
       ...this.checked,
       options: this.#options,
       hello: this.#hello,
@@ -305,7 +305,7 @@ export class Tenancy {
     }
   }
 
-  async #serve(peer: Node, holder: Holder, channel: Channel): Promise<void> {
+  async #serve(peer: Node, holder: DirectoryHolder, channel: Channel): Promise<void> {
     this.#phase = { kind: 'holding', peer, holder }
     this.#listen(channel)
     this.#connect(channel)

@@ -17,7 +17,7 @@ import { running } from '../api/running-call.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import { timeoutOf } from '../kernel/call/long-calls.ts'
 import { encodeArguments } from '../kernel/call/target.ts'
-import type { Enter } from '../kernel/call/through.ts'
+import type { EnterScope } from '../kernel/call/through.ts'
 import { Bypass } from '../kernel/call/through.ts'
 import { type Commit, checkTransaction } from '../kernel/transaction/app-transactions.ts'
 import { notInTime } from '../kernel/transaction/limits.ts'
@@ -52,7 +52,7 @@ export async function forwardTransaction<Result>(
 
   const perform = async (n: number, signal: AbortSignal): Promise<unknown> => {
     const run: RunAt = { channel, n }
-    const enter: Enter = (request) => running.run(undefined, () => runs.run(run, request))
+    const enter: EnterScope = (request) => running.run(undefined, () => runs.run(run, request))
     const checked = async (): Promise<Result> => {
       const value = await runWithTx(work, parts, enter, signal)
       // Only a receipt needs the result as plain data.

@@ -11,21 +11,21 @@ import type { ActorClass } from '../api/actor.ts'
 import { outside } from '../api/running-call.ts'
 import type { WatchState } from '../api/watch.ts'
 import { difference } from '../kernel/draft/diff.ts'
-import type { Following, Relay } from '../modules/watches/reader.ts'
+import type { Following, WatchRelay } from '../modules/watches/reader.ts'
 import { NOT_BEGUN } from '../modules/watches/subscription.ts'
 import { nextValue } from '../modules/watches/values.ts'
 import type { Node } from '../peer/node.ts'
 import type { Runtime } from '../runtime.ts'
-import { type Asked, type Channel, ChannelClosed } from './channel.ts'
+import { type Channel, ChannelClosed, type IncomingRequest } from './channel.ts'
 import { type Forwarder, nodeClosed } from './forwarder.ts'
-import type { Queried, Requests, Source, WatchNews } from './protocol.ts'
+import type { AttachRequests, Queried, WatchNews, WatchSource } from './protocol.ts'
 
 type State = WatchState<unknown>
 type Listener = (state: State) => void
 
-export interface Watcher {
+export interface AttachedWatcher {
   readonly listener: Listener
-  readonly relay?: Relay | undefined
+  readonly relay?: WatchRelay | undefined
   /** For a presence: its newest value. */
   readonly present?: () => Uint8Array | undefined
 }
@@ -43,7 +43,7 @@ export function typeAt(
 }
 
 /** Follows the source in the holder's own process. Throws if it is invalid. The listener hears nothing of the peer's end. */
-function followAt(peer: Node, source: Source, { listener, relay, present }: Watcher): Following {
+function followAt(peer: Node, source: WatchSource, { listener, relay, present }: AttachedWatcher): Following {
   const { runtime } = peer
   const hear: Listener = (state) => (state.isOver && peer.isClosing) || listener(state)
   if ('index' in source) {
@@ -64,7 +64,7 @@ function followAt(peer: Node, source: Source, { listener, relay, present }: Watc
 /** The holder's side of another process's watch. */
 export class ServedWatch {
   readonly #ended = Promise.withResolvers<void>()
-  readonly #back: Asked<WatchNews>['back']
+  readonly #back: IncomingRequest<WatchNews>['back']
   readonly #following: Following
   #present: Uint8Array | undefined
   #newest: State = NOT_BEGUN
@@ -73,8 +73,8 @@ export class ServedWatch {
 
   constructor(
     peer: Node,
-    { source, isRelay, present }: Requests['watch'][0],
-    { signal, back }: Asked<WatchNews>,
+    { source, isRelay, present }: AttachRequests['watch'][0],
+    { signal, back }: IncomingRequest<WatchNews>,
   ) {
     this.#back = (news) => back(news).catch(() => {})
     this.#present = present
@@ -124,15 +124,15 @@ let watches = 0
 /** The side of the process that watches. */
 export class LastingWatch implements Following {
   readonly #holders: Holders
-  readonly #source: (channel: Channel) => Source
-  readonly #watcher: Watcher
+  readonly #source: (channel: Channel) => WatchSource
+  readonly #watcher: AttachedWatcher
   readonly #awaitingFresh = new Set<() => void>()
   /** `restarts`: what to add to this holder's count; undefined before its first value. */
   #at: { readonly channel: Channel; following?: Following; restarts?: number } | undefined
   #state: State = NOT_BEGUN
   #isLive = false
 
-  constructor(holders: Holders, source: (channel: Channel) => Source, watcher: Watcher) {
+  constructor(holders: Holders, source: (channel: Channel) => WatchSource, watcher: AttachedWatcher) {
     this.#holders = holders
     this.#source = source
     this.#watcher = watcher
@@ -189,7 +189,7 @@ export class LastingWatch implements Following {
     }
   }
 
-  #followOver(channel: Channel, source: Source, listener: Listener): Following {
+  #followOver(channel: Channel, source: WatchSource, listener: Listener): Following {
     const { relay, present } = this.#watcher
     const [id, stopped] = [++watches, new AbortController()]
     const back = (news: WatchNews): void => {
@@ -200,7 +200,12 @@ export class LastingWatch implements Following {
     const end = (error: unknown): void => {
       if (!(error instanceof ChannelClosed)) listener({ ...this.#state, isOver: true, error: error as Error })
     }
-    const body: Requests['watch'][0] = { id, source, isRelay: relay !== undefined, present: present?.() }
+    const body: AttachRequests['watch'][0] = {
+      id,
+      source,
+      isRelay: relay !== undefined,
+      present: present?.(),
+    }
     channel.ask('watch', { body, options: {} }, { signal: stopped.signal, back }).then(end, end)
     return {
       fresh: async () =>

@@ -7,12 +7,12 @@ import { MeshUnavailableError } from '../api/errors.ts'
 import type { Clock } from '../ports/ports.ts'
 
 /** Called without an error when the peer has caught up. */
-type Waiting = (error?: unknown) => void
+type CatchUpCallback = (error?: unknown) => void
 
 export class CatchUps {
   readonly #clock: Clock
   readonly #ask: () => Promise<unknown>
-  readonly #waiting = new Set<Waiting>()
+  readonly #waiting = new Set<CatchUpCallback>()
   #isAsking = false
 
   /** `ask` has no time limit, and rejects only if no later request can succeed. */
@@ -23,7 +23,7 @@ export class CatchUps {
 
   join(timeoutMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const end: Waiting = (error) => {
+      const end: CatchUpCallback = (error) => {
         timer.cancel()
         this.#waiting.delete(end)
         if (error === undefined) resolve()

@@ -23,7 +23,7 @@ export interface DiskWatchInit {
   readonly probe: () => Promise<unknown>
 }
 
-interface Waiting {
+interface DiskWaiter {
   readonly reject: (error: Error) => void
   /** The counts of ticks and of answered probes when the operation began. */
   readonly looks: number
@@ -43,7 +43,7 @@ export class DiskWatch {
   readonly #init: DiskWatchInit
   readonly #hung = Promise.withResolvers<StoreHungError>()
   /** Oldest first. */
-  readonly #waiting = new Set<Waiting>()
+  readonly #waiting = new Set<DiskWaiter>()
   #timer: { cancel(): void } | undefined
   #looks = 0
   #answers = 0

@@ -12,7 +12,7 @@ import type { Service } from '../../mesh/grants.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
-import type { Input } from '../../mesh/input.ts'
+import type { MeshInput } from '../../mesh/input.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
 import type { Ancestor, DamagedCopy, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
@@ -34,12 +34,12 @@ import {
   type MeshHandle,
   type OpenJournal,
   type Packing,
+  type Reachability,
   type ServiceListener,
-  type Way,
 } from './mesh-handle.ts'
 import { PendingAnswers } from './pending-answers.ts'
 import { Quota } from './quota.ts'
-import { Requests } from './requests.ts'
+import { PeerRequests } from './requests.ts'
 import { RetainedLogs, type RetentionOptions } from './retained-logs.ts'
 import { isHost } from './rights.ts'
 import { Scrubber } from './scrubber.ts'
@@ -84,8 +84,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #door: Door
   #core: MeshCore | undefined
   #network: Network | undefined
-  readonly #early: Input[] = []
-  readonly #inputs: Input[] = []
+  readonly #early: MeshInput[] = []
+  readonly #inputs: MeshInput[] = []
   #stepping = false
   #stopped = false
   #boot: BootId
@@ -104,10 +104,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     () => this.#core?.relays,
     () => this.stamps.read(),
   )
-  readonly #requests: Requests
+  readonly #requests: PeerRequests
   readonly #catchUps: CatchUps
   readonly #registryListeners: ((state: RegistryState) => void)[] = []
-  readonly #wayListeners: ((peer: PeerId, way: Way) => void)[] = []
+  readonly #wayListeners: ((peer: PeerId, way: Reachability) => void)[] = []
   readonly #fencedListeners: ((old: BootId, boot: BootId) => void)[] = []
   readonly #rolledListeners: ((from: LogKey, to: LogKey) => void)[] = []
   #mayMove: (actor: ActorKey) => boolean = () => true
@@ -143,7 +143,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     })
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
-    this.#requests = new Requests(this, options.clock)
+    this.#requests = new PeerRequests(this, options.clock)
     this.#catchUps = new CatchUps(options.clock, () => this.#catchUp())
   }
 
@@ -421,7 +421,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   onSealed(listener: (journal: LogKey) => void): void {
     this.#sealed = listener
   }
-  onWay(listener: (peer: PeerId, way: Way) => void): void {
+  onWay(listener: (peer: PeerId, way: Reachability) => void): void {
     this.#wayListeners.push(listener)
   }
   onFenced(listener: (old: BootId, boot: BootId) => void): void {
@@ -489,11 +489,11 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     return this.background.spend('copying', message.proofs.length, bytes)
   }
 
-  #reportWay(peer: PeerId, way: Way): void {
+  #reportWay(peer: PeerId, way: Reachability): void {
     for (const listener of this.#wayListeners) listener(peer, way)
   }
 
-  #once<Result>(input: (token: number) => Input, timeoutMs: number, late: string): Promise<Result> {
+  #once<Result>(input: (token: number) => MeshInput, timeoutMs: number, late: string): Promise<Result> {
     if (this.#stopped) return Promise.reject(new MeshUnavailableError('this node was closed'))
     return new Promise<Result>((resolve, reject) => {
       const timer = this.#options.clock.setTimer(Math.max(0, timeoutMs), () => {
@@ -535,7 +535,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.command({ kind: 'clockSetBack', aheadMs }).then(done, done) // The next tick finds out whether it is still due.
   }
 
-  #input(input: Input): void {
+  #input(input: MeshInput): void {
     if (this.#stopped) return
     if (!this.#core) {
       this.#early.push(input)
@@ -547,7 +547,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     }
     this.#stepping = true
     try {
-      for (let next: Input | undefined = input; next && !this.#stopped; next = this.#inputs.shift()) {
+      for (let next: MeshInput | undefined = input; next && !this.#stopped; next = this.#inputs.shift()) {
         const effects = this.#core.step(next, this.#options.clock.now(), this.#options.clock.wall())
         for (const effect of effects) this.#perform(effect)
       }
@@ -656,7 +656,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
 
   /** A promise that only the core, a fencing or a stop settles. Journals of an older boot are gone already. */
-  #inJournal<Result>(key: LogKey, input: (token: number) => Input): Promise<Result> {
+  #inJournal<Result>(key: LogKey, input: (token: number) => MeshInput): Promise<Result> {
     if (this.#stopped) return Promise.reject(new MeshUnavailableError('this node was closed'))
     if (!this.#journals.has(key)) return Promise.reject(new Fenced(this.#boot))
     return new Promise<Result>((resolve, reject) => this.#input(input(this.#pending.add(resolve, reject))))

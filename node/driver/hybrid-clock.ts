@@ -17,7 +17,7 @@ import { aheadAfter, STEP_BACK_MS } from '../../mesh/registry/stamps.ts'
 import type { ClockStep } from '../../mesh/registry/types.ts'
 
 /** What this peer has applied of the registry. */
-interface Applied {
+interface AppliedRegistry {
   stamp(): number
   steps(): readonly ClockStep[]
 }
@@ -27,11 +27,11 @@ const STRANGER_AHEAD_MS = 10_000
 
 export class HybridClock {
   #wall: () => number
-  readonly #registry: Applied
+  readonly #registry: AppliedRegistry
   #latest = 0
 
   /** `wall`: the time that actors go by. */
-  constructor(wall: () => number, registry: Applied) {
+  constructor(wall: () => number, registry: AppliedRegistry) {
     this.#wall = wall
     this.#registry = registry
   }

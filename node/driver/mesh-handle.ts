@@ -1,7 +1,7 @@
 // The parts of the protocol that the actor runtime uses: the committed registry, commands, journals, the frames of
 // calls, and requests to other peers. The driver (driver.ts) implements them.
 
-import type { Reader } from '../../checkpoint/shapes.ts'
+import type { ShapeReader } from '../../checkpoint/shapes.ts'
 import type { RequestKind, Service } from '../../mesh/grants.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
@@ -19,7 +19,7 @@ import type { Quota } from './quota.ts'
 import type { RetainedLogs } from './retained-logs.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
-export type Way = 'link' | 'none' | 'forwarding'
+export type Reachability = 'link' | 'none' | 'forwarding'
 
 export type ServiceListener = (from: PeerId, boot: BootId, body: unknown) => void
 
@@ -35,14 +35,14 @@ export interface Packing {
 export interface RequestType<Body, Answer> {
   /** Its row in mesh/grants.ts says who may ask [closed-by-default]. */
   readonly kind: RequestKind
-  readonly body: Reader<Body>
-  readonly answer: Reader<Answer>
+  readonly body: ShapeReader<Body>
+  readonly answer: ShapeReader<Answer>
 }
 
 export const requestType = <Body, Answer>(
   kind: RequestKind,
-  body: Reader<Body>,
-  answer: Reader<Answer>,
+  body: ShapeReader<Body>,
+  answer: ShapeReader<Answer>,
 ): RequestType<Body, Answer> => ({ kind, body, answer })
 
 /** The key under which a node has its {@link MeshHandle}, for parts of the package that get the node from an app. */
@@ -146,7 +146,7 @@ export interface MeshHandle extends Stoppable {
   /** Asked before an actor of this host is moved only to even out the load. By default, every actor may move. */
   onSuggestedMove(mayMove: (actor: ActorKey) => boolean): void
   /** Unanswered frames to that peer may be lost. `forwarding` is reported again and again. */
-  onWay(listener: (peer: PeerId, way: Way) => void): void
+  onWay(listener: (peer: PeerId, way: Reachability) => void): void
   /** This boot was fenced: drop every actor at once, and acknowledge nothing more. `boot` is the new one. */
   onFenced(listener: (old: BootId, boot: BootId) => void): void
   /** A journal was rolled: actors whose newest record is in `from` should be copied into `to` in the background. */

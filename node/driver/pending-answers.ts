@@ -1,12 +1,12 @@
 // Callers that wait for an answer of the core, by token.
 
-interface Waiting {
+interface PendingAnswer {
   readonly resolve: (result: never) => void
   readonly reject: (error: Error) => void
 }
 
 export class PendingAnswers {
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #waiting = new Map<number, PendingAnswer>()
   #next = 1
 
   add<Result>(resolve: (result: Result) => void, reject: (error: Error) => void): number {

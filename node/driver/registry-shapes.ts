@@ -5,15 +5,15 @@ import {
   object,
   oneOf,
   optional,
-  type Reader,
   record,
+  type ShapeReader,
   text,
   where,
 } from '../../checkpoint/shapes.ts'
 import type { ClassOptions } from '../../mesh/capabilities.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { JournalClass } from '../../mesh/log-types.ts'
-import type { Placement } from '../../mesh/placement/occupancy.ts'
+import type { PlacementDemands } from '../../mesh/placement/occupancy.ts'
 import { ROLES } from '../../mesh/registry/roles.ts'
 import { MAX_AMOUNT } from '../../mesh/resources.ts'
 
@@ -22,7 +22,7 @@ export const MAX_TEXT = 512
 
 export const MAX_ID = 256
 
-const matching = <Text extends string>(pattern: RegExp, wanted: string): Reader<Text> =>
+const matching = <Text extends string>(pattern: RegExp, wanted: string): ShapeReader<Text> =>
   where((value) => typeof value === 'string' && pattern.test(value), wanted)
 /** IDs become object keys, so names on Object.prototype, such as `constructor`, are refused. No other pattern matches one. */
 const NOT_INHERITED = `(?!(${Object.getOwnPropertyNames(Object.prototype).join('|')})$)`
@@ -63,7 +63,7 @@ export const journalClass = object<JournalClass>({
   labels: optional(labels),
   peers: optional(list(name, 1_000)),
 })
-const placement = object<Placement>({
+const placement = object<PlacementDemands>({
   resources,
   owner: optional(oneOf('head')),
 })

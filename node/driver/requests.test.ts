@@ -4,7 +4,7 @@ import { bootId, peerId } from '../../mesh/ids.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { Clock, ServiceFrame } from '../ports/ports.ts'
 import { requestType, type ServiceListener, SilentPeer } from './mesh-handle.ts'
-import { Requests } from './requests.ts'
+import { PeerRequests } from './requests.ts'
 
 const LENGTH = requestType('length', text(), count)
 const UNCHECKED = requestType('length', anything, anything)
@@ -32,7 +32,7 @@ function twoPeers() {
     }
     const onService = (service: string, listener: ServiceListener) =>
       void listeners.set(`${self} ${service}`, listener)
-    return new Requests({ self, boot, sendService, onService, roleOf: () => 'host' }, clock)
+    return new PeerRequests({ self, boot, sendService, onService, roleOf: () => 'host' }, clock)
   })
   return { asker: asker!, other: other!, timers, listeners, sent }
 }

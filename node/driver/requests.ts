@@ -18,7 +18,7 @@ import { RequestIds } from './request-ids.ts'
 const ASK_SERVICE = 'ask'
 const TELL_SERVICE = 'tell'
 
-interface Asked {
+interface PeerRequestFrame {
   readonly id: string
   readonly kind: string
   readonly body?: unknown
@@ -31,22 +31,22 @@ interface Told {
   readonly why?: string
 }
 
-const asked = object<Asked>({ id: text(), kind: text(), body: optional(anything) })
+const asked = object<PeerRequestFrame>({ id: text(), kind: text(), body: optional(anything) })
 const told = object<Told>({ id: text(), answer: optional(anything), why: optional(text()) })
 
 type Frames = Pick<MeshHandle, 'self' | 'boot' | 'roleOf' | 'sendService' | 'onService'>
 
-interface Open {
+interface OpenPeerRequest {
   readonly peer: PeerId
   readonly end: (outcome: Told | Error) => void
 }
 
-export class Requests implements Pick<MeshHandle, 'answer' | 'ask'> {
+export class PeerRequests implements Pick<MeshHandle, 'answer' | 'ask'> {
   readonly #mesh: Frames
   readonly #clock: Clock
   readonly #ids: RequestIds
   readonly #handlers = new Map<string, (body: unknown, from: PeerId) => unknown>()
-  readonly #open = new Map<string, Open>()
+  readonly #open = new Map<string, OpenPeerRequest>()
 
   constructor(mesh: Frames, clock: Clock) {
     this.#mesh = mesh
@@ -92,7 +92,7 @@ export class Requests implements Pick<MeshHandle, 'answer' | 'ask'> {
     timeoutMs: number,
   ): Promise<Answer> {
     const id = this.#ids.next()
-    const frame: Asked = { id, kind: request.kind, body }
+    const frame: PeerRequestFrame = { id, kind: request.kind, body }
     const { promise, resolve: end } = Promise.withResolvers<Told | Error>()
     const timer = this.#clock.setTimer(timeoutMs, () => end(new SilentPeer(true)))
     this.#open.set(id, { peer, end })
@@ -126,7 +126,7 @@ export class Requests implements Pick<MeshHandle, 'answer' | 'ask'> {
     if (open?.peer === from) open.end(answer)
   }
 
-  async #reply({ id, kind, body }: Asked, from: PeerId): Promise<Told> {
+  async #reply({ id, kind, body }: PeerRequestFrame, from: PeerId): Promise<Told> {
     const handler = this.#handlers.get(kind)
     if (handler === undefined) return { id, why: 'runs a version that does not know the request' }
     try {

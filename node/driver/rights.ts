@@ -7,26 +7,26 @@ import { CALLERS, HOSTS, isAmong, type Roles, whyNotAllowed } from '../../mesh/r
 import { RoleTooLowError } from '../api/errors.ts'
 import type { MeshHandle } from './mesh-handle.ts'
 
-type Mesh = Pick<MeshHandle, 'self' | 'roleOf' | 'registry' | 'members'>
+type RightsMesh = Pick<MeshHandle, 'self' | 'roleOf' | 'registry' | 'members'>
 
-export const isHost = (mesh: Mesh, peer = mesh.self): boolean => isAmong(mesh.roleOf(peer), HOSTS)
+export const isHost = (mesh: RightsMesh, peer = mesh.self): boolean => isAmong(mesh.roleOf(peer), HOSTS)
 
-export const notAllowed = (mesh: Mesh, what: string, peer: PeerId, roles: Roles): RoleTooLowError =>
+export const notAllowed = (mesh: RightsMesh, what: string, peer: PeerId, roles: Roles): RoleTooLowError =>
   new RoleTooLowError(whyNotAllowed(what, roles, knownNames(mesh)(peer), mesh.roleOf(peer)))
 
 /** Throws RoleTooLowError unless this peer's role lets it manage actors. */
-export function checkHost(mesh: Mesh, what: string): void {
+export function checkHost(mesh: RightsMesh, what: string): void {
   if (!isHost(mesh)) throw notAllowed(mesh, what, mesh.self, HOSTS)
 }
 
 /** The error for this peer's app if its role does not let it use actors. Without a known role it may try. */
-export function refusalAsCaller(mesh: Mesh, what: string): RoleTooLowError | undefined {
+export function refusalAsCaller(mesh: RightsMesh, what: string): RoleTooLowError | undefined {
   const role = mesh.roleOf(mesh.self)
   return role === undefined || isAmong(role, CALLERS) ? undefined : notAllowed(mesh, what, mesh.self, CALLERS)
 }
 
 /** Throws that error. */
-export function checkCaller(mesh: Mesh, what: string): void {
+export function checkCaller(mesh: RightsMesh, what: string): void {
   const refusal = refusalAsCaller(mesh, what)
   if (refusal) throw refusal
 }

@@ -23,7 +23,7 @@ const REST_MS = 30_000
 /** The hand takes at least this many times as long as a round, because keys and sizes are uneven, and reading takes time. */
 const SLOWER = 4
 
-interface Copy {
+interface ScrubbedLog {
   readonly log: LogKey
   /** At the beginning of the round, however fast the log grows. */
   readonly length: number
@@ -38,7 +38,7 @@ export class Scrubber {
   readonly #background: Background
   readonly #logs: () => readonly LogKey[]
   /** What is left of this round, the next one last. */
-  #left: Copy[] = []
+  #left: ScrubbedLog[] = []
   /** Undefined once it is stopped. */
   #timer: { cancel(): void } | undefined
 
@@ -73,8 +73,8 @@ export class Scrubber {
     if (this.#timer) this.#wait()
   }
 
-  async #round(): Promise<Copy[]> {
-    const copies: Copy[] = []
+  async #round(): Promise<ScrubbedLog[]> {
+    const copies: ScrubbedLog[] = []
     let steps = 0
     for (const log of this.#logs()) {
       const [length, bytes] = await Promise.all([this.#store.length(log), this.#store.size(log)]).catch(
@@ -86,7 +86,8 @@ export class Scrubber {
     // A power of two, so that the hand jumps only when the data has doubled or halved.
     const turnMs = 2 ** Math.ceil(Math.log2(SLOWER * (REST_MS + steps * PAUSE_MS)))
     const hand = (this.#clock.wall() / turnMs) % 1 // [scrub-follows-the-clock]
-    const aheadOf = ({ log }: Copy): number => (Number.parseInt(log.slice(0, 8), 16) / 2 ** 32 - hand + 1) % 1
+    const aheadOf = ({ log }: ScrubbedLog): number =>
+      (Number.parseInt(log.slice(0, 8), 16) / 2 ** 32 - hand + 1) % 1
     return copies.sort((one, other) => aheadOf(other) - aheadOf(one))
   }
 }

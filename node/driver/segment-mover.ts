@@ -19,11 +19,11 @@ const RETRY_MS = 60_000
 /** …or had no room. That comes with the ballast, and only a log in a file gives all its space back. */
 const NO_ROOM_MS = 2000
 
-type Mesh = Pick<MeshHandle, 'registry' | 'admitted' | 'background'>
+type SegmentMoverMesh = Pick<MeshHandle, 'registry' | 'admitted' | 'background'>
 
 export class SegmentMover {
   readonly #store: Pick<LogStore, 'moveToFile'>
-  readonly #mesh: Mesh
+  readonly #mesh: SegmentMoverMesh
   readonly #look: Debounce
   readonly #retry: Debounce
   readonly #hurry: Signal
@@ -34,7 +34,7 @@ export class SegmentMover {
   #running = 0
   #stopped = false
 
-  constructor(store: Pick<LogStore, 'moveToFile'>, clock: Clock, mesh: Mesh) {
+  constructor(store: Pick<LogStore, 'moveToFile'>, clock: Clock, mesh: SegmentMoverMesh) {
     this.#store = store
     this.#mesh = mesh
     this.#hurry = new Signal(clock)

@@ -3,7 +3,7 @@
 import { DamagedCopyError, InvalidProofError, NotHeldError } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { StoreEffect, StoreResults } from '../../mesh/effect.ts'
-import type { Input } from '../../mesh/input.ts'
+import type { MeshInput } from '../../mesh/input.ts'
 import { coldLength } from '../../mesh/registry/cold-segments.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 
@@ -12,7 +12,7 @@ export function runInStore(
   store: LogStore,
   effect: StoreEffect,
   registry: RegistryState | undefined,
-  done: (input: Input) => void,
+  done: (input: MeshInput) => void,
   failed: (error: unknown) => void,
 ): void {
   run(store, effect, registry).then(

@@ -26,13 +26,13 @@ import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
 import { pollUntil, sleep } from '../ports/timing.ts'
 import { Culprits } from './activation/culprits.ts'
-import type { Guard } from './activation/guards.ts'
+import type { ChangeGuard } from './activation/guards.ts'
 import { DeadLetters, deadLetterStoreOn } from './admin/dead-letters.ts'
 import { Directory } from './admin/directory.ts'
 import { Lifecycle } from './admin/lifecycle.ts'
 import type { CallServices } from './call/call-init.ts'
 import { CallNumbers } from './call/call-numbers.ts'
-import { Client } from './call/client.ts'
+import { CallClient } from './call/client.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
 import { UnusedShards } from './call/locate.ts'
@@ -46,7 +46,7 @@ import { Shapes } from './execute/shapes.ts'
 import { type Hosting, makeHosting } from './host/hosting.ts'
 import type { KernelParts } from './host/kernel-parts.ts'
 import { MEMBER } from './messages/member-requests.ts'
-import { type Module, NOT_PROVIDED, type Provided } from './module.ts'
+import { type Module, NOT_PROVIDED, type ProvidedApi } from './module.ts'
 import { Inventories } from './storage/inventory/inventories.ts'
 import { BlockCache } from './storage/read/block-cache.ts'
 import { JournalReader } from './storage/read/journal-reader.ts'
@@ -96,12 +96,12 @@ export interface KernelInit {
 /** How long a leaving peer goes on making calls for an app that always has some open. */
 export const LAST_CALLS_MS = 1000
 
-type Patience = Pick<CallOptions, 'timeoutMs'>
+type TimeoutOption = Pick<CallOptions, 'timeoutMs'>
 
 /** A subclass passes each of its modules to `add`, and then calls `start` (../runtime.ts). */
 export class Kernel {
   readonly parts: KernelParts
-  readonly client: Client
+  readonly client: CallClient
   /** Which actors exist. */
   readonly directory: Directory
   readonly transactions: AppTransactions
@@ -109,9 +109,9 @@ export class Kernel {
   readonly deadLetters: DeadLetters
   readonly culprits: Culprits
   readonly services: Services | undefined
-  readonly provided: Provided = { ...NOT_PROVIDED }
+  readonly provided: ProvidedApi = { ...NOT_PROVIDED }
   readonly #modules: Module[] = []
-  readonly #guards = new WeakMap<TypeInfo, readonly Guard[]>()
+  readonly #guards = new WeakMap<TypeInfo, readonly ChangeGuard[]>()
   readonly #sections: SectionType[] = []
   readonly #init: KernelInit
   readonly #mesh: MeshHandle
@@ -170,7 +170,7 @@ export class Kernel {
       checkOpen: () => this.#checkOpen(),
       sendFailed: (...send) => this.deadLetters.keepSend(...send),
     }
-    this.client = new Client(services, limits)
+    this.client = new CallClient(services, limits)
     this.#coordinator = new Coordinator({
       ...services,
       client: this.client,
@@ -313,11 +313,19 @@ export class Kernel {
     await this.#lifecycle.create(this.appTarget(type, name, options.init ?? []), options)
   }
 
-  async restart(type: string | ActorClass, name: string, how: RestartOptions & Patience = {}): Promise<void> {
+  async restart(
+    type: string | ActorClass,
+    name: string,
+    how: RestartOptions & TimeoutOption = {},
+  ): Promise<void> {
     await this.#lifecycle.adminCall(this.target(type, name), RESTART, how)
   }
 
-  async delete(type: string | ActorClass, name: string, how: DeleteOptions & Patience = {}): Promise<void> {
+  async delete(
+    type: string | ActorClass,
+    name: string,
+    how: DeleteOptions & TimeoutOption = {},
+  ): Promise<void> {
     await this.#lifecycle.adminCall(this.appTarget(type, name), DELETE, how)
   }
 
@@ -437,7 +445,7 @@ export class Kernel {
     return isolation ? this.provided.openIsolated(wanted, isolation) : new LocalExecutor(local)
   }
 
-  readonly #guardsOf = (info: TypeInfo): readonly Guard[] => {
+  readonly #guardsOf = (info: TypeInfo): readonly ChangeGuard[] => {
     const known = this.#guards.get(info)
     if (known !== undefined) return known
     const guards = this.#modules.flatMap((module) => module.guardOf?.(info) ?? [])

@@ -11,7 +11,7 @@
 //     work for as long as a boot hosts actors       `HostModule`         host/host-module.ts
 //     hear what happens to one actor                `ActorObserver`      activation/observers.ts
 //     hear of all transactions at a host            `CommitObserver`     activation/observers.ts
-//     refuse a change                               `Guard`              activation/guards.ts
+//     refuse a change                               `ChangeGuard`        activation/guards.ts
 //     work for an actor between its calls           `Companion`          activation/actor-module.ts
 //     give every actor a method                     `SystemMethod`       activation/actor-module.ts
 //     run the app's code for a companion            `Extension`          execute/executor.ts
@@ -31,11 +31,11 @@ import { StateError } from '../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../api/history.ts'
 import type { Presence, PresenceIdentity, Watch } from '../api/watch.ts'
 import type { Target } from './call/target.ts'
-import type { Reachable } from './execute/context.ts'
+import type { ContextServices } from './execute/context.ts'
 import type { Executor, ExecutorInit } from './execute/executor.ts'
 import type { HostedModule } from './host/host.ts'
 import type { ProvidedWorkflows } from './task-queue/services.ts'
-import type { Ranges } from './transaction/ranges.ts'
+import type { RangeValidator } from './transaction/ranges.ts'
 import type { TypeInfo } from './type/type-info.ts'
 
 /** A module lasts as long as its peer runs. The kernel calls the hooks of all modules in the order of their list. */
@@ -48,7 +48,7 @@ export interface Module extends HostedModule {
    */
   readonly sections?: readonly SectionType[]
   /** The members of references and of `this.context` that this module implements. */
-  readonly provides?: Partial<Provided>
+  readonly provides?: Partial<ProvidedApi>
   /** Returns `capabilities` with the module's additions. They tell the registry what this peer can run. */
   describe?(capabilities: Capabilities): Capabilities
   /** The peer's copy of the registry has changed. */
@@ -67,7 +67,7 @@ export interface Module extends HostedModule {
 }
 
 /** The members of references and contexts that the kernel cannot implement, and takes from a module's `provides`. */
-export interface Provided extends Omit<Reachable, 'actor' | 'services'> {
+export interface ProvidedApi extends Omit<ContextServices, 'actor' | 'services'> {
   watch(
     target: Target,
     method: string,
@@ -77,7 +77,7 @@ export interface Provided extends Omit<Reachable, 'actor' | 'services'> {
   presence(target: Target, value: unknown, options: CallOptions, identity?: PresenceIdentity): Presence
   history(target: Target, options: HistoryOptions | undefined): Promise<ActorHistory>
   /** What a transaction needs to read an index. */
-  readonly ranges?: Ranges
+  readonly ranges?: RangeValidator
   readonly workflows: ProvidedWorkflows
   /** Makes the object of a class with the option `isolation`. */
   openIsolated(init: ExecutorInit, isolation: NonNullable<TypeInfo['isolation']>): Promise<Executor>
@@ -92,7 +92,7 @@ const needs = (module: string) => (): never => {
 const noKv = needs('kv')
 
 /** The defaults, which throw and name the missing module. The kernel's own tests run with them. */
-export const NOT_PROVIDED: Provided = {
+export const NOT_PROVIDED: ProvidedApi = {
   kv: { get: noKv, put: noKv, compareAndSet: noKv, delete: noKv, keys: noKv, watch: noKv },
   index: needs('queries'),
   states: needs('queries'),

@@ -21,7 +21,7 @@ export interface Compiled {
   readonly imports: readonly (readonly [string, readonly string[]])[]
 }
 
-export interface Source {
+export interface CompileInput {
   readonly file: string
   readonly text: string
   readonly options: TsConfigJson.CompilerOptions
@@ -45,7 +45,7 @@ const OF_BUNDLERS = {
   'import.meta.env': `({ MODE: ${IS_DEV} ? 'development' : 'production', ...globalThis.process.env, DEV: ${IS_DEV}, PROD: !(${IS_DEV}), SSR: true })`,
 }
 
-interface Kept {
+interface CachedCompilation {
   /** A hash of all that the output depends on. */
   readonly key: string
   readonly compiled: Compiled
@@ -53,10 +53,12 @@ interface Kept {
 
 const KEPT = 'actor-mesh: compiled'
 /** By file. Worker threads inherit it, so they need no compiler even if the disk is read-only. */
-const inMemory = (getEnvironmentData(KEPT) as Map<string, Kept> | undefined) ?? new Map<string, Kept>()
+const inMemory =
+  (getEnvironmentData(KEPT) as Map<string, CachedCompilation> | undefined) ??
+  new Map<string, CachedCompilation>()
 
 /** Throws a SyntaxError that names the place. */
-export function compile(source: Source): Compiled {
+export function compile(source: CompileInput): Compiled {
   const versions = [require('./package.json').version, require('@swc/wasm/package.json').version]
   const key = hash('sha256', JSON.stringify([versions, source, swcOptions(source, 'module', OF_BUNDLERS)]))
   const known = inMemory.get(source.file)
@@ -65,14 +67,14 @@ export function compile(source: Source): Compiled {
   return kept.compiled
 }
 
-function throughDisk(source: Source, key: string): Kept {
-  const make = (): Kept => ({ key, compiled: transform(source, OF_BUNDLERS) })
+function throughDisk(source: CompileInput, key: string): CachedCompilation {
+  const make = (): CachedCompilation => ({ key, compiled: transform(source, OF_BUNDLERS) })
   const folder = cacheFolderFor(source.file)
   if (folder === undefined) return make()
   // One entry for each file, so that edits do not pile up.
   const entry = join(folder, hash('sha256', source.file))
   try {
-    const kept: Kept = JSON.parse(readFileSync(entry, 'utf8'))
+    const kept: CachedCompilation = JSON.parse(readFileSync(entry, 'utf8'))
     if (kept.key === key) return kept
   } catch {} // There is none, or it is half written.
   const made = make()
@@ -84,7 +86,7 @@ function throughDisk(source: Source, key: string): Kept {
 }
 
 /** `globals`: expressions that replace these names in an ES module. */
-export function transform(source: Source, globals: Record<string, string> = {}): Compiled {
+export function transform(source: CompileInput, globals: Record<string, string> = {}): Compiled {
   const swc: typeof import('@swc/wasm') = require('@swc/wasm')
   const { file, text } = source
   const run = (format: Compiled['format']): string =>
@@ -105,7 +107,7 @@ export function transform(source: Source, globals: Record<string, string> = {}):
   }
 }
 
-function swcOptions(source: Source, format: Compiled['format'], vars: Record<string, string>): Options {
+function swcOptions(source: CompileInput, format: Compiled['format'], vars: Record<string, string>): Options {
   const { file, options } = source
   // The types of the package lack some of its options.
   return {

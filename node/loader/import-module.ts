@@ -10,8 +10,8 @@ import { realpathSync } from 'node:fs'
 import modules, { type LoadFnOutput, type ResolveFnOutput, type ResolveHookSync } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { refuseOtherRuntimes } from '../api/runtimes.ts'
-import { ENTRIES, type Entry, entryUrl, SUBPATHS } from '../entries.ts'
-import { type Compiled, compile, isCode, isLoadable, isTypeScript, type Source } from './compile.ts'
+import { ENTRIES, entryUrl, type PackageEntry, SUBPATHS } from '../entries.ts'
+import { type Compiled, type CompileInput, compile, isCode, isLoadable, isTypeScript } from './compile.ts'
 import { frameworkAliases, importByFramework } from './framework.ts'
 import { isOfThisPackage, isOwn, Project } from './project.ts'
 import { usualLoad } from './usual-load.ts'
@@ -33,7 +33,7 @@ const generated = new Map<string, string>()
  */
 export async function importModule(
   url: string,
-  main: Entry = 'index',
+  main: PackageEntry = 'index',
   onFile?: (path: string) => void,
 ): Promise<Imported> {
   refuseOtherRuntimes()
@@ -63,7 +63,7 @@ class AppImport {
   /** The query of the module's URL. All own files get it, so that Node.js reads them again for a new one. */
   readonly #query: string
   readonly #project: Project
-  readonly #files = new Map<string, Source & Partial<Compiled>>()
+  readonly #files = new Map<string, CompileInput & Partial<Compiled>>()
 
   constructor(url: string, onFile?: (path: string) => void) {
     this.#query = new URL(url).search
@@ -128,7 +128,7 @@ class AppImport {
     imports.set(url, this).set(url.replace(/\?.*/, ''), this) // CommonJS knows no queries.
   }
 
-  #read(file: string): Source & Partial<Compiled> {
+  #read(file: string): CompileInput & Partial<Compiled> {
     const known = this.#files.get(file)
     if (known !== undefined) return known
     const source = this.#project.source(file)
@@ -190,16 +190,16 @@ function generate(file: string, lines: readonly string[]): ResolveFnOutput {
 }
 
 let isHooked = false
-function registerHooks(main: Entry): void {
+function registerHooks(main: PackageEntry): void {
   if (isHooked) return
   isHooked = true
   // A clone has both the sources and the build. Whichever of them a module names, it gets the one that is running.
   const running = new Map<string, string>()
-  for (const entry of Object.keys(ENTRIES) as Entry[])
+  for (const entry of Object.keys(ENTRIES) as PackageEntry[])
     for (const isBuilt of [true, false])
       running.set(entryUrl(entry, isBuilt), entryUrl(entry === 'index' ? main : entry))
   const named = new Map([['actor-mesh', main]])
-  for (const entry of Object.keys(SUBPATHS) as Entry[]) named.set(`actor-mesh/${entry}`, entry)
+  for (const entry of Object.keys(SUBPATHS) as PackageEntry[]) named.set(`actor-mesh/${entry}`, entry)
   modules.registerHooks({
     resolve(specifier, context, next) {
       const entry = named.get(specifier)

@@ -9,7 +9,7 @@ import type { Resolver } from 'enhanced-resolve'
 import { createFilesMatcher, createPathsMatcher, parseTsconfig, type TsConfigResult } from 'get-tsconfig'
 import { BadInputError } from '../api/errors.ts'
 import { PACKAGE_ROOT } from '../entries.ts'
-import { isTypeScript, type Source } from './compile.ts'
+import { type CompileInput, isTypeScript } from './compile.ts'
 import { foldersAbove, isFile, isInside, isInstalled } from './paths.ts'
 
 /** An alias of a framework, in the form that Vite has. A string matches a whole specifier, or its first segments. */
@@ -46,7 +46,7 @@ export class Project {
   }
 
   /** Throws BadInputError if its tsconfig.json cannot be read. */
-  source(file: string): Source {
+  source(file: string): CompileInput {
     this.#onFile(file)
     const manifest = nearest(file, ['package.json'])
     return {

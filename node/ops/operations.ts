@@ -29,7 +29,7 @@ import { recoverBoot, rescueMesh } from './giving-up.ts'
 import { actorPage } from './observe/actor-pages.ts'
 import type { ActorView } from './observe/actor-view.ts'
 import type { CopyProgress } from './observe/copy-progress.ts'
-import type { Metrics } from './observe/metrics.ts'
+import type { MetricsCollector } from './observe/metrics.ts'
 import { groupStatuses, memberStatuses, nodeStatus, type StatusParts } from './observe/node-status.ts'
 
 /** The other methods take functions or return live objects, so each kind of node has its own code for them. */
@@ -63,7 +63,7 @@ export type OperationName = Exclude<
  */
 type OperationKind = 'view' | 'read' | 'repeatable' | 'call' | 'once'
 
-interface Operation<Parts, Args extends unknown[], Result> {
+interface NodeOperation<Parts, Args extends unknown[], Result> {
   readonly kind: Result extends Promise<unknown> ? Exclude<OperationKind, 'view'> : 'view'
   readonly run: (parts: Parts, ...args: Args) => Result
   /** The request on the control socket, and for each argument the reader that takes it from the body. */
@@ -74,8 +74,12 @@ interface Operation<Parts, Args extends unknown[], Result> {
 
 type ArgumentReaders<Args extends unknown[]> = { [At in keyof Args]: (body: unknown) => Args[At] }
 
-type Table<Parts> = {
-  readonly [Name in OperationName]: Operation<Parts, Parameters<MeshNode[Name]>, ReturnType<MeshNode[Name]>>
+type OperationTable<Parts> = {
+  readonly [Name in OperationName]: NodeOperation<
+    Parts,
+    Parameters<MeshNode[Name]>,
+    ReturnType<MeshNode[Name]>
+  >
 }
 
 export interface AnyPeerParts extends StatusParts {
@@ -85,7 +89,7 @@ export interface AnyPeerParts extends StatusParts {
 }
 
 export interface RealPeerParts extends TrustParts, Pick<StatusParts, 'runtime'> {
-  readonly metrics: Metrics
+  readonly metrics: MetricsCollector
   readonly isEnding: () => boolean
 }
 
@@ -220,7 +224,7 @@ export const OF_ANY_PEER = {
     route: ['POST /v1/jobs/run', name],
   },
   resume: { kind: 'repeatable', run: ({ driver }) => resumeMesh(driver), route: ['POST /v1/resume'] },
-} as const satisfies Partial<Table<AnyPeerParts>>
+} as const satisfies Partial<OperationTable<AnyPeerParts>>
 
 /** A test mesh rejects these. */
 export const OF_REAL_PEER = {
@@ -267,11 +271,11 @@ export const OF_REAL_PEER = {
     run: ({ runtime }, days) => runtime.past.archiver.setRetention(days),
     route: ['POST /v1/archive/retention', field('days', number)],
   },
-} as const satisfies Omit<Table<RealPeerParts>, keyof typeof OF_ANY_PEER>
+} as const satisfies Omit<OperationTable<RealPeerParts>, keyof typeof OF_ANY_PEER>
 
-export type Declared = typeof OF_ANY_PEER & typeof OF_REAL_PEER
+export type DeclaredOperations = typeof OF_ANY_PEER & typeof OF_REAL_PEER
 export type ViewName = {
-  [Name in OperationName]: Declared[Name]['kind'] extends 'view' ? Name : never
+  [Name in OperationName]: DeclaredOperations[Name]['kind'] extends 'view' ? Name : never
 }[OperationName]
 
 /** An entry without the types of its method, for the code that treats all alike. */

@@ -8,22 +8,22 @@ import type { NodeOptions, NodeSettings } from '../api/node.ts'
 import { checkDefined, checkNames } from '../api/option-names.ts'
 import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
 
-type Rule = readonly [isRight: (value: unknown) => boolean, wanted: string]
+type OptionRule = readonly [isRight: (value: unknown) => boolean, wanted: string]
 
 const isText = (value: unknown): boolean => typeof value === 'string'
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !(value instanceof Map)
 
-const TEXT: Rule = [isText, 'a text']
-const FLAG: Rule = [(value) => typeof value === 'boolean', 'true or false']
-const ADDRESSES: Rule = [
+const TEXT: OptionRule = [isText, 'a text']
+const FLAG: OptionRule = [(value) => typeof value === 'boolean', 'true or false']
+const ADDRESSES: OptionRule = [
   (value) => Array.isArray(value) && value.every(isText),
   "a list of addresses, such as ['10.0.0.5:4001']",
 ]
-const NETWORKS: Rule = [ADDRESSES[0], "a list of IP addresses or networks, such as ['10.0.0.0/8']"]
-const OBJECT: Rule = [isObject, 'an object']
+const NETWORKS: OptionRule = [ADDRESSES[0], "a list of IP addresses or networks, such as ['10.0.0.0/8']"]
+const OBJECT: OptionRule = [isObject, 'an object']
 
-const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
+const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
   dataDir: TEXT,
   moved: FLAG,
   archive: [

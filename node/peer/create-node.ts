@@ -36,7 +36,7 @@ import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
 import { diskUse, inTime, keptLogs } from '../ops/observe/disk-use.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
 import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
-import { Metrics } from '../ops/observe/metrics.ts'
+import { MetricsCollector } from '../ops/observe/metrics.ts'
 import { classWarnings } from '../ops/observe/migration-warnings.ts'
 import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
@@ -75,7 +75,7 @@ import { watchProcess } from './watchdog.ts'
 const LEAST_HANG_MS = 1000
 
 /** What a peer gets from its process, which may outlast it. */
-export interface Surroundings extends Pick<NodeParts, 'processes'> {
+export interface ProcessParts extends Pick<NodeParts, 'processes'> {
   readonly services: Services | undefined
   readonly makeRef: MakeRef
   /** Is called before the peer joins. Actors may run and health checks may come while it does. */
@@ -97,7 +97,7 @@ export function readOptions(options: NodeOptions) {
 }
 
 /** Resolves as on-demand.ts says for `createNode`. `restored`: the peer has just restored its mesh, and starts again. */
-export async function startPeer(options: NodeOptions, around: Surroundings, restored = false): Promise<Node> {
+export async function startPeer(options: NodeOptions, around: ProcessParts, restored = false): Promise<Node> {
   const { settings, memory, archive, release, logger, dataDir } = readOptions(options)
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const warnFile = (text: string) => logger.warn(text)
@@ -336,7 +336,7 @@ export async function startPeer(options: NodeOptions, around: Surroundings, rest
       ),
     )
     const actorView = new ActorView({ clock: realClock, driver, runtime })
-    const metrics = new Metrics({
+    const metrics = new MetricsCollector({
       mesh: driver,
       runtime,
       refOf: (peer) => peerRef(driver, peer),

@@ -27,7 +27,7 @@ import type { NodeOptions } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../modules/past/archive/archive-reader.ts'
 import type { Archiver } from '../modules/past/archive/archiver.ts'
-import { asFounder, type Claim, LEASE_MS } from '../modules/past/archive/lease.ts'
+import { asFounder, type FounderLease, LEASE_MS } from '../modules/past/archive/lease.ts'
 import { realClock, until } from '../ports/real-world.ts'
 import type { CheckedArchive } from './archive-option.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
@@ -65,7 +65,7 @@ export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
   try {
     await reach('chosen', parts)
     if (archive === undefined) return await foundEmpty(parts)
-    const lookOrRefuse = async (): Promise<Seen> => {
+    const lookOrRefuse = async (): Promise<ArchiveFindings> => {
       const seen = await look(archive, parts)
       if (seen.hasMoment && !archive.restore) throw filledArchive(archive, parts) // [no-empty-mesh-beside-archive]
       return seen
@@ -97,7 +97,7 @@ export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
   }
 }
 
-async function foundEmpty(parts: FounderParts, claim?: Claim, last?: Timeline): Promise<false> {
+async function foundEmpty(parts: FounderParts, claim?: FounderLease, last?: Timeline): Promise<false> {
   const { archive, directory, driver, logger } = parts
   if (directory.wasRestoring) throw interrupted(directory.path)
   if (last) logger.warn(`the first upload to ${archive!.url} has never ended, so a new mesh begins there`)
@@ -132,13 +132,13 @@ function winAgain(parts: FounderParts): Promise<void> {
   return reach('elected', parts)
 }
 
-interface Seen {
+interface ArchiveFindings {
   /** Also if that cannot be ruled out, because of damage or a missing key. */
   readonly hasMoment: boolean
   readonly last?: Timeline | undefined
 }
 
-async function look(archive: CheckedArchive, parts: FounderParts): Promise<Seen> {
+async function look(archive: CheckedArchive, parts: FounderParts): Promise<ArchiveFindings> {
   const { joinTimeoutMs = LOOK_MS } = parts.options
   const deadline = performance.now() + Math.min(LOOK_MS, joinTimeoutMs)
   for (;;) {
@@ -167,7 +167,7 @@ async function checkMounted(url: string): Promise<void> {
   if (isAbsolute(url) && !(await stat(dirname(url)).catch(() => undefined))) throw missingParent(dirname(url))
 }
 
-async function seenIn(objects: ObjectStore, key: Cipher | undefined): Promise<Seen> {
+async function seenIn(objects: ObjectStore, key: Cipher | undefined): Promise<ArchiveFindings> {
   const timelines = new Timelines(objects, key)
   const all = await timelines.all()
   for (const each of all.toReversed()) {
@@ -181,7 +181,7 @@ async function seenIn(objects: ObjectStore, key: Cipher | undefined): Promise<Se
 async function restore(
   archive: CheckedArchive,
   objects: ObjectStore,
-  claim: Claim,
+  claim: FounderLease,
   parts: FounderParts,
 ): Promise<void> {
   const { directory, driver, logger } = parts

@@ -4,13 +4,13 @@ import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import type { DeactivateReason } from '../api/actor.ts'
 import type { MeshNode } from '../api/node.ts'
-import type { Identity } from '../net/transport/identity.ts'
+import type { PeerPrivateKey } from '../net/transport/identity.ts'
 import type { LibP2pNetwork } from '../net/transport/index.ts'
 import type { Authorizer } from '../net/trust/authorizer.ts'
 import { handOver } from '../ops/control/hand-over.ts'
 import { LastingGaps } from '../ops/observe/lasting-gaps.ts'
 import { inSentences } from '../ops/observe/link-sentences.ts'
-import type { Metrics } from '../ops/observe/metrics.ts'
+import type { MetricsCollector } from '../ops/observe/metrics.ts'
 import { missingLinksOf } from '../ops/observe/node-status.ts'
 import { Readiness } from '../ops/observe/readiness.ts'
 import type { Warnings } from '../ops/observe/warnings.ts'
@@ -24,12 +24,12 @@ import type { DataDirectory } from './directory/data-directory.ts'
 export interface NodeParts extends BaseParts {
   readonly directory: DataDirectory
   readonly network: LibP2pNetwork
-  readonly metrics: Metrics
+  readonly metrics: MetricsCollector
   readonly warnings: Warnings
   /** The first description that other peers get of this one. */
   readonly description: PeerDescription
   readonly authorizer: Authorizer
-  readonly identity: Identity
+  readonly identity: PeerPrivateKey
   readonly failure: () => Error | undefined
   /** Finishes what is being written, and closes the store. Resolves also if the disk has failed or hangs. */
   readonly closeDisk: () => Promise<void>

@@ -24,11 +24,11 @@ import {
   timeOption,
   Unrestorable,
 } from '../modules/past/archive/archive-reader.ts'
-import { asFounder, type Claim } from '../modules/past/archive/lease.ts'
+import { asFounder, type FounderLease } from '../modules/past/archive/lease.ts'
 import { lengthOf } from '../modules/past/archive/moment.ts'
-import type { Blocks } from '../modules/past/archive/terms.ts'
+import type { BlockStream } from '../modules/past/archive/terms.ts'
 import { verifyObjects } from '../modules/past/archive/verification.ts'
-import { foundRestoredMesh, type Restored } from '../modules/past/backup/restored-store.ts'
+import { foundRestoredMesh, type RestoredStoreInit } from '../modules/past/backup/restored-store.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { realClock, realRandom } from '../ports/real-world.ts'
 import { asRestore, hasBegun, openOwnStore, storeIn, tidyAfterRestore } from './directory/own-store.ts'
@@ -115,7 +115,7 @@ async function empty(path: string): Promise<void> {
 
 export interface Filling
   extends Omit<RestoreOptions, 'at'>,
-    Pick<Restored, 'self' | 'beforeFounding' | 'isComplete'> {
+    Pick<RestoredStoreInit, 'self' | 'beforeFounding' | 'isComplete'> {
   readonly key: Cipher | undefined
   readonly at?: number | undefined
 }
@@ -128,7 +128,7 @@ async function beginMesh(
 ): Promise<RestoreOutcome> {
   const identity = await loadIdentity(join(path, IDENTITY_FILE))
   const peerFile = new PeerFile(path, identity, undefined)
-  const beforeFounding = async (claim?: Claim): Promise<void> => {
+  const beforeFounding = async (claim?: FounderLease): Promise<void> => {
     await claim?.confirm()
     await peerFile.save(undefined) // Without it, an identity and a secret would pass for those of a member.
     // A refused start has left the secret that it was given, and will be given it again.
@@ -136,7 +136,7 @@ async function beginMesh(
     if (!existsSync(secret)) await writeSecretFile(secret, createSecret())
   }
   const [self, { key, takeOver }] = [peerIdOf(identity), filling]
-  const restore = (claim?: Claim) =>
+  const restore = (claim?: FounderLease) =>
     fill(store, objects, { ...filling, self, beforeFounding: () => beforeFounding(claim) })
   // `fill` refuses a backup file and an address without an archive, and neither must get a lease.
   const needsLease =
@@ -170,7 +170,7 @@ export async function fill(
   const journals = [...moment.registry.journals.values()]
   const totalBytes = Math.round(journals.reduce((sum, each) => sum + bytesPerBlock(each) * lengthOf(each), 0))
   let doneBytes = 0
-  async function* blocksOf(journal: JournalEntry): Blocks {
+  async function* blocksOf(journal: JournalEntry): BlockStream {
     const log = reader.log(journal.key)
     // A file that is damaged anywhere has been handled badly, even if the damage is in an inventory that is not needed here.
     if (isFile) await log.checkInventory()

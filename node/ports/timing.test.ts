@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Clock } from './ports.ts'
-import { Pace, Sweep } from './timing.ts'
+import { Pace, PacedDebounce } from './timing.ts'
 
 test.each([
   ['its least delay after a short run', 0.25, 0, 10],
@@ -19,7 +19,7 @@ test.each([
       return { cancel: () => {} }
     },
   }
-  const sweep = new Sweep(clock, 10, () => {
+  const sweep = new PacedDebounce(clock, 10, () => {
     now += takesMs
   })
   sweep.ask()

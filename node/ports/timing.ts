@@ -91,7 +91,7 @@ const SWEEP_REST = 29
 const SWEEP_MOST_REST_MS = 5000
 
 /** A {@link Debounce} for work on a whole table. It rests after each run, so that a large table leaves time for calls. */
-export class Sweep {
+export class PacedDebounce {
   readonly #clock: Clock
   readonly #leastDelayMs: number
   readonly #debounce: Debounce

@@ -47,7 +47,7 @@ const IDLE_MS = 1000
 /** One huge state must not stop all other work. */
 const MOST_REST_MS = 1000
 
-interface Waiting {
+interface BackgroundWaiter {
   readonly costMs: number
   readonly go: () => void
 }
@@ -56,7 +56,7 @@ export class Background {
   readonly #clock: Clock
   readonly #mostBacklog: number
   /** In the order of their turns. No queue is empty. */
-  readonly #waiting = new Map<BackgroundWork, Fifo<Waiting>>()
+  readonly #waiting = new Map<BackgroundWork, Fifo<BackgroundWaiter>>()
   readonly #spentMs = {
     compaction: 0,
     inventory: 0,

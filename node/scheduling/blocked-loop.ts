@@ -9,7 +9,7 @@ import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 const BLOCKED_MS = 1000
 const LOOK_MS = 100
 
-export interface Block {
+export interface LoopBlock {
   readonly ms: number
   /** The longest stretch of it between two marks. */
   readonly longest: Stretch
@@ -25,7 +25,7 @@ export interface Stretch {
   readonly ownWork?: string
 }
 
-const listeners = new Set<(block: Block) => void>()
+const listeners = new Set<(block: LoopBlock) => void>()
 let timer: NodeJS.Timeout | undefined
 let lookedAt = 0
 let markedAt = 0
@@ -57,7 +57,7 @@ function look(): void {
 }
 
 /** Calls the listener after each block. Returns the function that ends this. */
-export function onBlock(listener: (block: Block) => void): () => void {
+export function onBlock(listener: (block: LoopBlock) => void): () => void {
   if (timer === undefined) {
     lookedAt = markedAt = performance.now()
     timer = setInterval(look, LOOK_MS).unref()

@@ -5,7 +5,7 @@
 
 import { Fifo } from './fifo.ts'
 
-interface Waiting {
+interface SemaphoreWaiter {
   readonly bytes: number
   readonly begin: () => void
 }
@@ -13,7 +13,7 @@ interface Waiting {
 export class ByteSemaphore {
   readonly #mostBytes: number
   /** In the order of their turns. None is empty. */
-  readonly #queues = new Map<number, Fifo<Waiting>>()
+  readonly #queues = new Map<number, Fifo<SemaphoreWaiter>>()
   #bytes = 0
 
   /** Work begins while less than that is taken, so the last one may exceed it. */
@@ -33,7 +33,7 @@ export class ByteSemaphore {
     }
   }
 
-  #enqueue(waiting: Waiting): void {
+  #enqueue(waiting: SemaphoreWaiter): void {
     const sizeClass = Math.clz32(waiting.bytes)
     const queue = this.#queues.get(sizeClass) ?? new Fifo()
     queue.push(waiting)

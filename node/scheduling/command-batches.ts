@@ -7,7 +7,7 @@ const GATHER_MS = 20
 /** Keeps a command much smaller than a registry block. */
 const MAX_ITEMS = 500
 
-interface Batch<Item> {
+interface CommandBatch<Item> {
   readonly items: Item[]
   readonly sent: Promise<void>
   readonly send: () => void
@@ -19,7 +19,7 @@ export class Batches<Key, Item> {
   readonly #clock: Clock
   readonly #send: (key: Key, items: readonly Item[]) => Promise<void>
   readonly #gatherMs: number
-  readonly #open = new Map<Key, Batch<Item>>()
+  readonly #open = new Map<Key, CommandBatch<Item>>()
   readonly #sending = new Set<Key>()
   readonly #timers = new Set<{ cancel(): void }>()
 
@@ -42,7 +42,7 @@ export class Batches<Key, Item> {
     this.#open.clear()
   }
 
-  #start(key: Key): Batch<Item> {
+  #start(key: Key): CommandBatch<Item> {
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const items: Item[] = []
     const send = (): void => {
@@ -62,7 +62,7 @@ export class Batches<Key, Item> {
     }
     const timer = this.#clock.setTimer(this.#gatherMs, send)
     this.#timers.add(timer)
-    const batch: Batch<Item> = { items, sent: promise, send, isDue: false }
+    const batch: CommandBatch<Item> = { items, sent: promise, send, isDue: false }
     this.#open.set(key, batch)
     return batch
   }

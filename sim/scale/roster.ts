@@ -3,7 +3,7 @@
 
 import { type BootId, bootId, compareIds, type PeerId, peerId, storeId } from '../../mesh/ids.ts'
 import { initialFact, isLive } from '../../mesh/membership/facts.ts'
-import { MemberTable, type Table } from '../../mesh/membership/table.ts'
+import { MemberTable, type ViewTable } from '../../mesh/membership/table.ts'
 import type { Fact, Member } from '../../mesh/membership/types.ts'
 import { randomHex, seededRandom } from '../../testnet/random.ts'
 
@@ -36,7 +36,7 @@ const firstFact = (peer: PeerId, index: number, nonce: string): Fact =>
   })
 
 /** A real table for one peer, as it is when the peer has met all others. */
-export function ownTable(roster: Roster, self: Fact): Table {
+export function ownTable(roster: Roster, self: Fact): ViewTable {
   const table = new MemberTable(self)
   for (const fact of roster.facts) {
     if (fact !== self) table.set(fact, 0)
@@ -46,7 +46,7 @@ export function ownTable(roster: Roster, self: Fact): Table {
   return table
 }
 
-export class SharedTable implements Table {
+export class SharedTable implements ViewTable {
   readonly #roster: Roster
   readonly #self: PeerId
   /** Entries that differ from the roster. */

@@ -1,7 +1,7 @@
 // Placement conditions of actors, and the offers of peers, in some seeds. Three peers are always enough for every
 // actor, because three stay to the end.
 
-import type { Placement } from '../../mesh/placement/occupancy.ts'
+import type { PlacementDemands } from '../../mesh/placement/occupancy.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger.ts'
 import type { Lives } from '../lives.ts'
@@ -22,7 +22,7 @@ interface Work {
   readonly actors: number
 }
 
-const ASKS: Readonly<Record<Placing, Placement>> = {
+const ASKS: Readonly<Record<Placing, PlacementDemands>> = {
   zones: {},
   dedicated: { resources: {} },
   slots: { resources: { slots: 0.1 } },

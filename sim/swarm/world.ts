@@ -1,7 +1,7 @@
 // A simulated mesh with one profile. Starts and ends its peers, and keeps track of faults until everything is repaired.
 // faults.ts has the effects of the faults.
 
-import type { Crash, DiskImage } from '../../checkpoint/store/memory-disk.ts'
+import type { DiskCrash, DiskImage } from '../../checkpoint/store/memory-disk.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Replica } from '../../mesh/log-types.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
@@ -46,7 +46,7 @@ interface Trap {
   readonly at: 'disk' | 'message'
   readonly peer: PeerId
   left: number
-  readonly crash: () => Crash
+  readonly crash: () => DiskCrash
 }
 
 export class World {
@@ -246,7 +246,7 @@ export class World {
     })
   }
 
-  crash(id: PeerId, crash: Crash): void {
+  crash(id: PeerId, crash: DiskCrash): void {
     const peer = this.mesh.peers.get(id)
     if (!peer) return
     this.images.set(id, { image: peer.disk.image(), boot: peer.driver.boot })
@@ -330,7 +330,7 @@ export class World {
   }
 
   /** Ends the peer at one of the next operations of its disk or its network. */
-  trap(at: Trap['at'], peer: PeerId, left: number, crash: () => Crash): void {
+  trap(at: Trap['at'], peer: PeerId, left: number, crash: () => DiskCrash): void {
     this.#traps.add({ at, peer, left, crash })
   }
 

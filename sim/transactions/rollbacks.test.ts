@@ -7,7 +7,7 @@ import { Actor, type ActorClasses } from '../../node/api/actor.ts'
 import { index } from '../../node/api/indexes.ts'
 import { deleteType } from '../../node/kernel/admin/lifecycle.ts'
 import { Host } from '../../node/kernel/host/host.ts'
-import { type Step, step } from '../../node/kernel/messages/transaction-frames.ts'
+import { step, type TransactionStep } from '../../node/kernel/messages/transaction-frames.ts'
 import { STEP } from '../../node/kernel/type/reserved.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -69,7 +69,7 @@ const OBSTACLES: Readonly<Record<string, ActorClasses>> = {
 }
 
 /** Loses the steps of those kinds, until the function that it returns is called. `lost` lists them. */
-function loseSteps(kinds: readonly Step['kind'][], lost: string[] = []): () => void {
+function loseSteps(kinds: readonly TransactionStep['kind'][], lost: string[] = []): () => void {
   const { receive } = Host.prototype
   const spy = vi.spyOn(Host.prototype, 'receive').mockImplementation(function (this: Host, frame, reply) {
     const kind = frame.method === STEP ? step(decode(frame.args)).kind : undefined

@@ -5,7 +5,7 @@ import type { PeerId } from '../../mesh/ids.ts'
 import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
 import type { Transaction } from '../../node/api/transactions.ts'
 import type { Runtime } from '../../node/runtime.ts'
-import { anomalies, notAtomic, type Operation } from '../../testnet/check/serializability.ts'
+import { anomalies, notAtomic, type ObservedTransaction } from '../../testnet/check/serializability.ts'
 import { EPOCH, nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'
@@ -35,12 +35,12 @@ export function runTransactions(seed: number, shown: Shown = {}): Promise<SeedRe
 class TransactionsRun extends AppRun {
   readonly #wrong: string[] = []
   readonly #started = new Set<string>()
-  readonly #operations: Operation[] = []
+  readonly #operations: ObservedTransaction[] = []
   /** Those that an alarm or a send runs. Once it is stored, they have to commit in the end. */
-  readonly #promised: Operation[] = []
+  readonly #promised: ObservedTransaction[] = []
   /** When each committed one was answered, and when each began, by the virtual clock. */
-  readonly #answeredAt = new Map<Operation, number>()
-  readonly #beganAt = new Map<Operation, number>()
+  readonly #answeredAt = new Map<ObservedTransaction, number>()
+  readonly #beganAt = new Map<ObservedTransaction, number>()
   readonly #telling = new Set<string>()
   readonly #migrates: boolean
   #ticks = 0
@@ -126,9 +126,9 @@ class TransactionsRun extends AppRun {
   }
 
   /** `isPromised`: whether an operation that has committed must be there. */
-  async #checkRestored(isPromised: (operation: Operation) => boolean): Promise<Lists> {
+  async #checkRestored(isPromised: (operation: ObservedTransaction) => boolean): Promise<Lists> {
     const asRestored = this.#operations.map(
-      (each): Operation =>
+      (each): ObservedTransaction =>
         each.outcome === 'committed' && !isPromised(each) ? { ...each, outcome: 'unknown' } : each,
     )
     const lists = await this.#delivered([])
@@ -182,7 +182,7 @@ class TransactionsRun extends AppRun {
         if (error) return reject(error)
         if (value === undefined) return
         const { lists, seats } = value as Viewed
-        const isHalf = ({ id, appends }: Operation): boolean =>
+        const isHalf = ({ id, appends }: ObservedTransaction): boolean =>
           new Set(appends.map((list) => lists[LISTS.indexOf(list)]!.includes(id))).size > 1
         if (this.#operations.some(isHalf) || seats.join() !== SEATS.join())
           this.#wrong.push(`a live query has shown ${JSON.stringify(value)}`)
@@ -232,7 +232,13 @@ class TransactionsRun extends AppRun {
   async #perform(kind: 'method' | 'function' | 'plain' | 'later', plan: Plan): Promise<void> {
     const { id, steps, tells } = plan
     const appends = steps.flatMap(([action, list]) => (action === 'append' ? list : []))
-    const operation: Operation = { id, appends, outcome: 'unknown', began: this.#ticks++, ended: Infinity }
+    const operation: ObservedTransaction = {
+      id,
+      appends,
+      outcome: 'unknown',
+      began: this.#ticks++,
+      ended: Infinity,
+    }
     // Without a key, it is tried only once.
     const options = kind === 'later' || this.random() < 0.6 ? { idempotencyKey: id } : undefined
     const [[action, first]] = steps as [Plan['steps'][0]]
@@ -379,10 +385,10 @@ class TransactionsRun extends AppRun {
   }
 
   /** Waits for those operations and for all sends, each of which has to arrive once. */
-  async #delivered(promised: readonly Operation[]): Promise<Lists> {
-    const isIn = (lists: Lists, { id, appends }: Operation): boolean =>
+  async #delivered(promised: readonly ObservedTransaction[]): Promise<Lists> {
+    const isIn = (lists: Lists, { id, appends }: ObservedTransaction): boolean =>
       appends.every((list) => lists.get(list)!.includes(id))
-    const untold = (lists: Lists): readonly Operation[] =>
+    const untold = (lists: Lists): readonly ObservedTransaction[] =>
       this.#operations.filter(
         (each) => this.#telling.has(each.id) && isIn(lists, each) && !lists.get(TOLD)!.includes(each.id),
       )

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { anomalies, type Operation } from '../../testnet/check/serializability.ts'
+import { anomalies, type ObservedTransaction } from '../../testnet/check/serializability.ts'
 import { runTransactions } from './run.ts'
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
@@ -27,7 +27,7 @@ const committed = (
   seen: Record<string, string>,
   began = 0,
   ended = 9,
-): Operation => ({
+): ObservedTransaction => ({
   id,
   appends: [...appends],
   seen: Object.entries(seen).map(([list, items]) => [list, [...items]]),

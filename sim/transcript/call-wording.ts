@@ -2,7 +2,7 @@
 
 import { decode } from '../../checkpoint/records/codec.ts'
 import { isBoot, nameOfActor } from '../../mesh/ids.ts'
-import type { Answer, CallFrame, Frame } from '../../node/kernel/messages/frames.ts'
+import type { Answer, CallFrame, CallProtocolFrame } from '../../node/kernel/messages/frames.ts'
 import { readBody } from '../../node/kernel/messages/packed.ts'
 import type { ServiceFrame } from '../../node/ports/ports.ts'
 import type { Names } from './names.ts'
@@ -22,7 +22,7 @@ export class CallWording {
 
   /** Undefined if the frame is neither a call nor its answer. */
   of(sent: ServiceFrame): WordedFrame | undefined {
-    const frame: Frame | undefined = readBody(sent.body)
+    const frame: CallProtocolFrame | undefined = readBody(sent.body)
     if (frame?.kind === 'call') return { kind: 'call', text: this.#call(frame) }
     if (frame?.kind !== 'answer') return undefined
     return { kind: 'answer', text: `${this.#tokens.get(frame.token) ?? 'a call'}: ${answer(frame.answer)}` }

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { Encoder } from 'cbor-x'
 import { readHeader } from '../../checkpoint/records/records.ts'
-import { type Entry, entriesBehind, entryHeader } from '../../checkpoint/store/entries.ts'
+import { entriesBehind, entryHeader, type FileEntry } from '../../checkpoint/store/entries.ts'
 import { decodePlain } from '../../node/net/transport/codec.ts'
 
 /** Returns the parts of an input, and the way back. Both may throw for an input that has another form. */
@@ -45,7 +45,7 @@ export const invite: Envelope = (bytes) => {
 /** The files of entries.ts. */
 export const entries: Envelope = (bytes) => {
   const kind = bytes.subarray(0, 4)
-  const found: readonly Entry[] = kind.length < 4 ? [] : [...entriesBehind(bytes, kind, 0)]
+  const found: readonly FileEntry[] = kind.length < 4 ? [] : [...entriesBehind(bytes, kind, 0)]
   return {
     parts: found.map(({ payload }) => payload),
     join: (parts) =>

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { SETTLED_MS } from '../bounds.ts'
 import { judgedFaults } from './availability.ts'
 import type { FaultRecord } from './faults.ts'
-import type { Sample } from './sample.ts'
+import type { ResourceSample } from './sample.ts'
 import { longestWaits, waits } from './waits.ts'
 import type { Recorded } from './workload.ts'
 
@@ -108,7 +108,7 @@ test('[judge-single-peer-faults] with two lost peers, an actor may wait', () => 
 
 test('[skip-starved-runs] if peers wait for a processor, nothing is judged', () => {
   const sample = { peer: 0, start: 1, rss: 0, heapUsed: 0, descriptors: 0, disk: 0 }
-  const samples: Sample[] = [
+  const samples: ResourceSample[] = [
     { ...sample, at: 10_000, ranMs: 100, waitedMs: 100 },
     { ...sample, at: 30_000, ranMs: 1100, waitedMs: 6100 },
   ]

@@ -10,10 +10,10 @@
 import { defaultMeshSettings } from '../../mesh/settings.ts'
 import { ALWAYS_ANSWERED_MS, ANSWERED_MS, allowedSlow, SERVED_AGAIN_MS, UNTOUCHED_MS } from '../bounds.ts'
 import type { FaultRecord } from './faults.ts'
-import type { Loss } from './measure.ts'
+import type { PeerLoss } from './measure.ts'
 import type { FaultKind } from './plan.ts'
-import { type Sample, slowdown } from './sample.ts'
-import { type Wait, waits } from './waits.ts'
+import { type ResourceSample, slowdown } from './sample.ts'
+import { type ClientWait, waits } from './waits.ts'
 import type { Recorded } from './workload.ts'
 
 /** Slower than this, peers miss each other's heartbeats, whatever the protocol does. */
@@ -32,21 +32,21 @@ export interface Availability {
 
 /** The metrics of one fault, until another one began or the run ended. */
 export function availability(
-  all: readonly Wait[],
-  losses: readonly Loss[],
+  all: readonly ClientWait[],
+  losses: readonly PeerLoss[],
   { began, mended = Number.POSITIVE_INFINITY, peers, actors, links }: FaultRecord,
   until = Number.POSITIVE_INFINITY,
 ): Availability {
   const during = all.filter(({ from, to }) => to > began && from < until)
-  const longest = (since: number, isMeant: (wait: Wait) => boolean): number =>
+  const longest = (since: number, isMeant: (wait: ClientWait) => boolean): number =>
     Math.round(
       during
         .filter(isMeant)
         .reduce((most, { from, to }) => Math.max(most, Math.min(to, until) - Math.max(from, since)), 0),
     )
-  const isHit = ({ peer }: Wait): boolean => peers.includes(peer)
-  const livedThere = ({ actor }: Wait): boolean => actors.includes(actor)
-  const wereApart = ({ by, lost }: Loss): boolean =>
+  const isHit = ({ peer }: ClientWait): boolean => peers.includes(peer)
+  const livedThere = ({ actor }: ClientWait): boolean => actors.includes(actor)
+  const wereApart = ({ by, lost }: PeerLoss): boolean =>
     links.length === 0
       ? peers.includes(by) || peers.includes(lost)
       : links.some(({ from, to }) => (from === by && to === lost) || (from === lost && to === by))
@@ -97,11 +97,11 @@ export interface JudgedFault extends Availability {
 }
 
 /** The observations of a run. */
-interface Run {
+interface ChaosObservations {
   readonly history: readonly Recorded[]
-  readonly losses: readonly Loss[]
+  readonly losses: readonly PeerLoss[]
   readonly faults: readonly FaultRecord[]
-  readonly samples: readonly Sample[]
+  readonly samples: readonly ResourceSample[]
   /** On the machine's clock. */
   readonly began: number
 }
@@ -111,7 +111,7 @@ interface Run {
  * recovered from them.
  */
 export function judgedFaults(
-  { history, losses, faults, samples, began }: Run,
+  { history, losses, faults, samples, began }: ChaosObservations,
   settledMs: number,
 ): readonly JudgedFault[] {
   const all = waits(history)

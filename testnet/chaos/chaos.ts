@@ -15,10 +15,10 @@ import type { FaultRecord } from './faults.ts'
 import { History } from './history.ts'
 import { judge } from './judge.ts'
 import { loadWorkloads } from './load-workloads.ts'
-import type { Loss } from './measure.ts'
+import type { PeerLoss } from './measure.ts'
 import { type FaultKind, planOf } from './plan.ts'
-import { type Sample, sample } from './sample.ts'
-import { machineNow, type Problem, type Promised, type Recorded, type Workload } from './workload.ts'
+import { type ResourceSample, sample } from './sample.ts'
+import { type BrokenGuarantee, type Guarantee, machineNow, type Recorded, type Workload } from './workload.ts'
 
 export const CHAOS_ACTORS = entryUrl('chaos-actors')
 const CHAOS_WORKLOADS = entryUrl('chaos-workloads')
@@ -66,7 +66,7 @@ export interface ChaosProgress {
   readonly active: readonly FaultRecord[]
   readonly faults: number
   /** Promises that the history so far breaks. */
-  readonly broken: readonly Promised[]
+  readonly broken: readonly Guarantee[]
   readonly peers: readonly PeerGlimpse[]
 }
 
@@ -76,15 +76,15 @@ export interface ChaosResult {
   readonly peers: number
   readonly workloads: readonly string[]
   /** All problems, worst first: broken promises, then peers and actors that did not recover. */
-  readonly problems: readonly Problem[]
+  readonly problems: readonly BrokenGuarantee[]
   readonly stuck: readonly string[]
   readonly faults: readonly FaultRecord[]
   readonly history: readonly Recorded[]
   readonly acknowledged: number
   readonly failed: number
   readonly codes: ReadonlyMap<string, number>
-  readonly samples: readonly Sample[]
-  readonly losses: readonly Loss[]
+  readonly samples: readonly ResourceSample[]
+  readonly losses: readonly PeerLoss[]
   /** How faults affected peers that they did not hit; only with `netns`. */
   readonly availability: readonly JudgedFault[]
   /** Peers that ended because of their actors. */
@@ -112,8 +112,8 @@ export function runChaos(options: ChaosOptions): Promise<ChaosResult> {
 class Chaos {
   readonly #options: ChaosOptions
   readonly #history = new History()
-  readonly #samples: Sample[] = []
-  readonly #losses: Loss[] = []
+  readonly #samples: ResourceSample[] = []
+  readonly #losses: PeerLoss[] = []
   readonly #stuck: string[] = []
   readonly #began = machineNow()
   /** By peer, the start for which clients were begun. */
@@ -124,7 +124,7 @@ class Chaos {
   #workloads: readonly Workload[] = []
   #attacker: Attacker | undefined
   #views: readonly PeerView[] = []
-  #broken: readonly Promised[] = []
+  #broken: readonly Guarantee[] = []
   #checkedAt = 0
   #checkTook = 0
   #driving = true
@@ -332,7 +332,7 @@ class Chaos {
     })
   }
 
-  #judgeSoFar(): readonly Promised[] {
+  #judgeSoFar(): readonly Guarantee[] {
     try {
       const problems = judge(this.#workloads, this.#history.operations, false)
       return [...new Set(problems.map(({ promise }) => promise))]

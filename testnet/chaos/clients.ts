@@ -10,10 +10,10 @@ import {
   type ClientNode,
   type DrivePlan,
   machineNow,
-  type Operation,
   type OperationEvent,
-  type Outcome,
+  type OperationOutcome,
   type Workload,
+  type WorkloadCall,
 } from './workload.ts'
 
 /** Resolves when the event has left the process, which may then be killed. */
@@ -56,7 +56,7 @@ export class Clients {
   async #run(index: number): Promise<void> {
     const { prefix, seed, paceMs } = this.#plan
     const random = seededRandom(seed + index)
-    const client: Client = { results: new Map(), waiting: new Map(), expired: [] }
+    const client: ChaosClient = { results: new Map(), waiting: new Map(), expired: [] }
     for (let n = 0; !this.#stopped; n++) {
       await new Promise((resolve) => setTimeout(resolve, paceMs * 2 * random()))
       if (this.#stopped) break
@@ -74,7 +74,7 @@ export class Clients {
   }
 
   /** An actor that does not answer delays only the client's own calls to it. */
-  #begin(client: Client, id: string, random: () => number, wanted?: string): void {
+  #begin(client: ChaosClient, id: string, random: () => number, wanted?: string): void {
     const seen = (type: string, name: string): unknown => client.results.get(`${type}/${name}`)
     const draw = (): Drawn => {
       const workload = this.#workloads[Math.floor(random() * this.#workloads.length)]!
@@ -88,7 +88,11 @@ export class Clients {
     client.waiting.set(actor, done)
   }
 
-  async #operate({ results, expired }: Client, id: string, { workload, operation }: Drawn): Promise<void> {
+  async #operate(
+    { results, expired }: ChaosClient,
+    id: string,
+    { workload, operation }: Drawn,
+  ): Promise<void> {
     const { type, name, method, args } = operation
     const options = { timeoutMs: this.#plan.timeoutMs }
     await this.#report({ kind: 'begun', id, start: machineNow(), operation })
@@ -106,11 +110,11 @@ export class Clients {
 
 interface Drawn {
   readonly workload: Workload
-  readonly operation: Operation
+  readonly operation: WorkloadCall
 }
 
 /** One client: the last result that it got from each actor, and its calls without an answer, at most one per actor. */
-interface Client {
+interface ChaosClient {
   readonly results: Map<string, unknown>
   readonly waiting: Map<string, Promise<void>>
   /**
@@ -120,10 +124,10 @@ interface Client {
   readonly expired: string[]
 }
 
-const actorOf = ({ type, name }: Operation): string => `${type}/${name}`
+const actorOf = ({ type, name }: WorkloadCall): string => `${type}/${name}`
 
 function failure(error: unknown): {
-  readonly outcome: Outcome
+  readonly outcome: OperationOutcome
   readonly code: string
   readonly cause?: string
 } {

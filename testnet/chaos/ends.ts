@@ -4,7 +4,13 @@
 import type { Testnet } from '../testnet.ts'
 import type { History } from './history.ts'
 import { endsOf, hasRested } from './judge.ts'
-import { machineNow, type Operation, type Outcome, type Recorded, type Workload } from './workload.ts'
+import {
+  machineNow,
+  type OperationOutcome,
+  type Recorded,
+  type Workload,
+  type WorkloadCall,
+} from './workload.ts'
 
 const ANSWER_MS = 30_000
 const REST_MS = 30_000
@@ -51,7 +57,7 @@ class EndReader {
     }
   }
 
-  async #readAll(operations: readonly Operation[]): Promise<ReadonlySet<string>> {
+  async #readAll(operations: readonly WorkloadCall[]): Promise<ReadonlySet<string>> {
     const ids = new Set<string>()
     const left = operations.values()
     const lane = async (): Promise<void> => {
@@ -61,13 +67,13 @@ class EndReader {
     return ids
   }
 
-  async #readOne(operation: Operation): Promise<string> {
+  async #readOne(operation: WorkloadCall): Promise<string> {
     const { type, name, method, args } = operation
     const n = this.#reads++
     const peer = n % this.#net.peers.length
     const id = `${FINAL}${n}`
     this.#history.take(peer, { kind: 'begun', id, start: machineNow(), operation })
-    let ended: { outcome: Outcome; result?: unknown; code?: string }
+    let ended: { outcome: OperationOutcome; result?: unknown; code?: string }
     try {
       const result = await this.#net.call(peer, type, name, method, args, ANSWER_MS)
       ended = { outcome: 'ok', result }

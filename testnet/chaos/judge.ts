@@ -7,11 +7,11 @@ import {
   list,
   object,
   oneOf,
-  type Reader,
+  type ShapeReader,
   text,
   WrongShape,
 } from '../../checkpoint/shapes.ts'
-import type { Draw, Operation, Problem, Recorded, Workload } from './workload.ts'
+import type { BrokenGuarantee, Draw, Recorded, Workload, WorkloadCall } from './workload.ts'
 
 /** The workload itself does not work, so the run says nothing about the mesh. */
 export class WorkloadError extends Error {
@@ -20,23 +20,23 @@ export class WorkloadError extends Error {
 
 const filled = text(Number.POSITIVE_INFINITY, 1)
 const problems = list(
-  object<Problem>({ promise: oneOf('lost', 'twice', 'order', 'conserved'), text: text() }),
+  object<BrokenGuarantee>({ promise: oneOf('lost', 'twice', 'order', 'conserved'), text: text() }),
 )
-const operation = object<Operation>({ type: filled, name: filled, method: filled, args: list(anything) })
+const operation = object<WorkloadCall>({ type: filled, name: filled, method: filled, args: list(anything) })
 
 export const judge = (
   workloads: readonly Workload[],
   history: readonly Recorded[],
   over: boolean,
-): readonly Problem[] =>
+): readonly BrokenGuarantee[] =>
   workloads.flatMap((workload) =>
     asked(workload, 'check', problems, 'a list of { promise, text }', () => workload.check(history, over)),
   )
 
-export const nextOf = (workload: Workload, draw: Draw): Operation =>
+export const nextOf = (workload: Workload, draw: Draw): WorkloadCall =>
   asked(workload, 'next', operation, '{ type, name, method, args }', () => workload.next(draw))
 
-export const endsOf = (workload: Workload, history: readonly Recorded[]): readonly Operation[] =>
+export const endsOf = (workload: Workload, history: readonly Recorded[]): readonly WorkloadCall[] =>
   asked(workload, 'final', list(operation), 'a list of { type, name, method, args }', () =>
     workload.final(history),
   )
@@ -48,7 +48,7 @@ export const hasRested = (workload: Workload, ends: readonly Recorded[]): boolea
 function asked<Answer>(
   { name }: Workload,
   method: string,
-  read: Reader<Answer>,
+  read: ShapeReader<Answer>,
   expected: string,
   ask: () => unknown,
 ): Answer {

@@ -7,12 +7,12 @@ import {
   among,
   at,
   type Choose,
+  type FaultTarget,
   hostsOf,
   one,
   others,
   running,
   spare,
-  type Target,
 } from './target.ts'
 
 export const LINK_FAULTS = {
@@ -123,7 +123,7 @@ export const LINK_FAULTS = {
 } as const satisfies Readonly<Record<string, Choose>>
 
 /** A host reaches only one peer, which reaches everybody and, if possible, keeps no copies for the host. */
-export function bridged({ net, views }: Target, host: number, draw: number): Attack {
+export function bridged({ net, views }: FaultTarget, host: number, draw: number): Attack {
   const id = net.peer(host).peerId
   const replicas = new Set(
     answering(views).flatMap(({ seen }) =>

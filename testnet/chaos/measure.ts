@@ -72,7 +72,7 @@ export function recoveries(
 }
 
 /** One peer considered another one gone. */
-export interface Loss {
+export interface PeerLoss {
   readonly by: number
   readonly lost: number
   /** The peer left and said so. */
@@ -83,7 +83,7 @@ export interface Loss {
 
 /** By kind of fault, for every peer that was not hit: the time until it considered one that was hit gone. */
 export function detections(
-  losses: readonly Loss[],
+  losses: readonly PeerLoss[],
   faults: readonly FaultRecord[],
 ): ReadonlyMap<FaultKind, readonly number[]> {
   const byKind = new Map<FaultKind, number[]>()

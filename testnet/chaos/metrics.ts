@@ -5,7 +5,7 @@ import { spread } from './measure.ts'
 
 export const METRICS = ['othersMs', 'hitMs', 'servedAgainMs', 'tookMs', 'slowdown'] as const
 
-export interface Metric {
+export interface FaultMetric {
   readonly median: number
   readonly max: number
   /** Missing if the metric has no bound. */
@@ -13,11 +13,11 @@ export interface Metric {
 }
 
 /** As in {@link JudgedFault}. A metric is missing if no fault has it. */
-export type Metrics = { readonly times: number; readonly falseLosses: number } & {
-  readonly [Key in (typeof METRICS)[number]]?: Metric
+export type FaultMetrics = { readonly times: number; readonly falseLosses: number } & {
+  readonly [Key in (typeof METRICS)[number]]?: FaultMetric
 }
 
-export function metricsOf(faults: readonly JudgedFault[]): Metrics {
+export function metricsOf(faults: readonly JudgedFault[]): FaultMetrics {
   const metrics = METRICS.flatMap((key) => {
     const of = spread(faults.flatMap((fault) => fault[key] ?? []))
     if (of === undefined) return []

@@ -5,7 +5,7 @@ import { filesBelow } from '../disk/usage.ts'
 import type { Peer } from '../peer.ts'
 import type { PeerView } from '../view.ts'
 
-export interface Sample {
+export interface ResourceSample {
   readonly peer: number
   /** Milliseconds from the beginning of the run. */
   readonly at: number
@@ -39,7 +39,11 @@ function diskOf(peer: Peer, at: number): Promise<number> {
 }
 
 /** Leaves out peers that did not answer. */
-export async function sample(peer: Peer, views: readonly PeerView[], at: number): Promise<readonly Sample[]> {
+export async function sample(
+  peer: Peer,
+  views: readonly PeerView[],
+  at: number,
+): Promise<readonly ResourceSample[]> {
   const seen = views.find(({ number }) => number === peer.number)?.seen
   if (seen === undefined || peer.pid === undefined) return []
   const { rss, heapUsed } = seen.status.memory
@@ -48,7 +52,7 @@ export async function sample(peer: Peer, views: readonly PeerView[], at: number)
   return [{ peer: peer.number, at, start, rss, heapUsed, ...processorOf(peer.pid), descriptors, disk }]
 }
 
-function processorOf(pid: number): Pick<Sample, 'ranMs' | 'waitedMs'> {
+function processorOf(pid: number): Pick<ResourceSample, 'ranMs' | 'waitedMs'> {
   try {
     const [ran, waited] = readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ').map(Number)
     return { ranMs: ran! / 1e6, waitedMs: waited! / 1e6 }
@@ -61,7 +65,7 @@ function processorOf(pid: number): Pick<Sample, 'ranMs' | 'waitedMs'> {
 const AROUND_MS = 2000
 
 /** By which factor the peers were slower between two moments of a run than with a processor of their own. */
-export function slowdown(samples: readonly Sample[], from: number, to: number): number {
+export function slowdown(samples: readonly ResourceSample[], from: number, to: number): number {
   const within = samples.filter(({ at }) => at >= from - AROUND_MS && at <= to + AROUND_MS)
   let [ran, waited] = [0, 0]
   for (const process of Map.groupBy(within, ({ peer, start }) => `${peer}.${start}`).values()) {

@@ -6,7 +6,7 @@ import type { LinkChange } from '../links/links.ts'
 import type { Testnet } from '../testnet.ts'
 import { answering, groupOf, type PeerView } from '../view.ts'
 
-export interface Target {
+export interface FaultTarget {
   readonly net: Testnet
   /** As seen a moment ago. */
   readonly views: readonly PeerView[]
@@ -34,18 +34,18 @@ export interface Attack {
 }
 
 /** Decides with eight numbers from 0 to 1. Returns the reason if the fault cannot happen at the moment. */
-export type Choose = (target: Target, draws: readonly number[]) => Attack | string
+export type Choose = (target: FaultTarget, draws: readonly number[]) => Attack | string
 
 export const at = <Item>(items: readonly Item[], draw: number): Item | undefined =>
   items[Math.floor(draw * items.length)]
-export const running = ({ net, away }: Target): readonly number[] =>
+export const running = ({ net, away }: FaultTarget): readonly number[] =>
   net.peers
     .filter(({ state, number }) => state.kind === 'running' && !away.has(number))
     .map(({ number }) => number)
-export const spare = ({ net, away }: Target): number => Math.ceil(net.peers.length / 2) - 1 - away.size
+export const spare = ({ net, away }: FaultTarget): number => Math.ceil(net.peers.length / 2) - 1 - away.size
 
 /** The peers that some peer considers the host of an actor. */
-export function hostsOf({ net, views }: Target): readonly number[] {
+export function hostsOf({ net, views }: FaultTarget): readonly number[] {
   const ids = new Set(answering(views).flatMap(({ seen }) => seen.groups.map(({ peer }) => peer?.peerId)))
   return net.peers.filter(({ peerId }) => peerId !== undefined && ids.has(peerId)).map(({ number }) => number)
 }
@@ -76,7 +76,7 @@ export const others = (net: Testnet, peers: readonly number[]): readonly number[
 
 /** Those of the actors that are on these peers, as the registry of another peer says. */
 export function hostedBy(
-  { net, views }: Target,
+  { net, views }: FaultTarget,
   peers: readonly number[],
   actors: Iterable<ActorKey>,
 ): readonly string[] {

@@ -3,7 +3,7 @@
 import type { Recorded } from './workload.ts'
 
 /** A stretch in which the clients of a peer waited for an actor and had no answer. */
-export interface Wait {
+export interface ClientWait {
   readonly peer: number
   readonly actor: string
   readonly from: number
@@ -14,8 +14,8 @@ export interface Wait {
  * All waits, however short. An error is no answer, so a wait continues after it. Calls of clients whose process has
  * ended do not count.
  */
-export function waits(history: readonly Recorded[]): readonly Wait[] {
-  const found: Wait[] = []
+export function waits(history: readonly Recorded[]): readonly ClientWait[] {
+  const found: ClientWait[] = []
   const asked = Map.groupBy(
     history.filter(({ end }) => end !== undefined),
     ({ id, type, name }) => `${id.slice(0, id.lastIndexOf('.'))} ${type}/${name}`,
@@ -42,8 +42,8 @@ export function waits(history: readonly Recorded[]): readonly Wait[] {
 }
 
 /** In milliseconds, by the peer that the clients are at, and by actor. */
-export function longestWaits(all: readonly Wait[]): Record<'peers' | 'actors', Record<string, number>> {
-  const by = (keyOf: (wait: Wait) => string): Record<string, number> =>
+export function longestWaits(all: readonly ClientWait[]): Record<'peers' | 'actors', Record<string, number>> {
+  const by = (keyOf: (wait: ClientWait) => string): Record<string, number> =>
     Object.fromEntries(
       [...Map.groupBy(all, keyOf)]
         .map(

@@ -7,7 +7,7 @@ import type { MeshNode } from '../../node/api/node.ts'
 export type ClientNode = Pick<MeshNode, 'call' | 'transaction'>
 
 /** One call. */
-export interface Operation {
+export interface WorkloadCall {
   readonly type: string
   readonly name: string
   readonly method: string
@@ -25,17 +25,17 @@ export interface Draw {
 }
 
 /** `refused`: certainly not executed. `unknown`: an error that leaves it open, or the client's process ended. */
-export type Outcome = 'ok' | 'refused' | 'unknown'
+export type OperationOutcome = 'ok' | 'refused' | 'unknown'
 
 /** An operation as its client saw it. Times in milliseconds on a clock that all processes of the machine share. */
-export interface Recorded extends Operation {
+export interface Recorded extends WorkloadCall {
   readonly id: string
   /** Index of the peer it was called through. */
   readonly peer: number
   readonly start: number
   /** Missing if there is no answer. */
   readonly end?: number
-  readonly outcome: Outcome
+  readonly outcome: OperationOutcome
   readonly result?: unknown
   /** Code of the error, if the operation failed. */
   readonly code?: string
@@ -48,11 +48,15 @@ export interface Workload {
   /** It runs only if it is named. */
   readonly isOptIn?: boolean
   /** Called by every client for every operation. */
-  next(draw: Draw): Operation
+  next(draw: Draw): WorkloadCall
   /** Carries out an operation of `next` in the client's process. Default: `node.call`. */
-  perform?(node: ClientNode, operation: Operation, options: { readonly timeoutMs: number }): Promise<unknown>
+  perform?(
+    node: ClientNode,
+    operation: WorkloadCall,
+    options: { readonly timeoutMs: number },
+  ): Promise<unknown>
   /** Calls that read the end state, once everything is repaired and the clients have ended. */
-  final(history: readonly Recorded[]): readonly Operation[]
+  final(history: readonly Recorded[]): readonly WorkloadCall[]
   /**
    * For workloads whose effects outlast their calls, such as sends: whether these answers of `final` show that
    * everything has arrived. The run reads them again until this is true, for at most half a minute.
@@ -62,13 +66,13 @@ export interface Workload {
    * Returns the problems in a history, whose operations are in no particular order. Runs every few seconds, and at the
    * end with `over`: no operation is running any more. An error that it throws ends the run.
    */
-  check(history: readonly Recorded[], over: boolean): readonly Problem[]
+  check(history: readonly Recorded[], over: boolean): readonly BrokenGuarantee[]
 }
 
 /** Which promise a history breaks. */
-export type Promised = 'lost' | 'twice' | 'order' | 'conserved'
-export interface Problem {
-  readonly promise: Promised
+export type Guarantee = 'lost' | 'twice' | 'order' | 'conserved'
+export interface BrokenGuarantee {
+  readonly promise: Guarantee
   readonly text: string
 }
 
@@ -88,12 +92,12 @@ export interface DrivePlan {
 }
 
 export type OperationEvent =
-  | { readonly kind: 'begun'; readonly id: string; readonly start: number; readonly operation: Operation }
+  | { readonly kind: 'begun'; readonly id: string; readonly start: number; readonly operation: WorkloadCall }
   | {
       readonly kind: 'ended'
       readonly id: string
       readonly end: number
-      readonly outcome: Outcome
+      readonly outcome: OperationOutcome
       readonly result?: unknown
       readonly code?: string
       /** If the method failed because its own call did: the code of that call's error. */

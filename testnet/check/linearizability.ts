@@ -9,7 +9,7 @@
 //     begun before any call saw a later position.
 
 /** `life` distinguishes lists of the same name: a later one begins empty. */
-export interface ListPlace {
+export interface ListPosition {
   readonly life: number
   /** Length of the list after an append, or as a read found it. */
   readonly size: number
@@ -22,34 +22,34 @@ export type ListOperation =
       readonly start: number
       /** This and `place` are missing if there was no answer. */
       readonly end?: number
-      readonly place?: ListPlace
+      readonly place?: ListPosition
     }
   | {
       readonly kind: 'read'
       readonly what: string
       readonly start: number
       readonly end: number
-      readonly place: ListPlace
+      readonly place: ListPosition
       /** The whole list, if the answer has it. */
       readonly values?: readonly string[]
     }
 
-interface Placed {
+interface PlacedOperation {
   readonly kind: 'append' | 'read'
   readonly who: string
   readonly start: number
   readonly end: number
-  readonly place: ListPlace
+  readonly place: ListPosition
 }
 
-export interface Checked {
+export interface LinearizabilityResult {
   readonly wrong: readonly string[]
   /** The known values of each incarnation's list; unobserved positions are holes. */
   readonly lists: ReadonlyMap<number, readonly string[]>
 }
 
 /** `complete`: every append of the history is among the operations (without that rule 4 can't be checked). */
-export function checkList(operations: readonly ListOperation[], complete = true): Checked {
+export function checkList(operations: readonly ListOperation[], complete = true): LinearizabilityResult {
   const wrong: string[] = []
   const lists = listsOf(operations, wrong)
   const seenAt = placesOf(lists, wrong)
@@ -78,8 +78,8 @@ function listsOf(operations: readonly ListOperation[], wrong: string[]): Map<num
   return lists
 }
 
-function placesOf(lists: ReadonlyMap<number, readonly string[]>, wrong: string[]): Map<string, ListPlace> {
-  const seenAt = new Map<string, ListPlace>()
+function placesOf(lists: ReadonlyMap<number, readonly string[]>, wrong: string[]): Map<string, ListPosition> {
+  const seenAt = new Map<string, ListPosition>()
   for (const [life, list] of lists)
     list.forEach((value, at) => {
       const before = seenAt.get(value)
@@ -93,8 +93,8 @@ function placesOf(lists: ReadonlyMap<number, readonly string[]>, wrong: string[]
 /** Rule 4. */
 function checkBegun(
   operations: readonly ListOperation[],
-  seenAt: ReadonlyMap<string, ListPlace>,
-  placed: readonly Placed[],
+  seenAt: ReadonlyMap<string, ListPosition>,
+  placed: readonly PlacedOperation[],
   lists: ReadonlyMap<number, readonly string[]>,
   wrong: string[],
 ): void {
@@ -123,7 +123,7 @@ function checkBegun(
     })
 }
 
-function placedOf(operation: ListOperation, seenAt: ReadonlyMap<string, ListPlace>): Placed[] {
+function placedOf(operation: ListOperation, seenAt: ReadonlyMap<string, ListPosition>): PlacedOperation[] {
   const { kind, start } = operation
   const who = kind === 'append' ? operation.value : operation.what
   const place = operation.place ?? (kind === 'append' ? seenAt.get(operation.value) : undefined)
@@ -131,10 +131,10 @@ function placedOf(operation: ListOperation, seenAt: ReadonlyMap<string, ListPlac
 }
 
 /** Rule 2, in one sweep. Keeps the highest position that any operation had seen which ended before the next one began. */
-function checkOrder(placed: readonly Placed[], wrong: string[]): void {
+function checkOrder(placed: readonly PlacedOperation[], wrong: string[]): void {
   const byEnd = placed.toSorted((a, b) => a.end - b.end)
   let next = 0
-  let furthest: Placed | undefined
+  let furthest: PlacedOperation | undefined
   for (const operation of placed.toSorted((a, b) => a.start - b.start)) {
     for (; next < byEnd.length && byEnd[next]!.end < operation.start; next++)
       if (!furthest || compare(byEnd[next]!.place, furthest.place) > 0) furthest = byEnd[next]!
@@ -147,5 +147,6 @@ function checkOrder(placed: readonly Placed[], wrong: string[]): void {
   }
 }
 
-const compare = (a: ListPlace, b: ListPlace): number => a.life - b.life || a.size - b.size
-const text = ({ who, start, end }: Placed): string => `${who} (${start.toFixed(0)} to ${end.toFixed(0)})`
+const compare = (a: ListPosition, b: ListPosition): number => a.life - b.life || a.size - b.size
+const text = ({ who, start, end }: PlacedOperation): string =>
+  `${who} (${start.toFixed(0)} to ${end.toFixed(0)})`

@@ -2,7 +2,7 @@
 // order of all writes, and each read shows which of them came before it. Real time orders some more operations. The history
 // is strictly serializable if all this makes no cycle.
 
-export interface Operation {
+export interface ObservedTransaction {
   /** Also the item that it appends. */
   readonly id: string
   readonly appends: readonly string[]
@@ -22,10 +22,10 @@ export interface Violation {
 type Lists = ReadonlyMap<string, readonly string[]>
 /** The ID of an operation, or the number of a moment. */
 type Vertex = string | number
-type Edge = readonly [first: Vertex | undefined, then: Vertex | undefined]
+type DependencyEdge = readonly [first: Vertex | undefined, then: Vertex | undefined]
 
 /** Empty if some order of the operations explains all reads, and respects real time. */
-export function violations(operations: readonly Operation[], lists: Lists): readonly Violation[] {
+export function violations(operations: readonly ObservedTransaction[], lists: Lists): readonly Violation[] {
   const applied = new Set([...lists.values()].flat())
   const real = operations.filter(({ id, outcome }) => outcome === 'committed' || applied.has(id))
   const cycle = cycleIn([...dependencies(real, lists), ...realTime(real)])?.filter(
@@ -39,14 +39,14 @@ export function violations(operations: readonly Operation[], lists: Lists): read
   return [...torn(operations, lists), ...unordered.map((text): Violation => ({ promise: 'order', text }))]
 }
 
-export const anomalies = (operations: readonly Operation[], lists: Lists): readonly string[] =>
+export const anomalies = (operations: readonly ObservedTransaction[], lists: Lists): readonly string[] =>
   violations(operations, lists).map(({ text }) => text)
 
 /** The operations that are in some of their lists and not in others, or twice, or against their outcome. */
-export const notAtomic = (operations: readonly Operation[], lists: Lists): readonly string[] =>
+export const notAtomic = (operations: readonly ObservedTransaction[], lists: Lists): readonly string[] =>
   torn(operations, lists).map(({ text }) => text)
 
-function torn(operations: readonly Operation[], lists: Lists): readonly Violation[] {
+function torn(operations: readonly ObservedTransaction[], lists: Lists): readonly Violation[] {
   const copies = new Map([...lists].map(([list, items]) => [list, Map.groupBy(items, (item) => item)]))
   return operations.flatMap(({ id, appends, outcome }): Violation[] => {
     const counts = appends.map((list) => copies.get(list)!.get(id)?.length ?? 0)
@@ -57,7 +57,7 @@ function torn(operations: readonly Operation[], lists: Lists): readonly Violatio
   })
 }
 
-function strangers(operations: readonly Operation[], lists: Lists): readonly string[] {
+function strangers(operations: readonly ObservedTransaction[], lists: Lists): readonly string[] {
   const targets = new Map(operations.map(({ id, appends }) => [id, appends]))
   return [...lists].flatMap(([list, items]) =>
     items
@@ -66,7 +66,7 @@ function strangers(operations: readonly Operation[], lists: Lists): readonly str
   )
 }
 
-const wrongReads = (operations: readonly Operation[], lists: Lists): readonly string[] =>
+const wrongReads = (operations: readonly ObservedTransaction[], lists: Lists): readonly string[] =>
   operations.flatMap(({ id, seen = [] }) =>
     seen.flatMap(([list, items]) => {
       const final = lists.get(list)!
@@ -78,7 +78,7 @@ const wrongReads = (operations: readonly Operation[], lists: Lists): readonly st
   )
 
 /** A write comes after the one before it. A read comes between the last write that it saw and the next one. */
-function* dependencies(operations: readonly Operation[], lists: Lists): Iterable<Edge> {
+function* dependencies(operations: readonly ObservedTransaction[], lists: Lists): Iterable<DependencyEdge> {
   for (const items of lists.values()) for (const [n, item] of items.entries()) yield [items[n - 1], item]
   for (const { id, seen = [] } of operations)
     for (const [list, items] of seen) {
@@ -91,7 +91,7 @@ function* dependencies(operations: readonly Operation[], lists: Lists): Iterable
  * An operation comes before all that begin after its end. An edge for each such pair would be quadratic. So the ends form
  * a chain of moments, and each operation follows the last moment before it began.
  */
-function* realTime(operations: readonly Operation[]): Iterable<Edge> {
+function* realTime(operations: readonly ObservedTransaction[]): Iterable<DependencyEdge> {
   const byEnd = operations.filter(({ ended }) => ended < Infinity).sort((a, b) => a.ended - b.ended)
   for (const [moment, { id }] of byEnd.entries()) {
     yield [id, moment]
@@ -105,7 +105,7 @@ function* realTime(operations: readonly Operation[]): Iterable<Edge> {
 }
 
 /** Removes vertices without predecessors as long as there are any. Going backwards through the rest leads into a cycle. */
-function cycleIn(all: readonly Edge[]): readonly Vertex[] | undefined {
+function cycleIn(all: readonly DependencyEdge[]): readonly Vertex[] | undefined {
   const edges = all.filter(([first, then]) => first !== undefined && then !== undefined && first !== then)
   const outgoing = Map.groupBy(edges, ([first]) => first)
   const incoming = Map.groupBy(edges, ([, then]) => then)

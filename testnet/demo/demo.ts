@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createTestnet, type Testnet } from '../testnet.ts'
 import { answering, glimpse, groupOf, headIn, isWhole, type PeerGlimpse, type PeerView } from '../view.ts'
-import { type Comparison, type Kill, Tally } from './tally.ts'
+import { type Comparison, DemoTally, type Kill } from './tally.ts'
 
 export interface DemoOptions {
   /** At least 4: two are killed, and copies need a majority. Default 5. */
@@ -15,12 +15,12 @@ export interface DemoOptions {
   readonly rate?: number
   /** How long the load runs, without the time for recoveries. Default 8. */
   readonly seconds?: number
-  readonly onProgress?: (progress: Progress) => void
+  readonly onProgress?: (progress: DemoProgress) => void
   readonly teardown?: (end: () => Promise<void>) => void
 }
 
 /** The state of the demo, reported several times a second. */
-export interface Progress {
+export interface DemoProgress {
   readonly phase: string
   readonly elapsedMs: number
   /** An estimate of the time until the end. */
@@ -65,7 +65,7 @@ class Demo {
   readonly #options: DemoOptions
   readonly #size: number
   readonly #names: readonly string[]
-  readonly #tally = new Tally()
+  readonly #tally = new DemoTally()
   readonly #startedAt = performance.now()
   #net: Testnet | undefined
   #views: readonly PeerView[] = []

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { Tally } from './tally.ts'
+import { DemoTally } from './tally.ts'
 
 const ack = (name: string, token: string, by = 'B', at = 0) => ({ name, token, by, at, sentAt: at - 1 })
 
 test('lost, applied twice, and applied without an acknowledgement are told apart', () => {
-  const tally = new Tally()
+  const tally = new DemoTally()
   tally.ack(ack('a', 't1'))
   tally.ack(ack('a', 't2'))
   tally.ack(ack('b', 't3'))
@@ -19,7 +19,7 @@ test('lost, applied twice, and applied without an acknowledgement are told apart
 })
 
 test('a late reply of the dead peer is no recovery, but the first one by another peer is', () => {
-  const tally = new Tally()
+  const tally = new DemoTally()
   const kill = tally.killed({ what: 'head', peer: 0, peerId: 'A', at: 1000, lost: ['a', 'b'] })
   tally.ack(ack('a', 't1', 'A', 1001))
   expect(kill.answeredMs.size).toBe(0)
@@ -30,7 +30,7 @@ test('a late reply of the dead peer is no recovery, but the first one by another
 })
 
 test('detection is timed once per surviving peer', () => {
-  const tally = new Tally()
+  const tally = new DemoTally()
   const kill = tally.killed({ what: 'head', peer: 0, peerId: 'A', at: 1000, lost: [] })
   tally.lostPeer(1, 'A', 1040)
   tally.lostPeer(2, 'A', 1060)
@@ -43,7 +43,7 @@ test('detection is timed once per surviving peer', () => {
 })
 
 test('an actor lost twice is timed for each kill', () => {
-  const tally = new Tally()
+  const tally = new DemoTally()
   const first = tally.killed({ what: 'busiest host', peer: 0, peerId: 'A', at: 1000, lost: ['a'] })
   tally.ack(ack('a', 't1', 'B', 1200))
   const second = tally.killed({ what: 'head', peer: 1, peerId: 'B', at: 2000, lost: ['a'] })

@@ -29,7 +29,7 @@ export interface Comparison {
   readonly unacknowledged: number
 }
 
-export class Tally {
+export class DemoTally {
   readonly kills: Kill[] = []
   readonly #acknowledged = new Map<string, string[]>()
   #count = 0

@@ -14,7 +14,7 @@ import { join } from 'node:path'
 import { codeOf } from '../../checkpoint/store/errors.ts'
 
 export const DAMAGES = ['flip', 'cut', 'zero', 'delete'] as const
-export type Damage = (typeof DAMAGES)[number]
+export type DamageKind = (typeof DAMAGES)[number]
 
 const PAGE_BYTES = 4096
 
@@ -22,7 +22,7 @@ const PAGE_BYTES = 4096
  * Flips one bit, cuts the file off, zeroes a page, or deletes the file. `where` is a part of its length, from 0 to 1.
  * The file stays the same one, so a process that has it open sees the damage.
  */
-export function damageFile(path: string, damage: Damage, where = 0.5): void {
+export function damageFile(path: string, damage: DamageKind, where = 0.5): void {
   if (damage === 'delete') return rmSync(path)
   const { size } = statSync(path)
   const at = Math.floor(size * where)
@@ -38,7 +38,7 @@ export function damageFile(path: string, damage: Damage, where = 0.5): void {
 }
 
 /** Damages one file in the store of a data directory, which `which` chooses, from 0 to 1. Returns what it did, in words. */
-export function damageStore(dataDir: string, damage: Damage, which: number, where: number): string {
+export function damageStore(dataDir: string, damage: DamageKind, which: number, where: number): string {
   const store = join(dataDir, 'store')
   try {
     const files = readdirSync(store, { recursive: true, withFileTypes: true })

@@ -3,7 +3,7 @@
 
 import type { Clock } from '../../node/ports/ports.ts'
 
-class Timer {
+class VirtualTimer {
   readonly at: number
   readonly order: number
   readonly callback: () => void
@@ -30,7 +30,7 @@ export class VirtualClock {
   #order = 0
   #events = 0
   /** A binary heap by (at, order). */
-  readonly #heap: Timer[] = []
+  readonly #heap: VirtualTimer[] = []
 
   get now(): number {
     return this.#now
@@ -41,7 +41,7 @@ export class VirtualClock {
   }
 
   set(delayMs: number, callback: () => void): { cancel(): void } {
-    const timer = new Timer(this.#now + Math.max(0, delayMs), this.#order++, callback)
+    const timer = new VirtualTimer(this.#now + Math.max(0, delayMs), this.#order++, callback)
     this.#push(timer)
     return timer
   }
@@ -98,7 +98,7 @@ export class VirtualClock {
   }
 
   /** Takes the first event that is due by then. */
-  #next(end: number): Timer | undefined {
+  #next(end: number): VirtualTimer | undefined {
     for (let next = this.#heap[0]; next && next.at <= end; next = this.#heap[0]) {
       this.#pop()
       if (!next.cancelled) return next
@@ -106,7 +106,7 @@ export class VirtualClock {
     return undefined
   }
 
-  #push(timer: Timer): void {
+  #push(timer: VirtualTimer): void {
     const heap = this.#heap
     let index = heap.push(timer) - 1
     while (index > 0) {
@@ -135,7 +135,8 @@ export class VirtualClock {
   }
 }
 
-const before = (a: Timer, b: Timer): boolean => a.at < b.at || (a.at === b.at && a.order < b.order)
+const before = (a: VirtualTimer, b: VirtualTimer): boolean =>
+  a.at < b.at || (a.at === b.at && a.order < b.order)
 
 /**
  * Runs a tick when no microtask is left. Nothing in a simulation waits for more than microtasks, so all promises that

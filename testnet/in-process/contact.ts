@@ -8,7 +8,7 @@ import { majority } from '../../mesh/quorum.ts'
 export const NEVER = Number.POSITIVE_INFINITY
 
 /** The current causes that prevent something, or the time since which there are none. */
-interface Condition {
+interface Impediment {
   readonly causes: Set<string>
   since: number
 }
@@ -16,12 +16,12 @@ interface Condition {
 export class Contact {
   readonly #now: () => number
   /** The conditions of peers. A peer that never ran has none. */
-  readonly #peers = new Map<PeerId, Condition>()
+  readonly #peers = new Map<PeerId, Impediment>()
   /** The conditions of links, by both IDs in order. A link that was never cut has none. */
-  readonly #ways = new Map<string, Condition>()
+  readonly #ways = new Map<string, Impediment>()
   /** When the process of each peer last ended. */
   readonly #endedAt = new Map<PeerId, number>()
-  readonly #everything: Condition = { causes: new Set(), since: 0 }
+  readonly #everything: Impediment = { causes: new Set(), since: 0 }
   /** Times at which a condition began or ended. */
   readonly #changes: number[] = [0]
   /** The last time at which lossy peers recovered, and how many did. */
@@ -138,12 +138,12 @@ export class Contact {
     return known ? sinceOf(known) : NEVER
   }
 
-  #begin(condition: Condition, cause: string): void {
+  #begin(condition: Impediment, cause: string): void {
     condition.causes.add(cause)
     this.#changed()
   }
 
-  #end(condition: Condition, cause: string): void {
+  #end(condition: Impediment, cause: string): void {
     if (!condition.causes.delete(cause)) return
     condition.since = this.#changed()
     if (cause !== 'frozen') this.#troubledAt = condition.since
@@ -157,7 +157,7 @@ export class Contact {
   }
 }
 
-const sinceOf = (condition: Condition | undefined): number =>
+const sinceOf = (condition: Impediment | undefined): number =>
   condition === undefined ? 0 : condition.causes.size > 0 ? NEVER : condition.since
 
 const way = (a: PeerId, b: PeerId): string => (a < b ? `${a} ${b}` : `${b} ${a}`)

@@ -16,7 +16,7 @@ import { pollUntil } from '../../node/ports/timing.ts'
 import { endDates } from './actor-date.ts'
 import type { TestMesh, TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 import { nameOf, SimMesh, type SimPeer } from './mesh.ts'
-import { changedOptions, checkedOptions, durationOf, type Settings, shown } from './options.ts'
+import { changedOptions, checkedOptions, durationOf, shown, type TestMeshSettings } from './options.ts'
 import { PeerNode } from './peer-node.ts'
 import { isRecovered } from './recovered.ts'
 import type { Saboteur } from './saboteur.ts'
@@ -86,7 +86,7 @@ class InProcessMesh implements TestMesh {
   #leaving: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ peers, own, now, patienceMs, seed, log }: Settings, saboteur?: Saboteur) {
+  private constructor({ peers, own, now, patienceMs, seed, log }: TestMeshSettings, saboteur?: Saboteur) {
     this.#saboteur = saboteur
     this.peers = peers.map((_, index) => index)
     this.#spare = new Set(saboteur?.isTogether ? this.peers.slice(0, -1).map(nameOf) : [])
@@ -141,7 +141,7 @@ class InProcessMesh implements TestMesh {
     for (const { id } of this.#machines) this.#sim.diskSlowness.set(id, DISK_SLOWNESS)
   }
 
-  static async start(settings: Settings, saboteur?: Saboteur): Promise<TestMesh> {
+  static async start(settings: TestMeshSettings, saboteur?: Saboteur): Promise<TestMesh> {
     const mesh = new InProcessMesh(settings, saboteur)
     try {
       for (const { options } of mesh.#machines) await mesh.#openServices(options)

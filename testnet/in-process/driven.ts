@@ -6,10 +6,15 @@ import type { Presence, Watch } from '../../node/api/watch.ts'
 import type { Need } from './time.ts'
 
 /** Lets time pass until the work is done. */
-export type Wait = (need: Need, work: Promise<unknown>) => Promise<unknown>
+export type RunUntilDone = (need: Need, work: Promise<unknown>) => Promise<unknown>
 
 /** The same object, whose methods pass their promises through `wait`. `items`: the need of its iterables. */
-export function driven<T extends object>(wait: Wait, object: T, need: Need = 'call', items = need): T {
+export function driven<T extends object>(
+  wait: RunUntilDone,
+  object: T,
+  need: Need = 'call',
+  items = need,
+): T {
   const drive = (method: string | symbol, result: unknown): unknown => {
     if (runningCall() !== undefined) return result // what a method waits for is up to whoever waits for the method
     if (types.isPromise(result)) return wait(need, result)
@@ -26,7 +31,7 @@ export function driven<T extends object>(wait: Wait, object: T, need: Need = 'ca
 }
 
 /** The next value may never come. But after `subscribe`, time passes until the first one is there. */
-export function drivenWatch<T>(wait: Wait, watch: Watch<T>): Watch<T> {
+export function drivenWatch<T>(wait: RunUntilDone, watch: Watch<T>): Watch<T> {
   const waiting = driven(wait, watch, 'call', 'watch')
   const subscribe: Watch<T>['subscribe'] = (listener) => {
     const first = Promise.withResolvers<void>()
@@ -45,7 +50,7 @@ export function drivenWatch<T>(wait: Wait, watch: Watch<T>): Watch<T> {
 }
 
 /** Time passes until each value has arrived. */
-export function drivenPresence(wait: Wait, presence: Presence): Presence {
+export function drivenPresence(wait: RunUntilDone, presence: Presence): Presence {
   const deliver = (): void => void wait('watch', presence.seen()).catch(() => {}) // `ended` has the error
   deliver()
   return {

@@ -5,7 +5,7 @@
 import { types } from 'node:util'
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { NO_PATCH } from '../../checkpoint/records/codec.ts'
-import type { Progress, TaskQueueChange } from '../../checkpoint/records/task-queue.ts'
+import type { CallProgress, TaskQueueChange } from '../../checkpoint/records/task-queue.ts'
 import { type ActorKey, isBoot, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { Invoke } from '../../node/kernel/call/ref.ts'
@@ -276,7 +276,7 @@ const hasPlacement = (host: Victim): boolean =>
     ({ key, options }) => !isReserved(typeOfActor(key)) && Object.keys(options.placement ?? {}).length > 0,
   )
 
-const checkpointIn = (method: string, changes: readonly TaskQueueChange[]): Progress | undefined =>
+const checkpointIn = (method: string, changes: readonly TaskQueueChange[]): CallProgress | undefined =>
   method.startsWith('#checkpoint') ? changes.findLast((change) => change[0] === 'checkpoint')?.[3] : undefined
 
 function halfDone(changed: ActorKey, unchanged: ActorKey, isCheckpoint: boolean): string {

@@ -1,7 +1,7 @@
 // Small states with large rows: no read or write of the table grows with their number.
 
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import { type Change, MemoryTable } from '../../checkpoint/store/sorted-table.ts'
+import { MemoryTable, type TableChange } from '../../checkpoint/store/sorted-table.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { index } from '../../node/api/indexes.ts'
 import { createTestMesh } from './index.ts'
@@ -51,7 +51,7 @@ test('[write-has-few-bytes], [entries-in-pieces]: rows come, change and go one l
     expect(await words.count()).toBe(20 * rows)
     expect((await words.page({ limit: 1000 })).rows.every((row) => row.value === value)).toBe(true)
   }
-  const trips: Change[1][][] = [
+  const trips: TableChange[1][][] = [
     ...get.mock.settledResults.map(({ value }) => value),
     ...write.mock.calls.map(([changes]) => changes.map(([, value]) => value)),
   ]

@@ -1,7 +1,7 @@
 // A whole mesh in one process, with the real core and driver, virtual time, and disks in memory.
 
 import { MemoryObjects } from '../../checkpoint/archive/object-store.ts'
-import { type Crash, MemoryDisk } from '../../checkpoint/store/memory-disk.ts'
+import { type DiskCrash, MemoryDisk } from '../../checkpoint/store/memory-disk.ts'
 import { type MemoryOperation, openMemoryStore } from '../../checkpoint/store/memory-store.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable } from '../../checkpoint/store/sorted-table.ts'
@@ -250,7 +250,7 @@ export class SimMesh {
   }
 
   /** Ends the process. `crash` decides whether data is lost with it. */
-  kill(id: PeerId, crash: boolean | Crash = false): void {
+  kill(id: PeerId, crash: boolean | DiskCrash = false): void {
     const peer = this.peers.get(id)
     if (!peer) return
     this.peers.delete(id)

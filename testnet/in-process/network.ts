@@ -36,10 +36,10 @@ export interface Fate {
   /** A second copy arrives this much later, like a repeated message. */
   readonly againMs?: number
 }
-export type Sent = 'message' | 'frame' | 'gossip'
+export type TrafficKind = 'message' | 'frame' | 'gossip'
 
 /** One direction between two peers. Its names are made once, because each new string has to be hashed again. */
-interface Link {
+interface SimLink {
   /** `from>to`. */
   readonly name: string
   /** The name of the stream between the two. */
@@ -57,7 +57,7 @@ interface Stall {
  * `noticed`: the streams are closed within a second. `unnoticed`: packets are dropped, and the streams look open until
  * a peer closes them. The transport does that after {@link LINK_DEAD_MS}.
  */
-export type Cut = 'noticed' | 'unnoticed'
+export type CutKind = 'noticed' | 'unnoticed'
 
 /** TCP repeats a packet after this pause, which then doubles each time. */
 const FIRST_RESEND_MS = 200
@@ -70,8 +70,8 @@ export class SimNetwork {
   readonly #endpoints = new Map<PeerId, SimEndpoint>()
   /** Open streams as `a>b` with a < b, each with a number, so that late deliveries of an old stream are dropped. */
   readonly #streams = new Map<string, number>()
-  readonly #cut = new Map<string, Cut>()
-  readonly #links = new Map<PeerId, Map<PeerId, Link>>()
+  readonly #cut = new Map<string, CutKind>()
+  readonly #links = new Map<PeerId, Map<PeerId, SimLink>>()
   #nextStream = 1
   /** The truth about who reaches whom, however the streams look. */
   readonly contact: Contact
@@ -89,7 +89,7 @@ export class SimNetwork {
   /** Returns an extra delay for one message in milliseconds, or loses it. Later messages on the stream are not delayed. */
   fate: ((from: PeerId, to: PeerId, message: MeshMessage) => number | 'lost') | undefined
   /** Returns a random fate for anything that is sent. */
-  chaos: ((from: PeerId, to: PeerId, what: Sent) => Fate | undefined) | undefined
+  chaos: ((from: PeerId, to: PeerId, what: TrafficKind) => Fate | undefined) | undefined
   /** Called for a frame that is lost with its stream. True: it was still in its sender's queue, which reports that. */
   isUnsent: (() => boolean) | undefined
   /** Called for every message before its receiver gets it. */
@@ -186,7 +186,7 @@ export class SimNetwork {
   readonly #boots = new Map<string, BootId>()
 
   /** Lets nothing pass from `a` to `b` until `mend`. */
-  cut(a: PeerId, b: PeerId, cut: Cut = 'noticed'): void {
+  cut(a: PeerId, b: PeerId, cut: CutKind = 'noticed'): void {
     this.#cut.set(`${a}>${b}`, cut)
     this.contact.cut(a, b)
   }
@@ -273,7 +273,7 @@ export class SimNetwork {
   #send(
     from: PeerId,
     to: PeerId,
-    what: Sent,
+    what: TrafficKind,
     deliver: (listener: NetworkListener, boot: BootId) => void,
     lateMs = 0,
     unsent?: () => void,
@@ -306,13 +306,13 @@ export class SimNetwork {
   }
 
   /** Whether a packet that is sent now gets lost. */
-  #isLost({ name }: Link, to: PeerId): boolean {
+  #isLost({ name }: SimLink, to: PeerId): boolean {
     const share = this.#cut.has(name) ? 1 : this.grey.get(to)
     return share !== undefined && this.#random() < share
   }
 
   /** All later data waits until TCP has delivered the lost packet, or the stream is closed. */
-  #stall(link: Link, to: PeerId): void {
+  #stall(link: SimLink, to: PeerId): void {
     const stalled: Stall = { since: this.#clock.now, held: [] }
     link.stalled = stalled
     const tryAgainIn = (ms: number): void =>
@@ -325,15 +325,15 @@ export class SimNetwork {
     tryAgainIn(FIRST_RESEND_MS)
   }
 
-  #isDead({ stalled }: Link): boolean {
+  #isDead({ stalled }: SimLink): boolean {
     return stalled !== undefined && this.#clock.now - stalled.since >= LINK_DEAD_MS
   }
 
-  #link(from: PeerId, to: PeerId): Link {
+  #link(from: PeerId, to: PeerId): SimLink {
     const known = this.#links.get(from)?.get(to)
     if (known) return known
     const link = { name: `${from}>${to}`, pair: pair(from, to), lastDelivery: 0, stalled: undefined }
-    this.#links.set(from, (this.#links.get(from) ?? new Map<PeerId, Link>()).set(to, link))
+    this.#links.set(from, (this.#links.get(from) ?? new Map<PeerId, SimLink>()).set(to, link))
     return link
   }
 

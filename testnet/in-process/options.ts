@@ -20,7 +20,7 @@ const PATIENCE_MS = 2000
 const LONGEST_MS = 36_600 * 86_400_000
 
 /** The options with their defaults. */
-export interface Settings extends Required<Pick<TestMeshOptions, 'patienceMs' | 'seed' | 'log'>> {
+export interface TestMeshSettings extends Required<Pick<TestMeshOptions, 'patienceMs' | 'seed' | 'log'>> {
   readonly peers: readonly TestMeshPeerOptions[]
   /** Of the test's own node. */
   readonly own: TestMeshPeerOptions
@@ -60,7 +60,7 @@ function check(isRight: boolean, what: string, value: unknown, wanted: string): 
 const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null
 
 /** Throws BadInputError. */
-export function checkedOptions(options: TestMeshOptions): Settings {
+export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
   check(
     isObject(options),
     'the argument of createTestMesh',

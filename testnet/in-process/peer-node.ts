@@ -24,7 +24,7 @@ import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
 import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
 import { beginDates } from './actor-date.ts'
-import { driven, drivenPresence, drivenWatch, type Wait } from './driven.ts'
+import { driven, drivenPresence, drivenWatch, type RunUntilDone } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
 import { consuming, executorFor, type OnRun } from './runs.ts'
 import type { MeshTime } from './time.ts'
@@ -75,7 +75,7 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly runtime: Runtime
   readonly events: NodeEventSource
   readonly forApp: MeshNode
-  readonly #wait: Wait
+  readonly #wait: RunUntilDone
   readonly #wrap: AppWrappers | undefined
   readonly #kv: KeyValueStore
   #kill: (() => void) | undefined
@@ -102,7 +102,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     // The disk of an ended process answers nothing, so whatever waits for it would keep the clock running for ever.
     const gone = Promise.withResolvers<never>()
     gone.promise.catch(() => {}) // perhaps nobody waits
-    const wait: Wait = (need, work) => time.during(need, Promise.race([work, gone.promise]))
+    const wait: RunUntilDone = (need, work) => time.during(need, Promise.race([work, gone.promise]))
     const statusOf = (actor: ActorKey) => actorStatusOf(driver, runtime, actor)
     const wrapped: AppWrappers['invoke'] = wrap?.invoke ?? ((invoke) => invoke)
     const runtime: Runtime = new Runtime({

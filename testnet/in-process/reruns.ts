@@ -6,7 +6,7 @@ import { readPath, siblingPlace } from '../../checkpoint/records/nested-path.ts'
 import { nameOfCall } from '../../node/kernel/call/keys.ts'
 import type { OnRun } from './runs.ts'
 
-interface Call {
+interface ObservedCall {
   readonly id: string
   /** Its actor and method. */
   readonly to: string
@@ -15,24 +15,24 @@ interface Call {
 }
 
 /** A method or a step. Each checkpoint begins another, because no rerun goes back before it. */
-interface Work {
+interface RerunnableWork {
   readonly name: string
   /** Those of all its runs. */
-  readonly calls: Call[]
+  readonly calls: ObservedCall[]
   /** Those of the last run that has returned. */
-  final?: readonly Call[]
+  final?: readonly ObservedCall[]
 }
 
 const ADVICE = 'Take times and IDs from this.context.time and this.context.randomUUID()'
 
 export class Reruns {
-  readonly #works = new Map<string, Work>()
+  readonly #works = new Map<string, RerunnableWork>()
   readonly #recorded = new Set<string>()
 
   readonly onRun: OnRun = ({ method, kind, scope: { calls, chain } }) => {
     if (calls === undefined) return undefined
     const name = `${kind === 'stateless' ? 'a step of ' : ''}${chain.at(-1)}.${method}`
-    const own = new Map<Work, Call[]>()
+    const own = new Map<RerunnableWork, ObservedCall[]>()
     calls.onCall = (callId, call) => {
       const { id, throws = 0 } = calls.seed
       const work = this.#works.get(`${id} ${throws}`) ?? { name, calls: [] }

@@ -1,12 +1,12 @@
 // Knows which methods of a test mesh are running, and whether they wait for the mesh or for something outside of it.
 
-import type { Invocation, Outcome } from '../../node/kernel/execute/executor.ts'
+import type { Invocation, MethodOutcome } from '../../node/kernel/execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from '../../node/kernel/execute/local-executor.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
-import { Reading } from '../../node/modules/watches/index.ts'
+import { WatchReading } from '../../node/modules/watches/index.ts'
 
 /** A method, a hook or a consumer that has not returned. */
-export interface Run {
+export interface UnfinishedRun {
   readonly work: Pick<Invocation, 'method'> & {
     readonly kind: Invocation['kind'] | 'consumer'
     readonly scope: Pick<Invocation['scope'], 'chain' | 'waits' | 'interceptor'>
@@ -20,20 +20,23 @@ export const realMs = (): number => process.uptime() * 1000
 
 /** Where an executor reports. */
 export interface Runs {
-  readonly running: Set<Run>
+  readonly running: Set<UnfinishedRun>
   /** Code of an actor is about to run, or has run. */
   stirred(): void
 }
 
-export function waitsOutside({ work }: Run): boolean {
+export function waitsOutside({ work }: UnfinishedRun): boolean {
   const { waits, interceptor } = work.scope
-  if (interceptor instanceof Reading) return interceptor.waiting === 0
+  if (interceptor instanceof WatchReading) return interceptor.waiting === 0
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
 }
 
 export function consuming<Result>(runs: Runs, name: string, work: () => Promise<Result>): Promise<Result> {
   const scope = { chain: [] }
-  const run: Run = { work: { kind: 'consumer', method: `consumers.${name}`, scope }, since: realMs() }
+  const run: UnfinishedRun = {
+    work: { kind: 'consumer', method: `consumers.${name}`, scope },
+    since: realMs(),
+  }
   runs.running.add(run)
   runs.stirred()
   return work().finally(() => {
@@ -62,7 +65,7 @@ class ReportingExecutor extends LocalExecutor {
     this.#onRun = onRun
   }
 
-  override run(work: Invocation): Outcome | Promise<Outcome> {
+  override run(work: Invocation): MethodOutcome | Promise<MethodOutcome> {
     this.#runs.stirred()
     const returned = this.#onRun?.(work)
     const outcome = super.run(work)
@@ -86,7 +89,7 @@ class ReportingExecutor extends LocalExecutor {
     return result.finally(takeBack)
   }
 
-  #report(run: Run): () => void {
+  #report(run: UnfinishedRun): () => void {
     const takeBack = (): void => {
       this.#runs.running.delete(run)
       if (this.#open.delete(takeBack)) this.#runs.stirred()

@@ -21,7 +21,7 @@ import { POLL_MS } from '../../node/kernel/call/long-calls.ts'
 import type { Clock } from '../../node/ports/ports.ts'
 import { acts, rests } from './actor-date.ts'
 import { VirtualClock } from './clock.ts'
-import { type Run, type Runs, realMs, waitsOutside } from './runs.ts'
+import { type Runs, realMs, type UnfinishedRun, waitsOutside } from './runs.ts'
 
 /** Taken now, because fake timers may replace them later. */
 const { setImmediate, setTimeout, clearTimeout } = timers
@@ -69,7 +69,7 @@ export interface TimeInit {
   readonly hasLeases: () => boolean
   readonly leapt: () => void
   /** Called once for a method that `advance` does not wait for any more. */
-  readonly leftBehind: (run: Run) => void
+  readonly leftBehind: (run: UnfinishedRun) => void
   /** Whether a call or a send has not ended. */
   readonly isUnfinished: () => boolean
   /** Called when `advance` ends although actors are at work. */
@@ -87,7 +87,7 @@ interface Advance {
 }
 
 /** The state of the mesh before its next event. */
-interface Turn {
+interface TimeOutlook {
   /** The time until that event. */
   readonly inMs: number
   /** A message or a write is on its way. */
@@ -102,14 +102,14 @@ type Pump =
   | { readonly kind: 'pausing'; readonly timer: NodeJS.Timeout; readonly since: number }
 
 export class MeshTime implements Runs {
-  readonly running = new Set<Run>()
+  readonly running = new Set<UnfinishedRun>()
   readonly #init: TimeInit
   readonly #protocol: VirtualClock
   readonly #actors = new VirtualClock()
   readonly #needs: Record<Need, number> = { call: 0, patient: 0, fault: 0, watch: 0 }
   /** The earliest first. */
   readonly #advances: Advance[] = []
-  readonly #leftBehind = new WeakSet<Run>()
+  readonly #leftBehind = new WeakSet<UnfinishedRun>()
   #pump: Pump = { kind: 'resting' }
   /** Both on the protocol's clock. */
   #busyUntil = 0
@@ -246,7 +246,7 @@ export class MeshTime implements Runs {
   }
 
   /** [advance-terminates]. False if the first `advance` goes on. */
-  #endsAdvance({ inMs, isInFlight, isBusy, isSlow }: Turn): boolean {
+  #endsAdvance({ inMs, isInFlight, isBusy, isSlow }: TimeOutlook): boolean {
     const [advance] = this.#advances
     if (advance === undefined || this.#actors.now < advance.end) return false
     if (this.#needs.fault > 0) {

@@ -9,16 +9,16 @@ const MAX_HELD_BYTES = 256 * 1024
 const SLICE_SECONDS = 0.1
 const MIN_SLICE_BYTES = 512
 
-interface Piece {
+interface DelayedBytes {
   readonly bytes: Buffer
   readonly arrivedAt: number
 }
 
-export class Pipe {
+export class ShapedPipe {
   readonly #from: Socket
   readonly #to: Socket
   readonly #condition: () => Condition
-  readonly #pieces: Piece[] = []
+  readonly #pieces: DelayedBytes[] = []
   #held = 0
   #ended = false
   #timer: NodeJS.Timeout | undefined

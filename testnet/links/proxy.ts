@@ -2,7 +2,7 @@
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import type { Condition } from './condition.ts'
-import { Pipe } from './pipe.ts'
+import { ShapedPipe } from './pipe.ts'
 import type { LinkTarget } from './target.ts'
 
 export interface ProxyInit {
@@ -14,7 +14,7 @@ export interface ProxyInit {
 
 interface Tunnel {
   readonly sockets: readonly [Socket, Socket]
-  readonly pipes: readonly [Pipe, Pipe]
+  readonly pipes: readonly [ShapedPipe, ShapedPipe]
 }
 
 /**
@@ -84,7 +84,7 @@ export class LinkProxy {
     far.setNoDelay(true)
     const tunnel: Tunnel = {
       sockets: [near, far],
-      pipes: [new Pipe(near, far, there), new Pipe(far, near, back)],
+      pipes: [new ShapedPipe(near, far, there), new ShapedPipe(far, near, back)],
     }
     this.#tunnels.add(tunnel)
     near.on('error', () => far.destroy())

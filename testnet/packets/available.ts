@@ -3,14 +3,14 @@
 import { spawnSync } from 'node:child_process'
 import { HEALTHY } from '../links/condition.ts'
 import { type Privilege, unshare, withSystemPath } from './namespace.ts'
-import { FOUNDATION, rules, type Way } from './rules.ts'
+import { FOUNDATION, type PacketPath, rules } from './rules.ts'
 
 /** Runs a program to its end. Returns undefined, or a sentence that says why it failed. */
 export type TryOut = (program: string, args: readonly string[]) => string | undefined
 
 const PACKAGES = { unshare: 'util-linux', nsenter: 'util-linux', ip: 'iproute2', nft: 'nftables' } as const
 const [ONE, OTHER] = ['10.77.0.2', '10.77.1.2'] as const
-const WAY: Way = {
+const WAY: PacketPath = {
   from: { peer: 0, address: ONE },
   to: { peer: 1, address: OTHER },
   condition: { ...HEALTHY, loss: 0.5 },
@@ -22,9 +22,12 @@ const TRIALS: readonly (readonly [string, string])[] = [
   [`echo '${TRIED}' | nft -f -`, 'CONFIG_NF_TABLES, CONFIG_NF_TABLES_IPV4, CONFIG_NFT_NUMGEN'],
 ]
 
-export type Found = { readonly privilege: Privilege } | { readonly missing: string }
+export type PrivilegeLookup = { readonly privilege: Privilege } | { readonly missing: string }
 
-export function findPackets(tryOut: TryOut = reallyTry, platform: string = process.platform): Found {
+export function findPackets(
+  tryOut: TryOut = reallyTry,
+  platform: string = process.platform,
+): PrivilegeLookup {
   if (platform !== 'linux') return { missing: `network namespaces are Linux's, and this is ${platform}` }
   for (const [program, from] of Object.entries(PACKAGES)) {
     const wrong = tryOut(program, ['-V'])
@@ -47,9 +50,9 @@ export function findPackets(tryOut: TryOut = reallyTry, platform: string = proce
   return { missing: `neither root nor a user may make a network namespace here: ${refused.join('; ')}` }
 }
 
-let found: Found | undefined
+let found: PrivilegeLookup | undefined
 /** Checked once per process. */
-export const packetsHere = (): Found => (found ??= findPackets())
+export const packetsHere = (): PrivilegeLookup => (found ??= findPackets())
 
 /** Testnets with `links: 'packets'` are possible here. */
 export const canLosePackets = (): boolean => 'privilege' in packetsHere()

@@ -5,7 +5,16 @@ import { readFileSync } from 'node:fs'
 import type { PeerOptions } from '../ipc.ts'
 import { type LinkChange, type PacketCounts, TestnetLinks } from '../links/links.ts'
 import { Namespace, type Privilege } from './namespace.ts'
-import { type End, FOUNDATION, isSlow, publish, queues, rules, SHOW_COUNTER, type Way } from './rules.ts'
+import {
+  type End,
+  FOUNDATION,
+  isSlow,
+  type PacketPath,
+  publish,
+  queues,
+  rules,
+  SHOW_COUNTER,
+} from './rules.ts'
 
 const PORT = 4001
 /** Each peer is alone with the router in a network of its own. */
@@ -105,7 +114,7 @@ export class RoutedLinks extends TestnetLinks {
     this.#router.run(['nft', '-f', '-'], rules(ways))
   }
 
-  #queue(to: number, slow: readonly Way[]): void {
+  #queue(to: number, slow: readonly PacketPath[]): void {
     const wanted = slow.length > 0 ? queues(deviceOf(to), slow) : ''
     if (wanted === (this.#queues.get(to) ?? '')) return
     if (this.#queues.delete(to)) this.#router.run(['tc', 'qdisc', 'del', 'dev', deviceOf(to), 'root'])

@@ -9,7 +9,7 @@ export interface End {
 }
 
 /** One direction between two peers. */
-export interface Way {
+export interface PacketPath {
   readonly from: End
   readonly to: End
   readonly condition: Condition
@@ -60,7 +60,7 @@ ${rulesOf(({ inside, host }) => `ip saddr ${inside} snat to ${host}`)}  }
 const queueOf = (from: number): string => `1:${from + 1}`
 
 /** The rules of all directions, which replace the current ones at one moment. */
-export function rules(ways: readonly Way[]): string {
+export function rules(ways: readonly PacketPath[]): string {
   const lines = ways.flatMap(({ from, to, condition }) => {
     const { cut, loss } = condition
     const packets = `ip saddr ${from.address} ip daddr ${to.address}`
@@ -83,7 +83,7 @@ const FAST = 1e10
 const JITTER = 0.2
 
 /** The `tc` commands for the slow directions to one peer, whose cable is this device. The device must have no queues yet. */
-export function queues(device: string, ways: readonly Way[]): string {
+export function queues(device: string, ways: readonly PacketPath[]): string {
   const classes = ways.flatMap(({ from, condition: { delayMs, bytesPerSecond } }) => {
     const rate = Number.isFinite(bytesPerSecond) ? Math.round(bytesPerSecond * 8) : FAST
     return [

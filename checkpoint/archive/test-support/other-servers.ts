@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { CreateBucketCommand, PutObjectLockConfigurationCommand, S3Client } from '@aws-sdk/client-s3'
 import { vi } from 'vitest'
-import type { Credentials } from '../bucket-place.ts'
+import type { BucketCredentials } from '../bucket-place.ts'
 import { freePorts } from './seaweed.ts'
 
 const STARTED = { timeout: 50_000, interval: 100 }
@@ -19,7 +19,7 @@ const Bucket = 'archive'
 export const isInstalled = (program: string): boolean => spawnSync(program, ['--version']).error === undefined
 
 export interface Server {
-  readonly credentials: Credentials
+  readonly credentials: BucketCredentials
   url(prefix: string): string
   /** Ends the server, and deletes its data. */
   stop(): Promise<void>

@@ -9,7 +9,7 @@
 
 import { hash } from 'node:crypto'
 import { Actor, type ActorOptions, index, type KeyPart, PublicError, snapshot, unique } from '../../index.ts'
-import { type Fields, isSame, matches, type Patch, patched, type Where } from './conditions.ts'
+import { type Fields, isSame, matches, patched, type RecordPatch, type Where } from './conditions.ts'
 
 /** An expired record stays for this long, so that Better Auth can still tell an expired code from a wrong one. */
 const GRACE_MS = 3600_000
@@ -60,7 +60,7 @@ export interface Reservation {
 export const AWAITING = -1
 
 /** What a writer relies on. A record that does not exist has an empty incarnation. */
-export interface Expected {
+export interface WritePrecondition {
   readonly incarnation: string
   readonly revision?: number
   readonly where?: Where
@@ -133,14 +133,14 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   }
 
   /** @internal For a new child. A reserved change of its parent is no obstacle, but a reserved deletion is. */
-  check(expected: Expected): void {
+  check(expected: WritePrecondition): void {
     const { reservation, incarnation } = this.state
     if (!this.#is(expected) || (reservation && reservation.next?.incarnation !== incarnation))
       throw conflict()
   }
 
   /** @internal Creates, changes or deletes the record. */
-  replace(expected: Expected, next: Stored | undefined): void {
+  replace(expected: WritePrecondition, next: Stored | undefined): void {
     this.#refuseIfReserved()
     this.check(expected) // [auth-commit-checks]
     if (next === undefined) this.context.deleteSelf()
@@ -148,7 +148,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   }
 
   /** @internal The first half of `replace`, with all that can refuse it. */
-  reserve(expected: Expected, reservation: Reservation): void {
+  reserve(expected: WritePrecondition, reservation: Reservation): void {
     this.#refuseIfReserved()
     this.check(expected) // [auth-commit-checks]
     this.state = { ...(snapshot(this.state) as Stored<Own>), reservation }
@@ -176,7 +176,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   }
 
   /** @internal Changes the present values, so that many requests can count in one record without a conflict. */
-  patch(expected: Expected, patch: Patch): Stored {
+  patch(expected: WritePrecondition, patch: RecordPatch): Stored {
     this.#refuseIfReserved()
     this.check(expected)
     this.#patch([patch])
@@ -184,14 +184,14 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   }
 
   /** @internal A change that comes after its commit, so the record may no longer be as expected. */
-  amend(expected: Expected, patches: readonly Patch[]): undefined {
+  amend(expected: WritePrecondition, patches: readonly RecordPatch[]): undefined {
     this.#refuseIfReserved()
     if (this.#is(expected)) this.#patch(patches)
     else if (this.state.incarnation === '') this.context.deleteSelf()
   }
 
   /** @internal A deletion that may come late, or twice. Gives the incarnation that it has deleted. */
-  discard(expected: Expected): string | undefined {
+  discard(expected: WritePrecondition): string | undefined {
     this.#refuseIfReserved()
     const isExpected = this.#is(expected)
     if (isExpected || this.state.incarnation === '') this.context.deleteSelf()
@@ -215,7 +215,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   }
 
   /** A patch takes no unique value and no parent. It gives up those of the fields that it changes. */
-  #patch(patches: readonly Patch[]): void {
+  #patch(patches: readonly RecordPatch[]): void {
     const before = snapshot(this.state) as Stored
     const fields = patches.reduce(patched, before.fields)
     const isKept = (field: string): boolean => isSame(before.fields[field], fields[field])
@@ -229,7 +229,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
     })
   }
 
-  #is({ incarnation, revision = this.state.revision, where = [] }: Expected): boolean {
+  #is({ incarnation, revision = this.state.revision, where = [] }: WritePrecondition): boolean {
     const { state } = this
     return state.incarnation === incarnation && state.revision === revision && matches(state.fields, where)
   }

@@ -18,11 +18,11 @@ import {
 import { APIError } from '@better-auth/core/error'
 import { BadInputError, type MeshNode } from '../../index.ts'
 import { AuthRecord, AuthSequence, AuthUser, type Stored } from './actors.ts'
-import { type Fields, oneOf, type Patch, type Sorting, type Where } from './conditions.ts'
+import { type Fields, oneOf, type RecordPatch, type Sorting, type Where } from './conditions.ts'
 import { AuthCounters, countersOn } from './counters.ts'
 import { type AuthDraft, asApp, atomically, falseIfBeaten, untilDone } from './draft.ts'
 import { actorName, type Model, modelsOf } from './models.ts'
-import { chunksOf, find, idsOf, type Row, sorted } from './queries.ts'
+import { type AuthRow, chunksOf, find, idsOf, sorted } from './queries.ts'
 import { AuthSweep, RECORDS_AT_ONCE } from './sweep.ts'
 
 /** The classes that `meshAdapter` needs, whichever plugins you use: `actors: { ...authActors, Room }`. */
@@ -174,13 +174,13 @@ function forRequest<Result>(model: Model, operation: () => Promise<Result>): Pro
   return result
 }
 
-type Query = ModelTarget & {
+type AdapterQuery = ModelTarget & {
   readonly where?: CleanedWhere[] | undefined
   readonly select?: string[] | undefined
 }
 
 /** Better Auth speaks of tables and columns, which an app can rename. Records keep the names that its code uses. */
-function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model>, query: Query) {
+function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model>, query: AdapterQuery) {
   const key = query.modelKey ?? query.model
   const [model, attributes] = [models.get(key), schema[key]?.fields]
   if (model === undefined || attributes === undefined)
@@ -190,7 +190,7 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
   )
   columns.set('id', 'id')
   const fieldOf = (column: string): string => columns.get(column) ?? column
-  const valueIn = ({ fields }: Row, field: string): unknown =>
+  const valueIn = ({ fields }: AuthRow, field: string): unknown =>
     fields[field] === undefined ? (model.defaults[field] ?? null) : fields[field]
   const where: Where = (query.where ?? []).map(({ field: column, value, ...rest }) => {
     const field = fieldOf(column)
@@ -203,7 +203,7 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
     where,
     fieldsOf: (row: unknown): Fields =>
       Object.fromEntries(Object.entries(row ?? {}).map(([column, value]) => [fieldOf(column), value])),
-    rowOf: <Result>(record: Row | undefined): Result =>
+    rowOf: <Result>(record: AuthRow | undefined): Result =>
       (record
         ? Object.fromEntries(selected.map(([column, field]) => [column, valueIn(record, field)]))
         : null) as Result,
@@ -212,14 +212,14 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
 
 function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAuthOptions): CustomAdapter {
   const models = modelsOf(schema, options)
-  const read = (query: Query) => translate(schema, models, query)
+  const read = (query: AdapterQuery) => translate(schema, models, query)
   const newId = async ({ name }: Model): Promise<string | number> =>
     options.advanced?.database?.generateId === 'serial'
       ? scope.node().then((node) => asApp(() => node.actor(AuthSequence, name).next()))
       : randomUUID()
-  const tableOf = (model: Model): Table =>
+  const tableOf = (model: Model): RecordTable =>
     model.name === 'rateLimit' ? counterTable(scope, model, options) : recordTable(scope, model)
-  const deleteMany = (query: Query): Promise<number> => {
+  const deleteMany = (query: AdapterQuery): Promise<number> => {
     const { model, where } = read(query)
     return forRequest(model, () => tableOf(model).deleteMany(where))
   }
@@ -268,26 +268,26 @@ function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAut
   }
 }
 
-type Table = ReturnType<typeof recordTable>
+type RecordTable = ReturnType<typeof recordTable>
 
 const recordTable = (scope: Scope, model: Model) => ({
-  create: (fields: Fields) => scope.run<Row>((draft) => draft.create(model, fields)),
+  create: (fields: Fields) => scope.run<AuthRow>((draft) => draft.create(model, fields)),
   find: (where: Where, limit: number, by?: Sorting) =>
-    scope.run<Row[]>((draft) => draft.find(model, where, limit, by)),
+    scope.run<AuthRow[]>((draft) => draft.find(model, where, limit, by)),
   count: (where: Where) => scope.run((draft) => draft.count(model, where)),
-  update: (where: Where, patch: Patch, limit: number): Promise<Row | undefined> =>
+  update: (where: Where, patch: RecordPatch, limit: number): Promise<AuthRow | undefined> =>
     update(scope, model, where, patch, limit),
-  updateMany: (where: Where, patch: Patch) =>
+  updateMany: (where: Where, patch: RecordPatch) =>
     inBatches(scope, model, where, (draft, batch) => draft.update(model, batch, patch)),
   consume: (where: Where) =>
-    scope.run<Row | undefined>(async (draft) => (await draft.consume(model, where))[0]),
+    scope.run<AuthRow | undefined>(async (draft) => (await draft.consume(model, where))[0]),
   deleteMany: (where: Where) => inBatches(scope, model, where, (draft, batch) => draft.delete(model, batch)),
 })
 
-function counterTable(scope: Scope, model: Model, options: BetterAuthOptions): Table {
+function counterTable(scope: Scope, model: Model, options: BetterAuthOptions): RecordTable {
   const counters = async () => countersOn(await scope.node(), options)
   const find = async (where: Where) => (await counters()).find(where)
-  const write = async (where: Where, patch?: Patch, limit?: number) =>
+  const write = async (where: Where, patch?: RecordPatch, limit?: number) =>
     (await counters()).write(where, patch, limit)
   return {
     create: async (fields) => (await counters()).create(fields),
@@ -301,7 +301,7 @@ function counterTable(scope: Scope, model: Model, options: BetterAuthOptions): T
 }
 
 /** An update of one record that concerns no other needs no draft, so the requests that count the uses of an API key do not conflict. */
-async function update(scope: Scope, model: Model, where: Where, patch: Patch, limit: number) {
+async function update(scope: Scope, model: Model, where: Where, patch: RecordPatch, limit: number) {
   const inDraft = async () => (await scope.run((draft) => draft.update(model, where, patch, limit)))[0]
   const isChanged = (field: string): boolean => field in patch.set || field in (patch.increment ?? {})
   const constrained = ['id', ...model.unique.flat(), ...model.parents.map(({ field }) => field)]

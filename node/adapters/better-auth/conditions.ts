@@ -4,15 +4,15 @@ import type { CleanedWhere } from '@better-auth/core/db/adapter'
 
 export type Fields = Readonly<Record<string, unknown>>
 
-export interface Condition extends Omit<CleanedWhere, 'value'> {
+export interface WhereCondition extends Omit<CleanedWhere, 'value'> {
   readonly value: unknown
   /** What a record counts as having if it is older than the field. */
   readonly fallback?: unknown
 }
 
-export type Where = readonly Condition[]
+export type Where = readonly WhereCondition[]
 
-export interface Patch {
+export interface RecordPatch {
   readonly set: Fields
   readonly increment?: Fields
   /** For a record that is older than a field. */
@@ -24,7 +24,7 @@ export interface Sorting {
   readonly direction: 'asc' | 'desc'
 }
 
-export const oneOf = (field: string, values: readonly unknown[]): Condition => ({
+export const oneOf = (field: string, values: readonly unknown[]): WhereCondition => ({
   field,
   value: values,
   operator: 'in',
@@ -32,7 +32,7 @@ export const oneOf = (field: string, values: readonly unknown[]): Condition => (
   mode: 'sensitive',
 })
 
-export const equalTo = (field: string, value: unknown): Condition => ({
+export const equalTo = (field: string, value: unknown): WhereCondition => ({
   ...oneOf(field, []),
   operator: 'eq',
   value,
@@ -71,9 +71,9 @@ export function narrowed(where: Where, fields: Fields): Where {
 }
 
 /** The values of each `in` and `not_in`. Without a set, a list would be searched once for each of its records. */
-const lists = new WeakMap<Condition, ReadonlySet<unknown>>()
+const lists = new WeakMap<WhereCondition, ReadonlySet<unknown>>()
 
-function holds(fields: Fields, condition: Condition): boolean {
+function holds(fields: Fields, condition: WhereCondition): boolean {
   const { field, operator = 'eq', value, mode, fallback = null } = condition
   const fold = (each: unknown): unknown =>
     mode === 'insensitive' && typeof each === 'string' ? each.toLowerCase() : plain(each)
@@ -111,7 +111,7 @@ function holds(fields: Fields, condition: Condition): boolean {
   }
 }
 
-export function patched(stored: Fields, { set, increment = {}, defaults }: Patch): Fields {
+export function patched(stored: Fields, { set, increment = {}, defaults }: RecordPatch): Fields {
   const fields = { ...defaults, ...stored }
   const sums = Object.entries(increment).map(([field, by]) => [
     field,

@@ -4,9 +4,9 @@
 import type { BetterAuthOptions } from '@better-auth/core'
 import { Actor, index, type MeshNode, snapshot, TakenError } from '../../index.ts'
 import { digest } from './actors.ts'
-import { type Fields, matches, type Patch, patched, type Where } from './conditions.ts'
+import { type Fields, matches, patched, type RecordPatch, type Where } from './conditions.ts'
 import { asApp } from './draft.ts'
-import type { Row } from './queries.ts'
+import type { AuthRow } from './queries.ts'
 
 /** To have one's own counter forgotten then takes about 32,000 other requests. */
 const COUNTERS_PER_SHARD = 512
@@ -55,7 +55,7 @@ export class AuthCounters extends Actor<Counters> {
   }
 
   /** @internal Changes or, without `patch`, deletes counters, and gives them. */
-  write(where: Where, patch: Patch | undefined, limit: number, keepMs: number): Fields[] {
+  write(where: Where, patch: RecordPatch | undefined, limit: number, keepMs: number): Fields[] {
     const { byKey } = this.state
     const found = this.find(where).slice(0, limit)
     if (patch) for (const each of found) this.#store({ ...patched(each, patch), key: each['key'] }, keepMs)
@@ -110,19 +110,19 @@ export function countersOn(node: MeshNode, { rateLimit, plugins = [] }: BetterAu
     where.map((each) => (keyIn([each]) === undefined ? each : { ...each, value: shortened(each.value) }))
 
   return {
-    async create(fields: Fields): Promise<Row> {
+    async create(fields: Fields): Promise<AuthRow> {
       const key = shortened(fields['key'])
       if (await asApp(() => node.actor(AuthCounters, shardOf(key)).create({ ...fields, key }, keepMs)))
         return { fields }
       throw new TakenError('Another rateLimit has this key.', 'unique')
     },
-    async find(given: Where): Promise<Row[]> {
+    async find(given: Where): Promise<AuthRow[]> {
       const where = withShortKey(given)
       const shards = await shardsFor(where)
       const found = await Promise.all(shards.map((name) => node.actor(AuthCounters, name).find(where)))
       return found.flat().map((fields) => ({ fields }))
     },
-    async write(given: Where, patch: Patch | undefined, limit = Infinity): Promise<Row[]> {
+    async write(given: Where, patch: RecordPatch | undefined, limit = Infinity): Promise<AuthRow[]> {
       const where = withShortKey(given)
       const written: Fields[] = []
       for (const name of await shardsFor(where)) {

@@ -23,28 +23,28 @@ import {
   AuthUser,
   CONFLICT,
   conflict,
-  type Expected,
   type Reservation,
   type Stored,
   type StoredReference,
   uniqueKeysOf,
+  type WritePrecondition,
 } from './actors.ts'
 import {
-  type Condition,
   equalTo,
   type Fields,
   isSame,
   matches,
   narrowed,
   oneOf,
-  type Patch,
   patched,
+  type RecordPatch,
   type Sorting,
   type Where,
+  type WhereCondition,
 } from './conditions.ts'
-import { actorName, type Model, type Reference } from './models.ts'
+import { actorName, type ForeignKey, type Model } from './models.ts'
 import { chunksOf, count, find, namesWith, sorted, unknownChildren } from './queries.ts'
-import { AuthSweep, noWork, RECORDS_AT_ONCE, TAKE_OVER_MS, type Work } from './sweep.ts'
+import { AuthSweep, noWork, RECORDS_AT_ONCE, type SweepWork, TAKE_OVER_MS } from './sweep.ts'
 
 /** A transaction may change 8 MiB of one actor. */
 const WRITES_PER_PART = 4096
@@ -59,15 +59,15 @@ const CONSEQUENCE = Number.MAX_SAFE_INTEGER
 const MAX_ATTEMPTS = 50
 
 /** Where a commit takes its references from: a transaction, or the node if one call is all. */
-type Source = Pick<Transaction, 'actor'>
+type RefSource = Pick<Transaction, 'actor'>
 
-interface Lock {
+interface RecordLock {
   readonly model: Model
   readonly name: string
-  readonly expected: Expected
+  readonly expected: WritePrecondition
 }
 
-interface Write extends Lock {
+interface DraftWrite extends RecordLock {
   /** Undefined for a creation. */
   readonly before: Stored | undefined
   /** Undefined for a deletion. */
@@ -79,31 +79,31 @@ interface Write extends Lock {
   readonly rank: number
   /** A sweep applies `patches`, or deletes the record, if that still meets `where`. */
   readonly where: Where
-  readonly patches: readonly Patch[]
+  readonly patches: readonly RecordPatch[]
   /** Whether a sweep finds the record by its deleted parent, and needs no list. */
   readonly isImplied: boolean
 }
 
 /** Why a write is made: `field` has named a deleted record. A sweep makes the same write for the incarnations in `parents`. */
-interface Cause {
+interface CascadeCause {
   readonly field: string
   readonly parents: ReadonlySet<string>
 }
 
-type Children = Reference & { readonly condition: Condition }
+type Children = ForeignKey & { readonly condition: WhereCondition }
 
 const keyOf = (model: Model, name: string): string => `${model.name}/${name}`
-const actorOf = (from: Source, { model, name }: Lock) => from.actor(model.type, name)
+const actorOf = (from: RefSource, { model, name }: RecordLock) => from.actor(model.type, name)
 const nameOf = (model: Model, { fields }: Stored): string => actorName(model, fields['id'])
 
 /** Finds the children that some records have by one reference. */
-const childrenOf = (records: readonly Stored[], { field, target }: Reference): Condition =>
+const childrenOf = (records: readonly Stored[], { field, target }: ForeignKey): WhereCondition =>
   oneOf(
     field,
     records.map(({ fields }) => fields[target]),
   )
 
-const isRestricting = ({ onDelete }: Reference): boolean =>
+const isRestricting = ({ onDelete }: ForeignKey): boolean =>
   onDelete === 'restrict' || onDelete === 'no action'
 
 /** Makes a write. It is no part of the method, job or step that has called Better Auth, which could not begin a transaction. */
@@ -142,8 +142,8 @@ export async function atomically<Result>(
 /** Its caller runs one method at a time. */
 export class AuthDraft {
   readonly #node: MeshNode
-  readonly #writes = new Map<string, Write>()
-  readonly #parents = new Map<string, Lock>()
+  readonly #writes = new Map<string, DraftWrite>()
+  readonly #parents = new Map<string, RecordLock>()
   /** The deleted records that may have children. */
   readonly #removed: { model: Model; records: readonly Stored[]; children: readonly Children[] }[] = []
 
@@ -183,7 +183,13 @@ export class AuthDraft {
     return next
   }
 
-  async update(model: Model, where: Where, given: Patch, limit = Infinity, cause?: Cause): Promise<Stored[]> {
+  async update(
+    model: Model,
+    where: Where,
+    given: RecordPatch,
+    limit = Infinity,
+    cause?: CascadeCause,
+  ): Promise<Stored[]> {
     const patch = { ...given, defaults: model.defaults }
     const records = await this.find(model, where, limit)
     const updated: Stored[] = []
@@ -210,7 +216,7 @@ export class AuthDraft {
   }
 
   /** A change that leaves a record within `where` is no conflict. So a thief cannot keep a session by refreshing it. */
-  async delete(model: Model, where: Where, cause?: Cause): Promise<Stored[]> {
+  async delete(model: Model, where: Where, cause?: CascadeCause): Promise<Stored[]> {
     const records = await this.find(model, where)
     const expect = ({ incarnation, fields }: Stored) => ({ incarnation, where: narrowed(where, fields) })
     await this.#remove(model, records, expect, cause ? CONSEQUENCE : records.length, cause)
@@ -220,9 +226,9 @@ export class AuthDraft {
   async #remove(
     model: Model,
     records: readonly Stored[],
-    expect: (record: Stored) => Expected,
+    expect: (record: Stored) => WritePrecondition,
     rank: number,
-    cause?: Cause,
+    cause?: CascadeCause,
   ): Promise<void> {
     if (records.length === 0) return
     const children = await this.#children(model, records)
@@ -255,8 +261,8 @@ export class AuthDraft {
   #write(
     model: Model,
     record: Stored,
-    given: Omit<Write, 'model' | 'name' | 'before' | 'isImplied'>,
-    cause?: Cause,
+    given: Omit<DraftWrite, 'model' | 'name' | 'before' | 'isImplied'>,
+    cause?: CascadeCause,
   ): void {
     const name = nameOf(model, record)
     const reference = record.references.find(({ field }) => field === cause?.field)
@@ -273,7 +279,7 @@ export class AuthDraft {
     const isNew = (field: string): boolean => !isSame(old?.[field], fields[field])
     const isSet = (field: string): boolean => (fields[field] ?? null) !== null
     const taken = model.unique.filter((group) => group.every(isSet) && group.some(isNew))
-    const storedReference = async (reference: Reference): Promise<StoredReference> => {
+    const storedReference = async (reference: ForeignKey): Promise<StoredReference> => {
       const { field, parent, target, onDelete } = reference
       const incarnation = isNew(field)
         ? await this.#relyOnParent(reference, fields, new Set())
@@ -299,7 +305,7 @@ export class AuthDraft {
 
   /** Gives the incarnation of the parent, if `field` names another record. */
   async #relyOnParent(
-    { child, field, parent, target }: Reference,
+    { child, field, parent, target }: ForeignKey,
     fields: Fields,
     seen: Set<string>,
   ): Promise<string | undefined> {
@@ -346,7 +352,7 @@ export class AuthDraft {
     const [work, ...parts] = partsOf(later, deletedParents)
     const sweep = randomUUID()
 
-    const inOnePhase = async (tx: Source): Promise<true> => {
+    const inOnePhase = async (tx: RefSource): Promise<true> => {
       await Promise.all(parents.map((lock) => actorOf(tx, lock).check(lock.expected))) // [auth-no-orphans]
       await Promise.all(now.map((write) => actorOf(tx, write).replace(write.expected, write.next)))
       await Promise.all(restricting.map((each) => this.#restrict(each)))
@@ -354,7 +360,7 @@ export class AuthDraft {
       return true
     }
     const inTwoPhases = async (): Promise<true> => {
-      const whileOpen = (calls: (tx: Source) => Promise<void>[]) =>
+      const whileOpen = (calls: (tx: RefSource) => Promise<void>[]) =>
         node.transaction(async (tx) => {
           await tx.actor(AuthSweep, sweep).renew()
           await Promise.all(calls(tx))
@@ -386,7 +392,7 @@ export class AuthDraft {
   }
 
   /** The commit checks the writes in `now`, and can fail for them. It leaves those in `later` to a sweep. */
-  #divide(): { now: Write[]; later: Write[] } {
+  #divide(): { now: DraftWrite[]; later: DraftWrite[] } {
     const writes = [...this.#writes.values()].sort((a, b) => a.rank - b.rank)
     if (writes.length <= RECORDS_AT_ONCE) return { now: writes, later: [] }
     const taken = new Set(writes.flatMap(({ rank, next }) => (rank === 0 ? uniqueKeysOf(next) : [])))
@@ -407,7 +413,7 @@ export class AuthDraft {
   }
 }
 
-function merged(earlier: Write, write: Write): Write {
+function merged(earlier: DraftWrite, write: DraftWrite): DraftWrite {
   const isDeletion = write.next === undefined
   return {
     ...earlier,
@@ -434,7 +440,7 @@ async function finish(node: MeshNode, sweep: string): Promise<void> {
 }
 
 /** A key that moves between two records of the commit stays with the first until the commit, so an abort cannot lose it. */
-function reservationsOf(writes: readonly Write[], sweep: string): [Write, Reservation][] {
+function reservationsOf(writes: readonly DraftWrite[], sweep: string): [DraftWrite, Reservation][] {
   const holders = new Map(
     writes.flatMap(({ name, before }) => uniqueKeysOf(before).map((key) => [key, name])),
   )
@@ -447,7 +453,7 @@ function reservationsOf(writes: readonly Write[], sweep: string): [Write, Reserv
   })
 }
 
-function partsOf(later: readonly Write[], deletedParents: readonly Stored[]): Work[] {
+function partsOf(later: readonly DraftWrite[], deletedParents: readonly Stored[]): SweepWork[] {
   const listed = later.filter(({ isImplied }) => !isImplied)
   const incarnations = deletedParents.map(({ incarnation }) => incarnation)
   const [lists, parents] = [chunksOf(listed, WRITES_PER_PART), chunksOf(incarnations, WRITES_PER_PART)]

@@ -18,14 +18,14 @@ export interface Model {
   readonly expires: boolean
   /** Whether a child may name a record that is gone, as a lasting token names the session in which it was issued. */
   readonly mayBeOutlived: boolean
-  readonly parents: Reference[]
-  readonly children: Reference[]
+  readonly parents: ForeignKey[]
+  readonly children: ForeignKey[]
   /** The names of all models that this process knows. */
   readonly known: readonly string[]
 }
 
 /** A foreign key: `field` of the child has the value that `target` has in its parent. */
-export interface Reference {
+export interface ForeignKey {
   readonly child: Model
   readonly field: string
   readonly parent: Model

@@ -13,8 +13,8 @@ import {
   type MeshNode,
 } from '../../index.ts'
 import { AuthRecord, keyOf, type Stored } from './actors.ts'
-import { type Condition, compare, matches, type Sorting, type Where } from './conditions.ts'
-import { actorName, type Model, type Reference, unknownModel } from './models.ts'
+import { compare, matches, type Sorting, type Where, type WhereCondition } from './conditions.ts'
+import { actorName, type ForeignKey, type Model, unknownModel } from './models.ts'
 
 /** The most names or rows that one request takes. */
 const PER_REQUEST = 1000
@@ -29,15 +29,16 @@ export const chunksOf = <Item>(items: readonly Item[], size: number): Item[][] =
 const indexOf = (node: MeshNode, model: Model) =>
   node.index(model.type, 'fields').with(PATIENT) as IndexRef<KeyPart | readonly KeyPart[], undefined, Stored>
 
-const valuesOf = ({ operator, value }: Condition): readonly unknown[] =>
+const valuesOf = ({ operator, value }: WhereCondition): readonly unknown[] =>
   operator === 'in' ? [value].flat() : [value]
 
 /** Whether the index has all records that meet a condition. It has no rows for null, or for fields that a record lacks. */
-const isIndexed = (condition: Condition): boolean => condition.value !== null && !matches({}, [condition])
+const isIndexed = (condition: WhereCondition): boolean =>
+  condition.value !== null && !matches({}, [condition])
 
-const isEquality = ({ operator }: Condition): boolean => operator === 'eq' || operator === 'in'
+const isEquality = ({ operator }: WhereCondition): boolean => operator === 'eq' || operator === 'in'
 
-function rangesOf(model: Model, equality: Condition): IndexRange[] {
+function rangesOf(model: Model, equality: WhereCondition): IndexRange[] {
   const keys = valuesOf(equality).map((value) =>
     keyOf(value)?.slice(0, equality.mode === 'insensitive' ? 1 : 2),
   )
@@ -61,7 +62,11 @@ async function isInAll(node: MeshNode, model: Model, field: string): Promise<boo
 }
 
 /** The index can answer for a field's default, too, if no record relies on that. */
-async function withoutFallback(node: MeshNode, model: Model, condition: Condition): Promise<Condition> {
+async function withoutFallback(
+  node: MeshNode,
+  model: Model,
+  condition: WhereCondition,
+): Promise<WhereCondition> {
   const bare = { ...condition, fallback: undefined }
   return !isIndexed(condition) && isIndexed(bare) && (await isInAll(node, model, bare.field))
     ? bare
@@ -139,11 +144,12 @@ async function* matching(records: AsyncIterable<Stored | undefined>, where: Wher
   }
 }
 
-export type Row = Pick<Stored, 'fields'>
+export type AuthRow = Pick<Stored, 'fields'>
 
-export function sorted<Each extends Row>(model: Model, records: Each[], by: Sorting | undefined): Each[] {
+export function sorted<Each extends AuthRow>(model: Model, records: Each[], by: Sorting | undefined): Each[] {
   if (by === undefined) return records
-  const valueIn = ({ fields }: Row) => (fields[by.field] === undefined ? model.defaults : fields)[by.field]
+  const valueIn = ({ fields }: AuthRow) =>
+    (fields[by.field] === undefined ? model.defaults : fields)[by.field]
   return records.sort((a, b) => (by.direction === 'desc' ? -1 : 1) * compare(valueIn(a), valueIn(b)))
 }
 
@@ -195,7 +201,7 @@ export async function count(node: MeshNode, model: Model, where: Where): Promise
  * The references to a model from the records of plugins that this process lacks. While a release with organizations is rolled
  * out, for example, an older server must delete a user's memberships, too. The index keeps these counts, so no record is read.
  */
-export async function unknownChildren(node: MeshNode, parent: Model): Promise<Reference[]> {
+export async function unknownChildren(node: MeshNode, parent: Model): Promise<ForeignKey[]> {
   if (parent.mayBeOutlived) return []
   const index = node.index(AuthRecord, 'references').with(PATIENT)
   const { rows } = await index.counts({ prefix: [parent.name], limit: PER_REQUEST })
@@ -208,7 +214,11 @@ export async function unknownChildren(node: MeshNode, parent: Model): Promise<Re
 }
 
 /** The actors that meet an equality. This reads no states, so it works in a transaction of the mesh. */
-export async function* namesWith(node: MeshNode, model: Model, equality: Condition): AsyncIterable<string> {
+export async function* namesWith(
+  node: MeshNode,
+  model: Model,
+  equality: WhereCondition,
+): AsyncIterable<string> {
   for (const range of rangesOf(model, equality)) {
     let after: string | undefined
     do {

@@ -14,8 +14,8 @@
 //   So nothing can refuse a write after the commit, and an abort has nothing to undo.
 
 import { Actor, snapshot } from '../../index.ts'
-import { AuthRecord, AuthUser, AWAITING, conflict, type Expected } from './actors.ts'
-import type { Patch } from './conditions.ts'
+import { AuthRecord, AuthUser, AWAITING, conflict, type WritePrecondition } from './actors.ts'
+import type { RecordPatch } from './conditions.ts'
 
 /** A transaction may call 256 actors. Far fewer also fit into its five seconds on a busy machine. */
 export const RECORDS_AT_ONCE = 64
@@ -29,20 +29,20 @@ const TAKERS_AT_ONCE = 8
 export interface DeferredWrite {
   readonly isUser: boolean
   readonly name: string
-  readonly expected: Expected
-  /** Positions in `Sweep.patches`, so that a patch of many records is stored once. Undefined for a deletion. */
+  readonly expected: WritePrecondition
+  /** Positions in `SweepState.patches`, so that a patch of many records is stored once. Undefined for a deletion. */
   readonly patches: readonly number[] | undefined
 }
 
 /** A part of what is left to do after a commit. */
-export interface Work {
+export interface SweepWork {
   writes: DeferredWrite[]
-  patches: Patch[]
+  patches: RecordPatch[]
   /** The incarnations of deleted records that may still have children. */
   parents: string[]
 }
 
-interface Sweep extends Work {
+interface SweepState extends SweepWork {
   /** A sweep that is gone counts as aborted, so that a slow process cannot commit after its reservations were dropped. */
   phase: 'open' | 'committed' | 'aborted'
   hasReservations: boolean
@@ -50,17 +50,17 @@ interface Sweep extends Work {
   parts: number
 }
 
-export const noWork = (): Work => ({ writes: [], patches: [], parents: [] })
+export const noWork = (): SweepWork => ({ writes: [], patches: [], parents: [] })
 
 /** The rest of a large commit of Better Auth. Only the adapter calls its methods. */
-export class AuthSweep extends Actor<Sweep> {
+export class AuthSweep extends Actor<SweepState> {
   static readonly actorName = 'AuthSweep'
   /** @internal */
   static readonly options = {
     transactions: ['step', 'addPart'],
     retry: { attempts: Number.POSITIVE_INFINITY },
   } as const
-  override state: Sweep = { ...noWork(), phase: 'aborted', hasReservations: false, parts: 0 }
+  override state: SweepState = { ...noWork(), phase: 'aborted', hasReservations: false, parts: 0 }
 
   /** @internal Begins a commit with two phases. */
   open(): void {
@@ -75,25 +75,25 @@ export class AuthSweep extends Actor<Sweep> {
   }
 
   /** @internal */
-  async addPart(work: Work): Promise<void> {
+  async addPart(work: SweepWork): Promise<void> {
     this.renew()
     await this.#part(this.state.parts++).keep(work)
   }
 
   /** @internal */
-  keep(work: Work): void {
+  keep(work: SweepWork): void {
     Object.assign(this.state, work)
   }
 
   /** @internal */
-  take(): Work {
-    const { writes, patches, parents } = snapshot(this.state) as Work
+  take(): SweepWork {
+    const { writes, patches, parents } = snapshot(this.state) as SweepWork
     this.context.deleteSelf()
     return { writes, patches, parents }
   }
 
   /** @internal */
-  start(work: Work): void {
+  start(work: SweepWork): void {
     Object.assign(this.state, work, { phase: 'committed' })
     this.#continueAfter(TAKE_OVER_MS)
   }

@@ -69,7 +69,11 @@ interface Graph extends Breakpoints {
 }
 
 /** Calls the graph, and gives its outputs. */
-type Start = (input: unknown, config: Config, isTaken: boolean) => Promise<AsyncIterable<unknown> | unknown[]>
+type StartGraph = (
+  input: unknown,
+  config: Config,
+  isTaken: boolean,
+) => Promise<AsyncIterable<unknown> | unknown[]>
 
 /** The task under which LangGraph stores the writes of a `Command`. */
 const COMMAND_TASK = '00000000-0000-0000-0000-000000000000'
@@ -143,7 +147,7 @@ export function runOnce(
 ): Record<GraphMethod, unknown> {
   const graph = compiled as Graph
 
-  function outputsOf(input: unknown, config: Config, start: Start): AsyncGenerator<unknown> {
+  function outputsOf(input: unknown, config: Config, start: StartGraph): AsyncGenerator<unknown> {
     const call = runningCall()
     const key = options.idempotencyKey ?? (call?.owner as Actor | undefined)?.context.idempotencyKey
     if (!key)

@@ -29,7 +29,7 @@ import {
   refuseRepeatableWrite,
   runOnce,
 } from './runs.ts'
-import { type Found, GraphThreads, type Search, valuesOf } from './threads.ts'
+import { type CheckpointSearch, type FoundCheckpoint, GraphThreads, valuesOf } from './threads.ts'
 
 type GraphConfig = CheckpointTuple['config']
 
@@ -164,7 +164,7 @@ export class MeshSaver extends BaseCheckpointSaver {
     await this.#threads.delete(threadOf(threadId))
   }
 
-  async #matches(found: Found, filter: readonly [string, unknown][]): Promise<boolean> {
+  async #matches(found: FoundCheckpoint, filter: readonly [string, unknown][]): Promise<boolean> {
     const stored = found.record.metadata
     const chunks = stored.hashes.length === 0 ? new ChunkSet() : await this.#threads.chunks(found, [stored])
     if (chunks === undefined) return false
@@ -173,7 +173,7 @@ export class MeshSaver extends BaseCheckpointSaver {
   }
 
   /** Undefined if its thread has been deleted. */
-  async #tuple(found: Found): Promise<CheckpointTuple | undefined> {
+  async #tuple(found: FoundCheckpoint): Promise<CheckpointTuple | undefined> {
     const { generation, record } = found
     const tasks = await this.#threads.tasks(generation, record)
     const chunks = await this.#threads.chunks(found, [record, ...tasks].flatMap(valuesOf))
@@ -201,7 +201,7 @@ export class MeshSaver extends BaseCheckpointSaver {
     }
   }
 
-  async #sends(found: Found, parent: Address): Promise<unknown[] | undefined> {
+  async #sends(found: FoundCheckpoint, parent: Address): Promise<unknown[] | undefined> {
     const tasks = await this.#threads.tasks(found.generation, parent)
     const chunks = await this.#threads.chunks(found, tasks.flatMap(valuesOf))
     const writes = chunks && (await this.#writes(tasks, chunks))
@@ -242,7 +242,7 @@ function threadOf(id: unknown): string {
   )
 }
 
-function searchOf(config: GraphConfig): Search {
+function searchOf(config: GraphConfig): CheckpointSearch {
   const { thread_id, checkpoint_ns } = config.configurable ?? {}
   return {
     thread: thread_id === undefined ? undefined : threadOf(thread_id),

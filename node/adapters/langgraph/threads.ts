@@ -39,29 +39,29 @@ const RECORDS_PER_PAGE = 50
 /** As long as a call. By default, a query waits only five seconds for an index that is new. */
 const PATIENT = { timeoutMs: 30_000 }
 
-export interface Found {
+export interface FoundCheckpoint {
   readonly generation: string
   readonly record: CheckpointRecord
 }
 
 /** A part that is undefined matches all checkpoints. */
-export interface Search {
+export interface CheckpointSearch {
   readonly thread: string | undefined
   readonly namespace: string | undefined
   readonly id: string | undefined
   readonly before?: string | undefined
 }
 
-type Written = CheckpointRecord | TaskRecord | RunRecord
+type ThreadRecord = CheckpointRecord | TaskRecord | RunRecord
 
-export function valuesOf(record: Written): StoredValue[] {
+export function valuesOf(record: ThreadRecord): StoredValue[] {
   if (record.kind === 'run') return record.result === undefined ? [] : [record.result]
   if (record.kind === 'task') return record.writes.map(({ value }) => value)
   return [record.frame, record.metadata, ...record.channels.map(([, value]) => value)]
 }
 
-interface Waiting {
-  readonly record: Written
+interface QueuedRecord {
+  readonly record: ThreadRecord
   readonly chunks: ChunkSet
   readonly resolve: (stored: Promise<void>) => void
 }
@@ -69,7 +69,7 @@ interface Waiting {
 export class GraphThreads {
   readonly #node: MeshNode
   /** For each attempt with a write under way, and each thread with one of no attempt. */
-  readonly #waiting = new Map<RunAttempt | string, Waiting[]>()
+  readonly #waiting = new Map<RunAttempt | string, QueuedRecord[]>()
   /** The attempts that have stored that their input is taken. */
   readonly #taken = new WeakSet<RunAttempt>()
 
@@ -78,7 +78,7 @@ export class GraphThreads {
   }
 
   /** Writes that come while one of their thread is under way go together. Thousands of parallel tasks would time out otherwise. */
-  write(record: Written, chunks: ChunkSet, attempt: RunAttempt | undefined): Promise<void> {
+  write(record: ThreadRecord, chunks: ChunkSet, attempt: RunAttempt | undefined): Promise<void> {
     const writer = attempt ?? record.thread
     const isIdle = !this.#waiting.has(writer)
     const queue = this.#waiting.get(writer) ?? []
@@ -98,7 +98,10 @@ export class GraphThreads {
   }
 
   /** The newest come first. `wanted` is how many the caller expects to take. */
-  async *find({ thread, namespace, id, before }: Search, wanted: number): AsyncGenerator<Found> {
+  async *find(
+    { thread, namespace, id, before }: CheckpointSearch,
+    wanted: number,
+  ): AsyncGenerator<FoundCheckpoint> {
     if (id !== undefined && before !== undefined && id >= before) return
     const generation = thread === undefined ? undefined : await this.#generation(thread)
     if (thread !== undefined && generation === undefined) return
@@ -116,7 +119,7 @@ export class GraphThreads {
   }
 
   /** Goes from child to child, and at a fork to the newest ([latest-has-no-child]). */
-  async lastDescendant({ generation, record }: Found): Promise<Found> {
+  async lastDescendant({ generation, record }: FoundCheckpoint): Promise<FoundCheckpoint> {
     for (const seen = new Set<string>(); !seen.has(record.id); ) {
       seen.add(record.id)
       const query = { prefix: [checkpointName(generation, record)] as const, reverse: true, limit: 1 }
@@ -141,7 +144,7 @@ export class GraphThreads {
    * of what this or an earlier read was to find.
    */
   async chunks(
-    { generation, record }: Found | Begun,
+    { generation, record }: FoundCheckpoint | Begun,
     values: readonly StoredValue[],
   ): Promise<ChunkSet | undefined> {
     const chunks = new ChunkSet()
@@ -155,7 +158,7 @@ export class GraphThreads {
     return generation === (await this.#generation(record.thread)) ? chunks : undefined
   }
 
-  async #drain(thread: string, attempt: RunAttempt | undefined, queue: Waiting[]): Promise<void> {
+  async #drain(thread: string, attempt: RunAttempt | undefined, queue: QueuedRecord[]): Promise<void> {
     while (queue.length > 0) {
       const group = queue.splice(0)
       const stored = outside(() => this.#store(thread, attempt, group)) // [saver-calls-stand-alone]
@@ -165,7 +168,11 @@ export class GraphThreads {
     this.#waiting.delete(attempt ?? thread)
   }
 
-  async #store(thread: string, attempt: RunAttempt | undefined, group: readonly Waiting[]): Promise<void> {
+  async #store(
+    thread: string,
+    attempt: RunAttempt | undefined,
+    group: readonly QueuedRecord[],
+  ): Promise<void> {
     const records = group.map(({ record }) => record)
     const chunks = new ChunkSet()
     for (const each of group) for (const [hash, chunk] of each.chunks.byHash) chunks.byHash.set(hash, chunk)
@@ -229,12 +236,12 @@ async function descend(
   }
 }
 
-interface Page {
+interface RecordPage {
   readonly rows: readonly { readonly state: RecordState }[]
   readonly next: string | undefined
 }
 
-async function* paged(read: (after: string | undefined) => Promise<Page>): AsyncGenerator<RecordState> {
+async function* paged(read: (after: string | undefined) => Promise<RecordPage>): AsyncGenerator<RecordState> {
   let after: string | undefined
   do {
     const { rows, next } = await outside(() => read(after))

@@ -16,7 +16,7 @@ import { isPrivateFile } from '../../web/http/private-files.ts'
 import { SECRET_VARIABLES } from '../environment.ts'
 import { trace } from './trace.ts'
 
-interface Manifest {
+interface PackageManifest {
   readonly name?: string
   readonly files?: readonly string[]
   readonly dependencies?: object
@@ -142,7 +142,7 @@ function* packageFiles(name: string, importer: string, seen = new Set<string>())
   if (seen.has(folder)) return
   seen.add(folder)
   const file = join(folder, 'package.json')
-  const manifest: Manifest = JSON.parse(fs.readFileSync(file, 'utf8'))
+  const manifest: PackageManifest = JSON.parse(fs.readFileSync(file, 'utf8'))
   const isMesh = manifest.name === 'actor-mesh'
   // A linked clone has much more than the package.
   const parts = isMesh ? ['package.json', ...manifest.files!] : ['.']

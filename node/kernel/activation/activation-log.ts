@@ -7,23 +7,23 @@ import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions, type LogContents } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { eraseAnswers } from '../../../checkpoint/records/erased.ts'
-import { type Link, linksOf } from '../../../checkpoint/records/links.ts'
+import { type ChainLink, linksOf } from '../../../checkpoint/records/links.ts'
 import {
   BEGINNING,
+  type BlockPosition,
   isEnding,
   isKept,
   isTombstone,
   NEVER,
-  type Place,
 } from '../../../checkpoint/records/records.ts'
-import type { Stored } from '../../../checkpoint/records/replay.ts'
+import type { StateAndInit } from '../../../checkpoint/records/replay.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
-import { isExpired, type Passive } from '../storage/read/passive.ts'
-import { deltasAfter, type Newest, type RestoredFrom, restore } from '../storage/read/restore.ts'
+import { isExpired, type PassiveActor } from '../storage/read/passive.ts'
+import { deltasAfter, type NewestRecords, type RestoredFrom, restore } from '../storage/read/restore.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
 import { DEAD_LETTERS } from '../task-queue/failed-work.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -43,7 +43,7 @@ const LAST_READ_MS = 10_000
 export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'staysAwake' | 'owner'>> {
   readonly services: HostServices
   /** Looks for the name's newest records. Rejects if a segment cannot be read. */
-  readonly find: () => Promise<Passive | Newest | undefined>
+  readonly find: () => Promise<PassiveActor | NewestRecords | undefined>
   readonly pending: Pick<PendingCalls, 'report' | 'waiting'>
 }
 
@@ -61,7 +61,7 @@ const isLasting = (error: unknown, forMs: number): boolean =>
   !(error instanceof SegmentUnreachable) || forMs >= LAST_READ_MS
 
 /** How far an actor's records are acknowledged. */
-export interface Saved {
+export interface SaveProgress {
   readonly durable: number
   /** The number of records after `durable`. */
   readonly unsaved: number
@@ -72,7 +72,7 @@ export class ActivationLog {
   entry: ActorEntry
   isLoaded = false
   /** The newest records of the current log, if the load has found them in a segment. */
-  found: Newest | undefined
+  found: NewestRecords | undefined
   /** When an actor of the name last ended here, on the monotonic clock. */
   endedAt = Number.NEGATIVE_INFINITY
   readonly #init: ActivationLogInit
@@ -102,7 +102,7 @@ export class ActivationLog {
   get living(): ActorLog | undefined {
     return isTombstone(this.#log) ? undefined : this.#log
   }
-  get saved(): Saved | undefined {
+  get saved(): SaveProgress | undefined {
     const log = this.living
     return log && { durable: log.durable, unsaved: log.sequence - log.durable }
   }
@@ -177,7 +177,7 @@ export class ActivationLog {
   }
 
   /** Makes the log of a provisional actor. `bytes` estimates its state. Nothing is written before {@link begin}. */
-  fresh({ incarnation }: ActorEntry, first: Stored, bytes: number): ActorLog {
+  fresh({ incarnation }: ActorEntry, first: StateAndInit, bytes: number): ActorLog {
     const { calls, keys, unrecorded } = this.#log ?? {}
     return this.#make(incarnation, {
       ...first,
@@ -239,10 +239,10 @@ export class ActivationLog {
   }
 
   /** See {@link ActorLog.vacate}. */
-  async vacate(goes: (link: Link) => boolean, check: () => void): Promise<void> {
+  async vacate(goes: (link: ChainLink) => boolean, check: () => void): Promise<void> {
     const { services } = this.#init
     const { key: actor, incarnation } = this.entry
-    const read = async (last: Link, kept: Link) => {
+    const read = async (last: ChainLink, kept: ChainLink) => {
       if (linksOf(last).some(services.journals.isLost)) throw new Error('some deltas are lost')
       const found = await deltasAfter(services, { actor, incarnation }, last, kept)
       if (found === undefined) throw new Error('the deltas are too large to restate')
@@ -346,7 +346,7 @@ export class ActivationLog {
   }
 
   /** The position of the last record. */
-  #placeOf(found: Link): Place | undefined {
+  #placeOf(found: ChainLink): BlockPosition | undefined {
     const ordinal = this.#init.services.journals.ordinalOf(found.journal)
     return ordinal === undefined ? undefined : [ordinal, must(found.blocks.at(-1), 'the block of a record')]
   }

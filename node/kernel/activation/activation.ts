@@ -1,7 +1,7 @@
 // The in-memory entry of one actor name, whether or not the actor exists. life.ts decides its phases. This file turns
 // requests into events, and runs each phase's task. A task writes nothing once its signal is aborted.
 
-import type { Link } from '../../../checkpoint/records/links.ts'
+import type { ChainLink } from '../../../checkpoint/records/links.ts'
 import { isEnding, NEVER, wakeTimeOf } from '../../../checkpoint/records/records.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
@@ -22,7 +22,7 @@ import { receiveAdminCall, runAdminCall } from './admin-calls.ts'
 import type { Branch } from './branch.ts'
 import { type Conversion, Converter } from './converter.ts'
 import { haltedByBug } from './health.ts'
-import { ASLEEP, type Effect, type LifeEvent, next, type Phase, type Situation } from './life.ts'
+import { ASLEEP, type LifeEffect, type LifeEvent, type LifePhase, type LifeSituation, next } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
 import { Outcomes } from './outcomes.ts'
 import { MOVING, type PendingCall, PendingCalls } from './pending-calls.ts'
@@ -42,10 +42,16 @@ export interface ActivationUse {
   leaves(activation: Activation): void
 }
 
-const OUTGOING: ReadonlySet<Phase> = new Set(['stopping', 'saving', 'asleep', 'handing over', 'handed over'])
+const OUTGOING: ReadonlySet<LifePhase> = new Set([
+  'stopping',
+  'saving',
+  'asleep',
+  'handing over',
+  'handed over',
+])
 
 /** In these phases the task queue changes without an object, or no object can start. What `sleepers` knows becomes stale. */
-const UNATTENDED: ReadonlySet<Phase> = new Set(['administering', 'ending', 'pausing', 'broken'])
+const UNATTENDED: ReadonlySet<LifePhase> = new Set(['administering', 'ending', 'pausing', 'broken'])
 
 export interface ActivationInit
   extends Pick<ActivationLogInit, 'find'>,
@@ -62,9 +68,9 @@ export interface Departure {
 }
 
 /** A rewrite of the actor's records, for compaction or a migration. Requests that come before the rewrite begins share it. */
-interface Copy extends PromiseWithResolvers<Conversion> {
+interface CopyRequest extends PromiseWithResolvers<Conversion> {
   /** Each test says which links the actor must no longer need afterwards. */
-  readonly tests: ((link: Link) => boolean)[]
+  readonly tests: ((link: ChainLink) => boolean)[]
   converts: boolean
   /** A feed passes over a state that cannot be converted, so that state gets a mark [skipped-state-returns]. */
   isSkippedIfUnfit?: boolean
@@ -95,7 +101,7 @@ export class Activation {
   #killed: Answer = MOVING
   #departure: (Departure & PromiseWithResolvers<void>) | undefined
   #serving: PromiseWithResolvers<void> | undefined
-  #copying: Copy | undefined
+  #copying: CopyRequest | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
     const { info, services, find, modules } = init
@@ -112,7 +118,7 @@ export class Activation {
   get #parts(): AbsentParts {
     return { ...this.#init, log: this.log, pending: this.pending }
   }
-  get phase(): Phase {
+  get phase(): LifePhase {
     return this.#life.phase
   }
   get entry(): ActorEntry {
@@ -203,7 +209,7 @@ export class Activation {
   }
 
   /** Resolves when the state or the tombstone needs no link for which `goes` is true. Rejects if the actor leaves. */
-  vacate(goes: (link: Link) => boolean): Promise<unknown> {
+  vacate(goes: (link: ChainLink) => boolean): Promise<unknown> {
     return this.#wantCopy((copy) => copy.tests.push(goes))
   }
 
@@ -218,7 +224,7 @@ export class Activation {
     return error === undefined ? converted : this.#converter.unreadable(error)
   }
 
-  #wantCopy(add: (copy: Copy) => void): Promise<Conversion> {
+  #wantCopy(add: (copy: CopyRequest) => void): Promise<Conversion> {
     this.#copying ??= { ...Promise.withResolvers(), tests: [], converts: false }
     add(this.#copying)
     const { promise } = this.#copying
@@ -328,10 +334,10 @@ export class Activation {
     })
   }
 
-  #situation(event?: LifeEvent): Situation {
+  #situation(event?: LifeEvent): LifeSituation {
     const { living, isSaved } = this.log
     const first = event === 'broke' ? undefined : this.#first // Working out its answer may be what has thrown.
-    let log: Situation['log'] = 'actor'
+    let log: LifeSituation['log'] = 'actor'
     if (living === undefined) log = 'absent'
     else if (living.taskQueue.prepared) log = 'prepared'
     else if (isEnding(living)) log = 'deleted'
@@ -349,7 +355,7 @@ export class Activation {
     return this.#urgent ?? this.pending.first
   }
 
-  #perform(effect: Effect): void {
+  #perform(effect: LifeEffect): void {
     switch (effect) {
       case 'enter':
         return this.#enter()
@@ -392,7 +398,7 @@ export class Activation {
   }
 
   /** Begins the task of the phase, which resolves with the next event (`done` by default). Undefined if there is no task. */
-  #begin(phase: Phase, signal: AbortSignal): Promise<LifeEvent | undefined> | undefined {
+  #begin(phase: LifePhase, signal: AbortSignal): Promise<LifeEvent | undefined> | undefined {
     switch (phase) {
       case 'loading':
         return this.#load()

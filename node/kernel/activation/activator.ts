@@ -8,7 +8,7 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
-import type { Health } from '../../../checkpoint/records/task-queue.ts'
+import type { SupervisionState } from '../../../checkpoint/records/task-queue.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { awaitsOlderClass } from '../../../mesh/registry/migrations.ts'
 import { actorActivated } from '../../api/channels.ts'
@@ -53,7 +53,7 @@ export interface ActivatorInit extends ActivationParts {
   }
 }
 
-interface Failure {
+interface StartFailure {
   readonly what: 'its object' | 'its constructor' | 'onActivate'
   readonly cause: string
   /** The class cannot use the stored state. Another release may, so this failure does not count towards a halt. */
@@ -71,7 +71,7 @@ export class Activator {
   /** The result of a successful start, until {@link take}. */
   #started: LiveActor | undefined
   /** The latest failure, until {@link pause} counts it. */
-  #failure: Failure | undefined
+  #failure: StartFailure | undefined
   #streak: { count: number; readonly pause: Backoff } | undefined
   #servedAt = Number.POSITIVE_INFINITY
 
@@ -101,7 +101,7 @@ export class Activator {
     const { living } = log
     const creator = living ? undefined : pending.first
     const entry = living ? log.entry : log.nextEntry()
-    let what: Failure['what'] = 'its constructor'
+    let what: StartFailure['what'] = 'its constructor'
     let endPoisonCheck: EndPoisonCheck | undefined
     let live: LiveActor | undefined
     try {
@@ -195,7 +195,7 @@ export class Activator {
   }
 
   /** Records `health` only if the class has `maxRestarts`. Otherwise a start that always fails would fill the history. */
-  #record(health: Health): void {
+  #record(health: SupervisionState): void {
     const { info, log } = this.#init
     if (info.maxRestarts >= 0) log.existing.commit(undefined, undefined, [['health', health]])
   }
@@ -351,7 +351,7 @@ export class Activator {
   /** Replaces a live actor's object, whose fields may differ from the log [failure-discards-object]. */
   async #renew(live: LiveActor): Promise<void> {
     const { log, delegate } = this.#init
-    let what: Failure['what'] = 'its constructor'
+    let what: StartFailure['what'] = 'its constructor'
     let endPoisonCheck: EndPoisonCheck | undefined
     try {
       endPoisonCheck = await this.#checkPoison(log.entry, () => live.executor.check())
@@ -366,7 +366,7 @@ export class Activator {
     }
   }
 
-  #lost(executor: Executor, failure: Failure): void {
+  #lost(executor: Executor, failure: StartFailure): void {
     const { services, log, delegate } = this.#init
     if (delegate.live?.executor !== executor) return // During a start, `start` catches the loss.
     this.#failure = failure
@@ -375,7 +375,7 @@ export class Activator {
   }
 }
 
-function failureOf(what: Failure['what'], error: unknown): Failure {
+function failureOf(what: StartFailure['what'], error: unknown): StartFailure {
   if (isA(error, ExecutorLost)) return { what: 'its object', cause: error.message }
   if (isA(error, UnfitState)) return { what, cause: error.message, isUnfit: true }
   return { what, cause: isA(error, UnreadableArguments) ? error.message : `${what} failed: ${textOf(error)}` }

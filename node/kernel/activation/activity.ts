@@ -1,7 +1,7 @@
 // What the calls of one actor are doing, for diagnostics. It is computed on request, so calls pay nothing for it.
 
 import { type ActorKey, actorOfCaller, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import { isComputation, type Lock, type PendingCall, type PendingCalls } from './pending-calls.ts'
+import { isComputation, type PendingCall, type PendingCalls, type TransactionLock } from './pending-calls.ts'
 
 export interface Activity {
   /** Calls that have not begun. */
@@ -13,12 +13,12 @@ export interface Activity {
   /** How many milliseconds ago the oldest saving call arrived. */
   readonly savingMs: number
   /** Calls whose method has not returned. */
-  readonly running: readonly Running[]
+  readonly running: readonly RunningMethod[]
   /** The actor has no object yet, or its object is being replaced. */
   readonly isStarting?: true
 }
 
-export interface Running {
+export interface RunningMethod {
   readonly method: string
   readonly forMs: number
   /** The actor whose answer the method waits for, if it waits for nothing else. */
@@ -28,11 +28,11 @@ export interface Running {
   /** How many checkpoints the call has taken, and how many milliseconds ago it took the last. */
   readonly checkpoints?: { readonly count: number; readonly agoMs: number }
   /** Set if this entry is no method, but the lock of a transaction. */
-  readonly lock?: Lock
+  readonly lock?: TransactionLock
 }
 
 /** A running call, as shown when one actor is inspected. */
-export interface RunDetails extends Running {
+export interface RunDetails extends RunningMethod {
   /** The actor or the peer that made the call. */
   readonly by: ActorKey | PeerId
   /** The actors from which the method awaits an answer. */
@@ -55,7 +55,7 @@ export const IDLE: Activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0
 export function activityOf(pending: PendingCalls): Activity | undefined {
   if (pending.size === 0) return undefined
   const now = pending.clock.now()
-  const running = pending.running().map((call): Running => {
+  const running = pending.running().map((call): RunningMethod => {
     const { frame, runsSince, waits, lock } = call
     const run = { method: frame.method, forMs: now - runsSince }
     const awaits = waits?.calls?.[0]?.actor
@@ -80,7 +80,7 @@ export function runsOf(pending: PendingCalls): readonly RunDetails[] {
   return runs.sort((a, b) => b.forMs - a.forMs)
 }
 
-function progressOf({ owner }: PendingCalls, call: PendingCall, now: number): Partial<Running> {
+function progressOf({ owner }: PendingCalls, call: PendingCall, now: number): Partial<RunningMethod> {
   const { checkpoints: count, checkpointedAt = now } = call
   // Ask whether the thread is busy right now, because a method in a thread may also hang in an `await`.
   const isComputing = isComputation({ ...call, isInThread: owner.isComputing === true }, now)

@@ -8,14 +8,14 @@ import type { CallFrame } from '../messages/frames.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import type { TaskCompanion, TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import type { Guard } from './guards.ts'
+import type { ChangeGuard } from './guards.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 
 export interface ActorModule {
   /** Gives a companion to each live actor for which `isNeeded` is true. */
   readonly companion?: CompanionType
   /** Asked once for each class. The guard may refuse any change of its actors (guards.ts). */
-  guardOf?(info: TypeInfo): Guard | undefined
+  guardOf?(info: TypeInfo): ChangeGuard | undefined
   /** Methods that every actor has, although no class declares them. Their names begin with `#`, so no method can clash. */
   readonly systemMethods?: ReadonlyMap<string, SystemMethod>
 }

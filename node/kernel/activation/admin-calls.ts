@@ -12,14 +12,14 @@ import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
-import type { Stored } from '../execute/migration.ts'
+import type { StateAndInit } from '../execute/migration.ts'
 import { type Answer, type CallFrame, type Reply, refusal } from '../messages/frames.ts'
 import { DELETE, IMPORT, RESTART, RESTORE } from '../type/reserved.ts'
 import type { ActivationParts } from './activation-log.ts'
 import { rememberedAnswer } from './answered-calls.ts'
 import { claimsFor, takeClaims } from './guarded-changes.ts'
 import { afterFailure, forgiven } from './health.ts'
-import type { Phase } from './life.ts'
+import type { LifePhase } from './life.ts'
 import type { PendingCall } from './pending-calls.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
 import { keyOfRestore } from './reruns.ts'
@@ -42,7 +42,7 @@ type Parts = ActivationParts
 
 /** The activation that has received an admin call. */
 interface Administered extends Pick<Parts, 'log' | 'pending'> {
-  readonly phase: Phase
+  readonly phase: LifePhase
   readonly live: { readonly mayHang: boolean; readonly isSpoiled: boolean } | undefined
   readonly receiver: { receive(frame: CallFrame, reply: Reply): void } | undefined
   administer(call: PendingCall, event?: 'kill'): void
@@ -178,7 +178,7 @@ function replace(call: PendingCall, parts: Parts, replacement: Replacement, patc
   const { stored, label } = replacement
   const target = log.living ?? log.begin(log.fresh(log.nextEntry(), stored, patches.length))
   // Only a snapshot can store a new version, fields or arguments. `migrate` makes one, which shares a record with the call.
-  const shapeOf = ({ version, fields, init }: Stored) => [version, fields, init]
+  const shapeOf = ({ version, fields, init }: StateAndInit) => [version, fields, init]
   if (!isDeepStrictEqual(shapeOf(stored), shapeOf(target))) {
     services.ranges?.replaced(entry.key)
     target.migrate(stored)

@@ -87,14 +87,14 @@ export function payloadOf(answer: Answer): number {
 export const rememberedBytes = ({ calls, unrecorded }: ActorLog, caller?: CallerId): number =>
   calls.largeBytes(caller) + (unrecorded?.largeBytes(caller) ?? 0)
 
-export interface Remembered {
+export interface RememberedAnswer {
   readonly answer: Answer
   /** The sequence number of the answer's record, if it has one. */
   readonly sequence?: number
 }
 
 /** The answer that the log has for the call's ID, with or without a record. Undefined if the call is new. */
-export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): Remembered | undefined {
+export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): RememberedAnswer | undefined {
   if (log === undefined) return undefined
   const unrecorded = log.unrecorded?.lookup(attemptOf(frame))
   // A duplicate must not run after its caller had an answer [cache-unwritten-answers].

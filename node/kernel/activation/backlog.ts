@@ -11,7 +11,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { Patience } from '../call/window.ts'
+import { QueuePatience } from '../call/window.ts'
 import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
 
 /** With fewer unanswered calls, a long wait means a slow method, and no overload. */
@@ -43,7 +43,7 @@ export class Backlog {
   readonly #clock: Clock
   readonly #turns: { readonly waitedMs: number }
   readonly #mostBytes: number
-  readonly #forTurns = new Patience()
+  readonly #forTurns = new QueuePatience()
   readonly #callsByActor = new Map<ActorKey, number>()
   #calls = 0
   #bytes = 0
@@ -92,7 +92,11 @@ export class Backlog {
    * Whether the call would wait too long: for a slice of the event loop, or behind its caller's calls, of which the oldest was
    * queued at `queuedAt`. The calls of other callers hardly delay it [callers-take-turns].
    */
-  isBehind({ chain, system, leftMs }: CallFrame, queuedAt: number | undefined, mailbox: Patience): boolean {
+  isBehind(
+    { chain, system, leftMs }: CallFrame,
+    queuedAt: number | undefined,
+    mailbox: QueuePatience,
+  ): boolean {
     // Only calls of the app are shed. Refusing a nested call would waste the work that its method has done.
     if (this.#calls < FEW_CALLS || chain.length > 0 || system === true) return false
     const now = this.#clock.now()

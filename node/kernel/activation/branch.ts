@@ -22,21 +22,21 @@ import { seedOf } from '../call/keys.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import { Draft } from '../draft/draft.ts'
-import type { Outcome } from '../execute/executor.ts'
+import type { MethodOutcome } from '../execute/executor.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import {
-  type Attempt,
+  type CommitVote,
   compareAges,
   NO,
   nameOfAttempt,
   type Participant,
-  type Step,
-  type Vote,
+  type TransactionAttempt,
+  type TransactionStep,
   YES,
 } from '../messages/transaction-frames.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
-import { CONFLICT, type Failure, fatal, TransactionCalls } from '../transaction/calls.ts'
+import { type AttemptFailure, CONFLICT, fatal, TransactionCalls } from '../transaction/calls.ts'
 import { OF_APP } from '../transaction/coordinator.ts'
 import {
   aborted,
@@ -49,7 +49,7 @@ import {
 import { isStandIn } from '../type/actor-entry.ts'
 import { CREATE, DELETE, LOCK } from '../type/reserved.ts'
 import { mayCreate } from './absent.ts'
-import type { Execution, Later } from './execution.ts'
+import type { Execution, MaybePending } from './execution.ts'
 import { takeClaims } from './guarded-changes.ts'
 import type { EndClaim } from './guards.ts'
 import type { HookParts } from './hooks.ts'
@@ -66,7 +66,7 @@ const RIVAL_MS = 100
 export interface BranchParts extends HookParts {
   readonly execution: Execution
   /** Runs a call that has its turn, unless it was answered before or is quarantined. */
-  readonly run: (call: PendingCall) => Later
+  readonly run: (call: PendingCall) => MaybePending
   /** Lets the live actor run the calls that a transaction has held back. */
   readonly pump: () => void
   /** False once the object has begun to stop. */
@@ -74,7 +74,7 @@ export interface BranchParts extends HookParts {
 }
 
 export class Branch {
-  readonly attempt: Attempt
+  readonly attempt: TransactionAttempt
   readonly name: string
   readonly changes: Tentative
   /** Resolves when the turn is free again. */
@@ -96,15 +96,15 @@ export class Branch {
   readonly #answers = new Map<string, Answer>()
   /** The number of calls that were taken from the mailbox, and are not over. */
   #busy = 0
-  #claiming: Promise<Vote> | undefined
+  #claiming: Promise<CommitVote> | undefined
   #endClaim: EndClaim | undefined
   #timer: { cancel(): void } | undefined
   #stopWaiting: (() => void) | undefined
-  /** Tells `Ranges.prepared` whether the prepared change was aborted. */
+  /** Tells `RangeValidator.prepared` whether the prepared change was aborted. */
   #tellAborted: ((isAborted: boolean) => void) | undefined
 
   /** `frame`: the attempt's first call at this actor. `waits`: those of the coordinator, if this actor is the root. */
-  constructor(parts: BranchParts, attempt: Attempt, frame: CallFrame, waits?: Waits) {
+  constructor(parts: BranchParts, attempt: TransactionAttempt, frame: CallFrame, waits?: Waits) {
     const { entry, log, pending, services, execution } = parts
     const { promise, resolve } = Promise.withResolvers<void>()
     const { by, n, root = OF_APP } = attempt
@@ -252,13 +252,17 @@ export class Branch {
   }
 
   /** Runs the call on the tentative state, and adds the call's change to `changes`. Undefined if the attempt has failed. */
-  async perform(call: PendingCall, calls: TransactionCalls, deadline: number): Promise<Outcome | undefined> {
+  async perform(
+    call: PendingCall,
+    calls: TransactionCalls,
+    deadline: number,
+  ): Promise<MethodOutcome | undefined> {
     const { entry, log, taskQueue, execution, pending, services } = this.#parts
     const { changes } = this
     const { frame, alarm } = call
     this.#runs.set(call, calls)
     if (this.#phase !== 'open') calls.fail(CONFLICT)
-    let [outcome, writes]: [Outcome | undefined, number] = [undefined, 0]
+    let [outcome, writes]: [MethodOutcome | undefined, number] = [undefined, 0]
     try {
       if (calls.failure) return undefined
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
@@ -294,7 +298,7 @@ export class Branch {
     frame: CallFrame,
     calls: TransactionCalls,
     tasks: TaskQueueChange[] = [],
-  ): Outcome | undefined {
+  ): MethodOutcome | undefined {
     const { entry, info } = this.#parts
     const { exists, isDeleted } = this.changes
     const { method } = frame
@@ -320,7 +324,7 @@ export class Branch {
   // The commit
 
   /** Answers a step of the commit protocol for this branch's attempt. */
-  vote(step: Step): Vote | Promise<Vote> {
+  vote(step: TransactionStep): CommitVote | Promise<CommitVote> {
     if (step.kind === 'rows') return { ...YES, rows: this.#rows(step.table) }
     if (!('token' in step) || !this.fits(step)) return NO
     if (step.kind === 'claim') {
@@ -343,7 +347,7 @@ export class Branch {
     return this.changes.rows(table, running)
   }
 
-  async #claim(partners: readonly ActorKey[]): Promise<Vote> {
+  async #claim(partners: readonly ActorKey[]): Promise<CommitVote> {
     const { entry } = this.#parts
     const { claims } = this.changes
     const taking = takeClaims(claims, {
@@ -425,19 +429,19 @@ export class Branch {
   }
 }
 
-const answerOf = (outcome: Outcome, calls: TransactionCalls): Answer =>
+const answerOf = (outcome: MethodOutcome, calls: TransactionCalls): Answer =>
   'error' in outcome
     ? { kind: 'error', error: outcome.error, report: calls.report() }
     : { kind: 'result', result: outcome.result, report: calls.report() }
 
 /** The answer for a call whose attempt cannot commit. */
-export function failed({ setback, obstacle, error }: Failure, calls?: TransactionCalls): Answer {
+export function failed({ setback, obstacle, error }: AttemptFailure, calls?: TransactionCalls): Answer {
   const { participants = [], workMs = 0 } = calls?.report() ?? {}
   const report = { participants, workMs, setback, ...(obstacle && { obstacle }) }
   return { kind: 'error', error: toFrame(error ?? aborted()), report }
 }
 
-const changedByRead = ({ root }: Attempt, actor: ActorKey, method: string): Error =>
+const changedByRead = ({ root }: TransactionAttempt, actor: ActorKey, method: string): Error =>
   new StateError(
     `${actor}.${method} changes its actor, but the transaction of ${root} is in readOnly. Take it out of that list`,
   )

@@ -13,10 +13,10 @@ import type { CallKind } from '../call/repeat-rules.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { FROM_TASK_QUEUE } from '../task-queue/finisher.ts'
 
-export type Standing = 'live' | 'over' | 'unknown'
+export type CallerStanding = 'live' | 'over' | 'unknown'
 
 /** `unknown`: this peer's registry lacks the caller, which is either very new, or long dead and forgotten. */
-export function standingOf(registry: RegistryState, caller: CallerId): Standing {
+export function standingOf(registry: RegistryState, caller: CallerId): CallerStanding {
   if (isBoot(caller)) {
     const boot = registry.boots.get(caller)
     if (boot === undefined) return registry.attached.has(caller) ? 'live' : 'unknown' // [attached-outlives-holder]

@@ -19,16 +19,16 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import { MOST_LOST } from '../../../mesh/registry/poison-checks.ts'
-import type { Origin } from '../../api/running-call.ts'
+import type { CodeOrigin } from '../../api/running-call.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
-import { additions, type Fields } from '../draft/new-fields.ts'
+import { additions, type FieldValues } from '../draft/new-fields.ts'
 import {
   completed,
   inCurrentVersion,
   inOlderVersion,
   SKIPPED,
-  type Stored,
+  type StateAndInit,
   SuspectedState,
   UnfitState,
 } from '../execute/migration.ts'
@@ -47,7 +47,7 @@ import { TakenBack } from './shard-reports.ts'
 export type Conversion = 'unchanged' | 'converted' | { readonly why: string; readonly isSuspected: boolean }
 
 /** Makes the object of a start with these encoded arguments, and resolves with its initial state. */
-type Construct = (init: Uint8Array | undefined) => Promise<object>
+type ConstructObject = (init: Uint8Array | undefined) => Promise<object>
 
 type ObjectStage = 'none' | 'starting' | 'live'
 
@@ -71,7 +71,7 @@ export class Converter {
   }
 
   /** Converts the state for a start, which calls `construct` [start-is-a-change]. May reject with UnfitState. */
-  starting(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
+  starting(log: ActorLog, construct: ConstructObject, signal: AbortSignal): Promise<ActorLog> {
     const start = this.#convertForStart(log, construct, signal)
     const ended = start.catch(() => {})
     this.#start = ended
@@ -86,7 +86,7 @@ export class Converter {
     await log?.whenDurable(sequence)
   }
 
-  async #convertForStart(log: ActorLog, construct: Construct, signal: AbortSignal): Promise<ActorLog> {
+  async #convertForStart(log: ActorLog, construct: ConstructObject, signal: AbortSignal): Promise<ActorLog> {
     const [info, { mesh, reports, makeRef }, { entry }] = [this.#info, this.#services, this.#log]
     const { peers, shards } = registryOf(mesh)
     // Ask for a newer owner only if a peer has that class. Otherwise one state would orphan its shard, or undo a downgrade.
@@ -188,7 +188,7 @@ export class Converter {
   }
 
   #takeBack(log: ActorLog, to: number): Conversion {
-    let older: Stored
+    let older: StateAndInit
     try {
       older = this.#asStart(() => inOlderVersion(this.#info, log, to, this.#services.makeRef))
     } catch (error) {
@@ -250,11 +250,11 @@ export class Converter {
   }
 
   /** Records the converted state. Within one version, only the new fields are written, however large the state is. */
-  #store(log: ActorLog, next: Stored): void {
+  #store(log: ActorLog, next: StateAndInit): void {
     const observed = this.#services.ranges?.observe(this.#log.entry.key, log, true)
     if (next.version !== log.version) log.migrate(next)
     else if (next.state === log.state) log.migrate(next, NO_PATCH)
-    else log.migrate(next, encode(additions(log.state as Fields, next.state as Fields)))
+    else log.migrate(next, encode(additions(log.state as FieldValues, next.state as FieldValues)))
     this.#stored = [log, log.sequence]
     observed?.()
   }
@@ -267,7 +267,7 @@ export class Converter {
 export function convertFor<Converted>(
   { reports, warn, strayed }: Pick<HostServices, 'reports' | 'warn' | 'strayed'>,
   entry: ActorEntry,
-  { method, args }: Omit<Origin, 'actor'>,
+  { method, args }: Omit<CodeOrigin, 'actor'>,
   convert: () => Converted,
 ): Converted {
   try {

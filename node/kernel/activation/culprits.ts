@@ -10,8 +10,8 @@
 import { flag, object, optional } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
-import type { Work } from '../../../mesh/registry/types.ts'
-import { type Origin, outside } from '../../api/running-call.ts'
+import type { HostWork } from '../../../mesh/registry/types.ts'
+import { type CodeOrigin, outside } from '../../api/running-call.ts'
 import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
 import { absentRegistryReplicas, live } from '../../driver/presence.ts'
 import { name, singleActor } from '../../driver/registry-shapes.ts'
@@ -39,12 +39,12 @@ export function isHeldBack(mesh: MeshHandle, lost: number, passedMs: number): bo
   return passedMs < Math.min(QUARANTINE_MAX_MS, QUARANTINE_FIRST_MS * 3 ** (lost - MOST_LOST))
 }
 
-export const workIn = ({ method, args }: Omit<Origin, 'actor'>): Work => ({
+export const workIn = ({ method, args }: Omit<CodeOrigin, 'actor'>): HostWork => ({
   method,
   args: args === undefined ? '' : digestOf(args),
 })
 
-interface Report extends Work {
+interface CulpritReport extends HostWork {
   readonly actor: ActorKey
   readonly isWithdrawn?: boolean
 }
@@ -52,7 +52,7 @@ interface Report extends Work {
 /** The request that names a culprit to another host. Empty `args` stand for any arguments. */
 export const CULPRIT = requestType(
   'culprit',
-  object<Report>({ actor: singleActor, method: name, args: name, isWithdrawn: optional(flag) }),
+  object<CulpritReport>({ actor: singleActor, method: name, args: name, isWithdrawn: optional(flag) }),
   flag,
 )
 
@@ -60,7 +60,7 @@ export class Culprits {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   /** The reports of other hosts, with their wall-clock times. Each stays until the registry has it. */
-  #reported: readonly (Report & { readonly at: number })[] = []
+  #reported: readonly (CulpritReport & { readonly at: number })[] = []
 
   constructor(mesh: MeshHandle, clock: Clock) {
     this.#mesh = mesh
@@ -87,7 +87,7 @@ export class Culprits {
   }
 
   /** The wall-clock time at which a host has reported this work as a culprit; nearly always undefined. */
-  reportedAt(actor: ActorKey, work: () => Work): number | undefined {
+  reportedAt(actor: ActorKey, work: () => HostWork): number | undefined {
     return this.#reported.find((report) => report.actor === actor && covers(report, work()))?.at
   }
 
@@ -97,27 +97,27 @@ export class Culprits {
   }
 
   /** Whether to quarantine work that the mesh does not repeat by itself. Its pause never grows: the registry has no count. */
-  holdsBack(origin: Origin): boolean {
+  holdsBack(origin: CodeOrigin): boolean {
     const at = this.reportedAt(origin.actor, () => workIn(origin))
     return at !== undefined && isHeldBack(this.#mesh, RELAPSED_LOST, this.#clock.wall() - at)
   }
 
   /** Call this when the registry has the report. All hosts forget it, or they would quarantine the work long after its repair. */
-  recorded(actor: ActorKey, { method, args }: Work): void {
+  recorded(actor: ActorKey, { method, args }: HostWork): void {
     this.#forget(actor, { method, args })
     this.#tell({ actor, method, args, isWithdrawn: true })
   }
 
-  #forget(actor: ActorKey, work: Work): void {
+  #forget(actor: ActorKey, work: HostWork): void {
     this.#reported = this.#reported.filter((report) => report.actor !== actor || !covers(report, work))
   }
 
-  #tell(report: Report): void {
+  #tell(report: CulpritReport): void {
     for (const { peer, description } of live(this.#mesh))
       if (peer !== this.#mesh.self && description.canHost)
         this.#mesh.ask(peer, CULPRIT, report, ASK_MS).catch(() => {}) // The report is only a hint.
   }
 }
 
-const covers = (report: Work, { method, args }: Work): boolean =>
+const covers = (report: HostWork, { method, args }: HostWork): boolean =>
   report.method === method && (report.args === '' || report.args === args)

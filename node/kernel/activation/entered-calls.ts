@@ -17,19 +17,19 @@ import { type CallKey, placeOf, type SettledKey } from '../../../checkpoint/reco
 import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
 import {
   type CallEntry,
+  type CallProgress,
   openNumberOf,
-  type Progress,
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, actorOfCaller, type CallerId } from '../../../mesh/ids.ts'
 import { hashOf, nameOfCall, seedAt, seedOf } from '../call/keys.ts'
 import { NestedCalls } from '../call/nested-calls.ts'
-import type { Rule } from '../call/repeat-rules.ts'
+import type { RepeatRule } from '../call/repeat-rules.ts'
 import type { CallScopeInit } from '../call/scope.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { causeOf, deadLetter, withdrawLetter } from '../task-queue/failed-work.ts'
-import { FINISH_MS, Finisher, type Receive } from '../task-queue/finisher.ts'
+import { FINISH_MS, Finisher, type ReceiveCall } from '../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { errorIdOf, isFromTaskQueue, isSend } from './callers.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
@@ -38,15 +38,15 @@ import type { PendingCall } from './pending-calls.ts'
 import { keyOfStepCall } from './reruns.ts'
 
 /** What the end of an entered call adds to its record: changes of the key table, the call table and the task queue. */
-export interface Ending {
+export interface EnteredCallEnd {
   readonly keyEntry?: SettledKey | undefined
   readonly call?: SettledCall | undefined
   readonly changes: readonly TaskQueueChange[]
 }
 
 /** What entered calls ask of their live actor. */
-interface Delegate {
-  readonly receive: Receive
+interface EnteredCallsDelegate {
+  readonly receive: ReceiveCall
   /** Runs `work` in a turn of its own, unless the actor leaves first. */
   inTurn(work: () => void): void
   /** Call this only in a turn, because sends must be recorded in the order of their numbers. */
@@ -54,7 +54,7 @@ interface Delegate {
 }
 
 /** What a record needs to enter a call into the task queue. `changes` is empty if the call is there, and is not interrupted. */
-interface Entering {
+interface EnteredCallStart {
   readonly id: string
   readonly until: number
   readonly by: CallId | undefined
@@ -72,9 +72,9 @@ export class EnteredCalls {
   readonly finisher: Finisher
   readonly #init: LiveActorInit
   readonly #taskQueue: TaskQueueRunner
-  readonly #delegate: Delegate
+  readonly #delegate: EnteredCallsDelegate
 
-  constructor(init: LiveActorInit, taskQueue: TaskQueueRunner, delegate: Delegate) {
+  constructor(init: LiveActorInit, taskQueue: TaskQueueRunner, delegate: EnteredCallsDelegate) {
     this.finisher = new Finisher(init, delegate.receive, (entry, error) => this.#giveUp(entry, error))
     this.#delegate = delegate
     this.#init = init
@@ -133,7 +133,7 @@ export class EnteredCalls {
   }
 
   /** Enters the call as a part of a checkpoint's record. */
-  enter(frame: CallFrame, seed: Seed): Entering {
+  enter(frame: CallFrame, seed: Seed): EnteredCallStart {
     const entry = this.entryOf(frame)
     const change = this.#entry(frame, this.#taskQueue.numberOf(entry).n, seed)
     const [, id, , , , , until, , by] = change
@@ -151,7 +151,7 @@ export class EnteredCalls {
   }
 
   /** Stores the result where a repeat looks for it: under the key [keyed-write-once], or the caller's ID [step-calls-finish]. */
-  returned({ frame }: PendingCall, result: Uint8Array): Ending {
+  returned({ frame }: PendingCall, result: Uint8Array): EnteredCallEnd {
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
     const { log, services } = this.#init
@@ -165,13 +165,18 @@ export class EnteredCalls {
   }
 
   /** Carries out `rule` for a run that has thrown. `waitingCaller` gets the error. Undefined if the ending needs no record. */
-  threw(call: PendingCall, rule: Rule, error: ErrorFrame, waitingCaller = call.frame): Ending | undefined {
+  threw(
+    call: PendingCall,
+    rule: RepeatRule,
+    error: ErrorFrame,
+    waitingCaller = call.frame,
+  ): EnteredCallEnd | undefined {
     const { frame, resumedBy, replies, cancellation } = call
     const { record, retry } = rule
     const { key, lowWaterMarks } = frame
     const entry = this.entryOf(frame)
     if (entry?.progress && !key && !frame.ofStep) return this.#interrupt(entry, entry.progress, frame, rule)
-    const errorUnder = (its: CallKey): Ending => ({
+    const errorUnder = (its: CallKey): EnteredCallEnd => ({
       keyEntry: { ...its, until: this.#until(its), result: encode(error), isError: true },
       changes: this.#end(entry),
     })
@@ -192,7 +197,12 @@ export class EnteredCalls {
   }
 
   /** Ends a failed run with checkpoints. Its entry stays, so that a retry does not repeat the calls before the checkpoint. */
-  #interrupt(entry: CallEntry, progress: Progress, frame: CallFrame, rule: Rule): Ending | undefined {
+  #interrupt(
+    entry: CallEntry,
+    progress: CallProgress,
+    frame: CallFrame,
+    rule: RepeatRule,
+  ): EnteredCallEnd | undefined {
     if (rule.retry === 'wait') return void this.finisher.postpone(entry)
     // Release the number: a dead letter may wait for days, and meanwhile no target of this actor could drop a stored result.
     const makesNewCalls = rule.answer === 'error' && (isSend(frame.id) || frame.dropsResult)

@@ -15,7 +15,7 @@
 //
 // A read takes `#read`, and gets its state from the output gate. Between a method and its record, two things can still refuse
 // a change: the guards of the class (`#checked`), and a full disk (full-disk.ts). Most methods are synchronous, and should not
-// pay for a promise. So the functions here return `Later`, which is a promise only if there is something to wait for.
+// pay for a promise. So the functions here return `MaybePending`, which is a promise only if there is something to wait for.
 //
 // - [failure-ends-one-call] Whatever fails while a call runs or is answered ends only that call, with the error. If the call has
 //   a record already, the live actor ends instead, and its successor finds the answer in the log.
@@ -42,12 +42,12 @@ import { isStoredFirst, ruleFor } from '../call/repeat-rules.ts'
 import type { CallScopeInit } from '../call/scope.ts'
 import { withNewFields } from '../draft/new-fields.ts'
 import {
-  type Done,
   ExecutorLost,
   type Invocation,
-  type Outcome,
+  type MethodOutcome,
+  type MethodSuccess,
   RunAgain,
-  type Version,
+  type StateVersion,
   versionOf,
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
@@ -65,12 +65,12 @@ import { type ActorModule, type SystemMethod, systemMethodOf } from './actor-mod
 import { type AnsweredCalls, payloadOf, rememberedBytes } from './answered-calls.ts'
 import { isSend } from './callers.ts'
 import { convertFor, heldAnswer } from './converter.ts'
-import type { Ending } from './entered-calls.ts'
+import type { EnteredCallEnd } from './entered-calls.ts'
 import { FreedSpace, FullDiskWrite } from './full-disk.ts'
 import { checkCall } from './guarded-changes.ts'
-import type { Guard } from './guards.ts'
+import type { ChangeGuard } from './guards.ts'
 import { RunMeter } from './measured.ts'
-import { type Gate, once } from './output-gate.ts'
+import { type AnswerGate, once } from './output-gate.ts'
 import { hasCaller, isComputation, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
 import { allowCheckpoints, type ProgressParts } from './progress.ts'
@@ -90,10 +90,10 @@ const NOTHING = new Uint8Array()
 type Changes = readonly TaskQueueChange[]
 
 /** A promise only if the work is not done yet, so that a synchronous method pays for no promise. */
-export type Later = Promise<void> | undefined
+export type MaybePending = Promise<void> | undefined
 
 /** Calls `then` at once with a plain value, and later with the value of a promise. */
-function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
+function after<T>(value: T | Promise<T>, then: (value: T) => void): MaybePending {
   if (value instanceof Promise) return value.then(then)
   then(value)
   return undefined
@@ -102,8 +102,8 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
 /** The outcome of a method in a transaction. Resolves as soon as the attempt fails, without waiting for the method. */
 async function inTransaction(
   calls: TransactionCalls,
-  returned: Outcome | Promise<Outcome>,
-): Promise<Outcome> {
+  returned: MethodOutcome | Promise<MethodOutcome>,
+): Promise<MethodOutcome> {
   return (
     (await calls.outcomeOf(returned)) ?? {
       error: toFrame(must(calls.failure, 'the failure of an attempt').error ?? aborted()),
@@ -111,7 +111,7 @@ async function inTransaction(
   )
 }
 
-function withoutResult(ran: Outcome | Promise<Outcome>): Outcome | Promise<Outcome> {
+function withoutResult(ran: MethodOutcome | Promise<MethodOutcome>): MethodOutcome | Promise<MethodOutcome> {
   if (ran instanceof Promise) return ran.then(withoutResult)
   return 'result' in ran ? { ...ran, result: NOTHING } : ran
 }
@@ -120,7 +120,7 @@ export interface ExecutionInit extends ProgressParts {
   readonly modules: readonly ActorModule[]
   readonly answeredCalls: AnsweredCalls
   /** Runs a call that belongs to a transaction, or is one. */
-  readonly transact: (call: PendingCall) => Later
+  readonly transact: (call: PendingCall) => MaybePending
   /** Does the work in a turn of its own, unless the object stops first. */
   readonly inTurn: (work: () => void) => void
   /** Starts a read again, as if it had just arrived. */
@@ -131,9 +131,9 @@ export interface ExecutionInit extends ProgressParts {
 }
 
 /** What a method sees and uses in a transaction. */
-export interface Joined {
+export interface JoinedTransaction {
   readonly calls: TransactionCalls
-  readonly base: Version
+  readonly base: StateVersion
   readonly stored: TaskQueue
   /** Undefined for a read. */
   readonly draft: TaskQueueDraft | undefined
@@ -142,7 +142,7 @@ export interface Joined {
 
 export class Execution {
   readonly #init: ExecutionInit
-  readonly #guards: readonly Guard[]
+  readonly #guards: readonly ChangeGuard[]
   #running = 0
   #writing = 0
   #spoiled = false
@@ -177,7 +177,7 @@ export class Execution {
   }
 
   /** Waits until the next write may begin, and replaces a spoiled object. Rejects if the actor ends here first. */
-  prepare(): Later {
+  prepare(): MaybePending {
     return this.#spoiled || this.#init.journal.congested() ? this.#makeReady() : undefined
   }
 
@@ -202,7 +202,7 @@ export class Execution {
   }
 
   /** Runs the call, and records and answers it. Never throws or rejects for a failure of the call [failure-ends-one-call]. */
-  run(call: PendingCall): Later {
+  run(call: PendingCall): MaybePending {
     const { log, isOver, info, lost, gate } = this.#init
     const { sequence } = log
     const failed = (error: unknown): void => {
@@ -241,7 +241,7 @@ export class Execution {
   }
 
   /** Runs a method of a transaction, and records nothing. Undefined if the attempt has failed. */
-  async runJoined(call: PendingCall, joined: Joined): Promise<Outcome | undefined> {
+  async runJoined(call: PendingCall, joined: JoinedTransaction): Promise<MethodOutcome | undefined> {
     const { log, gate } = this.#init
     const { base, draft, calls } = joined
     const kind = draft ? 'write' : 'read'
@@ -250,7 +250,7 @@ export class Execution {
   }
 
   /** Records and answers the root call of a transaction, as if an ordinary method had ended with `outcome`. */
-  conclude(call: PendingCall, outcome: Outcome, changes: Changes = [], method = ''): void {
+  conclude(call: PendingCall, outcome: MethodOutcome, changes: Changes = [], method = ''): void {
     const { info, log, gate, isOver } = this.#init
     call.nested = nestedCallsFor(call.frame, kindOfCall(this.#init, call)) // A transaction leaves no call half done.
     if (isOver()) return
@@ -266,7 +266,7 @@ export class Execution {
     this.#init.executor.notify(false)
   }
 
-  #begin(call: PendingCall): Later {
+  #begin(call: PendingCall): MaybePending {
     const { info, log, pending, transact } = this.#init
     // Finish a half-done call with its stored arguments, because its repeat may come from another release.
     const begun = this.#entryOf(call)
@@ -302,7 +302,7 @@ export class Execution {
     }
   }
 
-  #create(call: PendingCall): Later {
+  #create(call: PendingCall): MaybePending {
     if (this.#init.log.absence !== 'provisional')
       throw new BadInputError(`${call.frame.actor} exists, so it can't be created`)
     const done = { result: encode(undefined), patches: undefined, hasCalledOut: true }
@@ -315,12 +315,12 @@ export class Execution {
   /** Shows a write's change to the guards, and turns their refusal into the method's error. {@link run} ends the claims. */
   #checked(
     call: PendingCall,
-    outcome: Outcome | Promise<Outcome>,
+    outcome: MethodOutcome | Promise<MethodOutcome>,
     draft: TaskQueueDraft,
-  ): Outcome | Promise<Outcome> {
+  ): MethodOutcome | Promise<MethodOutcome> {
     if (outcome instanceof Promise) return outcome.then((done) => this.#checked(call, done, draft))
     if ('error' in outcome || this.#init.isOver()) return outcome
-    const refused = (error: unknown): Outcome => {
+    const refused = (error: unknown): MethodOutcome => {
       call.hasReturned = false
       return { error: toFrame(error) }
     }
@@ -342,7 +342,7 @@ export class Execution {
     services.observers.tell(entry.key, 'hostingChanged')
   }
 
-  #read(call: PendingCall): Later {
+  #read(call: PendingCall): MaybePending {
     const { log, gate } = this.#init
     const base = log.sequence
     const unchanged = once(gate.unchanged(call.frame, base))
@@ -362,7 +362,7 @@ export class Execution {
     pending.answer(call, { kind: 'lost', why: error.message })
   }
 
-  #hasRead(call: PendingCall, base: number, unchanged: Gate, outcome: Outcome): void {
+  #hasRead(call: PendingCall, base: number, unchanged: AnswerGate, outcome: MethodOutcome): void {
     const { isOver, pending, gate } = this.#init
     if (isOver() || !pending.has(call)) return
     if ('error' in outcome) return this.#threw(call, outcome.error, base, unchanged)
@@ -370,7 +370,7 @@ export class Execution {
     this.#answer(call, { kind: 'result', result }, hasCalledOut ? gate.whenConfirmed(base) : unchanged)
   }
 
-  #write(call: PendingCall): Later {
+  #write(call: PendingCall): MaybePending {
     const { info, log, taskQueue, gate, services, transact } = this.#init
     if (services.mesh.quota.isFull) {
       const mustFinish = this.#hasEntered(call) || !hasCaller(call)
@@ -388,7 +388,7 @@ export class Execution {
     return after(outcome, (done) => this.#hasWritten(call, base, done, draft.changes))
   }
 
-  #hasWritten(call: PendingCall, base: number, outcome: Outcome, tasks: Changes, label?: string): void {
+  #hasWritten(call: PendingCall, base: number, outcome: MethodOutcome, tasks: Changes, label?: string): void {
     const { isOver, gate, log, services } = this.#init
     if (isOver()) return
     if (call.fullDisk?.fits(call.frame, outcome, tasks, log.state, services.makeRef) === false) {
@@ -468,11 +468,11 @@ export class Execution {
   #execute(
     kind: Invocation['kind'],
     call: PendingCall,
-    base: Version,
+    base: StateVersion,
     gate: () => Promise<void>,
     draft: TaskQueueDraft | undefined,
-    joined?: Joined,
-  ): Outcome | Promise<Outcome> {
+    joined?: JoinedTransaction,
+  ): MethodOutcome | Promise<MethodOutcome> {
     const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = call
     const { lowWaterMarks, method, args, chain: callers, actor, resumes } = call.frame
@@ -512,7 +512,7 @@ export class Execution {
     draft?.runsFor(scope.seed)
     const since = services.clock.now()
     call.runsSince = since
-    const run = (): Outcome | Promise<Outcome> => {
+    const run = (): MethodOutcome | Promise<MethodOutcome> => {
       mark()
       const blamed = blamedFor(call.frame)
       const ran = executor.run({ kind, method, args, blamed, overtakes: call.overtakes, base, scope })
@@ -533,7 +533,7 @@ export class Execution {
   }
 
   /** A method that ignores its abort signal counts as having thrown. It may keep running, but its draft is discarded. */
-  async #unlessDropped(call: PendingCall, returned: Promise<Outcome>): Promise<Outcome> {
+  async #unlessDropped(call: PendingCall, returned: Promise<MethodOutcome>): Promise<MethodOutcome> {
     const { pending, entry, services } = this.#init
     const outcome = await pending.whileWanted(call, returned)
     mark(entry.key, call.frame.method, true)
@@ -590,7 +590,7 @@ export class Execution {
 
   #commit(
     call: PendingCall,
-    { result, patches, hasCalledOut }: Done,
+    { result, patches, hasCalledOut }: MethodSuccess,
     added: Changes,
     label = call.alarm === undefined ? call.frame.method : `#alarm ${call.frame.method}`,
   ): void {
@@ -651,7 +651,7 @@ export class Execution {
     return isStoredFirst(kindOfCall(this.#init, call)) || this.#hasEntered(call)
   }
 
-  #threw(call: PendingCall, thrown: ErrorFrame, base: number, gate: Gate): void {
+  #threw(call: PendingCall, thrown: ErrorFrame, base: number, gate: AnswerGate): void {
     if (!call.overtakes) this.spoil() // [failure-discards-object]: the method may have left its fields half changed
     const { id, method } = call.frame
     const { pending, entered, gate: output, services, entry } = this.#init
@@ -662,7 +662,7 @@ export class Execution {
         ? entered().threw(call, rule, error, pending.awaited(call)?.frame)
         : undefined
     const record = ending === undefined ? base : this.#recordError(call, ending)
-    const opening = (): Gate => (ending === undefined ? gate : output.written(record))
+    const opening = (): AnswerGate => (ending === undefined ? gate : output.written(record))
     const interrupted = rule.answer === 'interrupted' && ({ isInterrupted: true } as const)
     const answer = { kind: 'error', error, ...interrupted } as const
     if (rule.retry === 'wait' && id.path === '')
@@ -691,7 +691,7 @@ export class Execution {
   }
 
   /** Returns the record's sequence number. */
-  #recordError(call: PendingCall, { keyEntry, call: settled, changes }: Ending): number {
+  #recordError(call: PendingCall, { keyEntry, call: settled, changes }: EnteredCallEnd): number {
     const { log } = this.#init
     const label = `#threw ${call.frame.method}`
     this.#record(changes, undefined, () => log.commit(undefined, settled, changes, false, label, keyEntry))
@@ -699,12 +699,12 @@ export class Execution {
   }
 
   /** Answers, and caches the answer [cache-unwritten-answers]. Not for runs from the task queue, whose retries must run again. */
-  #answerUnrecorded(call: PendingCall, answer: Answer, base: number, gate: Gate): void {
+  #answerUnrecorded(call: PendingCall, answer: Answer, base: number, gate: AnswerGate): void {
     if (hasCaller(call)) this.#init.answeredCalls.addUnrecorded(call.frame, base, answer)
     this.#answer(call, answer, gate)
   }
 
-  #answer(call: PendingCall, answer: Answer, gate: Gate): void {
+  #answer(call: PendingCall, answer: Answer, gate: AnswerGate): void {
     const { pending, services } = this.#init
     const bytes = payloadOf(answer)
     if (bytes >= LARGE_PAYLOAD_BYTES) {

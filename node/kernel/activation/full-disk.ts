@@ -17,19 +17,19 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
 import type { Quota } from '../../driver/quota.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
-import type { Outcome } from '../execute/executor.ts'
+import type { MethodOutcome } from '../execute/executor.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import { isBookkeeping } from '../type/reserved.ts'
 import { isSend } from './callers.ts'
 
 /** What a write may do. `finish`: any change, which counts against the allowance. `wait`: the write must not run. */
-type Permit = 'any' | 'finish' | 'shrink' | 'no change' | 'wait'
+type FullDiskPermit = 'any' | 'finish' | 'shrink' | 'no change' | 'wait'
 
 /** An estimate of a record's bytes besides its patch. */
 const RECORD_BYTES = 256
 
-export function permitFor(frame: CallFrame, quota: Quota): Permit {
+export function permitFor(frame: CallFrame, quota: Quota): FullDiskPermit {
   if (!quota.isFull) return 'any'
   const { id, actor, chain, seed, leftMs, isLastSend } = frame
   if (isBookkeeping(typeOfActor(actor))) return 'any' // Deletions, deployments and revoking a login must still work.
@@ -41,7 +41,7 @@ export function permitFor(frame: CallFrame, quota: Quota): Permit {
   return quota.isSuperseded ? 'no change' : 'shrink' // [superseded-mesh-takes-no-writes]
 }
 
-export const mayGrow = (permit: Permit): boolean => permit === 'any' || permit === 'finish'
+export const mayGrow = (permit: FullDiskPermit): boolean => permit === 'any' || permit === 'finish'
 
 /** For a send, an alarm or a step, a full disk is an outage, which uses up no attempt [outage-uses-no-attempt]. */
 export const diskFullAnswer = (quota: Quota): Answer => ({
@@ -55,7 +55,7 @@ export const diskFullAnswer = (quota: Quota): Answer => ({
 export class FullDiskWrite {
   readonly refusal: Answer
   readonly #quota: Quota
-  #permit: Permit
+  #permit: FullDiskPermit
 
   /** `mustFinish`: the call has entered the task queue, or comes from there. */
   constructor(frame: CallFrame, quota: Quota, mustFinish: boolean) {
@@ -78,7 +78,7 @@ export class FullDiskWrite {
   /** Whether the method's outcome may be recorded. `state` is the state before the change. */
   fits(
     frame: CallFrame,
-    outcome: Outcome,
+    outcome: MethodOutcome,
     tasks: readonly TaskQueueChange[],
     state: object,
     makeRef: MakeRef,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { takeClaims } from './guarded-changes.ts'
-import type { Claim } from './guards.ts'
+import type { KeyClaim } from './guards.ts'
 
 const claimant = { isWanted: () => true, isPatient: false }
 
@@ -13,7 +13,7 @@ function claimsOf(...names: string[]) {
     return () => void held.delete(name)
   }
   const claims = names.map(
-    (name): Claim => ({
+    (name): KeyClaim => ({
       isChanged: true,
       keys: () => [name],
       take: () => (name === '' ? undefined : take(name)),

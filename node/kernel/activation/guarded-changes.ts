@@ -2,26 +2,26 @@
 
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import type { Origin } from '../../api/running-call.ts'
+import type { CodeOrigin } from '../../api/running-call.ts'
 import { stateAfter } from '../draft/draft.ts'
 import { isSend } from './callers.ts'
-import type { Claim, Claimant, EndClaim, ProposedChange } from './guards.ts'
+import type { Claimant, EndClaim, KeyClaim, ProposedChange } from './guards.ts'
 import type { ActorParts, HostedActor } from './live-actor-init.ts'
 import { hasCaller, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
 
 /** Undefined if the change needs no claim. Otherwise record the change once this resolves, within the same turn of the actor. */
-type Claiming = Promise<EndClaim> | undefined
+type PendingClaim = Promise<EndClaim> | undefined
 
 /** The work that is blamed if a guard runs code of the app, and that code ends the host. */
-type Work = Omit<Origin, 'actor'>
+type BlamedWork = Omit<CodeOrigin, 'actor'>
 
 /** Shows the change to all guards of the class, and returns their claims. Throws if a guard refuses the change. */
 export function claimsFor(
   { entry, info, services }: HostedActor,
-  { method, args }: Work,
+  { method, args }: BlamedWork,
   change: Omit<ProposedChange, 'actor' | 'attribution'>,
-): readonly Claim[] {
+): readonly KeyClaim[] {
   const actor = entry.key
   const strayed = (error: unknown) => services.strayed(entry, error)
   const proposed = { ...change, actor, attribution: { origin: { actor, method, args }, strayed } }
@@ -29,7 +29,7 @@ export function claimsFor(
 }
 
 /** Takes all claims, one after the other, or none. */
-export function takeClaims([first, ...others]: readonly Claim[], claimant: Claimant): Claiming {
+export function takeClaims([first, ...others]: readonly KeyClaim[], claimant: Claimant): PendingClaim {
   const taking = first?.take(claimant)
   if (others.length === 0) return taking
   if (taking === undefined) return takeClaims(others, claimant)
@@ -48,16 +48,16 @@ export function takeClaims([first, ...others]: readonly Claim[], claimant: Claim
 }
 
 /** A change that is to become the next record of a live actor. */
-interface NextChange extends Claimant, Pick<ProposedChange, 'onCost'> {
+interface UnrecordedChange extends Claimant, Pick<ProposedChange, 'onCost'> {
   /** Only the record of a call creates a provisional actor. */
   readonly by: 'call' | 'hook' | 'companion'
-  readonly work: Work
+  readonly work: BlamedWork
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
 }
 
 /** Checks the change, and takes its claims. Throws or rejects if a guard refuses. A deletion is never refused. */
-export function checkChange(parts: ActorParts, change: NextChange): Claiming {
+export function checkChange(parts: ActorParts, change: UnrecordedChange): PendingClaim {
   const { info, log, services } = parts
   const { by, work, patches, taskQueue, onCost } = change
   if (services.guardsOf(info).length === 0 || taskQueue.some(([kind]) => kind === 'deleted')) return undefined

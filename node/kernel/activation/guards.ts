@@ -7,7 +7,7 @@
 //       },
 //     }
 //
-// Some rules depend on other actors, as a unique index does. Then the guard returns a `Claim`. The kernel takes the claim before
+// Some rules depend on other actors, as a unique index does. Then the guard returns a `KeyClaim`. The kernel takes the claim before
 // the record, and the actor runs no other write meanwhile. guarded-changes.ts has the kernel's side.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
@@ -16,9 +16,9 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Attribution } from '../../api/running-call.ts'
 
 /** Guards the actors of one class. */
-export interface Guard {
+export interface ChangeGuard {
   /** Throws to refuse the change. A change that has passed may still never be recorded. */
-  check(change: ProposedChange): Claim | undefined
+  check(change: ProposedChange): KeyClaim | undefined
   /** The log has just got these encoded patches, whether or not they were the `next` ones of a check. */
   recorded?(log: ActorLog, patches: Uint8Array): void
 }
@@ -42,7 +42,7 @@ export interface ProposedChange {
 }
 
 /** The keys that an actor has after a change, and that no other actor may have. */
-export interface Claim {
+export interface KeyClaim {
   /** Whether the change adds or removes a key. */
   readonly isChanged: boolean
   /** All keys, each as `<title of its rule> <key>`. A transaction fails if two of its participants have the same key. */

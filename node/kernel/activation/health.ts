@@ -1,6 +1,6 @@
 // When an actor is halted. Its log counts failed starts, kills, and crashes of its host while it was awake.
 
-import type { Health } from '../../../checkpoint/records/task-queue.ts'
+import type { SupervisionState } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -8,7 +8,12 @@ import type { TypeInfo } from '../type/type-info.ts'
 export const STEADY_MS = 5000
 
 /** Counts a failure, and halts the actor if its `maxRestarts` are used up. `cause` is empty for a kill or a crash. */
-export function afterFailure(health: Health, key: ActorKey, info: TypeInfo, cause: string): Health {
+export function afterFailure(
+  health: SupervisionState,
+  key: ActorKey,
+  info: TypeInfo,
+  cause: string,
+): SupervisionState {
   const { maxRestarts } = info
   if (maxRestarts < 0) return health
   const failures = health.failures + 1
@@ -30,7 +35,11 @@ const CAUSE_LENGTH = 1000
 export const clipped = (cause: string): string =>
   cause.length <= CAUSE_LENGTH ? cause : `${cause.slice(0, CAUSE_LENGTH).toWellFormed()}…`
 
-export const forgiven = (health: Health): Health => ({ ...health, failures: 0, haltedBy: '' })
+export const forgiven = (health: SupervisionState): SupervisionState => ({
+  ...health,
+  failures: 0,
+  haltedBy: '',
+})
 
 /** What peers show of an actor that a bug of the runtime has halted [bug-halts-one-actor]. */
 export const haltedByBug = (key: ActorKey, peer: string): string =>

@@ -8,7 +8,7 @@ import { within } from '../../ports/timing.ts'
 import { ActorHookTimeout } from '../call/call-errors.ts'
 import { Cancellation, unlessAborted } from '../call/cancellation.ts'
 import { ownScope } from '../call/scope.ts'
-import { ACTIVATE_MS, type Outcome, versionOf } from '../execute/executor.ts'
+import { ACTIVATE_MS, type MethodOutcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import type { CompanionParts } from './actor-module.ts'
@@ -90,7 +90,7 @@ async function invokeHook(
   pending.hook = waits
   const cancellation = new Cancellation()
   let isLate = false
-  const done = async (): Promise<Outcome> =>
+  const done = async (): Promise<MethodOutcome> =>
     executor.run({
       kind: 'hook',
       method: name,

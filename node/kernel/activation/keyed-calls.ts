@@ -36,7 +36,7 @@ import {
   refusal,
 } from '../messages/frames.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
-import { ifErased, type Remembered } from './answered-calls.ts'
+import { ifErased, type RememberedAnswer } from './answered-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
 import type { PendingCall } from './pending-calls.ts'
@@ -93,7 +93,7 @@ export function answerOfKey(
   frame: CallFrame,
   key: CallKey,
   wall: number,
-): Remembered | undefined {
+): RememberedAnswer | undefined {
   if (keys === undefined) return undefined
   keys.forget(wall)
   const own = keys.lookup(key)

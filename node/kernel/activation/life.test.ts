@@ -1,11 +1,11 @@
 // Explores every order of events, of any length, against a small model of the log, the mailbox and the object.
 
 import { expect, test } from 'vitest'
-import { ASLEEP, type Life, type LifeEvent, next, type Phase, type Situation } from './life.ts'
+import { ASLEEP, type Life, type LifeEvent, type LifePhase, type LifeSituation, next } from './life.ts'
 
 interface World {
   readonly life: Life
-  readonly log: Situation['log']
+  readonly log: LifeSituation['log']
   readonly isSaved: boolean
   readonly hasObject: boolean
   /** What waits in the mailbox. A `write` may create the actor. */
@@ -19,7 +19,7 @@ interface World {
 
 type Move = readonly [LifeEvent, Partial<World>?]
 
-function situationOf({ log, isSaved, call, adminCall }: World): Situation {
+function situationOf({ log, isSaved, call, adminCall }: World): LifeSituation {
   const needsNoObject = log === 'halted' || (log === 'absent' && call === 'read')
   const mailbox =
     adminCall !== 'none' ? 'admin' : call === 'none' ? 'empty' : needsNoObject ? 'answer' : 'call'
@@ -31,7 +31,7 @@ function endsOfTask({ life, log, adminCall }: World): readonly Move[] {
   const written = (now: World['log']): Partial<World> => ({ log: now, isSaved: false })
   const administered =
     adminCall === 'restore' ? 'actor' : log === 'absent' ? log : adminCall === 'delete' ? 'deleted' : 'actor'
-  const ends: Partial<Record<Phase, readonly Move[]>> = {
+  const ends: Partial<Record<LifePhase, readonly Move[]>> = {
     loading: [['done']],
     answering: [['done', { call: 'none' }]],
     administering: [['done', log === 'deleted' ? {} : { ...written(administered), adminCall: 'none' }]],

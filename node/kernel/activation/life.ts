@@ -26,7 +26,7 @@
 // - [bug-halts-one-actor] An error that no task expects, in any phase, leads to `broken`. Its cause may be in the actor's
 //   records, so a peer that stopped for it would only pass it on to the next owner.
 
-export type Phase =
+export type LifePhase =
   /** The actor is not in memory. */
   | 'asleep'
   /** The actor's newest records are looked up and read. */
@@ -57,7 +57,7 @@ export type Phase =
   | 'broken'
 
 export interface Life {
-  readonly phase: Phase
+  readonly phase: LifePhase
   /** An alarm, a module or a restart needs an object, even if no call waits. */
   readonly isDue: boolean
   readonly isLeaving: boolean
@@ -93,7 +93,7 @@ export type LifeEvent =
   | 'broke'
 
 /** A summary of the log and the mailbox. Meaningful only once the log is loaded. */
-export interface Situation {
+export interface LifeSituation {
   /** `absent`: no record, or a tombstone. `provisional`: no call has succeeded yet. */
   readonly log: 'absent' | 'prepared' | 'provisional' | 'actor' | 'halted' | 'deleted'
   /** The first call in the mailbox. `answer`: a call that gets its answer without an object. */
@@ -101,7 +101,7 @@ export interface Situation {
   readonly isSaved: boolean
 }
 
-export type Effect =
+export type LifeEffect =
   /** Aborts the task of the last phase, and begins that of the new one. */
   | 'enter'
   /** Discards the object with its running calls. With `interrupt`, `onDeactivate` can still run. */
@@ -113,19 +113,19 @@ export type Effect =
   /** Answers calls that stem from the deleted actor's last sends. The tombstone waits for those sends, so they would deadlock. */
   | 'callbacks'
 
-export interface Step {
+export interface LifeTransition {
   readonly life: Life
-  readonly effects: readonly Effect[]
+  readonly effects: readonly LifeEffect[]
 }
 
-export function next(life: Life, event: LifeEvent, situation: Situation): Step {
+export function next(life: Life, event: LifeEvent, situation: LifeSituation): LifeTransition {
   const step = react(life, event, situation)
   return mayCopy(step.life, situation)
     ? { life: { ...step.life, copy: 'running' }, effects: [...step.effects, 'copy'] }
     : step
 }
 
-function react(life: Life, event: LifeEvent, situation: Situation): Step {
+function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTransition {
   const { phase } = life
   if (event === 'evict') return enter({ ...life, isLeaving: true }, 'handed over', 'kill', 'redirect')
   if (life.isLeaving) return whileLeaving(life, event)
@@ -173,7 +173,7 @@ function react(life: Life, event: LifeEvent, situation: Situation): Step {
 }
 
 /** Once the actor leaves, events only advance its stop and its hand-over [nothing-after-hand-over]. */
-function whileLeaving(life: Life, event: LifeEvent): Step {
+function whileLeaving(life: Life, event: LifeEvent): LifeTransition {
   const isStopping = life.phase === 'stopping'
   if (event === 'done') return enter(life, isStopping ? 'handing over' : 'handed over')
   if (event === 'broke') return enter(life, isStopping ? 'handing over' : 'handed over', 'kill', 'redirect')
@@ -183,13 +183,13 @@ function whileLeaving(life: Life, event: LifeEvent): Step {
 }
 
 /** New work has arrived. The work waits for the task of the current phase, unless that phase is `saving`. */
-function wake(life: Life, situation: Situation): Step {
+function wake(life: Life, situation: LifeSituation): LifeTransition {
   if (life.phase === 'asleep') return enter(life, 'loading')
   return life.phase === 'idle' || life.phase === 'saving' ? decide(life, situation) : stay(life)
 }
 
 /** What an actor without an object does next ([one-object]), the most urgent thing first. */
-function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
+function decide(life: Life, { log, mailbox, isSaved }: LifeSituation): LifeTransition {
   if (log === 'prepared') return enter(life, 'resolving') // [prepared-state-stays]
   if (log === 'deleted') return enter(life, 'ending', 'callbacks')
   if (log === 'absent' && life.copy !== 'none') return enter(life, 'idle') // [tombstone-before-next-life]
@@ -203,14 +203,14 @@ function decide(life: Life, { log, mailbox, isSaved }: Situation): Step {
   return enter(resting, isSaved ? 'asleep' : 'saving') // [sleep-only-saved]
 }
 
-function mayCopy({ copy, phase, isLeaving }: Life, situation: Situation): boolean {
+function mayCopy({ copy, phase, isLeaving }: Life, situation: LifeSituation): boolean {
   if (copy !== 'wanted' || isLeaving || phase === 'loading') return false
   return (phase !== 'starting' && phase !== 'administering') || situation.log !== 'absent' // [tombstone-before-next-life]
 }
 
-const stay = (life: Life, ...effects: Effect[]): Step => ({ life, effects })
+const stay = (life: Life, ...effects: LifeEffect[]): LifeTransition => ({ life, effects })
 
-const enter = (life: Life, phase: Phase, ...before: Effect[]): Step => ({
+const enter = (life: Life, phase: LifePhase, ...before: LifeEffect[]): LifeTransition => ({
   life: { ...life, phase },
   effects: [...before, 'enter'],
 })

@@ -2,7 +2,7 @@
 // execution.ts runs them, and output-gate.ts lets their answers leave.
 //
 // A call whose method returns no promise runs, and its record goes to the log, before `receive` returns, unless it has
-// to wait for its turn (turns.ts). `Later` marks what may take longer.
+// to wait for its turn (turns.ts). `MaybePending` marks what may take longer.
 //
 // - [one-write-at-a-time] Writes run one at a time, each on a draft of the state that the previous one left. The next
 //   one starts when the previous one has returned, not when its record is acknowledged.
@@ -37,13 +37,13 @@ import type { Branch } from './branch.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { EnteredCalls } from './entered-calls.ts'
-import { Execution, type ExecutionInit, type Later } from './execution.ts'
+import { Execution, type ExecutionInit, type MaybePending } from './execution.ts'
 import { type Hook, type HookControl, runHook } from './hooks.ts'
 import { answerByKey } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { mayOvertake, Overtaking } from './mailbox.ts'
 import { OutputGate } from './output-gate.ts'
-import { MOVING, type PendingCall, type PendingCalls, type RunningCall, TOO_LATE } from './pending-calls.ts'
+import { MOVING, type PendingCall, type PendingCalls, type StartedCall, TOO_LATE } from './pending-calls.ts'
 import { answersRepeat } from './reruns.ts'
 import { isSuspect, registerSuspect } from './suspects.ts'
 import { deletionOf, isAdminCall } from './system-calls.ts'
@@ -69,7 +69,7 @@ const STAGES = [
   /** Methods that still run have no effect [dropped-object-is-silent]. */
   'discarded',
 ] as const
-type Stage = (typeof STAGES)[number]
+type LiveActorStage = (typeof STAGES)[number]
 
 export class LiveActor {
   readonly log: ActorLog
@@ -88,7 +88,7 @@ export class LiveActor {
   #knownEntered: EnteredCalls | undefined
   #knownTransactions: Transactions | undefined
   #knownOvertaking: Overtaking | undefined
-  #stage: Stage = 'starting'
+  #stage: LiveActorStage = 'starting'
   /** `taken` while work runs in a turn, or waits for the event loop. */
   #turn: 'taken' | 'free' = 'free'
   /** Set by `#until`, and called whenever a method has returned. */
@@ -213,7 +213,7 @@ export class LiveActor {
   }
 
   /** The stage never goes back, because `drain` may resume after its object was discarded. */
-  #advance(stage: Stage): void {
+  #advance(stage: LiveActorStage): void {
     if (STAGES.indexOf(stage) > STAGES.indexOf(this.#stage)) this.#stage = stage
   }
   get #isServing(): boolean {
@@ -380,7 +380,7 @@ export class LiveActor {
     await this.#until(() => this.#execution.writing === 0)
     this.#advance('stopped')
     const over = this.#until(() => this.#execution.running === 0)
-    const leftMs = ({ runsSince }: RunningCall) => this.#shardDrain?.leftForRead(runsSince) ?? LAST_READS_MS
+    const leftMs = ({ runsSince }: StartedCall) => this.#shardDrain?.leftForRead(runsSince) ?? LAST_READS_MS
     const graceMs = this.#pending.running().reduce((most, call) => Math.max(most, leftMs(call)), 0)
     await within(this.#init.services.clock, over, graceMs, undefined)
     this.#pending.interrupt('the actor is moving')
@@ -521,7 +521,7 @@ export class LiveActor {
     if (this.#turn === 'taken') return
     this.#turn = 'taken'
     const { turns } = this.#init.services
-    let later: Later
+    let later: MaybePending
     try {
       for (let may = hasTurn; later === undefined && this.#hasWork && (may || turns.isFree); may = false)
         later = turns.run(() => this.#execution.prepare()?.then(() => this.#next()) ?? this.#next())
@@ -584,8 +584,8 @@ export class LiveActor {
     return call && first && drain && this.log.absence === 'provisional' && mayPass(first) ? first : call
   }
 
-  #next(): Later {
-    let ready: Later
+  #next(): MaybePending {
+    let ready: MaybePending
     for (const companion of this.companions)
       ready = ready?.then(() => companion.beforeTurn?.()) ?? companion.beforeTurn?.()
     if (ready === undefined) return this.#nextTurn()
@@ -595,7 +595,7 @@ export class LiveActor {
     )
   }
 
-  #nextTurn(): Later {
+  #nextTurn(): MaybePending {
     const isForCall = this.#lastTurn === 'between' || this.#resumesNext
     const between = isForCall && this.#hasCalls ? undefined : this.#otherWork?.shift()
     this.#lastTurn = between === undefined ? 'call' : 'between'
@@ -630,7 +630,7 @@ export class LiveActor {
     return why !== undefined
   }
 
-  #run(call: PendingCall): Later {
+  #run(call: PendingCall): MaybePending {
     const reply: Reply = (answer) => this.#pending.answer(call, answer)
     if (this.#answersInTurn(call, reply)) return undefined
     const { frame } = call

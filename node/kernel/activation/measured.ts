@@ -5,31 +5,32 @@ import { type MethodRan, methodRan } from '../../api/channels.ts'
 import type { ActorName } from '../../api/status.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
-import { type Outcome, RunAgain } from '../execute/executor.ts'
+import { type MethodOutcome, RunAgain } from '../execute/executor.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import { typeOfFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import type { PendingCall } from './pending-calls.ts'
 
-type ActorHere = ActorName & { readonly peer: string }
+type ActorOnPeer = ActorName & { readonly peer: string }
 
 /** How a method failed: it threw, or its executor was lost. */
-type Failure = ErrorFrame | 'INTERRUPTED'
+type MethodFailure = ErrorFrame | 'INTERRUPTED'
 
 /** The labels of an actor that `peer` hosts, for the diagnostics channels. */
-export const actorHere = ({ key }: ActorEntry, peer: string): ActorHere => ({
+export const actorHere = ({ key }: ActorEntry, peer: string): ActorOnPeer => ({
   peer,
   type: typeOfActor(key),
   name: nameOfActor(key),
 })
 
-const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
+const failureOf = (outcome: MethodOutcome): MethodFailure | undefined =>
+  'error' in outcome ? outcome.error : undefined
 
 /** Measures the calls and alarms of one live actor. */
 export class RunMeter {
   /** Made once, because listeners compare the labels, which is fastest for identical string instances. */
-  readonly #labels: ActorHere
+  readonly #labels: ActorOnPeer
   readonly #clock: Clock
 
   constructor({ entry, info, services }: ActorParts) {
@@ -42,8 +43,8 @@ export class RunMeter {
     call: PendingCall,
     since: number,
     span: RunSpan | undefined,
-    outcome: Outcome | Promise<Outcome>,
-  ): Outcome | Promise<Outcome> {
+    outcome: MethodOutcome | Promise<MethodOutcome>,
+  ): MethodOutcome | Promise<MethodOutcome> {
     if (!(outcome instanceof Promise)) {
       this.#publish(call, since, span, failureOf(outcome))
       return outcome
@@ -58,7 +59,12 @@ export class RunMeter {
     )
   }
 
-  #publish({ frame, alarm, arrivedAt }: PendingCall, since: number, span?: RunSpan, error?: Failure): void {
+  #publish(
+    { frame, alarm, arrivedAt }: PendingCall,
+    since: number,
+    span?: RunSpan,
+    error?: MethodFailure,
+  ): void {
     span?.end(error && errorType(error))
     const { peer, type, name } = this.#labels
     const run: MethodRan = {
@@ -74,11 +80,12 @@ export class RunMeter {
   }
 }
 
-export function publishRun(run: MethodRan, error: Failure | undefined): void {
+export function publishRun(run: MethodRan, error: MethodFailure | undefined): void {
   // A conflict between transactions is no fault of the method, and must raise no alert.
   if (error === undefined || errorType(error) === 'TRANSACTION_ABORTED') return methodRan.publish(run)
   const hasText = error !== 'INTERRUPTED'
   methodRan.publish({ ...run, error: errorType(error), ...(hasText && { errorText: error.message }) })
 }
 
-export const errorType = (error: Failure): string => (error === 'INTERRUPTED' ? error : typeOfFrame(error))
+export const errorType = (error: MethodFailure): string =>
+  error === 'INTERRUPTED' ? error : typeOfFrame(error)

@@ -21,7 +21,7 @@ import { outside } from '../../api/running-call.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { type Answer, type CallFrame, errorAnswer } from '../messages/frames.ts'
-import { NO, type Step, step, type Vote, YES } from '../messages/transaction-frames.ts'
+import { type CommitVote, NO, step, type TransactionStep, YES } from '../messages/transaction-frames.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
 import { VOTING_MS } from '../transaction/limits.ts'
 import { absenceOf } from './absent.ts'
@@ -38,7 +38,10 @@ const ASK_MOST_MS = 1000
 const FORGET_MS = 1000
 
 /** Finds out whether a prepared attempt has committed. Rejects if neither its primary nor the primary's log can be reached. */
-export async function outcomeOf(services: HostServices, { primary, attempt }: PreparedEntry): Promise<Vote> {
+export async function outcomeOf(
+  services: HostServices,
+  { primary, attempt }: PreparedEntry,
+): Promise<CommitVote> {
   const { mesh, reader, coordinator } = services
   if (registryOf(mesh).shards.of(primary)?.owner === null) {
     await mesh.catchUp(VOTING_MS) // [ownerless-log-is-final]
@@ -51,7 +54,7 @@ export async function outcomeOf(services: HostServices, { primary, attempt }: Pr
   return coordinator.steps.ask(primary, { kind: 'outcome', attempt }, VOTING_MS)
 }
 
-function outcomeIn(primary: Pick<ActorLog, 'taskQueue'> | undefined, attempt: string): Vote {
+function outcomeIn(primary: Pick<ActorLog, 'taskQueue'> | undefined, attempt: string): CommitVote {
   const decision = primary?.taskQueue.decisions.find((each) => each.attempt === attempt)
   return decision ? { ...YES, stamp: decision.stamp } : NO
 }
@@ -62,7 +65,7 @@ export interface OutcomesOwner {
   readonly isLeaving: boolean
 }
 
-type Doubt = PromiseWithResolvers<void> & { timer?: { cancel(): void } }
+type OutcomeInDoubt = PromiseWithResolvers<void> & { timer?: { cancel(): void } }
 
 export class Outcomes {
   readonly #owner: OutcomesOwner
@@ -70,7 +73,7 @@ export class Outcomes {
   /** The decisions that are being delivered, by the sequence number of their record. */
   readonly #deliveries = new Map<number, Promise<void>>()
   /** Defined while this participant is in doubt, and asks the primary. */
-  #doubt: Doubt | undefined
+  #doubt: OutcomeInDoubt | undefined
 
   constructor(owner: OutcomesOwner, services: HostServices) {
     this.#owner = owner
@@ -92,7 +95,7 @@ export class Outcomes {
     }
   }
 
-  async #vote(asked: Step): Promise<Vote> {
+  async #vote(asked: TransactionStep): Promise<CommitVote> {
     const { log } = this.#owner
     const { attempt, kind } = asked
     const branch = this.#owner.branch?.name === attempt ? this.#owner.branch : undefined
@@ -126,7 +129,7 @@ export class Outcomes {
     if (prepared === undefined) return Promise.resolve()
     if (this.#doubt !== undefined) return this.#doubt.promise
     const { clock } = this.#services
-    const doubt: Doubt = Promise.withResolvers<void>()
+    const doubt: OutcomeInDoubt = Promise.withResolvers<void>()
     const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS)
     const ask = async (): Promise<void> => {
       const vote = await outcomeOf(this.#services, prepared).catch(() => undefined)

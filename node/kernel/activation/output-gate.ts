@@ -14,15 +14,15 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
-import type { Relaxed } from '../type/checkpoint-policy.ts'
+import type { RelaxedLimits } from '../type/checkpoint-policy.ts'
 import { COMMIT } from '../type/reserved.ts'
 import { isSend } from './callers.ts'
 import type { ActorParts } from './live-actor-init.ts'
 
 /** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: that answers the call. */
-export type Gate = (open: () => void) => void
+export type AnswerGate = (open: () => void) => void
 
-export function once(passed: Promise<void>): Gate {
+export function once(passed: Promise<void>): AnswerGate {
   passed.catch(() => {}) // The gate may never be used, and its rejection must not go unhandled.
   return (open) => void passed.then(open, () => {})
 }
@@ -63,7 +63,7 @@ export class OutputGate {
   }
 
   /** Opens when `record` is durable. If the record commits a transaction, all participants must have applied their parts too. */
-  written(record: number): Gate {
+  written(record: number): AnswerGate {
     const { log, delegate } = this.#init
     if (log.taskQueue.decisions.some(({ sequence }) => sequence === record))
       return once(delegate.delivered(record)) // [decision-stays-until-applied]
@@ -71,14 +71,14 @@ export class OutputGate {
   }
 
   /** Opens when the relaxed policy allows an answer ahead of the newest record. */
-  defer(relaxed: Relaxed): Gate {
+  defer(relaxed: RelaxedLimits): AnswerGate {
     const { log, services } = this.#init
     this.#checkpoints ??= new Checkpoints(log, services.clock)
     return once(this.#checkpoints.answer(relaxed))
   }
 
   /** The relaxed policy that applies to the call. Undefined if the call's record must be acknowledged before the answer. */
-  relaxed({ id, method, durability }: CallFrame): Relaxed | undefined {
+  relaxed({ id, method, durability }: CallFrame): RelaxedLimits | undefined {
     const { log, info } = this.#init
     if (info.transactions.has(method) || method === COMMIT) return undefined
     if (durability !== undefined || isSend(id) || log.durable < this.#begun) return undefined
@@ -86,7 +86,7 @@ export class OutputGate {
   }
 
   /** {@link confirmed} as a gate, for an answer that has no record of its own. */
-  whenConfirmed(base = this.#init.log.sequence): Gate {
+  whenConfirmed(base = this.#init.log.sequence): AnswerGate {
     return once(this.confirmed(base))
   }
 
@@ -99,7 +99,7 @@ export class OutputGate {
 const MOST_CHECKPOINTS = 2
 
 /** Calls whose changes are not durable, although they are answered or about to be. */
-interface Unsaved {
+interface UnsavedCalls {
   calls: number
   /** The sequence number of the last call's record. */
   last: number
@@ -113,8 +113,8 @@ class Checkpoints {
   readonly #log: ActorLog
   readonly #clock: Clock
   /** Calls that no checkpoint contains yet. */
-  #open: Unsaved | undefined
-  #saving: (Unsaved & { readonly done: Promise<void> }) | undefined
+  #open: UnsavedCalls | undefined
+  #saving: (UnsavedCalls & { readonly done: Promise<void> }) | undefined
   #timer: { readonly at: number; readonly cancel: () => void } | undefined
   #stopped = false
 
@@ -124,7 +124,7 @@ class Checkpoints {
   }
 
   /** Resolves when the call with the log's newest record may be answered. Rejects if the actor has ended here. */
-  async answer(policy: Relaxed): Promise<void> {
+  async answer(policy: RelaxedLimits): Promise<void> {
     const { sequence } = this.#log
     this.#add(policy, sequence)
     this.#saveIfDue()
@@ -139,7 +139,7 @@ class Checkpoints {
     this.#timer?.cancel()
   }
 
-  #add({ everyMs, everyCalls }: Relaxed, sequence: number): void {
+  #add({ everyMs, everyCalls }: RelaxedLimits, sequence: number): void {
     const now = this.#clock.now()
     // The open calls are durable already if a later record was written without deferral.
     if (this.#open !== undefined && this.#open.last <= this.#log.durable) this.#open = undefined
@@ -153,7 +153,7 @@ class Checkpoints {
   }
 
   /** Whether too many calls are unsaved, or for too long [bounded-unsaved-calls]. */
-  #isTooMuch({ everyMs, everyCalls }: Relaxed): boolean {
+  #isTooMuch({ everyMs, everyCalls }: RelaxedLimits): boolean {
     const unsaved = [this.#saving, this.#open].filter((each) => each !== undefined)
     const calls = unsaved.reduce((sum, each) => sum + each.calls, 0)
     const isLate = unsaved.some(({ lateAt }) => this.#clock.now() >= lateAt)

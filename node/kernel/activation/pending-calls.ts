@@ -22,14 +22,14 @@ import type { Clock } from '../../ports/ports.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 import { callerGone } from '../call/call-errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
-import type { Holder } from '../call/cycles.ts'
+import type { BlockingRun } from '../call/cycles.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from '../call/long-calls.ts'
 import { GRACE_MS, type NestedCalls } from '../call/nested-calls.ts'
 import type { Waits } from '../call/waits.ts'
-import { Patience } from '../call/window.ts'
+import { QueuePatience } from '../call/window.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
-import { type Attempt, compareAges } from '../messages/transaction-frames.ts'
+import { compareAges, type TransactionAttempt } from '../messages/transaction-frames.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromTaskQueue, isSend } from './callers.ts'
 import type { FullDiskWrite } from './full-disk.ts'
@@ -43,7 +43,7 @@ export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
 const RUNNING: Answer = { kind: 'running' }
 
 /** The transaction that holds the lock of an actor. */
-export interface Lock {
+export interface TransactionLock {
   /** `<type>/<name>.<method>` of the transaction. Missing for a function of the app. */
   readonly root?: string
   /** Set once the actor is prepared: the actor for whose decision it waits. */
@@ -105,7 +105,7 @@ export interface PendingCall {
   /** Set if the actor itself resumes the call from a checkpoint. Gets the answer, but does not count as a waiting caller. */
   resumedBy?: Reply
   /** Set if this is no real call, but the placeholder with which a transaction holds the actor's turn. */
-  lock?: Lock
+  lock?: TransactionLock
   /** The call is a read that runs beside a write, although its class has `getState` (`Overtaking` in mailbox.ts). */
   overtakes?: boolean
   /** The call is a transaction that waits for its next attempt. */
@@ -114,10 +114,10 @@ export interface PendingCall {
   fullDisk?: FullDiskWrite | undefined
 }
 
-export type RunningCall = PendingCall & { readonly runsSince: number }
+export type StartedCall = PendingCall & { readonly runsSince: number }
 
 /** For a call that is known to belong to a transaction. */
-export const attemptIn = ({ frame }: PendingCall): Attempt =>
+export const attemptIn = ({ frame }: PendingCall): TransactionAttempt =>
   must(frame.transaction, 'the transaction of a call')
 
 /** False for an alarm, and for a call that the actor finishes by itself from its task queue. */
@@ -145,7 +145,7 @@ export function isComputation(
  */
 function outlivesCaller(
   { frame, isEntered, replies, checkpoints }: PendingCall,
-  { isGone }: Services,
+  { isGone }: PendingCallServices,
 ): boolean {
   const { id, key, ofStep, isTimed } = frame
   if (isFromTaskQueue(id)) return true
@@ -176,7 +176,7 @@ const SEND_ATTEMPTS = 4
 
 const NO_CALLS: readonly PendingCall[] = []
 
-type Services = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
+type PendingCallServices = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
 /** An activation, or a stand-in. */
 interface PendingCallsOwner {
@@ -188,7 +188,7 @@ interface PendingCallsOwner {
 
 export class PendingCalls {
   readonly owner: PendingCallsOwner
-  readonly #services: Services
+  readonly #services: PendingCallServices
   readonly clock: Clock
   /** Undefined while it is empty: a host has many idle actors. */
   #byName: Map<string, PendingCall> | undefined
@@ -197,7 +197,7 @@ export class PendingCalls {
   readonly #mailbox = new Mailbox<PendingCall>()
   /** The queued calls of transactions, the oldest transaction first [wound-wait]. They wait apart from `#mailbox`. */
   #joining = NO_CALLS
-  readonly #patience = new Patience()
+  readonly #patience = new QueuePatience()
   /** The call that left the mailbox last, until it is answered. */
   #turn: PendingCall | undefined
   /** Made once: thousands of calls may be refused in one round of the event loop, and an error costs more than a call. */
@@ -209,7 +209,7 @@ export class PendingCalls {
   /** The nested calls of the latest hook or of a deletion. Queued calls wait behind them, which can close a deadlock. */
   hook: Waits | undefined
 
-  constructor(services: Services, owner: PendingCallsOwner) {
+  constructor(services: PendingCallServices, owner: PendingCallsOwner) {
     this.#services = services
     this.clock = services.clock
     this.owner = owner
@@ -617,7 +617,7 @@ export class PendingCalls {
   }
 
   /** What a call waits for, for the detection of deadlocks. Undefined if the call is not pending, or its method has ended. */
-  holder(id: CallId): Holder | undefined {
+  holder(id: CallId): BlockingRun | undefined {
     const call = this.find(id)
     const attempt = call?.frame.transaction
     const isTransaction = attempt !== undefined && !attempt.holdsNothing
@@ -631,7 +631,7 @@ export class PendingCalls {
     return [...(this.#byName?.values() ?? [])]
   }
 
-  running(): readonly RunningCall[] {
-    return this.all().filter((call): call is RunningCall => call.runsSince !== undefined)
+  running(): readonly StartedCall[] {
+    return this.all().filter((call): call is StartedCall => call.runsSince !== undefined)
   }
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
 import { tried, trying } from '../../../mesh/registry/poison-checks.ts'
 import { emptyRegistry } from '../../../mesh/registry/state.ts'
-import type { Command, ShardEntry, Work } from '../../../mesh/registry/types.ts'
+import type { Command, HostWork, ShardEntry } from '../../../mesh/registry/types.ts'
 import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { PoisonChecks, type PoisonChecksInit } from './poison-checks.ts'
@@ -18,7 +18,7 @@ const entry: ActorEntry & ShardEntry = {
   restarts: 0,
   status: { kind: 'running' },
 }
-const work = (args: string): Work => ({ method: 'parse', args })
+const work = (args: string): HostWork => ({ method: 'parse', args })
 
 /** Poison checks of blamed work, by its arguments. Commands take `latencyMs`, and fail while there is no head. */
 function poisonChecksWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {

@@ -11,9 +11,9 @@ import { hash } from 'node:crypto'
 import { actorOfCaller, type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { isProven, isSame, MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
-import type { ActorWork, PoisonCheck, Work } from '../../../mesh/registry/types.ts'
+import type { ActorWork, HostWork, PoisonCheck } from '../../../mesh/registry/types.ts'
 import { QuarantinedError } from '../../api/errors.ts'
-import type { Origin } from '../../api/running-call.ts'
+import type { CodeOrigin } from '../../api/running-call.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, Debounce, sleep, within } from '../../ports/timing.ts'
@@ -41,23 +41,24 @@ const AGAIN_MOST_MS = 1000
 
 const BLAMELESS = { lost: 0, lostAt: 0 }
 
-export const START: Work = { method: '', args: '' }
+export const START: HostWork = { method: '', args: '' }
 
-type Call = Pick<CallFrame, 'method' | 'args'> & Partial<Pick<CallFrame, 'id'>>
+type CheckedCall = Pick<CallFrame, 'method' | 'args'> & Partial<Pick<CallFrame, 'id'>>
 
 /** Whether the call is the run of a declared job. */
-const isJob = ({ id }: Call): boolean =>
+const isJob = ({ id }: CheckedCall): boolean =>
   id?.path === '' && id.caller.endsWith(JOBS) && actorOfCaller(id.caller)?.actor === JOBS
 
 /** What a crash is blamed on. A job's runs count as one, or each run, with another time as its argument, would end a host. */
-export const blamedFor = (call: Call): Omit<Origin, 'actor'> => (isJob(call) ? { method: call.method } : call)
+export const blamedFor = (call: CheckedCall): Omit<CodeOrigin, 'actor'> =>
+  isJob(call) ? { method: call.method } : call
 
 /** Identifies work by method and arguments. */
-export const workOf = (call: Call): Work => workIn(blamedFor(call))
+export const workOf = (call: CheckedCall): HostWork => workIn(blamedFor(call))
 
 function itemOf(
   { key: actor, epoch }: ActorEntry,
-  { method, args }: Work,
+  { method, args }: HostWork,
 ): { item: ActorWork; name: string } {
   return { item: { actor, epoch, method, args }, name: `${epoch} ${args} ${method.length} ${method}${actor}` }
 }
@@ -69,7 +70,7 @@ const jitterOf = (name: string): number =>
 /** Reports that the work has ended without crashing its host. `isLost`: its thread has died. Idempotent. */
 export type EndPoisonCheck = (isLost?: boolean) => void
 
-type Stage = 'trying' | 'tried' | 'lost'
+type PoisonCheckStage = 'trying' | 'tried' | 'lost'
 
 export interface PoisonChecksInit {
   readonly mesh: MeshHandle
@@ -92,7 +93,7 @@ interface OpenPoisonCheck {
 
 export class PoisonChecks {
   readonly #init: PoisonChecksInit
-  readonly #batches: Batches<Stage, ActorWork>
+  readonly #batches: Batches<PoisonCheckStage, ActorWork>
   readonly #open = new Map<string, OpenPoisonCheck>()
   /** One timer for all open poison checks, because thousands begin when a host is lost. */
   readonly #expiry: Debounce
@@ -119,16 +120,16 @@ export class PoisonChecks {
   }
 
   /** How many hosts were lost while this work was registered; nearly always 0. */
-  lostWith(entry: ActorEntry, work: () => Work): number {
+  lostWith(entry: ActorEntry, work: () => HostWork): number {
     return this.#blameOf(entry, work).lost
   }
 
   /** Whether the work is poison beyond doubt. */
-  isProven(entry: ActorEntry, work: Work): boolean {
+  isProven(entry: ActorEntry, work: HostWork): boolean {
     return isProven(this.#blameOf(entry, () => work))
   }
 
-  #blameOf({ key }: ActorEntry, work: () => Work): Pick<PoisonCheck, 'lost' | 'lostAt' | 'isCulprit'> {
+  #blameOf({ key }: ActorEntry, work: () => HostWork): Pick<PoisonCheck, 'lost' | 'lostAt' | 'isCulprit'> {
     const poisonChecks = this.#init.mesh.registry?.shards
       .of(key)
       ?.poisonChecks?.filter(({ actor }) => actor === key)
@@ -155,7 +156,7 @@ export class PoisonChecks {
    * Registers work while its actor loads, so that the two round trips overlap. If the work has not begun, the returned function
    * deregisters it, and so does the end of {@link EXPECTED_MS}.
    */
-  expect(entry: ActorEntry, work: () => Work): (() => void) | undefined {
+  expect(entry: ActorEntry, work: () => HostWork): (() => void) | undefined {
     if (this.#open.size >= MOST_EXPECTED || isReserved(typeOfActor(entry.key))) return undefined
     if (this.lostWith(entry, work) > 0) return undefined // [waiting-call-blamed-once]: a call that only waits must not be blamed twice
     const { item, name } = itemOf(entry, work())
@@ -164,14 +165,14 @@ export class PoisonChecks {
   }
 
   /** Whether {@link expect} has registered the work, and the work has not begun. */
-  isExpected(entry: ActorEntry, work: () => Work): boolean {
+  isExpected(entry: ActorEntry, work: () => HostWork): boolean {
     if (this.#open.size === 0) return false
     const { name } = itemOf(entry, work())
     return this.#open.get(name)?.users === 0 && !this.#lingering.has(name)
   }
 
   /** Registers the work. Resolves when it may begin, or with undefined if it is quarantined. Rejects if this boot is over. */
-  async begin(entry: ActorEntry, work: Work): Promise<EndPoisonCheck | undefined> {
+  async begin(entry: ActorEntry, work: HostWork): Promise<EndPoisonCheck | undefined> {
     const lost = (): number => this.lostWith(entry, () => work)
     const { item, name } = itemOf(entry, work)
     const reportedAt = this.#init.culprits.reportedAt(entry.key, () => work)
@@ -225,7 +226,7 @@ export class PoisonChecks {
     this.#linger.stop()
   }
 
-  #isQuarantined(entry: ActorEntry, work: Work, name: string): boolean {
+  #isQuarantined(entry: ActorEntry, work: HostWork, name: string): boolean {
     const { lost, lostAt } = this.#blameOf(entry, () => work)
     if (lost < MOST_LOST) return false
     const now = this.#init.clock.now()
@@ -333,7 +334,7 @@ export class PoisonChecks {
     }
   }
 
-  async #report(stage: Stage, works: readonly ActorWork[]): Promise<void> {
+  async #report(stage: PoisonCheckStage, works: readonly ActorWork[]): Promise<void> {
     if (stage === 'trying') return this.#record(works)
     const { mesh, boot, clock } = this.#init
     const lostAt = stage === 'lost' ? { lostAt: clock.wall() } : {}
@@ -342,10 +343,10 @@ export class PoisonChecks {
 }
 
 /** Explains a quarantine to a person, and says what to do. */
-export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method, args }: Work): string {
+export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method, args }: HostWork): string {
   const what = method === '' ? `the start of ${key}` : `${key}.${method}${args && ' with these arguments'}`
   return `${what} is quarantined: ${WHY_QUARANTINED}. It may run again after a pause, or at once after \`mesh actors restart ${key}\``
 }
 
-export const quarantinedError = (entry: ActorEntry, work: Work): QuarantinedError =>
+export const quarantinedError = (entry: ActorEntry, work: HostWork): QuarantinedError =>
   new QuarantinedError(quarantineReason(entry, work))

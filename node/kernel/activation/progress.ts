@@ -20,7 +20,7 @@
 // - [progress-clears-blame] A checkpoint that changes the state ends the poison check of its call.
 // - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
 
-import type { CallEntry, Progress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { CallEntry, CallProgress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { ActorDiedError, StateError } from '../../api/errors.ts'
 import { NO_LIMIT_MS, sleep } from '../../ports/timing.ts'
@@ -52,7 +52,7 @@ export interface ProgressParts extends HookParts {
 }
 
 /** One run of a method that may write. */
-interface Run {
+interface WriteRun {
   readonly call: PendingCall
   readonly draft: TaskQueueDraft
   /** False once the run is discarded. */
@@ -77,7 +77,7 @@ const endedByAdmin = ({ frame: { actor, method } }: PendingCall): Error =>
 /** Gives `scope` the means to take checkpoints. If the call's `entry` has a checkpoint already, the run goes on from there. */
 export function allowCheckpoints(
   parts: ProgressParts,
-  run: Run,
+  run: WriteRun,
   scope: CallScopeInit,
   entry?: CallEntry,
 ): void {
@@ -89,7 +89,12 @@ export function allowCheckpoints(
 }
 
 /** For a run that begins from a checkpoint. If an earlier run has failed, the call enters the task queue again. */
-function resume(parts: ProgressParts, call: PendingCall, { isInterrupted }: CallEntry, last: Progress): void {
+function resume(
+  parts: ProgressParts,
+  call: PendingCall,
+  { isInterrupted }: CallEntry,
+  last: CallProgress,
+): void {
   const { log, taskQueue } = parts
   if (last.isReplaced && !isInterrupted) throw endedByAdmin(call)
   if (!isInterrupted) return continueFrom(parts, call, last)
@@ -103,7 +108,7 @@ function resume(parts: ProgressParts, call: PendingCall, { isInterrupted }: Call
 function continuing(
   parts: ProgressParts,
   call: PendingCall,
-  checkpoint: Omit<Progress, 'call' | 'deadline' | 'dropsResult'>,
+  checkpoint: Omit<CallProgress, 'call' | 'deadline' | 'dropsResult'>,
 ): readonly TaskQueueChange[] {
   const { clock } = parts.services
   const { id, isTimed, dropsResult } = call.frame
@@ -114,7 +119,7 @@ function continuing(
   return [...entering.changes, ['checkpoint', entering.id, entering.until, progress]]
 }
 
-function continueFrom(parts: ProgressParts, call: PendingCall, progress: Progress): void {
+function continueFrom(parts: ProgressParts, call: PendingCall, progress: CallProgress): void {
   const [{ entry, taskQueue }, { clock }] = [parts, parts.services]
   const calls = nestedOf(call)
   // [checkpoint-renumbers-calls]
@@ -129,7 +134,7 @@ function continueFrom(parts: ProgressParts, call: PendingCall, progress: Progres
 }
 
 /** Resolves when the checkpoint is durable, and the method may go on. Never settles if the call moves. */
-async function saveProgress(parts: ProgressParts, run: Run, checkpoint: Checkpoint): Promise<void> {
+async function saveProgress(parts: ProgressParts, run: WriteRun, checkpoint: Checkpoint): Promise<void> {
   const { call, goesOn } = run
   const { pending, entry, services } = parts
   if (!goesOn())
@@ -161,7 +166,11 @@ async function saveProgress(parts: ProgressParts, run: Run, checkpoint: Checkpoi
 }
 
 /** Records a checkpoint. Takes the task numbers before the first `await`, because other branches of the method may go on. */
-async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Checkpoint): Promise<void> {
+async function store(
+  parts: ProgressParts,
+  run: WriteRun,
+  { patches, hasUsedIds }: Checkpoint,
+): Promise<void> {
   const { call, draft } = run
   const { frame } = call
   const { log, services, taskQueue } = parts
@@ -191,7 +200,7 @@ async function store(parts: ProgressParts, run: Run, { patches, hasUsedIds }: Ch
 /** Shows the change to the guards, and records it unless the run was discarded meanwhile. */
 async function record(
   parts: ProgressParts,
-  run: Run,
+  run: WriteRun,
   patches: Uint8Array | undefined,
   changes: readonly TaskQueueChange[],
 ): Promise<void> {

@@ -18,13 +18,13 @@ import type { RestoredFrom } from '../storage/read/restore.ts'
 import type { JournalWriter } from '../storage/write/journal-writer.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import type { Coordinator } from '../transaction/coordinator.ts'
-import type { Ranges } from '../transaction/ranges.ts'
+import type { RangeValidator } from '../transaction/ranges.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Backlog } from './backlog.ts'
 import type { Drain } from './drain.ts'
 import type { Elsewhere } from './elsewhere.ts'
-import type { Guard } from './guards.ts'
+import type { ChangeGuard } from './guards.ts'
 import type { Observers } from './observers.ts'
 import type { PoisonChecks } from './poison-checks.ts'
 import type { ShardReports } from './shard-reports.ts'
@@ -50,8 +50,8 @@ export interface HostServices {
   /** Whether the caller has ended, so that its calls are refused for ever [ended-caller-is-final]. */
   readonly isGone: (caller: CallerId) => boolean
   readonly taskQueue: TaskQueueServices
-  readonly guardsOf: (info: TypeInfo) => readonly Guard[]
-  readonly ranges: Ranges | undefined
+  readonly guardsOf: (info: TypeInfo) => readonly ChangeGuard[]
+  readonly ranges: RangeValidator | undefined
   /** The record sections of all modules. */
   readonly sections: readonly SectionType[]
   readonly coordinator: Coordinator

@@ -22,7 +22,7 @@ import type {
   Notice,
   ShardEntry,
   ShardEpoch,
-  Tally,
+  ShardTally,
 } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
@@ -42,7 +42,7 @@ const COUNT_MS = 1000
 /** An admin call is answered after this time, even if `status()` does not show its effect yet. */
 const PATIENCE_MS = 1000
 
-type Place = Pick<ActorEntry, 'key' | 'epoch'>
+type ActorInEpoch = Pick<ActorEntry, 'key' | 'epoch'>
 
 /** The shard's states were downgraded, so the shard takes no state of a newer version [downgrade-is-final]. */
 export class TakenBack extends MeshUnavailableError {
@@ -61,8 +61,8 @@ export class ShardReports {
   readonly #clock: Clock
   readonly #boot: BootId
   /** By shard: the actors created and deleted in this epoch, and the tallies that the registry has yet to get. */
-  readonly #tallies = new Map<ActorKey, Tally>()
-  readonly #unreported = new Map<ActorKey, Tally>()
+  readonly #tallies = new Map<ActorKey, ShardTally>()
+  readonly #unreported = new Map<ActorKey, ShardTally>()
   readonly #counting: Debounce
   /** By hashed shard: the highest incarnation that has ended here. Remembered, because compaction may drop its tombstone. */
   readonly #ended = new Map<ActorKey, number>()
@@ -106,12 +106,13 @@ export class ShardReports {
   }
 
   /** Returns the tally for the log's next record, and reports the tally once that record is acknowledged. */
-  count(actor: Place, change: 'created' | 'deleted', log: ActorLog): Tally | undefined {
+  count(actor: ActorInEpoch, change: 'created' | 'deleted', log: ActorLog): ShardTally | undefined {
     const shard = this.#shardOf(actor)
     if (shard === undefined || !isHashed(shard.key)) return undefined
     const before = this.#tallies.get(shard.key)
     const [epoch, created, deleted] = before?.[0] === shard.epoch ? before : [shard.epoch, 0, 0]
-    const tally: Tally = change === 'created' ? [epoch, created + 1, deleted] : [epoch, created, deleted + 1]
+    const tally: ShardTally =
+      change === 'created' ? [epoch, created + 1, deleted] : [epoch, created, deleted + 1]
     this.#tallies.set(shard.key, tally)
     const report = (): void => {
       const [its, ...untold] = this.#unreported.get(shard.key) ?? tally
@@ -141,7 +142,7 @@ export class ShardReports {
 
   /** Shows on every peer that the actor is halted or stopped, or why its start fails. Leaves an `unfit` notice to {@link fit}. */
   status(
-    actor: Place,
+    actor: ActorInEpoch,
     log: ActorLog | undefined,
     failure = '',
     haltedBy = log?.taskQueue.health.haltedBy,
@@ -167,7 +168,7 @@ export class ShardReports {
   }
 
   /** Lets every peer show why stored work of the actor waits. False if it has such a notice, or its shard has many notices. */
-  held(actor: Place, why: string): boolean {
+  held(actor: ActorInEpoch, why: string): boolean {
     if (this.#noticeOf(actor)?.text || (this.#shardOf(actor)?.notices?.length ?? 0) >= MAX_NOTICES)
       return false
     void this.#notice(actor, 'held', clipped(why))
@@ -175,30 +176,30 @@ export class ShardReports {
   }
 
   /** Clears the `held` notice of an actor that was deleted, together with its waiting work. */
-  released(actor: Place): void {
+  released(actor: ActorInEpoch): void {
     if (this.#isHeld(actor)) void this.#notice(actor, 'held', '')
   }
 
-  #isHeld(actor: Place): boolean {
+  #isHeld(actor: ActorInEpoch): boolean {
     return this.#noticeOf(actor)?.status === 'held'
   }
 
-  isUnfit(actor: Place): boolean {
+  isUnfit(actor: ActorInEpoch): boolean {
     const notice = this.#noticeOf(actor)
     return notice?.status === 'unfit' && notice.text !== ''
   }
 
-  fit(actor: Place): Promise<void> | undefined {
+  fit(actor: ActorInEpoch): Promise<void> | undefined {
     return this.isUnfit(actor) ? this.#notice(actor, 'unfit', '') : undefined
   }
 
-  #noticeOf(actor: Place): Notice | undefined {
+  #noticeOf(actor: ActorInEpoch): Notice | undefined {
     return (
       this.#noticing.get(actor.key) ?? this.#shardOf(actor)?.notices?.find((each) => each.actor === actor.key)
     )
   }
 
-  #notice({ key, epoch }: Place, status: Notice['status'], text: string): Promise<void> | undefined {
+  #notice({ key, epoch }: ActorInEpoch, status: Notice['status'], text: string): Promise<void> | undefined {
     const shown = this.#noticeOf({ key, epoch })
     // A `running` notice comes from the actor itself, and is not cleared here.
     if (this.#stopped || text === (shown?.status === 'running' ? '' : (shown?.text ?? ''))) return undefined
@@ -211,7 +212,7 @@ export class ShardReports {
   }
 
   /** Resolves when the registry knows that the next owner must read `version` [owner-can-read-state]. Rejects with TakenBack. */
-  async announce({ key, epoch }: Place, version: number, signal: AbortSignal): Promise<void> {
+  async announce({ key, epoch }: ActorInEpoch, version: number, signal: AbortSignal): Promise<void> {
     for (;;) {
       signal.throwIfAborted()
       const registry = registryOf(this.#mesh)
@@ -229,7 +230,7 @@ export class ShardReports {
   }
 
   /** An operator has restarted, restored or deleted the actor, so its quarantined work gets another chance. */
-  async administered(actor: Place, log: ActorLog | undefined): Promise<void> {
+  async administered(actor: ActorInEpoch, log: ActorLog | undefined): Promise<void> {
     const { key, epoch } = actor
     const works = (this.#shardOf(actor)?.poisonChecks ?? [])
       .filter((poisonCheck) => poisonCheck.actor === key)
@@ -254,7 +255,7 @@ export class ShardReports {
    * Resolves when an actor may be created in the name's shard ([vacant-shard-holds-nothing]). If this peer has no room,
    * the shard moves, which aborts the signal.
    */
-  async reserve(actor: Place, signal: AbortSignal): Promise<void> {
+  async reserve(actor: ActorInEpoch, signal: AbortSignal): Promise<void> {
     const isReserved = (): boolean => {
       const shard = this.#shardOf(actor)
       return shard !== undefined && shard.vacancy === undefined && !this.#occupying.has(actor.key)
@@ -265,7 +266,7 @@ export class ShardReports {
 
   /** Tells the registry what a dedicated shard holds. The commands for one shard are applied in the order of these calls. */
   async occupy(
-    { key: shard, epoch }: Place,
+    { key: shard, epoch }: ActorInEpoch,
     by: (Command & { kind: 'occupy' })['by'],
     forgotten?: () => Promise<readonly Deletion[]>,
   ): Promise<void> {
@@ -282,7 +283,7 @@ export class ShardReports {
     if (this.#occupying.get(shard) === told) this.#occupying.delete(shard)
   }
 
-  #shardOf({ key, epoch }: Place): ShardEntry | undefined {
+  #shardOf({ key, epoch }: ActorInEpoch): ShardEntry | undefined {
     return this.#mesh.registry?.shards.servedBy(this.#boot, key, epoch)
   }
 

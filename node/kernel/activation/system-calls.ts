@@ -7,11 +7,11 @@ import { decode, decodeArguments, decodeUser, encode } from '../../../checkpoint
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { isKept } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { Stored, StoredState } from '../../../checkpoint/records/replay.ts'
+import type { StateAndInit, StoredState } from '../../../checkpoint/records/replay.ts'
 import { TaskQueue, type TaskQueueChange, taskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import { BadInputError, MeshError } from '../../api/errors.ts'
-import type { Origin } from '../../api/running-call.ts'
+import type { CodeOrigin } from '../../api/running-call.ts'
 import { runAppCode } from '../call/app-code.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import { UnfitState, whySchemaRefuses } from '../execute/migration.ts'
@@ -103,7 +103,7 @@ export interface Replacement extends Pick<SentState, 'mayReplace' | 'partners' |
   /** For the history. */
   readonly label: string
   /** The state, converted to the present version of the class. */
-  readonly stored: Stored
+  readonly stored: StateAndInit
   readonly alarms: readonly TaskQueueChange[]
 }
 
@@ -139,9 +139,9 @@ export async function currentOf(
     info,
     services,
   }: Omit<HostedActor, 'services'> & { readonly services: Pick<HostServices, 'shapes'> },
-  earlier: Stored,
-  origin: Origin = { actor: entry.key, method: RESTORE },
-): Promise<Stored> {
+  earlier: StateAndInit,
+  origin: CodeOrigin = { actor: entry.key, method: RESTORE },
+): Promise<StateAndInit> {
   try {
     return services.shapes.fits(info, earlier)
       ? earlier

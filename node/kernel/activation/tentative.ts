@@ -8,12 +8,12 @@ import { must } from '../../../mesh/invariant.ts'
 import { currentScope } from '../call/scope.ts'
 import { difference, encodePatch } from '../draft/diff.ts'
 import { stateAfter } from '../draft/draft.ts'
-import { type Version, versionOf } from '../execute/executor.ts'
+import { type StateVersion, versionOf } from '../execute/executor.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { changesTooMuch, MOST_CHANGE_BYTES } from '../transaction/limits.ts'
 import { shrinks } from './full-disk.ts'
 import { claimsFor } from './guarded-changes.ts'
-import type { Claim } from './guards.ts'
+import type { KeyClaim } from './guards.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { blamedFor } from './poison-checks.ts'
 
@@ -24,7 +24,7 @@ export class Tentative {
   method = ''
   readonly tasks: TaskQueueChange[] = []
   /** The claims of all changes so far, which are taken only at the commit (guards.ts). */
-  claims: readonly Claim[] = []
+  claims: readonly KeyClaim[] = []
   /** Whether a call has changed the keys of a claim. It stays true if a later call undoes that. */
   changesKeys = false
   readonly #parts: ActorParts
@@ -56,7 +56,7 @@ export class Tentative {
   }
 
   /** The state for the next call. */
-  get version(): Version {
+  get version(): StateVersion {
     const stored = versionOf(this.#parts.log)
     return this.#patches.length === 0 ? stored : { ...stored, copy: new StateCopies(this.#state).newest }
   }
@@ -136,7 +136,7 @@ export class Tentative {
       throw quota.error()
   }
 
-  /** See `Ranges.rowsOf`. `running`: the state of a method that has not returned yet, or `deleted` if it deletes the actor. */
+  /** See `RangeValidator.rowsOf`. `running`: the state of a method that has not returned yet, or `deleted` if it deletes the actor. */
   rows(table: Uint8Array, running: object | 'deleted' | undefined): Uint8Array | undefined {
     const { entry, services } = this.#parts
     const origin = currentScope()?.origin ?? { actor: entry.key, method: this.method }

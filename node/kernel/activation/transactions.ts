@@ -18,19 +18,19 @@ import {
   DiskFullError,
 } from '../../api/errors.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
-import { Recent } from '../call/cancellation.ts'
+import { BoundedMap } from '../call/cancellation.ts'
 import { seedOf } from '../call/keys.ts'
-import type { Outcome } from '../execute/executor.ts'
+import type { MethodOutcome } from '../execute/executor.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { nameOfAttempt, report } from '../messages/transaction-frames.ts'
 import { CONFLICT, TransactionCalls } from '../transaction/calls.ts'
-import { Transaction } from '../transaction/coordinator.ts'
+import { CoordinatedTransaction } from '../transaction/coordinator.ts'
 import { Voting } from '../transaction/voting.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { COMMIT } from '../type/reserved.ts'
 import { Branch, type BranchParts, failed } from './branch.ts'
-import type { Later } from './execution.ts'
+import type { MaybePending } from './execution.ts'
 import { diskFullAnswer } from './full-disk.ts'
 import { actorHere } from './measured.ts'
 import { attemptIn, MOVING, type PendingCall } from './pending-calls.ts'
@@ -42,9 +42,9 @@ export class Transactions {
   readonly #parts: BranchParts
   #branch: Branch | undefined
   /** The attempts that have had the lock. */
-  readonly #locked = new Recent(ENDED_ATTEMPTS)
+  readonly #locked = new BoundedMap(ENDED_ATTEMPTS)
   /** The calls of methods in `options.transactions`, from their first attempt to their end. */
-  readonly #roots = new Map<PendingCall, Transaction>()
+  readonly #roots = new Map<PendingCall, CoordinatedTransaction>()
 
   constructor(parts: BranchParts) {
     this.#parts = parts
@@ -80,7 +80,7 @@ export class Transactions {
   }
 
   /** Gives the lock to the attempt whose first call has its turn. Resolves when the turn is free again. */
-  lock(call: PendingCall): Later {
+  lock(call: PendingCall): MaybePending {
     if (!this.admits(call)) return undefined
     const branch = this.#open(new Branch(this.#parts, attemptIn(call), call.frame), call)
     branch.take(call)
@@ -102,7 +102,7 @@ export class Transactions {
   }
 
   /** Runs a call that belongs to a transaction, or is one. */
-  run(call: PendingCall): Later {
+  run(call: PendingCall): MaybePending {
     const { frame } = call
     const { branch } = this
     if (frame.transaction === undefined)
@@ -177,11 +177,11 @@ export class Transactions {
   // The root
 
   /** Begins a root's transaction in the call's turn. Resolves when that turn is free again, though more attempts may follow. */
-  #begin(call: PendingCall): Later {
+  #begin(call: PendingCall): MaybePending {
     const { entry, info, services } = this.#parts
     const { clock, coordinator } = services
     const { frame } = call
-    const transaction = new Transaction(coordinator, {
+    const transaction = new CoordinatedTransaction(coordinator, {
       since: Math.max(0, Math.floor(clock.wall() - (clock.now() - call.arrivedAt))),
       root: entry.key,
       method: frame.method,
@@ -204,10 +204,10 @@ export class Transactions {
     return branch.ended
   }
 
-  async #runAttempts(call: PendingCall, transaction: Transaction): Promise<void> {
+  async #runAttempts(call: PendingCall, transaction: CoordinatedTransaction): Promise<void> {
     const { pending, services, execution, isActive } = this.#parts
     const isPatient = (): boolean => call.deadline - services.clock.now() > NO_LIMIT_MS / 2
-    for (let run = (): Later => this.#attempt(call); ; run = () => this.#parts.run(call)) {
+    for (let run = (): MaybePending => this.#attempt(call); ; run = () => this.#parts.run(call)) {
       const { calls } = transaction
       const branch = this.branch?.name === calls.name ? this.branch : undefined
       if (branch && !calls.failure) await branch.within(call, run)
@@ -239,13 +239,15 @@ export class Transactions {
     const { calls } = transaction
     const { branch } = this
     if (branch?.name !== calls.name) return calls.fail(CONFLICT)
-    const outcome: Outcome | undefined = await branch.perform(call, calls, transaction.deadline)
+    const outcome: MethodOutcome | undefined = await branch.perform(call, calls, transaction.deadline)
     if (outcome === undefined) return
     transaction.isVoting = true
     const failure =
       'result' in outcome
         ? await this.#commit(call, branch, calls, outcome.result)
-        : await new Voting(services.coordinator.steps, calls, entry.key).refuse(new Thrown(outcome.error))
+        : await new Voting(services.coordinator.steps, calls, entry.key).refuse(
+            new FramedError(outcome.error),
+          )
     if (failure !== undefined) calls.fail(branch.isOver ? CONFLICT : failure)
   }
 
@@ -256,14 +258,14 @@ export class Transactions {
 }
 
 /** Wraps an error of the root's method, which is an `ErrorFrame` already. */
-class Thrown {
+class FramedError {
   readonly frame: ErrorFrame
   constructor(frame: ErrorFrame) {
     this.frame = frame
   }
 }
 
-const frameOf = (error: unknown): ErrorFrame => (error instanceof Thrown ? error.frame : toFrame(error))
+const frameOf = (error: unknown): ErrorFrame => (error instanceof FramedError ? error.frame : toFrame(error))
 
 const cancelled = (): Error =>
   new CallCancelledError('the transaction was cancelled, so nothing was changed', { executed: 'no' })

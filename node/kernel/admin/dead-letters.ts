@@ -11,7 +11,7 @@
 import { createHash } from 'node:crypto'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
-import type { Origin } from '../../../checkpoint/records/task-queue.ts'
+import type { CallIssuer } from '../../../checkpoint/records/task-queue.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
@@ -72,7 +72,7 @@ const ERASED = 'ERASED'
 /** The pause before a deletion tries again to erase its letters. */
 const ERASE_AGAIN_MS = 1000
 
-interface Letter extends FailedWork {
+interface StoredLetter extends FailedWork {
   readonly id: number
   readonly runs: number
   readonly at: number
@@ -93,7 +93,7 @@ interface State {
   /** The bytes of the arguments of all letters. */
   bytes: number
   /** By ID, the oldest first. */
-  letters: Map<number, Letter>
+  letters: Map<number, StoredLetter>
   /** The IDs of the letters of alarms and jobs, by {@link alarmOf}. */
   alarms: Map<string, number>
   /** The letters of failed changes, by consumer and actor. */
@@ -102,7 +102,7 @@ interface State {
   orphans?: Set<string>
 }
 
-interface Surroundings {
+interface DeadLetterParts {
   readonly mesh: MeshHandle
   readonly clock: Clock
   /** The store's latest object on this peer. A passivated object still publishes its notice, until the next one starts. */
@@ -110,7 +110,7 @@ interface Surroundings {
 }
 
 /** The letters in a stored state of the `DeadLetterStore`. */
-export const lettersIn = (state: object): Iterable<Letter> => (state as State).letters.values()
+export const lettersIn = (state: object): Iterable<StoredLetter> => (state as State).letters.values()
 
 const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
 
@@ -138,12 +138,12 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     retry: { maxDelayMs: 60_000 },
   }
   override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map(), changes: new Map() }
-  readonly #peer: Surroundings
+  readonly #peer: DeadLetterParts
   readonly #publishing: Debounce
   #notice = ''
   #isEnding = false
 
-  constructor(peer: Surroundings) {
+  constructor(peer: DeadLetterParts) {
     super()
     this.#peer = peer
     this.#publishing = new Debounce(peer.clock, NOTICE_MS, () => void this.#publish())
@@ -214,8 +214,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       this.keep(work)
   }
 
-  list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly Letter[] {
-    const isAbout = ({ target, origin }: Letter): boolean => target === actor || origin.from === actor
+  list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly StoredLetter[] {
+    const isAbout = ({ target, origin }: StoredLetter): boolean => target === actor || origin.from === actor
     const wanted = ids && new Set(ids)
     const letters = wanted ? this.#all().filter(({ id }) => wanted.has(id)) : this.#all()
     return (actor === undefined ? letters : letters.filter(isAbout)).slice(-limit)
@@ -256,7 +256,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       for (const { actor, isRetried } of [...changes.values()])
         if (isRetried && isGone(actor)) changes.delete(actor)
     // Letters from built-in actors stay whole, because those send on behalf of the app.
-    const isFrom = ({ from }: Origin = {}): boolean => from !== undefined && isGone(from) && !isReserved(from)
+    const isFrom = ({ from }: CallIssuer = {}): boolean =>
+      from !== undefined && isGone(from) && !isReserved(from)
     this.#noteOrphans(isFrom)
     const own = this.#all().filter(
       ({ origin, target, at }) => (isGone(target) || isFrom(origin)) && at <= until,
@@ -276,7 +277,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   /** Notes the running retries of a deleted sender, or a new failure would bring their arguments back. Forgets ended retries. */
-  #noteOrphans(isFrom: (origin: Origin | undefined) => boolean): void {
+  #noteOrphans(isFrom: (origin: CallIssuer | undefined) => boolean): void {
     const { state } = this
     const orphans = [...ownTasks().sends()].flatMap((send) => {
       const { origin, seed } = send.target === DEAD_LETTERS ? (decode(send.args) as [FailedWork])[0] : send
@@ -290,7 +291,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const peer =
       [...(this.#peer.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
     // An interrupted call is left out, because its caller may be about to repeat it.
-    const hasMethodAgain = ({ origin, code, target, method }: Letter): boolean =>
+    const hasMethodAgain = ({ origin, code, target, method }: StoredLetter): boolean =>
       origin.call === undefined && code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
     const sent = toRetry(this.#all().filter(hasMethodAgain), false).filter((letter) => this.#trySend(letter))
     for (const letter of sent) this.#remove(letter)
@@ -307,12 +308,12 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     return must(this.state.changes.get(consumer), 'the letters of a consumer')
   }
 
-  #all(): readonly Letter[] {
+  #all(): readonly StoredLetter[] {
     return [...this.state.letters.values()]
   }
 
   /** Removes the letters, and returns them in the order in which they failed. */
-  #take(ids: readonly number[]): readonly Letter[] {
+  #take(ids: readonly number[]): readonly StoredLetter[] {
     const { letters } = this.state
     const unknown = ids.find((id) => !letters.has(id))
     if (unknown !== undefined)
@@ -325,7 +326,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     return taken
   }
 
-  #remove(letter: Letter): void {
+  #remove(letter: StoredLetter): void {
     this.state.letters.delete(letter.id)
     this.state.bytes -= sizeOf(letter)
     const alarm = alarmOf(letter)
@@ -388,10 +389,10 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 }
 
 /** Restores the order of the sends from one sender to one target. IDs do not give it: a letter that fails again gets another. */
-function toRetry(letters: readonly Letter[], force: boolean): readonly Letter[] {
-  const lineOf = ({ id, origin: { send }, target }: Letter) => (send ? `${send.caller} ${target}` : id)
+function toRetry(letters: readonly StoredLetter[], force: boolean): readonly StoredLetter[] {
+  const lineOf = ({ id, origin: { send }, target }: StoredLetter) => (send ? `${send.caller} ${target}` : id)
   const lines = Map.groupBy(letters, lineOf)
-  const numberOf = ({ origin }: Letter): number => must(origin.send, 'the number of a send').n
+  const numberOf = ({ origin }: StoredLetter): number => must(origin.send, 'the number of a send').n
   for (const line of lines.values()) line.sort((a, b) => numberOf(b) - numberOf(a))
   return letters.map((place) => {
     const letter = must(lines.get(lineOf(place))?.pop(), 'a letter for each place')
@@ -414,12 +415,12 @@ function alarmOf({
   return digest.update(args).digest('base64').slice(0, 22)
 }
 
-function kindOf({ origin: { alarm, job, workflow, call }, consumer }: Letter): DeadLetter['kind'] {
+function kindOf({ origin: { alarm, job, workflow, call }, consumer }: StoredLetter): DeadLetter['kind'] {
   if (consumer !== undefined) return 'change'
   return workflow ? 'workflow' : call ? 'call' : job ? 'job' : alarm === undefined ? 'send' : 'alarm'
 }
 
-function noticeOf(count: number, letter: Letter): string {
+function noticeOf(count: number, letter: StoredLetter): string {
   const { target, method, cause } = letter
   const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of', change: 'a change of' }[kindOf(letter)]} ${target}`
   const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
@@ -431,7 +432,7 @@ export const countLetters = ({ registry }: Pick<MeshHandle, 'registry'>): number
   Number.parseInt(registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text ?? '', 10) || 0
 
 /** Makes the store's class for one peer, because an actor's constructor cannot be given the mesh. */
-export const deadLetterStoreOn = (peer: Surroundings): ActorClass =>
+export const deadLetterStoreOn = (peer: DeadLetterParts): ActorClass =>
   class extends DeadLetterStore {
     constructor() {
       super(peer)
@@ -450,7 +451,7 @@ export class DeadLetters {
 
   async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
     const { makeRef } = this.#init
-    const letters = await this.#read<Letter>('list', query, timeoutMs)
+    const letters = await this.#read<StoredLetter>('list', query, timeoutMs)
     return letters.map((letter) => {
       const { id, origin, consumer, target, method, args, cause, code, attempts, runs, at } = letter
       return {

@@ -17,10 +17,10 @@ import { checkCaller } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { noSuchActor } from '../call/call-errors.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
-import { MEMBER, type Member } from '../messages/member-requests.ts'
+import { MEMBER, type ShardMember } from '../messages/member-requests.ts'
 import { segmentsIn } from '../storage/compaction/uses.ts'
 import type { Extent, NameRange, PlacedTrace } from '../storage/inventory/cold-segment-inventory.ts'
-import { RANGE, type Rows } from '../storage/inventory/journal-requests.ts'
+import { RANGE, type TraceRows } from '../storage/inventory/journal-requests.ts'
 import { newestFirst, newestOf, openSegments, traceIn } from '../storage/read/restore.ts'
 import { type ActorEntry, entryIn } from '../type/actor-entry.ts'
 import { isCounted, pastReserved } from '../type/reserved.ts'
@@ -42,7 +42,7 @@ export interface FoundActor extends ActorEntry {
   readonly isHalted: boolean
 }
 
-export interface Listed {
+export interface ActorListing {
   readonly actors: readonly FoundActor[]
   /** Why actors may be missing. */
   readonly unreadable: readonly string[]
@@ -83,7 +83,7 @@ export class Directory {
   }
 
   /** Lists actors in the order of their keys. Without a prefix, built-in actors are left out. */
-  async list(range: NameRange): Promise<Listed> {
+  async list(range: NameRange): Promise<ActorListing> {
     checkCaller(this.#init.mesh, 'listing actors')
     // This peer's registry may lack shards and journals, above all after a start.
     const behind = await this.#init.mesh.catchUp(GLANCE_MS).then(
@@ -95,7 +95,7 @@ export class Directory {
   }
 
   /** Like {@link list}, but waits until no actor can be missing. Rejects with MESH_UNAVAILABLE. */
-  async listComplete(range: NameRange): Promise<Listed> {
+  async listComplete(range: NameRange): Promise<ActorListing> {
     const { clock, checkOpen } = this.#init
     const until = clock.now() + TIMEOUT_MS
     for (const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS); ; await sleep(clock, pause.next())) {
@@ -110,7 +110,7 @@ export class Directory {
     }
   }
 
-  async #listKnown({ prefix, after, limit }: NameRange): Promise<Listed> {
+  async #listKnown({ prefix, after, limit }: NameRange): Promise<ActorListing> {
     const actors: FoundActor[] = []
     const unreadable = new Set<string>()
     for (let from: string | undefined = after; from !== undefined && actors.length < limit; ) {
@@ -148,7 +148,7 @@ export class Directory {
   }
 
   /** The actors from the start of the range up to the name `last`. If `last` is undefined, the range has no more. */
-  async #page(range: NameRange): Promise<Listed & { readonly last: string | undefined }> {
+  async #page(range: NameRange): Promise<ActorListing & { readonly last: string | undefined }> {
     const { registry } = this.#init.mesh
     if (registry === undefined) return { actors: [], unreadable: [], last: undefined }
     const all = new Map(registry.shards)
@@ -225,7 +225,7 @@ export class Directory {
     extent: Extent,
     writer: BootId,
     range: NameRange,
-  ): Promise<Rows & { readonly doubt?: string }> {
+  ): Promise<TraceRows & { readonly doubt?: string }> {
     const { mesh, reader } = this.#init
     if (extent.length > 0) return reader.range(extent, range)
     const isThere = mesh.members().some(({ boot, liveness }) => boot === writer && liveness === 'alive')
@@ -238,7 +238,11 @@ export class Directory {
   }
 }
 
-const foundIn = (shard: ShardEntry, actor: ActorKey, last: Member | undefined): FoundActor | undefined =>
+const foundIn = (
+  shard: ShardEntry,
+  actor: ActorKey,
+  last: ShardMember | undefined,
+): FoundActor | undefined =>
   last && isTaken(last)
     ? {
         ...entryIn(shard, actor, last.incarnation),

@@ -5,7 +5,7 @@ import { must } from '../../../mesh/invariant.ts'
 import type { DeadLetterGroup } from '../../api/dead-letters.ts'
 import type { FailedWork } from '../task-queue/failed-work.ts'
 
-type Letter = Pick<FailedWork, 'target' | 'method' | 'cause' | 'code'> & {
+type GroupedLetter = Pick<FailedWork, 'target' | 'method' | 'cause' | 'code'> & {
   readonly id: number
   readonly at: number
 }
@@ -22,7 +22,7 @@ const FEW_CAUSES = 5
 const RARE = 0.05
 
 /** Returns the largest group first. `letters` must have the oldest first. */
-export function groupLetters(letters: readonly Letter[]): readonly DeadLetterGroup[] {
+export function groupLetters(letters: readonly GroupedLetter[]): readonly DeadLetterGroup[] {
   const byMethod = Map.groupBy(
     letters,
     ({ target, method, code }) => `${typeOfActor(target)} ${method} ${code}`,
@@ -33,16 +33,17 @@ export function groupLetters(letters: readonly Letter[]): readonly DeadLetterGro
     .sort((a, b) => b.ids.length - a.ids.length)
 }
 
-function byCause(letters: readonly Letter[]): readonly (readonly Letter[])[] {
+function byCause(letters: readonly GroupedLetter[]): readonly (readonly GroupedLetter[])[] {
   const causes = [...Map.groupBy(letters, patternOf).values()]
   if (causes.length <= FEW_CAUSES) return causes
-  const isRare = ({ length }: readonly Letter[]): boolean => length === 1 || length < RARE * letters.length
+  const isRare = ({ length }: readonly GroupedLetter[]): boolean =>
+    length === 1 || length < RARE * letters.length
   const rest = Map.groupBy(causes.filter(isRare).flat(), ({ cause }) => cause.split(':', 1)[0])
   return [...causes.filter((each) => !isRare(each)), ...rest.values()]
 }
 
 /** The cause, with gaps for IDs and the actor's name. The first word always stays, because it is the class of the error. */
-function patternOf({ cause, target }: Letter): string {
+function patternOf({ cause, target }: GroupedLetter): string {
   const name = nameOfActor(target)
   return cause
     .split(WORD, MOST_PARTS)
@@ -50,7 +51,7 @@ function patternOf({ cause, target }: Letter): string {
     .join('')
 }
 
-function groupOf(letters: readonly Letter[]): DeadLetterGroup {
+function groupOf(letters: readonly GroupedLetter[]): DeadLetterGroup {
   const { target, method, code } = must(letters[0], 'the first letter of a group')
   const times = letters.map(({ at }) => at)
   return {

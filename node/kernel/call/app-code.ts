@@ -2,7 +2,7 @@
 //
 // Say that an index function calls `process.exit` for one state. The next owner of that actor makes the same rows, and exits
 // too. All code that the mesh repeats at another peer can end peer after peer like that. So none of it runs without an
-// `Origin`, which names the work. A peer that exits or hangs tells the others that origin, and they hold the work back
+// `CodeOrigin`, which names the work. A peer that exits or hangs tells the others that origin, and they hold the work back
 // (../activation/culprits.ts). An error that such code leaves uncaught goes to its `strayed`, and ends no process.
 //
 //     code of the app                                      its origin                         held back by
@@ -32,14 +32,14 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import {
   type Attribution,
   type Beside,
-  type Origin,
+  type CodeOrigin,
   runAs,
   running,
   runWithin,
 } from '../../api/running-call.ts'
 
 /** The origin of all code that makes an actor's object, or works on its stored state. */
-export const startOf = (actor: ActorKey): Origin => ({ actor, method: '' })
+export const startOf = (actor: ActorKey): CodeOrigin => ({ actor, method: '' })
 
 /**
  * Runs code of the app that is no method, in a fresh asynchronous context. If `code` returns a promise, the work lasts until
@@ -49,7 +49,7 @@ export const runAppCode = <Result>(attribution: Attribution, code: () => Result)
   enter(runAs, attribution, code)
 
 /** Like `runAppCode`, for code that serves a request of the app's web server, and needs the app's own asynchronous context. */
-export const runAppCodeInRequest = <Result>(origin: Origin, code: () => Result): Result =>
+export const runAppCodeInRequest = <Result>(origin: CodeOrigin, code: () => Result): Result =>
   enter(runWithin, { origin }, code)
 
 function enter<Result>(run: typeof runAs, { strayed, origin }: Attribution, code: () => Result): Result {
@@ -68,7 +68,7 @@ function enter<Result>(run: typeof runAs, { strayed, origin }: Attribution, code
 }
 
 /** The work whose code is running. Undefined for code of the process itself, and after that work [only-open-work-is-named]. */
-export function runningOrigin(): Origin | undefined {
+export function runningOrigin(): CodeOrigin | undefined {
   const work = running.getStore()
   return work && (work.open || (work as Beside).isRunning) ? work.origin : undefined
 }

@@ -37,12 +37,12 @@ export interface CallServices {
 
 /** The fields that `frameOf` copies into each frame of the call. `CallFrame` explains them. */
 // biome-ignore format: a list
-type Copied =
+type CopiedFields =
   | 'method' | 'args' | 'chain' | 'isTimed' | 'incarnation' | 'version' | 'system' | 'durability' | 'key' | 'owner' | 'mustExist'
   | 'dropsResult' | 'isLastSend' | 'ofStep' | 'restored' | 'retryOf' | 'resumes' | 'transaction' | 'trace' | 'failures' | 'after'
   | 'alarm'
 
-export interface OutgoingCallInit extends Pick<CallFrame, Copied> {
+export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly target: Target
   /** Given for nested calls, forwarded calls and the sends of actors. Any other call takes this peer's next number. */
   readonly identity?: CallIdentity

@@ -22,7 +22,7 @@ export class CallNumbers {
   #next = 1
   readonly #all = new Ascending()
   /** The highest number that has been open for `OLD_MS`. The `confirmed` range begins above it. */
-  #old: Place | undefined
+  #old: AscendingNode | undefined
   /** The open numbers by target. Has only the actors with unanswered calls. */
   readonly #perActor = new Map<ActorKey, Ascending>()
 
@@ -62,20 +62,20 @@ export class CallNumbers {
   }
 }
 
-export interface Place {
+export interface AscendingNode {
   readonly n: number
   /** When the number was added. 0 if the list's owner does not care. */
   readonly at: number
-  lower: Place | undefined
-  higher: Place | undefined
+  lower: AscendingNode | undefined
+  higher: AscendingNode | undefined
 }
 
 /** Open numbers in a linked list. A Set would rebuild its table all the time, and skip all deleted items to find its first. */
 export class Ascending {
-  #first: Place | undefined
-  #last: Place | undefined
+  #first: AscendingNode | undefined
+  #last: AscendingNode | undefined
 
-  get first(): Place | undefined {
+  get first(): AscendingNode | undefined {
     return this.#first
   }
   get lowest(): number | undefined {
@@ -83,15 +83,15 @@ export class Ascending {
   }
 
   /** Appends `n`, which should be higher than the numbers in the list. */
-  add(n: number, at = 0): Place {
-    const place: Place = { n, at, lower: this.#last, higher: undefined }
+  add(n: number, at = 0): AscendingNode {
+    const place: AscendingNode = { n, at, lower: this.#last, higher: undefined }
     if (this.#last === undefined) this.#first = place
     else this.#last.higher = place
     this.#last = place
     return place
   }
 
-  remove(place: Place): void {
+  remove(place: AscendingNode): void {
     const { lower, higher } = place
     invariant(lower !== undefined || place === this.#first, 'only a number in the list is removed')
     if (lower === undefined) this.#first = higher

@@ -66,7 +66,7 @@ const reason = (): CallCancelledError =>
   })
 
 /** A map with a limited size, which forgets its oldest entries. */
-export class Recent<Known = true> {
+export class BoundedMap<Known = true> {
   readonly #limit: number
   readonly #texts = new Map<string, Known>()
 

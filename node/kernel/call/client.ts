@@ -12,15 +12,15 @@ import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError, type Executed } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
-import type { Way } from '../../driver/mesh-handle.ts'
+import type { Reachability } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
-import { NO_LIMIT_MS, Sweep, sleep } from '../../ports/timing.ts'
+import { NO_LIMIT_MS, PacedDebounce, sleep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import { typeOfError } from '../messages/remote-error.ts'
 import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
-import { checkMethod, type How } from '../type/type-info.ts'
+import { checkMethod, type InvokedAs } from '../type/type-info.ts'
 import {
   about,
   cancelled,
@@ -36,14 +36,14 @@ import { goesToNextHolder, takeForwarded } from './forwarded.ts'
 import { type InternalOptions, ON_COST } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
-import { type OnCallEnd, OutgoingCall, type Result } from './outgoing-call.ts'
+import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call.ts'
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
 import { asNode, type CallScope, currentScope, isTransactingMethod, withoutScope } from './scope.ts'
 import { type Arguments, encodedWithin, type Target, versionOfSend } from './target.ts'
 import { Bypass, through } from './through.ts'
 import type { Waits } from './waits.ts'
-import { CallWindow, type Leave } from './window.ts'
+import { CallWindow, type SendCall } from './window.ts'
 
 /** With more open calls than this, several changes of the registry share one scan of the calls. */
 const MANY_CALLS = 1000
@@ -52,7 +52,7 @@ const DUE_SOON_MS = 100
 /** A chain of calls may return to an actor that does not have to wait. With this many returns, the chain is probably endless. */
 const MOST_RETURNS = 32
 
-export class Client {
+export class CallClient {
   readonly #services: CallServices
   readonly #limits: RuntimeLimits
   /** The open calls. The value is true for the calls that {@link ofApp} lists. */
@@ -62,7 +62,7 @@ export class Client {
   readonly #deliveries = new Map<OutgoingCall, boolean>()
   readonly #sendWindow: CallWindow
   readonly #unanswered: Unanswered
-  readonly #sweep: Sweep
+  readonly #sweep: PacedDebounce
   /** One timer for all open calls, because nearly all calls are answered long before they are due. */
   #timer: { cancel(): void } | undefined
   #timerAt = Number.POSITIVE_INFINITY
@@ -78,7 +78,7 @@ export class Client {
     this.#window = new CallWindow(services.clock)
     this.#sendWindow = new CallWindow(services.clock)
     this.#limits = limits
-    this.#sweep = new Sweep(services.clock, 0, () => this.#tellOfRegistry())
+    this.#sweep = new PacedDebounce(services.clock, 0, () => this.#tellOfRegistry())
   }
 
   /** Number of unanswered calls from here. */
@@ -128,7 +128,7 @@ export class Client {
   #tellOfRegistry(): void {
     for (const call of this.#all()) call.registryChanged()
   }
-  wayChanged(peer: PeerId, way: Way): void {
+  wayChanged(peer: PeerId, way: Reachability): void {
     for (const call of this.#all()) call.wayChanged(peer, way)
   }
 
@@ -173,7 +173,7 @@ export class Client {
     args: Arguments,
     options: CallOptions,
     how: 'call' | 'system',
-  ): Promise<Pick<Result, 'result'>> {
+  ): Promise<Pick<ResultAnswer, 'result'>> {
     try {
       const scope = currentScope()
       if (scope === undefined) Bypass.note(target.key)
@@ -196,7 +196,7 @@ export class Client {
       nested.bytes += weight
       const answered = scope?.beginCall(target.info, method)
       return new Promise((resolve, reject) => {
-        const done = (result: Result): void => {
+        const done = (result: ResultAnswer): void => {
           nested.bytes -= weight
           answered?.()
           span?.end(undefined)
@@ -221,7 +221,7 @@ export class Client {
   /** Checks a call, encodes its arguments, and works out its time limit and its signal. Throws if the call is invalid. */
   #prepare(
     scope: CallScope | undefined,
-    how: How,
+    how: InvokedAs,
     target: Target,
     method: string,
     args: Arguments,
@@ -356,7 +356,7 @@ export class Client {
   }
 
   /** Delivers one send from an actor's outbox. Rejects if the send has to be delivered again, or when `over` returns true. */
-  deliver(init: OutgoingCallInit, over: () => boolean, waits?: Waits): Promise<Delivered> {
+  deliver(init: OutgoingCallInit, over: () => boolean, waits?: Waits): Promise<DeliveryOutcome> {
     const closed = (): boolean => over() || this.#services.closed()
     const call = new OutgoingCall({ ...this.#services, closed }, init)
     const waited = waits?.add(call, false)
@@ -386,7 +386,7 @@ export class Client {
   /** Makes a system call for the commit of a transaction, even after `shut`. Never rejects. */
   system(
     call: SystemCall,
-  ): Promise<{ readonly answer?: Result | ErrorAnswer | undefined; readonly error?: unknown }> {
+  ): Promise<{ readonly answer?: ResultAnswer | ErrorAnswer | undefined; readonly error?: unknown }> {
     const init = { ...call, system: true, chain: [], retries: -1, signal: undefined } as const
     const outgoing = new OutgoingCall(this.#services, { ...init, ...takeForwarded(call.target.key) })
     return new Promise((resolve) =>
@@ -404,7 +404,7 @@ export class Client {
   }
 
   /** Throws if no peer has the method. Another peer may have a newer class than this one. */
-  #checkMethod(target: Target, method: string, how: How): void {
+  #checkMethod(target: Target, method: string, how: InvokedAs): void {
     const info = how === 'system' ? undefined : this.classToCheck(target, method)
     if (info !== undefined) checkMethod(info, method, how)
   }
@@ -459,7 +459,7 @@ export class Client {
     this.#pendingBytes += weight
     // A peer that leaves waits for the calls in `ofApp`. It has a shorter limit of its own for the calls of consumers.
     const isOfApp = scope === undefined && !init.isTooLate && init.target.type !== CONSUMERS_TYPE
-    const leave: Leave = (ended) =>
+    const leave: SendCall = (ended) =>
       this.#send(call, this.#calls, isOfApp, (result, error) => {
         this.#pendingBytes -= weight
         invariant(this.#pendingBytes >= 0, 'a call gives its weight back once')
@@ -508,7 +508,7 @@ type SystemCall = Pick<
   'target' | 'method' | 'args' | 'timeoutMs' | 'identity' | 'transaction'
 >
 
-type Resolve = (result: Result) => void
+type Resolve = (result: ResultAnswer) => void
 type Reject = (error: unknown, sent?: OutgoingCall) => void
 
 /** `executed` for a call that was not sent. If the calling method has a call ID, an earlier run may have sent the same call. */
@@ -524,7 +524,7 @@ const ofNode = (ref: AnyRef): AnyRef =>
 const nothing = (): void => {}
 
 /** How a send from an outbox has ended. `error` is undefined if its method has returned. */
-export interface Delivered {
+export interface DeliveryOutcome {
   readonly error: unknown
   /** The method may be half done, so a retry has to make the same calls (repeat-rules.ts). */
   readonly isInterrupted?: boolean

@@ -11,12 +11,12 @@
 //   probe of the cycle chooses the same one, and the host first checks that the call still waits for the same run.
 
 import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import type { Awaited, AwaitedRun, Edge, ProbeFrame, RefuseFrame } from '../messages/frames.ts'
+import type { AwaitedAnswer, AwaitedRun, ProbeFrame, RefuseFrame, WaitForEdge } from '../messages/frames.ts'
 import { MAX_LINKS } from '../messages/frames.ts'
 import type { Waits } from './waits.ts'
 
 /** The run for which a call has to wait. */
-export interface Holder {
+export interface BlockingRun {
   /** Undefined if that run waits for no call. */
   readonly waits: Waits | undefined
   readonly isQueued: boolean
@@ -27,7 +27,7 @@ export interface Holder {
 export interface CyclesInit {
   readonly boot: () => BootId
   /** Undefined if the call is not here, or its answer is on its way. */
-  readonly holder: (call: Pick<Awaited, 'actor' | 'id' | 'token'>) => Holder | undefined
+  readonly holder: (call: Pick<AwaitedAnswer, 'actor' | 'id' | 'token'>) => BlockingRun | undefined
   readonly refuse: (frame: RefuseFrame) => void
   readonly send: (to: PeerId, frame: ProbeFrame | RefuseFrame) => void
 }
@@ -92,7 +92,7 @@ export class Cycles {
 }
 
 /** The calls for which a run waits. Undefined if the run can continue by itself [no-false-deadlock]. */
-function edgesOf(waits: Waits): readonly Edge[] | undefined {
+function edgesOf(waits: Waits): readonly WaitForEdge[] | undefined {
   const { calls, actor: from, mark: by } = waits
   return calls === undefined || calls.length === 0 ? undefined : calls.map((call) => ({ ...call, from, by }))
 }

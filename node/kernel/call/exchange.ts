@@ -11,14 +11,14 @@ import {
   type Answer,
   CALL_SERVICE,
   type CallFrame,
+  type CallProtocolFrame,
   type CancelFrame,
-  type Frame,
   type PollFrame,
   type Reply,
   refusal,
 } from '../messages/frames.ts'
 import { pack, readBody } from '../messages/packed.ts'
-import { Recent } from './cancellation.ts'
+import { BoundedMap } from './cancellation.ts'
 import { isCallOf, isPlainCall } from './plain-calls.ts'
 
 export interface CallServer {
@@ -35,7 +35,7 @@ const MAX_LARGE = 1000
 const MAX_OWNERS = 1000
 
 /** Receives the answers to the frames of an attempt. */
-export interface Listener {
+export interface AnswerListener {
   hear(answer: Answer): void
   /** One frame of the attempt has certainly reached nobody. */
   unsent(): void
@@ -44,12 +44,12 @@ export interface Listener {
 export class Exchange {
   readonly #mesh: MeshHandle
   readonly #server: CallServer
-  readonly #waiting = new Map<string, Listener>()
+  readonly #waiting = new Map<string, AnswerListener>()
   readonly #requestIds: RequestIds
   /** The tokens of the attempts whose result was larger than `LARGE_BYTES`. */
-  readonly #large = new Recent(MAX_LARGE)
+  readonly #large = new BoundedMap(MAX_LARGE)
   /** Caches `peerOfBoot`, because a new string would be hashed again for each call's lookups. */
-  readonly #peers = new Recent<PeerId>(MAX_OWNERS)
+  readonly #peers = new BoundedMap<PeerId>(MAX_OWNERS)
 
   constructor(mesh: MeshHandle, server: CallServer) {
     this.#mesh = mesh
@@ -65,7 +65,7 @@ export class Exchange {
     return this.#requestIds.next()
   }
 
-  listen(token: string, listener: Listener): void {
+  listen(token: string, listener: AnswerListener): void {
     this.#waiting.set(token, listener)
   }
   forget(token: string): void {
@@ -120,7 +120,7 @@ export class Exchange {
       this.#serve(from, { ...frame, token: tokenOf(from, token) }, reply)
   }
 
-  #serve(from: PeerId, frame: Frame, answer: Reply): void {
+  #serve(from: PeerId, frame: CallProtocolFrame, answer: Reply): void {
     if (frame.kind === 'call') {
       // The large result is still queued for the caller. A second copy would only follow it, and delay all other frames.
       if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return

@@ -8,7 +8,7 @@ import { MeshError } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 
 /** What stays with a call from one holder to the next. */
-export interface Forwarded {
+export interface HandedOnCall {
   readonly actor: ActorKey
   readonly id: CallId
   readonly lowWaterMarks: CallLowWaterMarks
@@ -21,21 +21,21 @@ export interface Forwarded {
   readonly trace: TraceHeaders | undefined
 }
 
-interface Slot {
-  call: Forwarded | undefined
+interface ForwardedCallContext {
+  call: HandedOnCall | undefined
   /** True once the process has ended, or has gone to another holder [lease-needs-a-waiter]. */
   readonly isDetached: () => boolean
 }
 
-const current = new AsyncLocalStorage<Slot>()
+const current = new AsyncLocalStorage<ForwardedCallContext>()
 
 /** The first call that `work` makes to `call.actor` gets `call.id`, even after an `await`, as in a deletion. */
 export function forwarding<Result>(
-  call: Forwarded,
-  isDetached: Slot['isDetached'],
+  call: HandedOnCall,
+  isDetached: ForwardedCallContext['isDetached'],
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const slot: Slot = { call, isDetached }
+  const slot: ForwardedCallContext = { call, isDetached }
   return current.run(slot, work).finally(() => {
     slot.call = undefined
   })

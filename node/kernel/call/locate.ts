@@ -19,12 +19,12 @@ const ATTEMPT_MS = 5000
 /** A peer that has just joined may need this long to learn the types of the others. Until then, no type counts as unknown. */
 const TYPE_GRACE_MS = 2000
 
-export type Located =
+export type ActorLocation =
   | { readonly kind: 'owner'; readonly shard: ShardEntry; readonly owner: BootId }
   | { readonly kind: 'nowhere'; readonly shard: ShardEntry | undefined; readonly why: string }
   | { readonly kind: 'unused'; readonly shard: undefined }
 
-export function locate(mesh: MeshHandle, key: ActorKey): Located {
+export function locate(mesh: MeshHandle, key: ActorKey): ActorLocation {
   const { registry } = mesh
   if (registry === undefined || !mesh.admitted)
     return { kind: 'nowhere', shard: undefined, why: 'this peer is not admitted to the mesh yet' }

@@ -9,7 +9,7 @@ import { hash } from 'node:crypto'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import { identityOf, readPath, siblingPlace, writePath } from '../../../checkpoint/records/nested-path.ts'
-import type { Restored, Seed } from '../../../checkpoint/records/seed.ts'
+import type { RestoreAge, Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { AmbiguousRerunError, MeshError } from '../../api/errors.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
@@ -39,7 +39,7 @@ export interface NestedCallsInit {
   /** The run is a step of a workflow, or stems from one. */
   readonly ofStep?: true | undefined
   /** Passed on as `CallFrame.restored`. */
-  readonly restored?: Restored | undefined
+  readonly restored?: RestoreAge | undefined
   /** For a keyed read: the key from which its calls derive theirs [keyed-read-stores-nothing]. */
   readonly ofRead?: CallKey | undefined
   /** Asked when an aborted run wants to clean up. True if no rerun follows. */

@@ -55,20 +55,20 @@ import { invariant, must } from '../../../mesh/invariant.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { callEnded } from '../../api/channels.ts'
 import { CallExpiredError, type Executed, MeshUnavailableError, NotFoundError } from '../../api/errors.ts'
-import { registryOf, type Way } from '../../driver/mesh-handle.ts'
+import { type Reachability, registryOf } from '../../driver/mesh-handle.ts'
 import { NO_LIMIT_MS, Signal, sleep, within } from '../../ports/timing.ts'
-import type { Answer, Awaited, ErrorAnswer } from '../messages/frames.ts'
+import type { Answer, AwaitedAnswer, ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame, typeOfError } from '../messages/remote-error.ts'
 import { cancelled, halted, repeatedTooLate, retriesUsedUp, timedOut } from './call-errors.ts'
 import { type CallServices, frameOf, type OutgoingCallInit } from './call-init.ts'
 import type { CallIdentity } from './call-numbers.ts'
-import type { Listener } from './exchange.ts'
+import type { AnswerListener } from './exchange.ts'
 import { nameOfCall } from './keys.ts'
 import { isQueuedForRoom, locate, notConnected } from './locate.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from './long-calls.ts'
 import { Outage, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './retries.ts'
 import { noteExists } from './target.ts'
-import type { Waiting } from './waits.ts'
+import type { AwaitedCall } from './waits.ts'
 
 /** An unanswered frame is sent again after this time. It or its answer may have been lost with a stream that looks open. */
 const RESEND_MS = 3000
@@ -81,15 +81,15 @@ const FOR_LOAD = new Set<unknown>(['OVERLOADED', 'MAILBOX_FULL', 'DISK_FULL', 'A
 /** A time that is before all others: something has never happened, or is due at once. */
 const LONG_AGO = Number.NEGATIVE_INFINITY
 
-export type Result = Extract<Answer, { readonly kind: 'result' }>
+export type ResultAnswer = Extract<Answer, { readonly kind: 'result' }>
 
 /** Called once, with the result or with the error. */
-export type OnCallEnd = (result: Result | undefined, error?: unknown) => void
+export type OnCallEnd = (result: ResultAnswer | undefined, error?: unknown) => void
 
-type Address = Pick<ShardEntry, 'epoch' | 'restarts'>
+type ShardTenure = Pick<ShardEntry, 'epoch' | 'restarts'>
 
 /** One attempt: the call at one owner in one epoch. */
-interface Sent extends Address {
+interface SentAttempt extends ShardTenure {
   readonly boot: BootId
   readonly token: string
   /** When the latest frame was put on a stream. `LONG_AGO` if the host does not have the call, so the next frame is due now. */
@@ -111,14 +111,14 @@ interface Sent extends Address {
 }
 
 /** A place in a queue of `Repeats`. */
-interface Turn {
+interface ResendTurn {
   readonly owner: BootId
   readonly isLate: boolean
   /** When the call is sent at the latest. `LONG_AGO` once its turn has come. */
   at: number
 }
 
-export class OutgoingCall implements Waiting, Listener {
+export class OutgoingCall implements AwaitedCall, AnswerListener {
   isLong = false
   /** The actor itself has answered, or has ended, so another attempt would change nothing. */
   isFinal = false
@@ -145,10 +145,10 @@ export class OutgoingCall implements Waiting, Listener {
   #knownOutage: Outage | undefined
   /** Takes the call out of the queue of `UnusedShards`. Defined while the call waits for the first owner of its shard. */
   #stopAwaitingOwner: (() => void) | undefined
-  #turn: Turn | undefined
+  #turn: ResendTurn | undefined
 
   #identity: CallIdentity | undefined
-  #attempt: Sent | undefined
+  #attempt: SentAttempt | undefined
   #attempts = 0
   #lostAttempts = 0
   /** How many hosts were lost while they had the call. The next host is told, because the call may have crashed them. */
@@ -190,7 +190,7 @@ export class OutgoingCall implements Waiting, Listener {
   get seed(): Seed | undefined {
     return this.#identity && { ...this.#seed, id: this.#seed.id || nameOfCall(this.#identity.id) }
   }
-  get awaited(): Awaited | undefined {
+  get awaited(): AwaitedAnswer | undefined {
     if (!this.#attempt?.isDelivered || !this.#identity || this.#answer) return undefined
     return { actor: this.to, at: this.#attempt.boot, id: this.#identity.id, token: this.#attempt.token }
   }
@@ -228,7 +228,7 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   /** Sends one frame, in a new attempt if `isNew`. False if the owner cannot be reached. */
-  #send(shard: Address, owner: BootId, isNew: boolean): boolean {
+  #send(shard: ShardTenure, owner: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers, mesh } = this.#services
     const now = clock.now()
     const isLate = !isNew && Number.isFinite(this.#attempt?.sentAt)
@@ -265,7 +265,7 @@ export class OutgoingCall implements Waiting, Listener {
     return true
   }
 
-  #beginAttempt({ epoch, restarts }: Address, boot: BootId, now: number): Sent {
+  #beginAttempt({ epoch, restarts }: ShardTenure, boot: BootId, now: number): SentAttempt {
     this.#stopListening() // [latest-attempt-counts]
     this.#attempt = {
       boot,
@@ -328,7 +328,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#services.exchange.tell(boot, { kind: 'cancel', token, id: this.#identity.id, actor: this.to })
   }
 
-  #end(result: Result | undefined, error?: unknown): void {
+  #end(result: ResultAnswer | undefined, error?: unknown): void {
     if (this.#isOver) return
     this.#isOver = true
     this.#stopAwaitingOwner?.()
@@ -372,7 +372,7 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   /** Frames to `peer` may have been lost with the old way, so the call is sent again as soon as there is a new way. */
-  wayChanged(peer: PeerId, way: Way): void {
+  wayChanged(peer: PeerId, way: Reachability): void {
     const attempt = this.#attempt
     const isItsHost = attempt !== undefined && peerOfBoot(attempt.boot) === peer
     if (isItsHost) {
@@ -440,7 +440,7 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   /** The shard has an owner. Sends that owner the call or a `poll`, if either is due. */
-  async #deliver(shard: Address, owner: BootId): Promise<void> {
+  async #deliver(shard: ShardTenure, owner: BootId): Promise<void> {
     const { clock, mesh } = this.#services
     const { chain, isOrphan } = this.#init
     const attempt = this.#attempt
@@ -469,7 +469,7 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   /** False after a planned move: a boot that has handed everything over is not `dead`, but gone [planned-move-is-free]. */
-  #wasLost({ boot, restarts, isSentBack, framesThatMayRun }: Sent, shard: Address): boolean {
+  #wasLost({ boot, restarts, isSentBack, framesThatMayRun }: SentAttempt, shard: ShardTenure): boolean {
     if (framesThatMayRun === 0) return false
     if (shard.restarts !== restarts) return true
     return !isSentBack && this.#services.mesh.registry?.boots.get(boot)?.status === 'dead'
@@ -493,7 +493,7 @@ export class OutgoingCall implements Waiting, Listener {
     if ((this.#attempt ?? this.#turn) === undefined && !repeats.holds(owner, this.to)) return now
     if (this.#turn?.owner === owner && this.#turn.isLate === isLate) return this.#turn.at
     // A late call waits only for half of its time: the queue can be longer than that, and the frame may really be lost.
-    const turn: Turn = { owner, isLate, at: isLate ? (now + this.#deadline) / 2 : this.#deadline }
+    const turn: ResendTurn = { owner, isLate, at: isLate ? (now + this.#deadline) / 2 : this.#deadline }
     this.#turn = turn
     const go = (): boolean => {
       if (this.#isOver || this.#turn !== turn) return false
@@ -627,7 +627,7 @@ export class OutgoingCall implements Waiting, Listener {
     )
   }
 
-  #poll(attempt: Sent, now: number): void {
+  #poll(attempt: SentAttempt, now: number): void {
     attempt.pollAt = now + POLL_MS
     if (this.#isAbandoned || this.#identity === undefined) return
     attempt.isPolled = true
@@ -636,7 +636,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#services.exchange.tell(boot, { kind: 'poll', token, id: this.#identity.id, actor: this.to, leftMs })
   }
 
-  #hearRunning(attempt: Sent): void {
+  #hearRunning(attempt: SentAttempt): void {
     if (this.#isAbandoned) return
     attempt.runningAt = this.#services.clock.now()
     this.#knownOutage = undefined
@@ -664,12 +664,12 @@ export class OutgoingCall implements Waiting, Listener {
     return Math.min(now + DEFAULT_TIMEOUT_MS, this.#startedAt + (this.#init.limitMs ?? 0))
   }
 
-  #nextAt(attempt: Sent): number {
+  #nextAt(attempt: SentAttempt): number {
     return Math.min(this.#deadline, this.#resendAt(attempt), attempt.pollAt)
   }
 
   /** When the whole frame is sent again. That does not happen while the host answers each `poll`. */
-  #resendAt({ sentAt, runningAt }: Sent): number {
+  #resendAt({ sentAt, runningAt }: SentAttempt): number {
     if (sentAt === LONG_AGO) return sentAt
     return Math.max(sentAt + Math.max(RESEND_MS, this.#transferMs), runningAt + POLL_MS + RESEND_MS)
   }

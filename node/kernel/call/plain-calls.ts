@@ -11,7 +11,7 @@ import {
   list,
   object,
   optional,
-  type Reader,
+  type ShapeReader,
   text,
   where,
 } from '../../../checkpoint/shapes.ts'
@@ -53,7 +53,7 @@ export const isForCallers = (actor: ActorKey): boolean =>
 const short = text(2000)
 
 /** Reads an object that has no other fields than `fields`. A dead letter is stored as it comes, with any field that it has. */
-const only = (fields: Readonly<Record<string, (value: unknown) => unknown>>): Reader<unknown> => {
+const only = (fields: Readonly<Record<string, (value: unknown) => unknown>>): ShapeReader<unknown> => {
   const read = object<object>(fields)
   const isKnown = (name: string): boolean => Object.hasOwn(fields, name)
   return where(

@@ -11,7 +11,7 @@ import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Presence, PresenceIdentity, Watch } from '../../api/watch.ts'
 import { refuseKey } from './keys.ts'
-import type { Through } from './through.ts'
+import type { OwnerScope } from './through.ts'
 
 /** The operations behind a reference. */
 export interface Invoke {
@@ -38,9 +38,9 @@ export const NOT_METHODS: ReadonlySet<string> = new Set([
 const THROUGH = Symbol('through')
 
 /** The same reference, whose calls, sends and watches start inside `through`. */
-export const madeThrough = (ref: AnyRef, through: Through): AnyRef => Reflect.get(ref, THROUGH)(through)
+export const madeThrough = (ref: AnyRef, through: OwnerScope): AnyRef => Reflect.get(ref, THROUGH)(through)
 
-const passing = (invoke: Invoke, key: ActorKey, through: Through): Invoke => ({
+const passing = (invoke: Invoke, key: ActorKey, through: OwnerScope): Invoke => ({
   ...invoke,
   call: (...call) => through.request(() => invoke.call(...call), key),
   send: (...send) => through.request(() => invoke.send(...send)) as Promise<void>,
@@ -63,7 +63,7 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
       if (name === Symbol.toStringTag) return `actor ${key}`
       if (name === Symbol.toPrimitive) return () => `[actor ${key}]`
       if (name === THROUGH)
-        return (through: Through) => makeRef(referent, passing(invoke, key, through), options)
+        return (through: OwnerScope) => makeRef(referent, passing(invoke, key, through), options)
       if (typeof name === 'symbol') return Reflect.get(target, name)
       if (NOT_METHODS.has(name)) return undefined
       let method = methods.get(name)

@@ -59,7 +59,7 @@ export type RunOutcome =
   /** Nobody can tell which of the run's calls have taken effect. */
   | 'ambiguous'
 
-export interface Rule {
+export interface RepeatRule {
   /** What the actor stores of the call. `error for ID` frees the key. `paused` keeps its number until a caller repeats it. */
   readonly record: 'result' | 'result if changed' | 'error' | 'error for ID' | 'paused' | 'nothing'
   /** To its caller, an `interrupted` call is one without an answer. */
@@ -68,19 +68,19 @@ export interface Rule {
   readonly retry: 'none' | 'new calls' | 'same calls' | 'wait' | 'finish'
 }
 
-const RESULT: Rule = { record: 'result', answer: 'result', retry: 'none' }
-const CHANGE: Rule = { record: 'result if changed', answer: 'result', retry: 'none' }
-const FAIL: Rule = { record: 'nothing', answer: 'error', retry: 'none' }
-const ERROR: Rule = { record: 'error', answer: 'error', retry: 'none' }
-const ANEW: Rule = { record: 'nothing', answer: 'error', retry: 'new calls' }
-const END: Rule = { record: 'error', answer: 'error', retry: 'new calls' }
-const FREE: Rule = { record: 'error for ID', answer: 'error', retry: 'new calls' }
-const LOST: Rule = { record: 'nothing', answer: 'interrupted', retry: 'none' }
-const AGAIN: Rule = { record: 'nothing', answer: 'interrupted', retry: 'same calls' }
-const WAIT: Rule = { record: 'nothing', answer: 'interrupted', retry: 'wait' }
-const FINISH: Rule = { record: 'nothing', answer: 'interrupted', retry: 'finish' }
-const PAUSE: Rule = { record: 'paused', answer: 'interrupted', retry: 'same calls' }
-const KEEP: Rule = { record: 'paused', answer: 'error', retry: 'same calls' }
+const RESULT: RepeatRule = { record: 'result', answer: 'result', retry: 'none' }
+const CHANGE: RepeatRule = { record: 'result if changed', answer: 'result', retry: 'none' }
+const FAIL: RepeatRule = { record: 'nothing', answer: 'error', retry: 'none' }
+const ERROR: RepeatRule = { record: 'error', answer: 'error', retry: 'none' }
+const ANEW: RepeatRule = { record: 'nothing', answer: 'error', retry: 'new calls' }
+const END: RepeatRule = { record: 'error', answer: 'error', retry: 'new calls' }
+const FREE: RepeatRule = { record: 'error for ID', answer: 'error', retry: 'new calls' }
+const LOST: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'none' }
+const AGAIN: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'same calls' }
+const WAIT: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'wait' }
+const FINISH: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'finish' }
+const PAUSE: RepeatRule = { record: 'paused', answer: 'interrupted', retry: 'same calls' }
+const KEEP: RepeatRule = { record: 'paused', answer: 'error', retry: 'same calls' }
 const _ = undefined
 
 export const OUTCOMES: readonly RunOutcome[] = [
@@ -97,7 +97,7 @@ export const OUTCOMES: readonly RunOutcome[] = [
 ]
 
 // biome-ignore format: a table
-export const RULES: Readonly<Record<CallKind, readonly (Rule | undefined)[]>> = {
+export const RULES: Readonly<Record<CallKind, readonly (RepeatRule | undefined)[]>> = {
   //                   returned   threw      unheard    refused    unanswered outage     gave up    aborted    overran    ambiguous
   plain:              [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LOST,      LOST,      LOST,      _,         FAIL],
   patient:            [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      WAIT,      LOST,      LOST,      _,         FAIL],
@@ -110,7 +110,7 @@ export const RULES: Readonly<Record<CallKind, readonly (Rule | undefined)[]>> = 
   session:            [RESULT,    ERROR,     ERROR,     ERROR,     ERROR,     ERROR,     ERROR,     PAUSE,     PAUSE,     ERROR],
 }
 
-export function ruleFor(kind: CallKind, outcome: RunOutcome): Rule {
+export function ruleFor(kind: CallKind, outcome: RunOutcome): RepeatRule {
   const rule = RULES[kind][OUTCOMES.indexOf(outcome)]
   invariant(rule !== undefined, 'each kind of call ends only in the ways that its row has')
   return rule

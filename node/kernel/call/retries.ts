@@ -8,7 +8,7 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, Pace } from '../../ports/timing.ts'
 import { unavailable } from './call-errors.ts'
-import { Recent } from './cancellation.ts'
+import { BoundedMap } from './cancellation.ts'
 import type { Target } from './target.ts'
 
 const PER_TURN = 100
@@ -18,7 +18,7 @@ const MISSING_PAUSE_MS = 25
 const LATE_PAUSE_MS = 1000
 
 /** A call that waits for its turn. */
-interface Waiting {
+interface QueuedRepeat {
   /** From {@link Repeats.nextOrder}. */
   readonly order: number
   /** Called when the turn has come. Returns false if the call does not need the turn any more. */
@@ -26,11 +26,11 @@ interface Waiting {
 }
 
 /** Each host has its own queues, so that a slow host holds up no calls to others. */
-interface Queues {
+interface RepeatQueues {
   readonly late: Pace
   readonly missing: Pace
   /** Missing calls of one actor share a turn, so they keep their order. */
-  readonly actors: Map<ActorKey, Waiting[]>
+  readonly actors: Map<ActorKey, QueuedRepeat[]>
 }
 
 /**
@@ -40,7 +40,7 @@ interface Queues {
  */
 export class Repeats {
   readonly #clock: Clock
-  readonly #hosts = new Map<BootId, Queues>()
+  readonly #hosts = new Map<BootId, RepeatQueues>()
   #calls = 0
 
   constructor(clock: Clock) {
@@ -58,7 +58,7 @@ export class Repeats {
   }
 
   /** `isLate`: the call was sent to `host` before, and its answer is overdue. Otherwise the call is *missing* at that host. */
-  add(host: BootId, actor: ActorKey, isLate: boolean, call: Waiting): void {
+  add(host: BootId, actor: ActorKey, isLate: boolean, call: QueuedRepeat): void {
     const { late, missing, actors } = this.#queuesOf(host)
     if (isLate) return late.add(call.go)
     if (actors.get(actor)?.push(call) !== undefined) return
@@ -75,13 +75,17 @@ export class Repeats {
     for (const { late, missing } of this.#hosts.values()) for (const pace of [late, missing]) pace.stop()
   }
 
-  #queuesOf(host: BootId): Queues {
+  #queuesOf(host: BootId): RepeatQueues {
     const known = this.#hosts.get(host)
     if (known !== undefined) return known
     for (const [boot, { late, missing }] of this.#hosts)
       if (late.isIdle && missing.isIdle) this.#hosts.delete(boot)
     const pace = (pauseMs: number): Pace => new Pace(this.#clock, PER_TURN, pauseMs)
-    const queues: Queues = { late: pace(LATE_PAUSE_MS), missing: pace(MISSING_PAUSE_MS), actors: new Map() }
+    const queues: RepeatQueues = {
+      late: pace(LATE_PAUSE_MS),
+      missing: pace(MISSING_PAUSE_MS),
+      actors: new Map(),
+    }
     this.#hosts.set(host, queues)
     return queues
   }
@@ -136,7 +140,7 @@ export class Outage {
 
 const MOST_KNOWN = 1000
 
-type Call = { readonly target: Target; readonly method: string; readonly args: Uint8Array }
+type CallSignature = { readonly target: Target; readonly method: string; readonly args: Uint8Array }
 
 interface GivenUp {
   readonly argsDigest: string
@@ -144,7 +148,7 @@ interface GivenUp {
   readonly host: BootId
 }
 
-const nameOf = ({ target, method }: Call): string => `${target.key}.${method}`
+const nameOf = ({ target, method }: CallSignature): string => `${target.key}.${method}`
 
 /**
  * Remembers the calls that their callers gave up. Such a call may have crashed its host, and would crash the next host if the app
@@ -153,26 +157,26 @@ const nameOf = ({ target, method }: Call): string => `${target.key}.${method}`
 export class Unanswered {
   readonly #mesh: MeshHandle
   /** By actor and method: the last call that was given up. */
-  readonly #calls = new Recent<GivenUp>(MOST_KNOWN)
+  readonly #calls = new BoundedMap<GivenUp>(MOST_KNOWN)
 
   constructor(mesh: MeshHandle) {
     this.#mesh = mesh
   }
 
   /** 1 if an equal call was given up at a host that is no longer live, else 0. */
-  lostWith(call: Call): number {
+  lostWith(call: CallSignature): number {
     const host = this.#find(call)?.host
     return host === undefined || this.#mesh.registry?.boots.get(host)?.status === 'live' ? 0 : 1
   }
 
   /** `host`: where the call was when its caller gave it up. Undefined if the call was answered, or never sent. */
-  ended(call: Call, host: BootId | undefined): void {
+  ended(call: CallSignature, host: BootId | undefined): void {
     if (host !== undefined) this.#calls.add(nameOf(call), { argsDigest: digestOf(call.args), host })
     else if (this.#find(call) !== undefined) this.#calls.delete(nameOf(call))
   }
 
   /** Runs twice for every call, so it hashes the arguments only if a call of the same method was given up. */
-  #find(call: Call): GivenUp | undefined {
+  #find(call: CallSignature): GivenUp | undefined {
     const known = this.#calls.size === 0 ? undefined : this.#calls.get(nameOf(call))
     return known !== undefined && known.argsDigest === digestOf(call.args) ? known : undefined
   }

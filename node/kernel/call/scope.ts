@@ -16,7 +16,7 @@ import type { AnyRef } from '../../api/actor.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
 import {
   type AlarmsView,
-  type Origin,
+  type CodeOrigin,
   type RunningCall,
   runAs,
   running,
@@ -27,7 +27,7 @@ import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
 import type { Answer } from '../messages/frames.ts'
-import type { Attempt } from '../messages/transaction-frames.ts'
+import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Cancellation } from './cancellation.ts'
@@ -118,7 +118,7 @@ export interface Supervisor {
 /** A call as a part of a transaction. */
 export interface JoinedCall {
   readonly identity: CallIdentity
-  readonly transaction: Attempt
+  readonly transaction: TransactionAttempt
   readonly seed: Seed
   /** Call it when the call has ended, with the host's answer, if any. May return an error that replaces the outcome. */
   readonly ended: (answer: Answer | undefined, error?: unknown) => unknown
@@ -158,9 +158,9 @@ export const lateCall = (): StateError =>
     'this request comes from a transaction whose code has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send. Afterwards, take new references from the node or from this.context',
   )
 
-type Outbox = Pick<TaskQueueView, 'send'>
+type SendSink = Pick<TaskQueueView, 'send'>
 
-interface Lease {
+interface ScopeLease {
   readonly deadline: number
 }
 
@@ -168,7 +168,7 @@ export interface CallScopeInit {
   readonly transaction?: InTransaction | undefined
   readonly interceptor?: CallInterceptor | undefined
   /** Takes the sends of code that has no actor, and thus no task queue. */
-  readonly outbox?: Outbox | undefined
+  readonly outbox?: SendSink | undefined
   /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
   readonly calls?: NestedCalls | undefined
   /** The source of the code's IDs and time. A function, because most methods never need their seed. */
@@ -182,7 +182,7 @@ export interface CallScopeInit {
   /** When the caller stops waiting, on the clock of this peer. */
   readonly deadline: number
   /** Its deadline moves beyond `deadline` whenever the caller renews the call's lease (long-calls.ts). */
-  readonly lease?: Lease | undefined
+  readonly lease?: ScopeLease | undefined
   /** A caller has set a `timeoutMs` for this call, or for a call above it. */
   readonly isTimed?: boolean | undefined
   readonly cancellation: Cancellation
@@ -230,7 +230,7 @@ export class CallScope implements RunningCall {
   readonly isOver: (() => boolean) | undefined
   readonly waits: Waits | undefined
   readonly strayed: Strayed | undefined
-  readonly origin: Origin | undefined
+  readonly origin: CodeOrigin | undefined
   readonly #init: CallScopeInit
   /** The output gate, from the method's first call to another actor until its next checkpoint. */
   #passed: Promise<void> | undefined
@@ -241,7 +241,7 @@ export class CallScope implements RunningCall {
   /** The method has made a writing call, or changed its task queue, since its last checkpoint. */
   #hasActed = false
 
-  constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: Origin) {
+  constructor(init: CallScopeInit, owner: object, draft?: CallState, strayed?: Strayed, origin?: CodeOrigin) {
     this.#init = init
     this.owner = owner
     this.draft = draft
@@ -307,7 +307,7 @@ export class CallScope implements RunningCall {
   }
 
   /** Makes a send. Code that cannot await a refusal fails instead, or the send would be lost silently. */
-  sending<T>(send: (outbox: Outbox) => T): T | undefined {
+  sending<T>(send: (outbox: SendSink) => T): T | undefined {
     try {
       return send(this.#init.outbox ?? this.changing('send'))
     } catch (error) {

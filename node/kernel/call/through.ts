@@ -13,15 +13,15 @@ import type { IndexRef } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 
 /** Runs the start of a request in the scope of its owner. `awaited`: the actor whose answer a call or a watch needs. */
-export type Enter = <T>(start: () => T, awaited?: ActorKey) => T
+export type EnterScope = <T>(start: () => T, awaited?: ActorKey) => T
 
-export interface Through {
+export interface OwnerScope {
   /** For operations that return a promise. An error of `start` becomes a rejection. */
   readonly request: (start: () => Promise<unknown>, awaited?: ActorKey) => Promise<unknown>
-  readonly watch: Enter
+  readonly watch: EnterScope
 }
 
-export const through = (enter: Enter): Through => ({
+export const through = (enter: EnterScope): OwnerScope => ({
   request(start, awaited) {
     try {
       return enter(start, awaited)
@@ -43,13 +43,13 @@ export function methodsThrough<T, Name extends keyof T>(
   return Object.fromEntries(names.map((name) => [name, method.bind(undefined, name)])) as Pick<T, Name>
 }
 
-export const indexThrough = (index: IndexRef, way: Through): IndexRef => ({
+export const indexThrough = (index: IndexRef, way: OwnerScope): IndexRef => ({
   ...methodsThrough(index, ['page', 'get', 'count', 'counts', 'status'], way.request),
   ...methodsThrough(index, ['watch', 'watchCount', 'watchCounts'], way.watch),
   with: (options) => indexThrough(index.with(options), way),
 })
 
-export const kvThrough = (kv: KeyValueStore, way: Through): KeyValueStore => ({
+export const kvThrough = (kv: KeyValueStore, way: OwnerScope): KeyValueStore => ({
   ...methodsThrough(kv, ['get', 'put', 'compareAndSet', 'delete', 'keys'], way.request),
   ...methodsThrough(kv, ['watch'], way.watch),
 })

@@ -4,14 +4,14 @@
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff } from '../../ports/timing.ts'
-import type { Awaited } from '../messages/frames.ts'
+import type { AwaitedAnswer } from '../messages/frames.ts'
 
 /** A call for which a run waits. */
-export interface Waiting {
+export interface AwaitedCall {
   /** The actor that was called. */
   readonly to: ActorKey
   /** Undefined while the call is on no host, or its answer has arrived: then its caller can continue by itself. */
-  readonly awaited: Awaited | undefined
+  readonly awaited: AwaitedAnswer | undefined
   /** The host has said that the call is a computation, or waits behind one [only-computations-run-long]. */
   readonly isLong?: boolean
 }
@@ -37,7 +37,7 @@ export class Waits {
   readonly #clock: Clock
   readonly #look: LookForCycle
   /** The open calls, each with the time from which it counts as awaited. Made on demand, because most methods call nobody. */
-  #calls: Map<Waiting, number> | undefined
+  #calls: Map<AwaitedCall, number> | undefined
   #made = 0
   /** How many waits in `leaving` are open. */
   #leaving = 0
@@ -60,7 +60,7 @@ export class Waits {
   }
 
   /** The calls for which the run waits. Undefined if something else could let the run continue. */
-  get calls(): readonly Awaited[] | undefined {
+  get calls(): readonly AwaitedAnswer[] | undefined {
     if (this.#leaving > 0) return undefined
     const awaited = [...(this.#calls ?? [])].map(([call, from]) =>
       from > this.#clock.now() ? undefined : call.awaited,
@@ -89,7 +89,7 @@ export class Waits {
   }
 
   /** `isLikely`: the call leads back to an actor that waits for this run. Returns the function that ends the wait. */
-  add(call: Waiting, isLikely: boolean): () => void {
+  add(call: AwaitedCall, isLikely: boolean): () => void {
     this.#made++
     this.#calls ??= new Map()
     const graceMs = call.to === this.actor ? OWN_CALL_MS : 0

@@ -5,7 +5,7 @@
 // - [bounded-calls-in-flight] At most `WINDOW_BYTES` of calls are under way. A call that has had no answer for a second does not
 //   count any more, so calls that hang or take long hold up no others for longer than that.
 // - [window-keeps-order] The calls to one actor leave in their order, and actors take turns.
-// - [window-sheds-load] If the wait gets too long, new calls are refused. `Patience` decides that, here and at a host.
+// - [window-sheds-load] If the wait gets too long, new calls are refused. `QueuePatience` decides that, here and at a host.
 // - [admit-whole-burst] A burst gets in whole: none is refused until an earlier call has waited for a fifth of the new call's time.
 // - [short-queue-under-overload] After the first refusal the queue is kept short, until nothing was refused for `CALM_MS`. So the
 //   queue is gone soon after the overload.
@@ -23,30 +23,30 @@ const WINDOW_BYTES = 8 * 1024 * 1024
 const PERIOD_MS = 500
 
 /** Sends a call. `ended` must be called once, when the call is over. */
-export type Leave = (ended: () => void) => void
+export type SendCall = (ended: () => void) => void
 
 type Limits = { readonly signal: AbortSignal | undefined; readonly timeoutMs: number }
 
-interface Waiting {
+interface WindowWaiter {
   readonly since: number
   readonly weight: number
   /** Undefined once the call is sent. */
-  leave: Leave | undefined
+  leave: SendCall | undefined
 }
 
 /** The waiting calls to one actor. */
-interface Line {
+interface ActorCallQueue {
   readonly actor: ActorKey
-  readonly calls: Fifo<Waiting>
+  readonly calls: Fifo<WindowWaiter>
   /** When the line last had a turn, or got its first call. */
   since: number
 }
 
 export class CallWindow {
   readonly #clock: Clock
-  readonly #patience = new Patience()
-  readonly #lines = new Map<ActorKey, Line>()
-  readonly #turns = new Fifo<Line>()
+  readonly #patience = new QueuePatience()
+  readonly #lines = new Map<ActorKey, ActorCallQueue>()
+  readonly #turns = new Fifo<ActorCallQueue>()
   /** The weights of the unanswered calls that were sent in the current period, and in the period before. */
   #current = { since: Number.NEGATIVE_INFINITY, bytes: 0 }
   #before = { bytes: 0 }
@@ -72,9 +72,9 @@ export class CallWindow {
   }
 
   /** Calls `leave` at once if there is room. Otherwise queues the call, and returns a function that lets it leave out of turn. */
-  enter(actor: ActorKey, weight: number, leave: Leave): (() => void) | undefined {
+  enter(actor: ActorKey, weight: number, leave: SendCall): (() => void) | undefined {
     if (this.#turns.size === 0 && this.#hasRoom()) return void leave(this.#count(weight))
-    const call: Waiting = { since: this.#clock.now(), weight, leave }
+    const call: WindowWaiter = { since: this.#clock.now(), weight, leave }
     const line = this.#lines.get(actor) ?? { actor, calls: new Fifo(), since: call.since }
     if (line.calls.size === 0) {
       this.#lines.set(actor, line)
@@ -87,7 +87,7 @@ export class CallWindow {
   }
 
   /** Like `enter`. A waiting call that is aborted, or runs out of time, leaves out of turn, and then fails as usual. */
-  enterWithin(actor: ActorKey, weight: number, leave: Leave, { signal, timeoutMs }: Limits): void {
+  enterWithin(actor: ActorKey, weight: number, leave: SendCall, { signal, timeoutMs }: Limits): void {
     let stopWatching: (() => void) | undefined
     const leaveNow = this.enter(actor, weight, (ended) => {
       stopWatching?.()
@@ -129,7 +129,7 @@ export class CallWindow {
     }
   }
 
-  #release(call: Waiting): void {
+  #release(call: WindowWaiter): void {
     const { leave } = call
     if (leave === undefined) return
     call.leave = undefined
@@ -175,7 +175,7 @@ const CALM_MS = 10_000
  * Decides when a queue is too long. A queue absorbs a burst, but under lasting overload it only makes every call late, until all
  * calls run for callers that have given up. So the measure is how long calls wait, as in CoDel (RFC 8289), and not their number.
  */
-export class Patience {
+export class QueuePatience {
   #refusedAt = Number.NEGATIVE_INFINITY
 
   /** Whether to refuse a call that has `leftMs`, if the first in the queue has waited for `waitedMs`. */

@@ -21,7 +21,7 @@ import {
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { must } from '../../../mesh/invariant.ts'
 
-type Members = Readonly<Record<string, unknown>>
+type ObjectMembers = Readonly<Record<string, unknown>>
 
 export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 
@@ -105,7 +105,7 @@ const keysOf = (table: object): unknown[] =>
 
 /** The value under a key of an object, Map or Set. */
 export const memberOf = (table: object, key: unknown): unknown =>
-  table instanceof Map ? table.get(key) : table instanceof Set || (table as Members)[key as string]
+  table instanceof Map ? table.get(key) : table instanceof Set || (table as ObjectMembers)[key as string]
 
 /** For objects, Maps and Sets. Keys that are still in order stay; the others are removed, and added again at the end. */
 function ofTables(before: object, after: object): Patch | undefined {
@@ -220,8 +220,8 @@ function indexesOfObjects(list: readonly unknown[]): Map<unknown, number> {
 function areAlike(one: unknown, other: unknown): boolean {
   if (!isObject(one) || !isObject(other) || ArrayBuffer.isView(one)) return Object.is(one, other)
   for (const key in one) {
-    const member = (one as Members)[key]
-    if (!isObject(member) && !Object.is(member, (other as Members)[key])) return false
+    const member = (one as ObjectMembers)[key]
+    if (!isObject(member) && !Object.is(member, (other as ObjectMembers)[key])) return false
   }
   return true
 }

@@ -8,33 +8,33 @@ import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { difference, isObject, listPatch } from './diff.ts'
 import {
+  DraftPart,
   LIST_TARGET,
   PART,
-  Part,
   partOf,
   patchOf,
   plain,
   REFUSING_TRAPS,
   type ToPlain,
 } from './draft-part.ts'
-import { inherited, type Key, readOnly, setOn } from './inherited.ts'
+import { inherited, type PropertyName, readOnly, setOn } from './inherited.ts'
 
-interface Range {
+interface ListSlice {
   readonly from: number
   readonly length: number
 }
-type Piece = Range | unknown[]
+type ListPiece = ListSlice | unknown[]
 
 /** Each access walks through the pieces, so beyond this number they are joined into one. */
 const MOST_PIECES = 64
 /** A call that writes more items than this plus a quarter of the list has probably only moved them, as `sort` does. */
 const FEW_PLACES = 8
 
-export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<object> {
+export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHandler<object> {
   readonly view: object = new Proxy(LIST_TARGET, this)
   #length = this.stored.length
   /** Undefined until the call inserts or removes an item: the list is then one range, the whole of `stored`. */
-  #pieces: Piece[] | undefined
+  #pieces: ListPiece[] | undefined
   /** By index in `stored`: the views that the method has got, and the values that it has assigned. */
   readonly #items: unknown[] = []
   #itemsWritten = 0
@@ -53,7 +53,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
   }
 
   /** The piece that contains `index`, and the offset in that piece. */
-  #find(index: number): readonly [Piece, number] {
+  #find(index: number): readonly [ListPiece, number] {
     if (this.#pieces === undefined) return [{ from: 0, length: this.#length }, index]
     let rest = index
     for (const piece of this.#pieces) {
@@ -181,14 +181,14 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return ([] as unknown[]).concat(...parts)
   }
 
-  get(_: object, key: Key, receiver: unknown): unknown {
+  get(_: object, key: PropertyName, receiver: unknown): unknown {
     if (key === PART) return receiver === this.view ? this : undefined
     if (key === 'length') return this.length
     if (typeof key === 'string' && isIndex(key)) return this.read(Number(key))
     return METHODS.get(key) ?? inherited(Array.prototype, key)
   }
 
-  set(_: object, key: Key, value: unknown, receiver: unknown): boolean {
+  set(_: object, key: PropertyName, value: unknown, receiver: unknown): boolean {
     if (receiver !== this.view) return setOn(receiver, key, value)
     if (key === 'length') this.#resize(lengthOf(Number(value)))
     else if (typeof key === 'string' && isIndex(key)) this.#write(Number(key), value)
@@ -196,23 +196,23 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return true
   }
 
-  has(_: object, key: Key): boolean {
+  has(_: object, key: PropertyName): boolean {
     return typeof key === 'string' && isIndex(key) ? this.holds(Number(key)) : key in Array.prototype
   }
 
-  deleteProperty(_: object, key: Key): boolean {
+  deleteProperty(_: object, key: PropertyName): boolean {
     if (typeof key === 'string' && isIndex(key) && this.holds(Number(key)))
       this.replace(Number(key), 1, new Array(1))
     return key !== 'length'
   }
 
-  ownKeys(): Key[] {
+  ownKeys(): PropertyName[] {
     this.checkOpen()
     this.noteKeys()
     return Reflect.ownKeys(this.isTouched ? this.toPlain(() => 0) : this.stored)
   }
 
-  getOwnPropertyDescriptor(_: object, key: Key): PropertyDescriptor | undefined {
+  getOwnPropertyDescriptor(_: object, key: PropertyName): PropertyDescriptor | undefined {
     if (key === 'length')
       return { value: this.length, writable: true, enumerable: false, configurable: false }
     // Without an own `constructor`, Node.js compares the inherited wrapper with `Array`, and finds the view unequal to any array.
@@ -223,11 +223,11 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
 }
 Object.assign(ListPart.prototype, REFUSING_TRAPS)
 
-const isInRange = (piece: Piece, index: number): boolean =>
+const isInRange = (piece: ListPiece, index: number): boolean =>
   !Array.isArray(piece) && index >= piece.from && index < piece.from + piece.length
 
 /** Splits the piece that contains `index`, so that a piece begins at `index`. Returns that piece's position in `pieces`. */
-function cutAt(pieces: Piece[], index: number): number {
+function cutAt(pieces: ListPiece[], index: number): number {
   let rest = index
   for (const [number, piece] of pieces.entries()) {
     if (rest === 0) return number
@@ -304,7 +304,7 @@ function search(list: ListPart, args: unknown[], name: 'indexOf' | 'lastIndexOf'
  * The engine's array methods would work on a view, but item by item through the proxy's traps: `shift` would move every item, and
  * reading would take several times as long.
  */
-const FAST_METHODS: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> = {
+const FAST_METHODS: Readonly<Record<PropertyName, (list: ListPart, args: unknown[]) => unknown>> = {
   splice,
   push(list, items) {
     list.replace(list.length, 0, items)
@@ -363,7 +363,7 @@ const FAST_METHODS: Readonly<Record<Key, (list: ListPart, args: unknown[]) => un
   },
 }
 
-const METHODS = new Map<Key, unknown>(
+const METHODS = new Map<PropertyName, unknown>(
   Reflect.ownKeys(FAST_METHODS).map((key) => {
     const fast = must(FAST_METHODS[key], 'a listed method')
     const method = readOnly(function (this: unknown, ...args: unknown[]): unknown {

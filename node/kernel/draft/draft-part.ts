@@ -9,23 +9,23 @@ import { isPlain, type Patch, shallowCopy } from '../../../checkpoint/records/pa
 import { must } from '../../../mesh/invariant.ts'
 import { StateError } from '../../api/errors.ts'
 import { difference, isObject, pathTo } from './diff.ts'
-import type { Footprint, Place } from './footprint.ts'
+import type { Footprint, FootprintNode } from './footprint.ts'
 import type { Shield } from './inherited.ts'
 
 /** The property through which a view returns its part. */
 export const PART = Symbol('part')
 
-export const partOf = (value: unknown): Part | undefined =>
-  isObject(value) ? (value as { readonly [PART]?: Part })[PART] : undefined
+export const partOf = (value: unknown): DraftPart | undefined =>
+  isObject(value) ? (value as { readonly [PART]?: DraftPart })[PART] : undefined
 
 /** The draft, as its parts see it. */
-export interface Whole {
+export interface DraftContext {
   readonly isOver: boolean
   /** The read set. Undefined unless the call is a tracked read. */
   readonly reads: Footprint | undefined
   readonly shield: Shield
   /** Returns what the method gets in place of a stored object: a view, or a copy of a Date or of binary data. */
-  see(stored: object, parent: Part, key: unknown): unknown
+  see(stored: object, parent: DraftPart, key: unknown): unknown
   /** If a module sets it, gets each value that the code puts into the state, and returns the value to put there instead. */
   readonly adopt: ((value: unknown) => unknown) | undefined
   /** Reports a `delete` on a stored object, so that `UnknownFields` does not keep the field. */
@@ -37,18 +37,18 @@ export interface Whole {
 /** Returns the value with plain data in place of its views. */
 export type ToPlain = (value: unknown) => unknown
 
-export abstract class Part<Stored extends object = object> {
+export abstract class DraftPart<Stored extends object = object> {
   readonly stored: Stored
-  protected readonly whole: Whole
-  readonly parent: Part | undefined
+  protected readonly whole: DraftContext
+  readonly parent: DraftPart | undefined
   readonly #key: unknown
   /** This container's node in the read set. Undefined unless the call is a tracked read. */
-  readonly #place: Place | undefined
+  readonly #place: FootprintNode | undefined
   /** The stored keys whose values were assigned, or changed inside. Undefined while nothing at all has changed. */
   protected touched: Set<unknown> | undefined
   abstract readonly view: object
 
-  constructor(stored: Stored, whole: Whole, parent: Part | undefined, key: unknown) {
+  constructor(stored: Stored, whole: DraftContext, parent: DraftPart | undefined, key: unknown) {
     this.stored = stored
     this.whole = whole
     this.parent = parent
@@ -68,13 +68,15 @@ export abstract class Part<Stored extends object = object> {
   }
 
   noteWhole(): void {
-    if (this.whole.reads !== undefined) Part.#exactPlace(this, this.whole.reads).isWhole = true
+    if (this.whole.reads !== undefined) DraftPart.#exactPlace(this, this.whole.reads).isWhole = true
   }
 
   /** Gives this part and its ancestors named nodes. Marking `items[*]` as read in whole would also cover all of its siblings. */
-  static #exactPlace(part: Part, reads: Footprint): Place {
+  static #exactPlace(part: DraftPart, reads: Footprint): FootprintNode {
     const { parent } = part
-    return parent === undefined ? reads.state : reads.at(Part.#exactPlace(parent, reads), part.#key, true)
+    return parent === undefined
+      ? reads.state
+      : reads.at(DraftPart.#exactPlace(parent, reads), part.#key, true)
   }
 
   /** Where the call found the container, such as `state.rows[3]`. For error messages. */
@@ -118,15 +120,15 @@ export function patchOf(stored: unknown, present: unknown): Patch | undefined {
 }
 
 /** Replaces the views in a value by plain data. The result shares unchanged containers with the state, so never change it. */
-export const plain: ToPlain = (value) => (isObject(value) ? new Unviewing(false).value(value) : value)
+export const plain: ToPlain = (value) => (isObject(value) ? new ViewUnwrapper(false).value(value) : value)
 
 /** Like {@link plain}, but also copies what the method has made. So the result cannot change while its `StateCopy` is held. */
-export const lasting: ToPlain = (value) => new Unviewing(true).value(value)
+export const lasting: ToPlain = (value) => new ViewUnwrapper(true).value(value)
 
 /** Memoising costs more than a second visit, so it begins only after this many containers, when sharing has blown a value up. */
 const MEMOISE_AFTER = 1_000_000
 
-class Unviewing {
+class ViewUnwrapper {
   readonly #ancestors: object[] = []
   #containers = 0
   /** The results for the containers after the first {@link MEMOISE_AFTER}. */
@@ -206,17 +208,17 @@ export const RECORD_TARGET: object = {
 export const LIST_TARGET: object = Object.assign([], RECORD_TARGET)
 
 /** A part whose view is a proxy, with the part as its handler. */
-type Trapping = Part & Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
+type ProxyPart = DraftPart & Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
 
 /** Proxy traps that refuse what cannot be stored: freezing, prototypes and accessors. */
 export const REFUSING_TRAPS = {
-  preventExtensions(this: Trapping): never {
+  preventExtensions(this: ProxyPart): never {
     return refuse(this, 'be frozen or sealed')
   },
-  setPrototypeOf(this: Trapping): never {
+  setPrototypeOf(this: ProxyPart): never {
     return refuse(this, 'get another prototype')
   },
-  defineProperty(this: Trapping, target: object, key: string | symbol, wanted: PropertyDescriptor): boolean {
+  defineProperty(this: ProxyPart, target: object, key: string | symbol, wanted: PropertyDescriptor): boolean {
     const had = this.getOwnPropertyDescriptor(target, key)
     const { value, writable, enumerable, configurable } = { ...had, ...wanted }
     const isOrdinary =
@@ -227,7 +229,7 @@ export const REFUSING_TRAPS = {
   },
 }
 
-function refuse({ path }: Part, what: string): never {
+function refuse({ path }: DraftPart, what: string): never {
   throw new StateError(
     `${path} cannot ${what}, because the state is plain data. Do that with a copy: snapshot(value) from actor-mesh`,
   )

@@ -10,20 +10,20 @@ import { invariant } from '../../../mesh/invariant.ts'
 import { StateError } from '../../api/errors.ts'
 import { crowded, difference, isObject, memberOf, pathTo } from './diff.ts'
 import {
+  DraftPart,
   inspectView,
   PART,
-  Part,
   patchOf,
   plain,
   RECORD_TARGET,
   REFUSING_TRAPS,
   type ToPlain,
 } from './draft-part.ts'
-import { inherited, type Key, readOnly, setOn, USE_A_MAP } from './inherited.ts'
+import { inherited, type PropertyName, readOnly, setOn, USE_A_MAP } from './inherited.ts'
 
-type Members = Record<Key, unknown>
+type RecordMembers = Record<PropertyName, unknown>
 
-abstract class TablePart<Stored extends object> extends Part<Stored> {
+abstract class TablePart<Stored extends object> extends DraftPart<Stored> {
   /** Members that need no `Shield`: views and copies of stored members, and new binary data. Made on demand, like the rest. */
   protected unshielded: Map<unknown, unknown> | undefined
   /** The values that the method has assigned to keys of `stored`. */
@@ -110,24 +110,24 @@ abstract class TablePart<Stored extends object> extends Part<Stored> {
   }
 }
 
-export class RecordPart extends TablePart<Members> implements ProxyHandler<object> {
+export class ObjectPart extends TablePart<RecordMembers> implements ProxyHandler<object> {
   readonly view: object = new Proxy(RECORD_TARGET, this)
   /** The last key under which the method has read an inherited member, such as `toString`. */
-  #inherited: Key | undefined
+  #inherited: PropertyName | undefined
 
   protected isStored(key: unknown): boolean {
-    return Object.hasOwn(this.stored, key as Key)
+    return Object.hasOwn(this.stored, key as PropertyName)
   }
 
   toPlain(member: ToPlain): object {
     const copy = shallowCopy(this.stored)
-    for (const key of this.removed ?? []) delete copy[key as Key]
+    for (const key of this.removed ?? []) delete copy[key as PropertyName]
     for (const key of [...this.changed, ...(this.added?.keys() ?? [])])
-      copy[key as Key] = member(this.read(key))
+      copy[key as PropertyName] = member(this.read(key))
     return copy
   }
 
-  get(_: object, key: Key, receiver: unknown): unknown {
+  get(_: object, key: PropertyName, receiver: unknown): unknown {
     if (key === PART) return receiver === this.view ? this : undefined
     this.checkOpen()
     const known = this.unshielded?.get(key) // Checked first, to keep `this.state.weights[i]` fast in a loop.
@@ -142,7 +142,7 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     return member
   }
 
-  set(_: object, key: Key, value: unknown, receiver: unknown): boolean {
+  set(_: object, key: PropertyName, value: unknown, receiver: unknown): boolean {
     if (receiver !== this.view) return setOn(receiver, key, value)
     if (typeof key === 'symbol' || key === '__proto__')
       throw new UnserialisableValue(this.path, `an object with a key ${String(key)}`)
@@ -155,11 +155,11 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     return true
   }
 
-  has(_: object, key: Key): boolean {
+  has(_: object, key: PropertyName): boolean {
     return this.holds(key) || inherited(this.getPrototypeOf(), key) !== undefined
   }
 
-  deleteProperty(_: object, key: Key): boolean {
+  deleteProperty(_: object, key: PropertyName): boolean {
     if (this.remove(key)) this.whole.noteDeleted(this.stored, key)
     return true
   }
@@ -171,7 +171,7 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     return Object.keys((this.removed ?? this.added) ? this.toPlain(() => 0) : this.stored)
   }
 
-  getOwnPropertyDescriptor(_: object, key: Key): PropertyDescriptor | undefined {
+  getOwnPropertyDescriptor(_: object, key: PropertyName): PropertyDescriptor | undefined {
     if (!this.holds(key)) return undefined
     return { value: this.read(key), writable: true, enumerable: true, configurable: true }
   }
@@ -180,7 +180,7 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     return Object.getPrototypeOf(this.stored)
   }
 }
-Object.assign(RecordPart.prototype, REFUSING_TRAPS)
+Object.assign(ObjectPart.prototype, REFUSING_TRAPS)
 
 /**
  * The view is a real Map or Set with overridden methods, because libraries ask the engine what a value is, and a proxy is
@@ -323,32 +323,36 @@ export class CollectionPart extends TablePart<Collection> {
   }
 }
 
-interface View {
+interface CollectionView {
   readonly [PART]: CollectionPart
 }
-type MapView = View & Map<unknown, unknown>
+type MapView = CollectionView & Map<unknown, unknown>
 
 const SHARED = {
   [inspect.custom]: inspectView,
-  has(this: View, key: unknown): boolean {
+  has(this: CollectionView, key: unknown): boolean {
     return this[PART].holds(this[PART].storedKey(key))
   },
-  delete(this: View, key: unknown): boolean {
+  delete(this: CollectionView, key: unknown): boolean {
     return this[PART].remove(this[PART].storedKey(key))
   },
-  clear(this: View): void {
+  clear(this: CollectionView): void {
     this[PART].clear()
   },
-  keys(this: View) {
+  keys(this: CollectionView) {
     return this[PART].iterate((key) => key, false)
   },
-  values(this: View) {
+  values(this: CollectionView) {
     return this[PART].iterate((_, value) => value)
   },
-  entries(this: View) {
+  entries(this: CollectionView) {
     return this[PART].iterate((key, value) => [key, value])
   },
-  forEach(this: View, visit: (value: unknown, key: unknown, all: View) => void, self?: unknown): void {
+  forEach(
+    this: CollectionView,
+    visit: (value: unknown, key: unknown, all: CollectionView) => void,
+    self?: unknown,
+  ): void {
     for (const _ of this[PART].iterate((key, value) => visit.call(self, value, key, this)));
   },
 }
@@ -356,11 +360,11 @@ const SHARED = {
 const MAP_MEMBERS = membersFor(Map.prototype, {
   ...SHARED,
   [Symbol.iterator]: SHARED.entries,
-  get(this: View, key: unknown): unknown {
+  get(this: CollectionView, key: unknown): unknown {
     const stored = this[PART].storedKey(key)
     return this[PART].holds(stored) ? this[PART].read(stored) : undefined
   },
-  set(this: View, key: unknown, value: unknown): View {
+  set(this: CollectionView, key: unknown, value: unknown): CollectionView {
     this[PART].write(this[PART].storedKey(key), value)
     return this
   },
@@ -375,7 +379,7 @@ const MAP_MEMBERS = membersFor(Map.prototype, {
 const SET_MEMBERS = membersFor(Set.prototype, {
   ...SHARED,
   [Symbol.iterator]: SHARED.values,
-  add(this: View, key: unknown): View {
+  add(this: CollectionView, key: unknown): CollectionView {
     const stored = this[PART].storedKey(key)
     if (!this[PART].holds(stored)) this[PART].write(stored, true)
     return this
@@ -383,12 +387,15 @@ const SET_MEMBERS = membersFor(Set.prototype, {
 })
 
 /** The view's non-enumerable properties, which shadow all of `prototype`. Methods not in `methods` (`union`) run on a copy. */
-function membersFor(prototype: object, methods: Members): ReadonlyMap<Key, PropertyDescriptor> {
-  const members = new Map<Key, PropertyDescriptor>()
+function membersFor(
+  prototype: object,
+  methods: RecordMembers,
+): ReadonlyMap<PropertyName, PropertyDescriptor> {
+  const members = new Map<PropertyName, PropertyDescriptor>()
   for (const key of Reflect.ownKeys(Object.prototype)) members.set(key, { value: inherited(prototype, key) })
   for (const key of [...Reflect.ownKeys(prototype), inspect.custom]) {
     const native: unknown = Object.getOwnPropertyDescriptor(prototype, key)?.value
-    function onCopy(this: View, ...args: unknown[]): unknown {
+    function onCopy(this: CollectionView, ...args: unknown[]): unknown {
       return Reflect.apply(native as () => unknown, shallowCopy(this), args)
     }
     if (Object.hasOwn(methods, key)) members.set(key, { value: readOnly(methods[key] as object) })
@@ -396,7 +403,7 @@ function membersFor(prototype: object, methods: Members): ReadonlyMap<Key, Prope
       members.set(key, { value: readOnly(onCopy) })
   }
   return members.set('size', {
-    get(this: View): number {
+    get(this: CollectionView): number {
       return this[PART].size
     },
   })

@@ -13,11 +13,11 @@ import { StateError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
 import { areEqual, difference, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
-import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
-import { CollectionPart, RecordPart } from './draft-table.ts'
+import { type DraftContext, type DraftPart, leafCopy, partOf, patchOf, plain } from './draft-part.ts'
+import { CollectionPart, ObjectPart } from './draft-table.ts'
 import type { Footprint } from './footprint.ts'
 import { Shield } from './inherited.ts'
-import type { Deleted, UnknownFields } from './unknown-fields.ts'
+import type { DeletedKeys, UnknownFields } from './unknown-fields.ts'
 
 const isView = (value: object): boolean => partOf(value) !== undefined
 
@@ -27,7 +27,7 @@ const isView = (value: object): boolean => partOf(value) !== undefined
  */
 const spareCopies = new WeakMap<Binary, WeakRef<Binary>>()
 
-export class Draft implements CallState, Whole {
+export class Draft implements CallState, DraftContext {
   readonly #base: StateCopy
   /** The state of the last checkpoint. The views stay on `#base`, so the method may keep them. */
   #saved: StateCopy | undefined
@@ -35,12 +35,12 @@ export class Draft implements CallState, Whole {
   readonly #view: unknown
   #state: unknown
   readonly #unknown: UnknownFields | undefined
-  #deleted: Deleted | undefined
+  #deleted: DeletedKeys | undefined
   /** This draft's copies of large arrays, which go to {@link spareCopies} when the call ends. */
   #borrowed: Map<Binary, Binary> | undefined
   /** The call is read-only: any change will fail it, so nothing in this draft is ever stored. */
   isRead = false
-  adopt: Whole['adopt']
+  adopt: DraftContext['adopt']
   /** The call to which the references in the state belong. */
   call: Pick<CallScope, 'own'> | undefined
   isOver = false
@@ -65,14 +65,14 @@ export class Draft implements CallState, Whole {
     this.#state = value
   }
 
-  see(stored: object, parent: Part | undefined, key: unknown): unknown {
+  see(stored: object, parent: DraftPart | undefined, key: unknown): unknown {
     if (Array.isArray(stored)) return new ListPart(stored, this, parent, key).view
-    if (stored.constructor === Object) return new RecordPart(stored as never, this, parent, key).view
+    if (stored.constructor === Object) return new ObjectPart(stored as never, this, parent, key).view
     if (stored instanceof Map || stored instanceof Set)
       return new CollectionPart(stored, this, parent, key).view
     if (stored instanceof Reference) return this.call?.own(stored as AnyRef & Reference) ?? stored
     if (!types.isDate(stored) && !types.isTypedArray(stored))
-      return new RecordPart(stored as never, this, parent, key).view
+      return new ObjectPart(stored as never, this, parent, key).view
     // A proxy cannot stand in for a Date or a typed array. So the method gets a copy, which is compared at the end.
     const copy = this.isRead && isLargeBinary(stored) ? this.#borrow(stored) : leafCopy(stored)
     this.beforePatch(() => {

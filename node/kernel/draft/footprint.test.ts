@@ -7,7 +7,7 @@ import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import { Draft } from './draft.ts'
 import { lasting } from './draft-part.ts'
-import { Footprint, overlap, type Place } from './footprint.ts'
+import { Footprint, type FootprintNode, overlap } from './footprint.ts'
 
 type Members = Record<string, unknown>
 type Act<Container> = (container: Container, n: number, value: unknown) => unknown
@@ -183,7 +183,7 @@ test('[footprint-only-widens]: a result stays the same until a change overlaps w
 
 test('a read set stays small, however much is read', () => {
   const tree = (depth: number): unknown => depth && Array.from({ length: 5 }, () => tree(depth - 1))
-  const sizeOf = (place: Place | undefined): number =>
+  const sizeOf = (place: FootprintNode | undefined): number =>
     place
       ? [place.others, ...(place.members?.values() ?? [])].reduce((sum, each) => sum + sizeOf(each), 1)
       : 0

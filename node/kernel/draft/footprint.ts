@@ -9,14 +9,14 @@ import { invariant } from '../../../mesh/invariant.ts'
 import { memberOf } from './diff.ts'
 
 /** A node of the tree, for one value of the state. Plain data, so that a worker can send it to the peer's thread. */
-export interface Place {
+export interface FootprintNode {
   /** Everything inside the value was read or changed. */
   isWhole: boolean
   /** The set of keys or their order was read or changed. For a list, that is its length. */
   hasKeys: boolean
-  members: Map<unknown, Place> | undefined
+  members: Map<unknown, FootprintNode> | undefined
   /** One node for all the keys that have none in `members`: the `*` in `items[*].owner`. */
-  others: Place | undefined
+  others: FootprintNode | undefined
 }
 
 /** The most keys of one container that get their own nodes. A method that reads more is probably searching all of them. */
@@ -26,14 +26,19 @@ const MOST_NAMED = 400
 const MOST_PLACES = 500
 const LONGEST_KEY = 100
 
-const newPlace = (): Place => ({ isWhole: false, hasKeys: false, members: undefined, others: undefined })
+const newPlace = (): FootprintNode => ({
+  isWhole: false,
+  hasKeys: false,
+  members: undefined,
+  others: undefined,
+})
 
 export class Footprint {
   /** The whole actor. Its members are `state`, and the parts given to {@link addPart}. */
   readonly root = newPlace()
   #places = 0
 
-  get state(): Place {
+  get state(): FootprintNode {
     return this.at(this.root, 'state')
   }
 
@@ -47,7 +52,7 @@ export class Footprint {
   }
 
   /** Returns the node for a member of `place`, also for an absent one. `isExact`: name the key even beyond `FEW_KEYS`. */
-  at(place: Place, key: unknown, isExact = false): Place {
+  at(place: FootprintNode, key: unknown, isExact = false): FootprintNode {
     if (place.isWhole) return place
     const hasName = typeof key === 'number' || (typeof key === 'string' && key.length <= LONGEST_KEY)
     const known = hasName ? place.members?.get(key) : undefined
@@ -82,7 +87,7 @@ export class Footprint {
     }
   }
 
-  #add(): Place {
+  #add(): FootprintNode {
     invariant(this.#places < MOST_PLACES, 'a footprint stays within its limit')
     this.#places++
     return newPlace()
@@ -97,7 +102,7 @@ const holds = (container: object, key: unknown): boolean =>
     : Object.hasOwn(container, key as string)
 
 /** Whether a write set may affect a read set. A false alarm is possible, but never a miss. */
-export function overlap(read: Place | undefined, changed: Place | undefined): boolean {
+export function overlap(read: FootprintNode | undefined, changed: FootprintNode | undefined): boolean {
   if (read === undefined || changed === undefined) return false
   if (read.isWhole || changed.isWhole || (read.hasKeys && changed.hasKeys)) return true
   for (const [key, member] of changed.members ?? [])

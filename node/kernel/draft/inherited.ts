@@ -8,12 +8,12 @@ import { types } from 'node:util'
 import { StateError } from '../../api/errors.ts'
 import { isObject } from './diff.ts'
 
-export type Key = string | symbol
+export type PropertyName = string | symbol
 
 export const USE_A_MAP = 'If users choose the keys, use a Map, or an object from Object.create(null)'
 
 /** What a container inherits from `prototype` under `key`, with functions wrapped by {@link readOnly}. */
-export function inherited(prototype: object | null, key: Key, receiver?: unknown): unknown {
+export function inherited(prototype: object | null, key: PropertyName, receiver?: unknown): unknown {
   if (prototype === null || key === '__proto__') return undefined
   // Wrappers here would make libraries mistake a plain object for an instance of a class, so hide the two instead.
   if (prototype === Object.prototype && (key === 'constructor' || key === 'valueOf')) return undefined
@@ -49,7 +49,7 @@ function refuseWrite(): never {
 const NOTHING: object = Object.create(null)
 
 /** Assigns an own property of `receiver`, without running any setter or trap of its prototypes. */
-export const setOn = (receiver: unknown, key: Key, value: unknown): boolean =>
+export const setOn = (receiver: unknown, key: PropertyName, value: unknown): boolean =>
   Reflect.set(NOTHING, key, value, receiver)
 
 const PLAIN = new Set<object | null>([null, Object.prototype, Array.prototype, Map.prototype, Set.prototype])
@@ -127,7 +127,7 @@ export class Shield {
     function set(this: Map<unknown, unknown>, key: unknown, value: unknown): unknown {
       return Map.prototype.set.call(this, key, shield.cover(value))
     }
-    const get = (key: Key, receiver: unknown): unknown => {
+    const get = (key: PropertyName, receiver: unknown): unknown => {
       // A container that was frozen while covered keeps the proxy for good, so after `lift` the proxy has to be transparent.
       if (receiver === front || this.#isLifted) return Reflect.get(prototype, key, receiver)
       return prototype === Map.prototype && key === 'set'

@@ -12,10 +12,10 @@ import { isPlain, KEYS, type Patch, VALUE } from '../../../checkpoint/records/pa
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
 import { isObject } from './diff.ts'
 
-export type Fields = Readonly<Record<string, unknown>>
+export type FieldValues = Readonly<Record<string, unknown>>
 
 /** Only plain objects have fields; a list or a Map does not. */
-export const hasFields = (value: unknown): value is Fields => isObject(value) && isPlain(value)
+export const hasFields = (value: unknown): value is FieldValues => isObject(value) && isPlain(value)
 
 export const pathOf = (parent: string, name: string): string =>
   `${parent}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`
@@ -107,10 +107,12 @@ export function withNewFields(stored: StoredState, initial: object): StoredState
 }
 
 /** The patch from a state to the result of {@link withNewFields} for it. The two differ only in added fields. */
-export function additions(before: Fields, after: Fields): Patch {
+export function additions(before: FieldValues, after: FieldValues): Patch {
   const members = Object.entries(after).flatMap(([name, inner]): unknown[] => {
     if (!Object.hasOwn(before, name)) return [name, [VALUE, inner]]
-    return Object.is(before[name], inner) ? [] : [name, additions(before[name] as Fields, inner as Fields)]
+    return Object.is(before[name], inner)
+      ? []
+      : [name, additions(before[name] as FieldValues, inner as FieldValues)]
   })
   return [KEYS, [], ...members]
 }

@@ -9,7 +9,7 @@ import { KEYS, type Patch, patched, VALUE } from '../../../checkpoint/records/pa
 import { hasFields, isMarked, parentOf, pathIn, pathOf } from './new-fields.ts'
 
 /** The keys that a method has deleted, by their stored objects. */
-export type Deleted = Map<object, Set<unknown>>
+export type DeletedKeys = Map<object, Set<unknown>>
 
 export class UnknownFields {
   readonly #paths: ReadonlySet<string>
@@ -27,7 +27,7 @@ export class UnknownFields {
   }
 
   /** Returns `patch` without its removals of unknown fields, except those in `deleted`. Undefined if no change is left. */
-  spare(stored: unknown, patch: Patch | undefined, deleted?: Deleted, path = ''): Patch | undefined {
+  spare(stored: unknown, patch: Patch | undefined, deleted?: DeletedKeys, path = ''): Patch | undefined {
     if (patch === undefined || !this.#around.has(path) || !hasFields(stored)) return patch
     const byKeys = patch[0] === VALUE ? keyByKey(stored, patch[1], path) : patch
     if (byKeys === undefined) return patch

@@ -25,7 +25,7 @@ export interface ContextData {
 }
 
 /** What the contexts of one host share. */
-export interface Reachable extends Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states'> {
+export interface ContextServices extends Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states'> {
   readonly changes: (type: string | ActorClass, options: ChangesOptions) => AsyncIterable<Change>
   readonly services: Services | undefined
   readonly present: (actor: ActorKey) => ActorContext['present']
@@ -42,9 +42,9 @@ export class Context implements ActorContext, ContextData {
   readonly restarts: number
   readonly restored: boolean
   readonly epoch: number
-  readonly #reachable: Reachable
+  readonly #reachable: ContextServices
 
-  constructor(data: ContextData, reachable: Reachable) {
+  constructor(data: ContextData, reachable: ContextServices) {
     this.meshId = data.meshId
     this.key = data.key
     this.type = typeOfActor(data.key)

@@ -11,16 +11,16 @@
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
-import type { Origin } from '../../api/running-call.ts'
+import type { CodeOrigin } from '../../api/running-call.ts'
 import type { CallScopeInit, CallState } from '../call/scope.ts'
-import type { Place } from '../draft/footprint.ts'
+import type { FootprintNode } from '../draft/footprint.ts'
 import type { UnknownFields } from '../draft/unknown-fields.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Context } from './context.ts'
 
 /** The state after one record. To use it after an `await`, call `copy.hold()`. */
-export interface Version {
+export interface StateVersion {
   readonly copy: StateCopy
   /** About the size of the encoded state. */
   readonly bytes: number
@@ -29,7 +29,7 @@ export interface Version {
 }
 
 /** Captures the current version of a log, whose own members change with each record. */
-export const versionOf = ({ copy, bytes, fields }: Version): Version => ({ copy, bytes, fields })
+export const versionOf = ({ copy, bytes, fields }: StateVersion): StateVersion => ({ copy, bytes, fields })
 
 /** One run of a method, or of a hook such as `onActivate`. */
 export interface Invocation {
@@ -43,8 +43,8 @@ export interface Invocation {
   /** The number of a function that the extension has kept, and runs instead of the method. */
   readonly closure?: number | undefined
   /** The call that is blamed if the code crashes the host. Default: `method` and `args`. */
-  readonly blamed?: Omit<Origin, 'actor'>
-  readonly base: Version
+  readonly blamed?: Omit<CodeOrigin, 'actor'>
+  readonly base: StateVersion
   readonly scope: CallScopeInit
   /** If given, a method that returns a promise fails with an UnknownMethodError that has this message. */
   readonly ifAsync?: string | undefined
@@ -80,13 +80,13 @@ export interface Extension {
 }
 
 /** The result of a method, and its change of the state. `hasCalledOut`: it called other actors, or asked for a checkpoint. */
-export interface Done {
+export interface MethodSuccess {
   /** Encoded. Empty if a tracked read gets `value` instead. */
   readonly result: Uint8Array
   /** The unencoded result of a tracked read. It shares containers with `base.copy`, and is valid only while that copy is held. */
   readonly value?: unknown
   /** For a tracked read: all that its result depends on, if that is known. */
-  readonly reads?: Place | undefined
+  readonly reads?: FootprintNode | undefined
   readonly patches: Uint8Array | undefined
   readonly hasCalledOut: boolean
   /** The method has used `callId`, `idempotencyKey` or `randomUUID`, so an outside service may know that ID now. */
@@ -94,7 +94,7 @@ export interface Done {
 }
 
 /** A method that threw has changed nothing. */
-export type Outcome = Done | { readonly error: ErrorFrame }
+export type MethodOutcome = MethodSuccess | { readonly error: ErrorFrame }
 
 export interface Executor {
   /** The encoded state that the constructor has set. A stored state gets its missing fields from `initial`. */
@@ -103,22 +103,22 @@ export interface Executor {
    * Gives the object its first state. `isInitial`: the state from its constructor. Call it once, before any work.
    * Rejects with UnfitState if the class cannot use the state, or with ExecutorLost.
    */
-  begin(version: Version, isInitial: boolean): Promise<void>
+  begin(version: StateVersion, isInitial: boolean): Promise<void>
   /**
    * After a failed call, makes a new object with this state [failure-discards-object]. Rejects like the constructor or `begin`.
    */
-  renew(version: Version): Promise<void>
+  renew(version: StateVersion): Promise<void>
   /** The executor's worker thread has been busy with code of the app for a while. */
   readonly isComputing?: boolean
   /**
    * Returns synchronously if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read with
    * RunAgain. A read in a thread of its own can also be lost with that thread, while the executor lives on.
    */
-  run(work: Invocation): Outcome | Promise<Outcome>
+  run(work: Invocation): MethodOutcome | Promise<MethodOutcome>
   /** A write has ignored its cancellation, and was recorded as ended. If its code still computes, the executor is lost. */
   dropped?(): void
   /** A record has changed the state. */
-  changed(version: Version, patches: Uint8Array): void
+  changed(version: StateVersion, patches: Uint8Array): void
   /** Calls `CHANGED` (reserved.ts) of a built-in actor: after a record, or with `isEnding` before the object ends. */
   notify(isEnding: boolean): void
   /** Throws ExecutorLost if the executor was lost. */
@@ -133,7 +133,7 @@ export interface ExecutorInit {
   /** Encoded arguments of the constructor; empty for none. */
   readonly init: Uint8Array
   /** The work that is blamed if the constructor crashes the host. Default: the start of the actor. */
-  readonly origin?: Origin
+  readonly origin?: CodeOrigin
   /** Aborted when the executor is no longer needed, even if the constructor is still running. */
   readonly signal: AbortSignal | undefined
   /**

@@ -11,7 +11,7 @@ import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
-import type { Origin, Strayed } from '../../api/running-call.ts'
+import type { CodeOrigin, Strayed } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
@@ -33,8 +33,8 @@ import {
   type Extension,
   type ExtensionType,
   type Invocation,
-  type Outcome,
-  type Version,
+  type MethodOutcome,
+  type StateVersion,
 } from './executor.ts'
 import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
@@ -83,18 +83,18 @@ export class LocalExecutor implements Executor {
     this.initial = kept(this.#asStart(initial, init.origin)) // `initial` may run the app's `getState`.
   }
 
-  async begin({ copy, fields }: Version, isInitial: boolean): Promise<void> {
+  async begin({ copy, fields }: StateVersion, isInitial: boolean): Promise<void> {
     this.#unknown = UnknownFields.among(fields)
     if (this.#info.ownState && !isInitial) this.#load(this.#instance, copy.state)
   }
 
-  async renew({ copy }: Version): Promise<void> {
+  async renew({ copy }: StateVersion): Promise<void> {
     const { actor } = this.#asStart(() => this.#make(Context.restored(this.#context)))
     this.#load(actor, copy.state)
     this.#instance = actor
   }
 
-  run(work: Invocation): Outcome | Promise<Outcome> {
+  run(work: Invocation): MethodOutcome | Promise<MethodOutcome> {
     this.check()
     const extension = work.extension && this.#extension(work.extension, work.base)
     const draft = work.kind === 'stateless' ? NO_STATE : (extension?.draftFor(work) ?? this.#draft(work))
@@ -119,7 +119,7 @@ export class LocalExecutor implements Executor {
     scope: CallScope,
     draft: CallState,
     returned: PromiseLike<unknown>,
-  ): Promise<Outcome> {
+  ): Promise<MethodOutcome> {
     try {
       const value = await returned
       if (this.#checkpoints?.has(scope)) await this.#checkpoints.get(scope)?.end()
@@ -150,7 +150,7 @@ export class LocalExecutor implements Executor {
     this.#checkpoints?.delete(scope)
   }
 
-  #returned(work: Invocation, scope: CallScope, draft: CallState, returned: unknown): Outcome {
+  #returned(work: Invocation, scope: CallScope, draft: CallState, returned: unknown): MethodOutcome {
     if (scope.bypass?.error()) return this.#threw(work, scope, draft, undefined) // [bypassed-is-loud]
     const { kind, method } = work
     const { maxBytes } = this.#limits
@@ -168,7 +168,7 @@ export class LocalExecutor implements Executor {
     return { result, value, reads: draft.reads?.root, patches, hasCalledOut }
   }
 
-  #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
+  #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): MethodOutcome {
     const reported = scope.bypass?.error(error) ?? scope.supervisor?.explain(error) ?? error
     const frame = this.#thrown(method, reported)
     draft.discard() // After `#thrown`, because the error may contain views of the draft.
@@ -176,7 +176,7 @@ export class LocalExecutor implements Executor {
     return { error: frame }
   }
 
-  changed({ copy }: Version): void {
+  changed({ copy }: StateVersion): void {
     if (this.#extensions) for (const extension of this.#extensions.values()) extension.changed(copy)
     if (this.#checkpoints) for (const run of this.#checkpoints.values()) run.recorded(copy)
   }
@@ -207,7 +207,7 @@ export class LocalExecutor implements Executor {
     return runAppCode({ strayed: this.#strayed, origin }, code)
   }
 
-  #originOf(work: Invocation): Origin {
+  #originOf(work: Invocation): CodeOrigin {
     const actor = this.#context.key as ActorKey
     const { method, args } = work.blamed ?? work
     return work.kind === 'hook' ? startOf(actor) : { actor, method, args }
@@ -247,7 +247,7 @@ export class LocalExecutor implements Executor {
     return call.apply(this.#instance, values)
   }
 
-  #extension(type: ExtensionType, { copy }: Version): Extension {
+  #extension(type: ExtensionType, { copy }: StateVersion): Extension {
     const known = this.#extensions?.get(type)
     if (known !== undefined) return known
     const made = new type({

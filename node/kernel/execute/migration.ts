@@ -7,7 +7,7 @@
 import { types } from 'node:util'
 import { decodeArguments, decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { Stored } from '../../../checkpoint/records/replay.ts'
+import type { StateAndInit } from '../../../checkpoint/records/replay.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { isObject, pathTo } from '../draft/diff.ts'
@@ -16,7 +16,7 @@ import { fieldsAfter, hasFields, withNewFields } from '../draft/new-fields.ts'
 import { textOf } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
-export type { Stored }
+export type { StateAndInit }
 
 /** The class cannot use the stored state, or cannot be loaded. The actor lives on, but cannot start until that is mended. */
 export class UnfitState extends Error {
@@ -32,10 +32,10 @@ export const SKIPPED = '!'
 /** All steps of a conversion. `construct` resolves with the initial state for these arguments. Rejects with UnfitState. */
 export async function inPresentShape(
   info: TypeInfo,
-  stored: Stored,
+  stored: StateAndInit,
   makeRef: MakeRef,
   construct: (init: Uint8Array) => Promise<object>,
-): Promise<Stored> {
+): Promise<StateAndInit> {
   const migrated = inCurrentVersion(info, stored, makeRef)
   const initial = await construct(migrated.init ?? NO_ARGUMENTS).catch((error: unknown) => {
     throw new UnfitState(`its constructor failed: ${textOf(error)}${adviceForArguments(migrated)}`)
@@ -44,7 +44,7 @@ export async function inPresentShape(
 }
 
 /** Advice to append to the error of a constructor that has got stored arguments; otherwise empty. */
-export const adviceForArguments = ({ init }: Pick<Stored, 'init'>): string =>
+export const adviceForArguments = ({ init }: Pick<StateAndInit, 'init'>): string =>
   init?.length
     ? '. It has got the stored arguments. If it takes others now, raise the version, and change them in static migrate(state, fromVersion, args)'
     : ''
@@ -52,9 +52,9 @@ export const adviceForArguments = ({ init }: Pick<Stored, 'init'>): string =>
 /** The step before the constructor: runs `migrate`. Returns `marked` itself if nothing changes. Throws UnfitState. */
 export function inCurrentVersion(
   { name, version, type }: TypeInfo,
-  marked: Stored,
+  marked: StateAndInit,
   makeRef: MakeRef,
-): Stored {
+): StateAndInit {
   const { state, version: from, fields, init } = marked
   const stored = fields.includes(SKIPPED)
     ? { state, version: from, fields: fields.filter((path) => path !== SKIPPED), init }
@@ -77,7 +77,12 @@ export function inCurrentVersion(
 }
 
 /** The step after the constructor: adds the new fields of `initial`. Returns `stored` if nothing changes. Throws UnfitState. */
-export function completed(info: TypeInfo, stored: Stored, migrated: Stored, initial: object): Stored {
+export function completed(
+  info: TypeInfo,
+  stored: StateAndInit,
+  migrated: StateAndInit,
+  initial: object,
+): StateAndInit {
   invariant(migrated.version === info.version, 'a state is migrated before it gets new fields')
   const filled = withNewFields(migrated, initial)
   const refusal = stored.version === info.version ? undefined : whySchemaRefuses(info, filled.state)
@@ -87,7 +92,12 @@ export function completed(info: TypeInfo, stored: Stored, migrated: Stored, init
 }
 
 /** Converts the state to the older version `to` with the class's `downgrade`, for a rollback. Throws UnfitState. */
-export function inOlderVersion(info: TypeInfo, stored: Stored, to: number, makeRef: MakeRef): Stored {
+export function inOlderVersion(
+  info: TypeInfo,
+  stored: StateAndInit,
+  to: number,
+  makeRef: MakeRef,
+): StateAndInit {
   const current = inCurrentVersion(info, stored, makeRef)
   const downgrade = info.type.downgrade?.bind(info.type)
   if (downgrade === undefined) throw new UnfitState(`${info.name} has no static downgrade. Add one`)
@@ -116,11 +126,11 @@ export function whySchemaRefuses({ name, type }: TypeInfo, state: object): strin
 
 /** Works on copies, so a conversion that throws half-way has changed nothing. */
 function converted(
-  stored: Stored,
+  stored: StateAndInit,
   version: number,
   makeRef: MakeRef,
   convert: (state: unknown, args: unknown[]) => unknown,
-): Stored {
+): StateAndInit {
   const args = stored.init?.length ? (decodeArguments(stored.init, makeRef) as unknown[]) : []
   const shield = new Shield() // Users may have chosen the stored keys, so `convert` needs [keys-stay-in-state], too.
   let next: unknown

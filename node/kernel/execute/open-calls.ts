@@ -15,7 +15,7 @@ import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import { isSharable, running } from '../../api/running-call.ts'
 import { besideCalls, CallScope, currentScope, currentStrayed, lateCall } from '../call/scope.ts'
-import { type Through, through } from '../call/through.ts'
+import { type OwnerScope, through } from '../call/through.ts'
 import { Draft } from '../draft/draft.ts'
 
 interface OpenCall {
@@ -56,7 +56,7 @@ export function namedCall(context: ActorContext): CallScope | undefined {
  * Decides to which call a request through a reference, an index or the key-value store belongs. `maker` is the call that has got
  * the reference. An object may keep a reference for later calls, so the call in the asynchronous context comes first.
  */
-export const throughCall = (context: ActorContext, maker: CallScope | undefined): Through =>
+export const throughCall = (context: ActorContext, maker: CallScope | undefined): OwnerScope =>
   through((start, awaited) => {
     const named = namedCall(context)
     const openMaker = maker?.open && !maker.supervisor?.isLasting ? maker : undefined

@@ -11,7 +11,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import { type Attribution, type Origin, outside } from '../../api/running-call.ts'
+import { type Attribution, type CodeOrigin, outside } from '../../api/running-call.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { fieldsOf } from '../draft/new-fields.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -19,17 +19,17 @@ import {
   inOlderVersion,
   inPresentShape,
   SKIPPED,
-  type Stored,
+  type StateAndInit,
   SuspectedState,
   UnfitState,
 } from './migration.ts'
 
 /** Runs the constructor with these encoded arguments on a throw-away object, and resolves with the initial state. */
-export type Construct = (info: TypeInfo, origin: Origin, args: Uint8Array) => Promise<object>
+export type ConstructInitialState = (info: TypeInfo, origin: CodeOrigin, args: Uint8Array) => Promise<object>
 
 interface ShapesInit {
   readonly makeRef: MakeRef
-  readonly construct: Construct
+  readonly construct: ConstructInitialState
   /** The number of lost hosts for which the actor's start is blamed. */
   readonly lostWithStart: (actor: ActorKey) => number
   /** Reports an error that code of the class has left uncaught. */
@@ -72,13 +72,13 @@ export class Shapes {
   }
 
   /** Learns the shape by running this actor's constructor. Migrates only if the actor has stored arguments. Never rejects. */
-  async learnFrom(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<void> {
+  async learnFrom(info: TypeInfo, actor: ActorKey, stored: StateAndInit): Promise<void> {
     const given = stored.init === undefined ? { ...stored, version: info.version } : stored
     await this.preview(info, actor, given).catch(() => {})
   }
 
   /** True if the state is known to need no conversion. Otherwise only {@link preview} can tell. */
-  fits({ type, version }: TypeInfo, stored: Pick<Stored, 'version' | 'fields'>): boolean {
+  fits({ type, version }: TypeInfo, stored: Pick<StateAndInit, 'version' | 'fields'>): boolean {
     const { fields } = stored
     const common = this.#known.get(type)?.common
     if (stored.version !== version || common === undefined || fields.includes(SKIPPED)) return false
@@ -89,13 +89,13 @@ export class Shapes {
   }
 
   /** The state that a conversion would store, or `stored` itself if it needs no conversion. Rejects with UnfitState. */
-  async preview(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<Stored> {
+  async preview(info: TypeInfo, actor: ActorKey, stored: StateAndInit): Promise<StateAndInit> {
     this.#refuseQuarantined(actor)
     return this.previewFor(info, startOf(actor), stored)
   }
 
   /** Like {@link preview}, but ignores a quarantine, because the work `origin` has passed its own poison check. */
-  async previewFor(info: TypeInfo, origin: Origin, stored: Stored): Promise<Stored> {
+  async previewFor(info: TypeInfo, origin: CodeOrigin, stored: StateAndInit): Promise<StateAndInit> {
     let declared: readonly string[] = []
     const construct = async (args: Uint8Array): Promise<object> => {
       const initial = await outside(() => this.#init.construct(info, origin, args))
@@ -113,13 +113,13 @@ export class Shapes {
   }
 
   /** Whether the class can use the state without a conversion. If the constructor fails here, only the version counts. */
-  async canUse(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<boolean> {
+  async canUse(info: TypeInfo, actor: ActorKey, stored: StateAndInit): Promise<boolean> {
     if (stored.version !== info.version) return false
     return this.fits(info, stored) || (await this.preview(info, actor, stored).catch(() => stored)) === stored
   }
 
   /** The state for a reader with an older class. Throws UnfitState. */
-  downgraded(info: TypeInfo, actor: ActorKey, stored: Stored, to: number): Stored {
+  downgraded(info: TypeInfo, actor: ActorKey, stored: StateAndInit, to: number): StateAndInit {
     this.#refuseQuarantined(actor)
     return runAppCode(this.#attributed(startOf(actor)), () =>
       inOlderVersion(info, stored, to, this.#init.makeRef),
@@ -138,7 +138,7 @@ export class Shapes {
     if (lost >= MOST_LOST) throw quarantinedState(lost)
   }
 
-  #attributed(origin: Origin): Attribution {
+  #attributed(origin: CodeOrigin): Attribution {
     return { origin, strayed: (error) => this.#init.strayed(origin.actor, error) }
   }
 }

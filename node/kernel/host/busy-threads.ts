@@ -21,13 +21,14 @@ const IDLE_MS = 5000
 /** Once a thread is busy, its next call is expected to end soon, until that call has run for this long. */
 const ROUND_MS = 10_000
 
-interface Work {
+interface BusyPeriod {
   /** The times of the first and of the latest check that found the thread at work. */
   readonly since: number
   readonly seenAt: number
 }
 
-const isBusy = (work: Work | undefined): work is Work => work !== undefined && work.seenAt > work.since
+const isBusy = (work: BusyPeriod | undefined): work is BusyPeriod =>
+  work !== undefined && work.seenAt > work.since
 
 /** A method that waits for other actors, as that of a controller does, takes no core. */
 const isAtWork = ({ pending, live }: Activation): boolean =>
@@ -36,7 +37,7 @@ const isAtWork = ({ pending, live }: Activation): boolean =>
 export class BusyThreads {
   readonly #init: HostParts
   readonly #soon: Debounce
-  readonly #work = new WeakMap<Activation, Work>()
+  readonly #work = new WeakMap<Activation, BusyPeriod>()
   #arrivals = new Map<ActorKey, { readonly epoch: number; readonly at: number }>()
   #isReporting = false
   #stopped = false

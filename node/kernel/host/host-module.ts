@@ -1,11 +1,11 @@
 // The hooks through which a module takes part in hosting actors. `Module.host` makes a `HostModule` for each boot.
 // To hear what happens to single actors, a module adds observers (../activation/observers.ts). ../module.ts lists all hooks.
 
-import type { Due } from '../storage/inventory/cold-segment-inventory.ts'
+import type { DueActor } from '../storage/inventory/cold-segment-inventory.ts'
 import type { Resident } from './residents.ts'
 
 /** Pages through the actors of a segment in the order of their due times. Returns nothing once the segment is gone. */
-export type ReadDue = (after: Due, limit: number) => Promise<readonly Due[]>
+export type ReadDue = (after: DueActor, limit: number) => Promise<readonly DueActor[]>
 
 export interface HostModule {
   /** The module wakes no actor before this time of the wall clock. A test mesh moves its clock no further. */

@@ -4,7 +4,7 @@
 // [fence-late-messages].
 
 import { isTombstone } from '../../../checkpoint/records/records.ts'
-import { asCommitted, type Replayed } from '../../../checkpoint/records/replay.ts'
+import { asCommitted, type ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
@@ -17,7 +17,7 @@ import { singleActor } from '../../driver/registry-shapes.ts'
 import { Debounce, within } from '../../ports/timing.ts'
 import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
 import { Activation } from '../activation/activation.ts'
-import type { Saved } from '../activation/activation-log.ts'
+import type { SaveProgress } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
 import type { ActorModule, Companion } from '../activation/actor-module.ts'
 import { standingOf } from '../activation/callers.ts'
@@ -26,10 +26,10 @@ import { outcomeOf } from '../activation/outcomes.ts'
 import type { PendingCalls } from '../activation/pending-calls.ts'
 import { START } from '../activation/poison-checks.ts'
 import { callerGone, inCycle, leavesWithCaller, noSuchActor } from '../call/call-errors.ts'
-import type { Holder } from '../call/cycles.ts'
+import type { BlockingRun } from '../call/cycles.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, RefuseFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
-import type { Member, Name } from '../messages/member-requests.ts'
+import type { ShardMember, ShardMemberRequest } from '../messages/member-requests.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
@@ -205,7 +205,7 @@ export class Host {
   }
 
   /** Writes what the actor has deferred, and waits up to {@link SAVE_MS} until it is durable. */
-  async save(actor: ActorKey): Promise<Saved | undefined> {
+  async save(actor: ActorKey): Promise<SaveProgress | undefined> {
     const log = this.#activations.get(actor)?.log.now
     if (log !== undefined) await within(this.#init.clock, log.whenDurable(log.sequence), SAVE_MS, undefined)
     return this.savedOf(actor)
@@ -215,7 +215,7 @@ export class Host {
     return this.#activations.get(actor)?.pending.problem ?? ''
   }
 
-  savedOf(actor: ActorKey): Saved | undefined {
+  savedOf(actor: ActorKey): SaveProgress | undefined {
     const { activation, last } = this.residents.inMemory(actor) ?? {}
     const ifAsleep = last && !isTombstone(last) ? { durable: last.sequence, unsaved: 0 } : undefined
     return activation?.log.saved ?? ifAsleep
@@ -298,7 +298,7 @@ export class Host {
    * For an actor that has prepared a transaction, in a shard without an owner: returns `stored` as it will be once an owner has
    * applied the outcome. Rejects if the outcome cannot be known at present.
    */
-  async afterOutcome({ key, epoch }: ShardEntry, stored: Replayed): Promise<Replayed> {
+  async afterOutcome({ key, epoch }: ShardEntry, stored: ReplayedActor): Promise<ReplayedActor> {
     const { mesh, makeRef } = this.#init
     const outcome = await outcomeOf(this.#init, must(stored.taskQueue.prepared, 'the prepared entry'))
     if (outcome.is === 'yes') return asCommitted(stored, makeRef)
@@ -309,7 +309,7 @@ export class Host {
     throw new Error(`waits for the end of a transaction in ${key}`)
   }
 
-  member({ actor, epoch }: Name): Promise<Member | null> {
+  member({ actor, epoch }: ShardMemberRequest): Promise<ShardMember | null> {
     return this.residents.withSettled(actor, async ({ shard, last }) => {
       if (this.openShard(actor, epoch) === undefined) throw new Error('does not have its shard at present')
       const member = last && {
@@ -344,7 +344,7 @@ export class Host {
   }
 
   /** The run for which a call waits, in the search for deadlocks. Undefined if the call is not here, or has returned. */
-  holder(call: Pick<CancelFrame, 'actor' | 'id'>): Holder | undefined {
+  holder(call: Pick<CancelFrame, 'actor' | 'id'>): BlockingRun | undefined {
     return this.#pendingOf(call.actor)
       .map((pending) => pending.holder(call.id))
       .find((holder) => holder !== undefined)

@@ -11,8 +11,8 @@ import { Observers } from '../activation/observers.ts'
 import { PoisonChecks } from '../activation/poison-checks.ts'
 import { ShardReports } from '../activation/shard-reports.ts'
 import { ActorTurns } from '../activation/turns.ts'
-import { Context, type Reachable } from '../execute/context.ts'
-import type { Construct } from '../execute/shapes.ts'
+import { Context, type ContextServices } from '../execute/context.ts'
+import type { ConstructInitialState } from '../execute/shapes.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
 import { JournalWriter } from '../storage/write/journal-writer.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
@@ -50,7 +50,7 @@ export interface HostingInit
       'isOnDisk' | 'openExecutor' | 'onChange' | 'guardsOf' | 'ranges' | 'coordinator' | 'waits'
     >,
     Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving' | 'workflows'> {
-  readonly reachable: Reachable
+  readonly reachable: ContextServices
   readonly modules: readonly HostedModule[]
   readonly culprits: Culprits
 }
@@ -58,7 +58,7 @@ export interface HostingInit
 export interface Hosting {
   readonly host: Host
   readonly journals: JournalWriter
-  readonly initialState: Construct
+  readonly initialState: ConstructInitialState
 }
 
 export function makeHosting(init: HostingInit): Hosting {

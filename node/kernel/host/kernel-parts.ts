@@ -2,14 +2,14 @@
 
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { CallServices } from '../call/call-init.ts'
-import type { Client } from '../call/client.ts'
+import type { CallClient } from '../call/client.ts'
 import type { Inventories } from '../storage/inventory/inventories.ts'
 import type { Hosting, PeerParts } from './hosting.ts'
 
 export interface KernelParts extends PeerParts, CallServices {
   readonly store: LogStore
   readonly inventories: Inventories
-  readonly client: Client
+  readonly client: CallClient
   /** The host and journals of the current boot. */
   readonly hosting: () => Hosting
 }

@@ -18,9 +18,9 @@ import { registryOf } from '../../driver/mesh-handle.ts'
 import { Activation, type ActivationInit } from '../activation/activation.ts'
 import type { HostServices } from '../activation/services.ts'
 import { type Answer, MOVED } from '../messages/frames.ts'
-import type { Rewritten, StoredName } from '../storage/compaction/parts.ts'
-import { type Passive, passiveOf } from '../storage/read/passive.ts'
-import { type Newest, newestOf } from '../storage/read/restore.ts'
+import type { RewrittenActor, StoredName } from '../storage/compaction/parts.ts'
+import { type PassiveActor, passiveOf } from '../storage/read/passive.ts'
+import { type NewestRecords, newestOf } from '../storage/read/restore.ts'
 import type { WakeUps } from '../task-queue/alarm-clock.ts'
 import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import type { ActorTypes } from '../type/known-types.ts'
@@ -51,7 +51,7 @@ export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use
 interface Tenure {
   readonly epoch: number
   readonly awake: Map<ActorKey, Activation>
-  readonly passive: Map<ActorKey, Passive>
+  readonly passive: Map<ActorKey, PassiveActor>
   /** The names that `rewrite` has locked. Each promise resolves when its name is free again [one-activation]. */
   readonly locked: Map<ActorKey, Promise<void>>
   /** The shard's count of accepted data losses, as `#followLosses` last saw it. */
@@ -142,7 +142,7 @@ export class Residents {
   /** Locks a name that has no activation while `write` gives it a new last record. Resolves with false if no record was added. */
   async rewrite(
     { key, shard }: Pick<Resident, 'key' | 'shard'>,
-    write: () => Promise<Rewritten | undefined>,
+    write: () => Promise<RewrittenActor | undefined>,
   ): Promise<boolean> {
     const tenure = this.#tenureOf(shard)
     invariant(!tenure.awake.has(key) && !tenure.locked.has(key) && !tenure.isShut, '[one-activation]')
@@ -192,7 +192,7 @@ export class Residents {
 
   /** Looks the name up if necessary, and passes it to `work`. Rejects if a segment is unreadable, or the shard is not here. */
   async with<Result>(key: ActorKey, work: (resident: Resident) => Result | Promise<Result>): Promise<Result> {
-    let found: { readonly shard: ShardEntry; readonly newest: Newest | undefined } | undefined
+    let found: { readonly shard: ShardEntry; readonly newest: NewestRecords | undefined } | undefined
     for (;;) {
       const shard = this.shardOf(key)
       if (shard === undefined) throw new MeshUnavailableError(`${key} is not hosted here`)
@@ -330,7 +330,7 @@ export class Residents {
   }
 
   /** Whether the position must stay in memory [memory-has-own-records]. Of a broken chain, a lookup finds what is left. */
-  #isNeeded(record: Passive): boolean {
+  #isNeeded(record: PassiveActor): boolean {
     const links = linksOf(record)
     return (
       links.some(({ journal, epoch }) => epoch === record.epoch && this.#journals.get(journal) !== false) &&
@@ -338,7 +338,7 @@ export class Residents {
     )
   }
 
-  #remember({ passive }: Tenure, key: ActorKey, record: Passive): void {
+  #remember({ passive }: Tenure, key: ActorKey, record: PassiveActor): void {
     if (this.#isNeeded(record)) passive.set(key, record)
     else passive.delete(key)
   }

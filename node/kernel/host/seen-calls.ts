@@ -4,7 +4,7 @@
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
-import { Recent } from '../call/cancellation.ts'
+import { BoundedMap } from '../call/cancellation.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 
 /** Duplicates of a frame arrive close together, so the most recently ended attempts are enough. */
@@ -12,7 +12,7 @@ const MAX_ENDED = 10_000
 
 export class SeenCalls {
   readonly #newest = new Map<CallerId, number>()
-  readonly #ended = new Recent<Answer | 'cancelled'>(MAX_ENDED)
+  readonly #ended = new BoundedMap<Answer | 'cancelled'>(MAX_ENDED)
 
   /** The attempt must not begin here any more: its caller has abandoned it, or got the answer "not executed". */
   end(token: string, how: Answer | 'cancelled'): void {

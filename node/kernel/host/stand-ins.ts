@@ -46,7 +46,7 @@ const NO_JOURNAL: Pick<JournalSide, 'congested' | 'mark'> = {
   mark: () => {},
 }
 
-type Wanted = Pick<CallFrame, 'actor' | 'init'>
+type StandInRequest = Pick<CallFrame, 'actor' | 'init'>
 
 export class StandIns {
   readonly #init: HostParts
@@ -90,7 +90,7 @@ export class StandIns {
   }
 
   /** Passes a stand-in that has started or failed to `work`, and keeps it meanwhile. Skips `work` if no thread is free. */
-  async use(wanted: Wanted, work: (standIn: StandIn) => Promise<void>): Promise<void> {
+  async use(wanted: StandInRequest, work: (standIn: StandIn) => Promise<void>): Promise<void> {
     const standIn = this.#find(wanted) ?? this.#make(wanted)
     await standIn?.use(work)
   }
@@ -101,11 +101,11 @@ export class StandIns {
     this.#all.clear()
   }
 
-  #find({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
+  #find({ actor, init = NO_ARGUMENTS }: StandInRequest): StandIn | undefined {
     return this.#all.get(actor)?.find((each) => !each.isOver && Buffer.compare(each.init, init) === 0)
   }
 
-  #make({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
+  #make({ actor, init = NO_ARGUMENTS }: StandInRequest): StandIn | undefined {
     const { residents } = this.#init
     const info = residents.typeOf(actor)
     const entry = entryIn(must(residents.shardOf(actor), 'the shard of a stand-in'), actor, NO_INCARNATION)

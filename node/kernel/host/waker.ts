@@ -11,8 +11,8 @@ import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
-import type { Listing, Uses } from '../storage/compaction/uses.ts'
-import { type Due, dueOf, type Extent } from '../storage/inventory/cold-segment-inventory.ts'
+import type { JournalListing, Uses } from '../storage/compaction/uses.ts'
+import { type DueActor, dueOf, type Extent } from '../storage/inventory/cold-segment-inventory.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
 import type { ReadDue } from './host-module.ts'
 import type { HostParts, Resident } from './residents.ts'
@@ -26,14 +26,14 @@ const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
 
 /** One pass through the list of a segment, for the shards that were here when it began. */
-interface Cursor {
+interface WakePass {
   readonly extent: Extent
-  /** {@link Listing.arrivals} when the pass began. If it rises, a new pass is needed. */
+  /** {@link JournalListing.arrivals} when the pass began. If it rises, a new pass is needed. */
   readonly arrivals: number
   /** The last entry that was processed. */
-  after: Due
+  after: DueActor
   /** All entries up to this one are obsolete [wake-progress-is-durable]. */
-  settled: Due
+  settled: DueActor
   isWaking: boolean
 }
 
@@ -42,7 +42,7 @@ export class Waker {
   readonly #inherited: (read: ReadDue) => void
   readonly #uses: Uses
   readonly #queue: WakeQueue
-  readonly #cursors = new Map<LogKey, Cursor>()
+  readonly #cursors = new Map<LogKey, WakePass>()
   readonly #times: WakeUps<LogKey>
   /** Segments take turns, page by page. */
   #turn: Promise<unknown> = Promise.resolve()
@@ -80,11 +80,11 @@ export class Waker {
         this.#begin(journal, listing)
   }
 
-  #begin(journal: LogKey, listing: Listing): void {
+  #begin(journal: LogKey, listing: JournalListing): void {
     const segments = [...listing.segments.keys()]
     const extent = segments.reduce((longest, each) => (each.length > longest.length ? each : longest))
     const at = segments.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER)
-    const first: Due = [at, parseActorKey('')]
+    const first: DueActor = [at, parseActorKey('')]
     const cursor = { extent, arrivals: listing.arrivals, after: first, settled: first, isWaking: false }
     this.#cursors.set(journal, cursor)
     if (at <= this.#init.clock.wall()) void this.#wake(cursor, false)
@@ -120,19 +120,19 @@ export class Waker {
   }
 
   /** Whether the journal needs no cursor: it is empty, or memory has its actors, so that `wakeUps` has their alarms. */
-  #isInMemory(journal: LogKey, { segments, inherited }: Listing): boolean {
+  #isInMemory(journal: LogKey, { segments, inherited }: JournalListing): boolean {
     return (
       (inherited === 0 && this.#init.residents.hasNamesOf(journal)) ||
       segments.keys().every(({ length }) => length === 0)
     )
   }
 
-  #isCurrent(cursor: Cursor): boolean {
+  #isCurrent(cursor: WakePass): boolean {
     return this.#cursors.get(cursor.extent.journal) === cursor
   }
 
   /** With `isSetBack`, first wakes all actors of the list, because the wall clock was set back [alarms-follow-mesh-time]. */
-  async #wake(cursor: Cursor, isSetBack: boolean): Promise<void> {
+  async #wake(cursor: WakePass, isSetBack: boolean): Promise<void> {
     if (cursor.isWaking) return
     cursor.isWaking = true
     const pause = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
@@ -143,11 +143,11 @@ export class Waker {
   }
 
   /** False if a lookup has failed. The cursor then stays before that name, but the actors of other shards are still woken. */
-  async #pass(cursor: Cursor, wakesAll: boolean): Promise<boolean> {
+  async #pass(cursor: WakePass, wakesAll: boolean): Promise<boolean> {
     const { clock, residents } = this.#init
     const { extent } = cursor
     const failed = new Set<ActorKey | undefined>()
-    const wake = (entry: Due): unknown => {
+    const wake = (entry: DueActor): unknown => {
       const shard = residents.shardOf(entry[1])?.key
       return failed.has(shard) || this.#wakeOne(extent.journal, entry).catch(() => failed.add(shard))
     }
@@ -167,7 +167,7 @@ export class Waker {
   }
 
   /** Omits entries that are never due, which are listed only for `HostModule.inherited`. */
-  async #entriesAfter({ extent }: Cursor, after: Due): Promise<readonly Due[]> {
+  async #entriesAfter({ extent }: WakePass, after: DueActor): Promise<readonly DueActor[]> {
     return (await this.#init.reader.due(extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
   }
 
@@ -177,14 +177,14 @@ export class Waker {
     return done
   }
 
-  #wakeOne(journal: LogKey, entry: Due): Promise<void> {
+  #wakeOne(journal: LogKey, entry: DueActor): Promise<void> {
     if (this.#init.residents.shardOf(entry[1]) === undefined) return Promise.resolve()
     return new Promise((resolve, reject) =>
       this.#queue.add(entry[1], () => this.#start(journal, entry).then(resolve, reject)),
     )
   }
 
-  async #start(journal: LogKey, [at, key]: Due): Promise<void> {
+  async #start(journal: LogKey, [at, key]: DueActor): Promise<void> {
     const { residents, clock } = this.#init
     if (residents.shardOf(key) === undefined) return
     await residents.with(key, (resident) => {
@@ -197,7 +197,7 @@ export class Waker {
     })
   }
 
-  async #settle(cursor: Cursor): Promise<void> {
+  async #settle(cursor: WakePass): Promise<void> {
     const { mesh, residents } = this.#init
     const { extent } = cursor
     if (mesh.registry?.journals.get(extent.journal)?.coldSegment === undefined) return

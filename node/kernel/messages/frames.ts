@@ -9,7 +9,7 @@ import {
   numberRange,
 } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
-import { type Restored, restored, type Seed, seed } from '../../../checkpoint/records/seed.ts'
+import { type RestoreAge, restored, type Seed, seed } from '../../../checkpoint/records/seed.ts'
 import {
   amount,
   bytes,
@@ -19,8 +19,8 @@ import {
   object,
   oneOf,
   optional,
-  type Reader,
   record,
+  type ShapeReader,
   text,
   tryRead,
   variants,
@@ -30,7 +30,7 @@ import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
-import { type Attempt, attempt, type Report, report } from './transaction-frames.ts'
+import { attempt, type ParticipantReport, report, type TransactionAttempt } from './transaction-frames.ts'
 
 export interface CallFrame {
   readonly kind: 'call'
@@ -63,7 +63,7 @@ export interface CallFrame {
   /** The call stems from a step. If it is interrupted after it has called others, its actor finishes it [step-calls-finish]. */
   readonly ofStep?: true | undefined
   /** From the head of that step's workflow, to recognise calls from before a restore [step-calls-outlast-restore]. */
-  readonly restored?: Restored | undefined
+  readonly restored?: RestoreAge | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have failed; missing if none [send-retry-keeps-number]. */
@@ -89,7 +89,7 @@ export interface CallFrame {
   /** The trace to which the call belongs, if its caller's app makes traces. */
   readonly trace?: TraceHeaders | undefined
   /** The attempt at a transaction to which the call belongs. */
-  readonly transaction?: Attempt | undefined
+  readonly transaction?: TransactionAttempt | undefined
   /** Never sent. A host sets it for a stand-in: the token that names the record by which the actor is absent. */
   readonly absence?: string | undefined
   /** How long the caller will still wait, unless it hears `running` (call/long-calls.ts). */
@@ -108,7 +108,7 @@ export type Answer =
       readonly result: Uint8Array
       readonly isComputed?: true
       readonly costMs?: number
-      readonly report?: Report
+      readonly report?: ParticipantReport
     }
   /**
    * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isInterrupted`: the call may be half
@@ -123,7 +123,7 @@ export type Answer =
       readonly isPostponed?: true
       readonly isComputed?: true
       readonly costMs?: number
-      readonly report?: Report
+      readonly report?: ParticipantReport
     }
   /**
    * Not executed here. Ask again when the registry has changed, or after a moment. `isHalted`: the actor waits for a
@@ -164,7 +164,7 @@ export interface PollFrame extends Omit<CancelFrame, 'kind'> {
 // The search for actors that wait for each other, which call/cycles.ts explains.
 
 /** An unanswered call, as its caller knows it. */
-export interface Awaited {
+export interface AwaitedAnswer {
   readonly actor: ActorKey
   /** The boot to which the call was sent. */
   readonly at: BootId
@@ -174,14 +174,14 @@ export interface Awaited {
 }
 
 /** An unanswered call, and the run that waits for it. */
-export interface Edge extends Awaited {
+export interface WaitForEdge extends AwaitedAnswer {
   readonly from: ActorKey
   /** The `Waits.mark` of the waiting run. */
   readonly by: string
 }
 
 /** The run for which a call waits at its host: its own run, or one that has to end first. */
-export interface AwaitedRun extends Edge {
+export interface AwaitedRun extends WaitForEdge {
   /** The `Waits.mark` of that run. */
   readonly run: string
   /** The call has not begun. */
@@ -195,10 +195,10 @@ export interface AwaitedRun extends Edge {
 export interface ProbeFrame {
   readonly kind: 'probe'
   readonly token: string
-  readonly todo: readonly Edge[]
+  readonly todo: readonly WaitForEdge[]
   readonly seen: readonly AwaitedRun[]
   /** Where the second walk begins [confirm-cycle-twice]. */
-  readonly start: readonly Edge[]
+  readonly start: readonly WaitForEdge[]
   /** What the first walk has found. Empty during the first walk. */
   readonly found: string
 }
@@ -219,7 +219,7 @@ export interface RefuseFrame {
 /** The most edges in a probe, which must fit into a frame. The calls of a larger deadlock simply run out of time. */
 export const MAX_LINKS = 1000
 
-export type Frame = CallFrame | CancelFrame | PollFrame | AnswerFrame | ProbeFrame | RefuseFrame
+export type CallProtocolFrame = CallFrame | CancelFrame | PollFrame | AnswerFrame | ProbeFrame | RefuseFrame
 
 export const CALL_SERVICE = 'call'
 
@@ -231,7 +231,7 @@ const yes = optional(oneOf(true))
 const actor = text<ActorKey>()
 
 /** Reads an error with its nested causes, up to a limited depth. */
-function errorAt(depth: number): Reader<ErrorFrame> {
+function errorAt(depth: number): ShapeReader<ErrorFrame> {
   const inner =
     depth < MAX_CAUSES ? errorAt(depth + 1) : where<ErrorFrame>(() => false, 'left out: too many causes')
   return object<ErrorFrame>({
@@ -263,12 +263,12 @@ const answer = variants<Answer, 'kind'>('kind', {
   running: {},
 })
 const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name }
-const edges = list(object<Edge>(edge), MAX_LINKS)
+const edges = list(object<WaitForEdge>(edge), MAX_LINKS)
 const links = list(
   object<AwaitedRun>({ ...edge, run: name, isQueued: flag, isStart: flag, isTransaction: flag }),
   MAX_LINKS,
 )
-const frame = variants<Frame, 'kind'>('kind', {
+const frame = variants<CallProtocolFrame, 'kind'>('kind', {
   call: {
     token: name,
     id,
@@ -311,7 +311,7 @@ const frame = variants<Frame, 'kind'>('kind', {
   refuse: { token: name, actor, id, run: name, cycle: list(actor), isOwn: yes },
 })
 
-export const readFrame = (body: unknown): Frame | undefined => tryRead(frame, body)
+export const readFrame = (body: unknown): CallProtocolFrame | undefined => tryRead(frame, body)
 
 export const MOVED: Answer = { kind: 'retry', why: 'it is moving to another host' }
 

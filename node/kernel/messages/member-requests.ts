@@ -6,21 +6,21 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 
-export interface Name {
+export interface ShardMemberRequest {
   readonly actor: ActorKey
   readonly epoch: number
 }
 
-export interface Member extends Pick<Tags, 'absence' | 'endedAt' | 'isHalted'> {
+export interface ShardMember extends Pick<Tags, 'absence' | 'endedAt' | 'isHalted'> {
   readonly incarnation: number
 }
 
 /** What the name's newest record said at some moment after the request was made. Null if the name had no record. */
 export const MEMBER = requestType(
   'member',
-  object<Name>({ actor: singleActor, epoch: count }),
+  object<ShardMemberRequest>({ actor: singleActor, epoch: count }),
   nullable(
-    object<Member>({
+    object<ShardMember>({
       incarnation: count,
       absence: optional(absence),
       endedAt: optional(count),

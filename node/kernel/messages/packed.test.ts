@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
-import type { CallFrame, Frame } from './frames.ts'
+import type { CallFrame, CallProtocolFrame } from './frames.ts'
 import { pack, readBody } from './packed.ts'
 
 const count = fc.nat({ max: Number.MAX_SAFE_INTEGER })
@@ -31,7 +31,7 @@ const flagged = fc.tuple(fc.oneof(call, again, keyed), count, count).map(
     lowWaterMarks: { ...frame.lowWaterMarks, confirmed: [from, to] },
   }),
 )
-const result: fc.Arbitrary<Frame> = fc.record({
+const result: fc.Arbitrary<CallProtocolFrame> = fc.record({
   kind: fc.constant('answer' as const),
   token: text,
   answer: fc.record({ kind: fc.constant('result' as const), result: bytes }),

@@ -5,7 +5,7 @@ import { FieldReader, packFields } from '../../../checkpoint/packing.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { MAX_SEED_ID } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
-import { type CallFrame, type Frame, readFrame } from './frames.ts'
+import { type CallFrame, type CallProtocolFrame, readFrame } from './frames.ts'
 
 const CALL = 1
 const RESULT = 2
@@ -22,11 +22,12 @@ const IS_TIMED = 2
 const HAS_RANGE = 4
 
 /** Reads a frame as it arrived, packed or not. Undefined if the frame is malformed. */
-export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? unpack(body) : readFrame(body))
+export const readBody = (body: unknown): CallProtocolFrame | undefined =>
+  isBytes(body) ? unpack(body) : readFrame(body)
 
 /** Undefined if the frame has no packed form. */
 export function pack(body: unknown): Uint8Array | undefined {
-  const frame = body as Frame
+  const frame = body as CallProtocolFrame
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
     const { token, id, lowWaterMarks, actor, epoch, method, args, leftMs, lost, after, key, seed } = frame
@@ -69,7 +70,7 @@ function isUsual(call: CallFrame): boolean {
   return (seed.throws ?? seed.key ?? incarnation ?? resumes) === undefined
 }
 
-function unpack(bytes: Uint8Array): Frame | undefined {
+function unpack(bytes: Uint8Array): CallProtocolFrame | undefined {
   const reader = new FieldReader(bytes)
   const token = reader.text()
   if (bytes[0] === RESULT) {

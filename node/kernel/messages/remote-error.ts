@@ -75,14 +75,14 @@ export const textOf = (thrown: unknown): string =>
   isError(thrown) ? `${nameOf(thrown)}: ${textIn(thrown, 'message')}` : describe(thrown)
 
 /** Never throws, whatever was thrown. */
-export const toFrame = (thrown: unknown): ErrorFrame => new Framing().frame(thrown, 0)
+export const toFrame = (thrown: unknown): ErrorFrame => new ErrorFramer().frame(thrown, 0)
 
 /** An error with only the texts of the frame, for this peer's log. */
 export const plainError = ({ name, message, stack, cause }: ErrorFrame): Error =>
   Object.assign(new Error(message, cause && { cause: plainError(cause) }), { name, stack })
 
 /** Frames one error with all its causes and inner errors, which share one size limit. */
-class Framing {
+class ErrorFramer {
   readonly #copies = new PlainCopies()
   #errorsLeft = MAX_ERRORS
 
@@ -170,7 +170,7 @@ const ownKeys = (error: Error): readonly string[] =>
     )
   }, [])
 
-type Rebuild = (frame: ErrorFrame, data: Readonly<Record<string, unknown>>) => MeshError
+type ErrorRebuilder = (frame: ErrorFrame, data: Readonly<Record<string, unknown>>) => MeshError
 const because = (frame: ErrorFrame): { readonly executed?: Executed } =>
   frame.executed === undefined ? {} : { executed: frame.executed }
 
@@ -178,7 +178,7 @@ const because = (frame: ErrorFrame): { readonly executed?: Executed } =>
 const simple = (value: unknown): unknown => (typeof value === 'object' ? undefined : value)
 
 /** A Map, because the codes come from other peers, and an object would also find "constructor". */
-const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebuild>(
+const CATALOGUE: ReadonlyMap<string | undefined, ErrorRebuilder> = new Map<string, ErrorRebuilder>(
   Object.entries({
     ACTOR_DIED: (frame) => new ActorDiedError(frame.message, because(frame)),
     ACTOR_UNAVAILABLE: (frame, data) =>

@@ -16,7 +16,7 @@ import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 
 /** One attempt at a transaction, as its calls carry it. */
-export interface Attempt {
+export interface TransactionAttempt {
   /** The boot of the coordinator, and the attempt's number there. Together they identify the attempt. */
   readonly by: BootId
   readonly n: number
@@ -34,10 +34,11 @@ export interface Attempt {
   readonly writers: readonly ActorKey[]
 }
 
-export const nameOfAttempt = ({ by, n }: Pick<Attempt, 'by' | 'n'>): string => `transaction ${n} ${by}`
+export const nameOfAttempt = ({ by, n }: Pick<TransactionAttempt, 'by' | 'n'>): string =>
+  `transaction ${n} ${by}`
 
 /** Negative if `a` is the older transaction. */
-export const compareAges = (a: Attempt, b: Attempt): number =>
+export const compareAges = (a: TransactionAttempt, b: TransactionAttempt): number =>
   a.since - b.since || a.first - b.first || (a.by < b.by ? -1 : Number(a.by > b.by))
 
 /** An actor that has answered a call of the attempt. */
@@ -57,31 +58,31 @@ export interface Participant {
  * Why an attempt cannot commit. `wounded`: an older transaction needs one of its locks. `conflict`: it has lost a lock, or given
  * way. `phantom`: a row has moved in a range that it has read. These three lead to another attempt, and `expired` may.
  */
-export type Setback = 'wounded' | 'conflict' | 'phantom' | 'expired' | 'error'
+export type AbortReason = 'wounded' | 'conflict' | 'phantom' | 'expired' | 'error'
 
 /** Comes with the answer to a call of a transaction, for that call and all below it. */
-export interface Report {
+export interface ParticipantReport {
   readonly participants: readonly Participant[]
   /** The ranges that these calls have read (transaction/ranges.ts). */
   readonly ranges?: readonly Uint8Array[] | undefined
   /** How long these calls took, without waiting for locks and hosts. */
   readonly workMs: number
-  readonly setback?: Setback | undefined
+  readonly setback?: AbortReason | undefined
   /** The actor for whose lock these calls have waited in vain. */
   readonly obstacle?: ActorKey | undefined
 }
 
-type Seen = Pick<Participant, 'token' | 'writes'>
+type ParticipantVersion = Pick<Participant, 'token' | 'writes'>
 
 /** The argument of the system call `#step`, which does not queue in the actor's mailbox. */
-export type Step = { readonly attempt: string } & (
+export type TransactionStep = { readonly attempt: string } & (
   | { readonly kind: 'rows'; readonly table: Uint8Array }
   /** `partners`: the other participants that change keys. */
-  | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & Seen)
+  | ({ readonly kind: 'claim'; readonly partners: readonly ActorKey[] } & ParticipantVersion)
   /** `primary`: the actor whose log will have the decision. */
-  | ({ readonly kind: 'prepare'; readonly primary: ActorKey } & Seen)
+  | ({ readonly kind: 'prepare'; readonly primary: ActorKey } & ParticipantVersion)
   /** Asks whether the attempt's view of the actor has held until now, and unlocks the actor without a change. */
-  | ({ readonly kind: 'validate' } & Seen)
+  | ({ readonly kind: 'validate' } & ParticipantVersion)
   /** Unlocks the actor, unless it is prepared. Any peer may send this, at any time. */
   | { readonly kind: 'unlock' }
   /** Only from the primary. `stamp`: the stamp of its decision. */
@@ -91,7 +92,7 @@ export type Step = { readonly attempt: string } & (
   | { readonly kind: 'outcome' }
 )
 
-export interface Vote {
+export interface CommitVote {
   /** `open`: only for `outcome`, while the primary may still commit. */
   readonly is: 'yes' | 'no' | 'open'
   /** For `outcome`, if the attempt has committed: the stamp of the decision. */
@@ -102,15 +103,15 @@ export interface Vote {
   readonly rows?: Uint8Array | undefined
 }
 
-export const YES: Vote = { is: 'yes' }
-export const NO: Vote = { is: 'no' }
+export const YES: CommitVote = { is: 'yes' }
+export const NO: CommitVote = { is: 'no' }
 
 const name = text()
 const actor = text<ActorKey>()
 const yes = optional(oneOf(true))
 const seen = { attempt: name, token: name, writes: count }
 
-export const attempt = object<Attempt>({
+export const attempt = object<TransactionAttempt>({
   by: text<BootId>(),
   n: count,
   since: count,
@@ -122,7 +123,7 @@ export const attempt = object<Attempt>({
   writers: list(actor),
 })
 
-export const report = object<Report>({
+export const report = object<ParticipantReport>({
   participants: list(
     object<Participant>({
       actor,
@@ -138,7 +139,7 @@ export const report = object<Report>({
   obstacle: optional(actor),
 })
 
-export const step = variants<Step, 'kind'>('kind', {
+export const step = variants<TransactionStep, 'kind'>('kind', {
   rows: { attempt: name, table: bytes },
   claim: { ...seen, partners: list(actor) },
   prepare: { ...seen, primary: actor },
@@ -149,7 +150,7 @@ export const step = variants<Step, 'kind'>('kind', {
   outcome: { attempt: name },
 })
 
-export const vote = object<Vote>({
+export const vote = object<CommitVote>({
   is: oneOf('yes', 'no', 'open'),
   stamp: optional(count),
   keys: optional(list(name)),

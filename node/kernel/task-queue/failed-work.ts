@@ -7,7 +7,7 @@
 import type { CallTable, FirstSend } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { Origin, Rhythm, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { CallIssuer, Rhythm, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorKey, type CallerId } from '../../../mesh/ids.ts'
 import { MeshError, NotFoundError } from '../../api/errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -24,7 +24,7 @@ const CAUSE_LENGTH = 1000
 
 /** A call that did not succeed, with all that another attempt needs. */
 export interface FailedWork {
-  readonly origin: Origin
+  readonly origin: CallIssuer
   readonly seed?: Seed | undefined
   readonly target: ActorKey
   /** Set for an alarm, which must not run in a later actor of the same name. */

@@ -1,7 +1,7 @@
 // Reruns the half-done calls in the task queue until each has returned or thrown: calls with a key [enqueued-call-finishes],
 // below a step [step-call-is-postponed], or with a checkpoint [checkpointed-call-outlives-caller].
 
-import type { CallEntry, Progress } from '../../../checkpoint/records/task-queue.ts'
+import type { CallEntry, CallProgress } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
 import { CallTimeoutError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -19,32 +19,32 @@ export const FINISH_MS = 5 * 60_000
 const AGAIN_FIRST_MS = 2000
 const AGAIN_MOST_MS = 5 * 60_000
 
-interface Delegate extends Pick<TaskQueueDelegate, 'entry' | 'log'> {
+interface FinisherDelegate extends Pick<TaskQueueDelegate, 'entry' | 'log'> {
   readonly services: {
     readonly clock: Clock
-    warn(entry: Delegate['entry'], text: string, error: Error): void
+    warn(entry: FinisherDelegate['entry'], text: string, error: Error): void
   }
 }
 
-interface Pending {
+interface UnfinishedCall {
   readonly entry: CallEntry
   readonly pause: Backoff
   timer?: { cancel(): void }
 }
 
-export type Receive = (frame: CallFrame, reply: Reply, isFromCheckpoint: boolean) => void
+export type ReceiveCall = (frame: CallFrame, reply: Reply, isFromCheckpoint: boolean) => void
 
 /** Reports that a call cannot run, for example because a new release has removed its method. */
-type Refused = (entry: CallEntry, error: ErrorFrame) => void
+type ReportRefusal = (entry: CallEntry, error: ErrorFrame) => void
 
 export class Finisher {
-  readonly #init: Delegate
-  readonly #receive: Receive
-  readonly #refused: Refused
+  readonly #init: FinisherDelegate
+  readonly #receive: ReceiveCall
+  readonly #refused: ReportRefusal
   /** The calls that are running or waiting for a rerun, by task number. */
-  readonly #pending = new Map<number, Pending>()
+  readonly #pending = new Map<number, UnfinishedCall>()
 
-  constructor(init: Delegate, receive: Receive, refused: Refused) {
+  constructor(init: FinisherDelegate, receive: ReceiveCall, refused: ReportRefusal) {
     this.#refused = refused
     this.#init = init
     this.#receive = receive
@@ -87,17 +87,17 @@ export class Finisher {
     })
   }
 
-  #add(entry: CallEntry): Pending {
+  #add(entry: CallEntry): UnfinishedCall {
     const pending = { entry, pause: new Backoff(AGAIN_FIRST_MS, AGAIN_MOST_MS) }
     this.#pending.set(entry.n, pending)
     return pending
   }
 
-  #runLater(pending: Pending): void {
+  #runLater(pending: UnfinishedCall): void {
     pending.timer = this.#init.services.clock.setTimer(pending.pause.next(), () => this.#run(pending))
   }
 
-  #run(pending: Pending): void {
+  #run(pending: UnfinishedCall): void {
     const { n } = pending.entry
     const entry = this.entryOf(n)
     if (entry === undefined) return void this.#pending.delete(n)
@@ -109,7 +109,7 @@ export class Finisher {
   }
 
   /** A call that continues from a checkpoint keeps its original ID, so the caller's retry joins the rerun, and can cancel it. */
-  #ofCaller({ call, deadline, dropsResult }: Progress): Partial<CallFrame> {
+  #ofCaller({ call, deadline, dropsResult }: CallProgress): Partial<CallFrame> {
     const leaseMs = dropsResult ? NO_LIMIT_MS : DEFAULT_TIMEOUT_MS
     const storedMs = deadline === undefined ? leaseMs : deadline - this.#init.services.clock.wall()
     // The deadline of a nested call may have been only the end of a lease, which was renewed after the checkpoint.
@@ -117,7 +117,7 @@ export class Finisher {
     return { id: call, leftMs, isTimed: deadline === undefined ? undefined : true, dropsResult, alarm: true }
   }
 
-  #answered(pending: Pending, answer: Answer): void {
+  #answered(pending: UnfinishedCall, answer: Answer): void {
     const { entry: actor, services } = this.#init
     const { n, method } = pending.entry
     if (answer.kind === 'waiting' || answer.kind === 'running' || !this.#pending.has(n)) return

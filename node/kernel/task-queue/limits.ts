@@ -37,9 +37,9 @@ export const MOVE_PAUSE_MS = 1000
 /** Metrics count an alarm as late this long after its time. */
 export const ALARM_LATE_MS = 1000
 
-type Planned = 'an alarm' | 'a workflow'
+type TaskKindText = 'an alarm' | 'a workflow'
 
-export function checkId(what: Planned, id: string): void {
+export function checkId(what: TaskKindText, id: string): void {
   const isText = typeof id === 'string' && id.isWellFormed()
   if (isText && id !== '' && id.length <= MAX_ID_LENGTH && !id.startsWith('#')) return
   throw new BadInputError(
@@ -49,7 +49,7 @@ export function checkId(what: Planned, id: string): void {
 
 /** Encodes the arguments of an alarm or a workflow. Throws TooLargeError. */
 export function storedArguments(
-  what: Planned,
+  what: TaskKindText,
   type: string,
   method: string,
   values: readonly unknown[],

@@ -4,7 +4,7 @@
 import { openNumberOf, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import { Ascending, type Place } from '../call/call-numbers.ts'
+import { Ascending, type AscendingNode } from '../call/call-numbers.ts'
 
 /** More sends and alarms than one owner has time for. An overflow would only reach into the next epoch's numbers. */
 const NUMBERS_PER_EPOCH = 2 ** 25
@@ -21,8 +21,8 @@ interface OpenSend {
   readonly target: ActorKey
   /** The open numbers of the sends to `target`. */
   readonly own: Ascending
-  readonly amongAll: Place
-  readonly amongOwn: Place
+  readonly amongAll: AscendingNode
+  readonly amongOwn: AscendingNode
 }
 
 export class OpenNumbers {

@@ -29,7 +29,7 @@ import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../..
 import { must } from '../../../mesh/invariant.ts'
 import { ReentrantCallError } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
-import type { Delivered } from '../call/client.ts'
+import type { DeliveryOutcome } from '../call/client.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import { attemptOf } from '../messages/frames.ts'
@@ -80,19 +80,19 @@ interface OutboxInit {
 const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to other actors.'
 
 /** The key of one FIFO queue, or "line": usually the target, or the number of a send that has a line to itself. */
-type Line = ActorKey | number
+type SendQueueKey = ActorKey | number
 
 /**
  * A failed send of the app needs no order, so it gets a line to itself; otherwise thousands would be retried one by one. The run
  * of a job gets one, too, so that it does not wait for another job's retries.
  */
-const lineOf = ({ n, target, origin, failures }: SendEntry): Line =>
+const lineOf = ({ n, target, origin, failures }: SendEntry): SendQueueKey =>
   origin && (failures || origin.job) ? n : target
 
 export class Outbox {
   readonly #init: OutboxInit
   /** The acknowledged sends, by line. The first send of each line is in flight, or waits for its retry. */
-  readonly #queues = new Map<Line, SendQueue>()
+  readonly #queues = new Map<SendQueueKey, SendQueue>()
   /** Raised by `stop`, to cut all pauses short. */
   readonly #stopping: Signal
   #answered: number[] = []
@@ -153,7 +153,7 @@ export class Outbox {
   }
 
   /** Delivers the sends of one line in order, until the line is empty or the actor has left this peer. */
-  async #serve(line: Line, first: SendEntry): Promise<void> {
+  async #serve(line: SendQueueKey, first: SendEntry): Promise<void> {
     const queue = new SendQueue(this.#init.services.clock, this.#attempt)
     queue.push(first)
     this.#queues.set(line, queue)
@@ -236,7 +236,7 @@ export class Outbox {
   }
 
   /** Repeats the delivery of the line's first send until the target answers. Rejects if the actor has left this peer. */
-  async #deliver(queue: SendQueue, first: SendEntry): Promise<Delivered> {
+  async #deliver(queue: SendQueue, first: SendEntry): Promise<DeliveryOutcome> {
     const pause = new Backoff(DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS)
     queue.askedAt = this.#init.services.clock.now()
     for (;;) {

@@ -7,10 +7,10 @@
 import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
-import type { Delivered } from '../call/client.ts'
+import type { DeliveryOutcome } from '../call/client.ts'
 import { MAX_UNDER_WAY, MAX_UNDER_WAY_BYTES, PROMPT_ANSWER_MS } from './limits.ts'
 
-export interface Attempt {
+export interface DeliveryAttempt {
   /** The number of the predecessor. Undefined for the first send of the queue. */
   readonly after: number | undefined
   /** A host was lost while an earlier attempt of this send was in flight, so the send may have crashed it. */
@@ -21,14 +21,14 @@ export interface Attempt {
 }
 
 /** Rejects if there was no answer. */
-export type Deliver = (entry: SendEntry, attempt: Attempt) => Promise<Delivered>
+export type Deliver = (entry: SendEntry, attempt: DeliveryAttempt) => Promise<DeliveryOutcome>
 
-interface UnderWay {
+interface SendInFlight {
   readonly entry: SendEntry
   readonly isFollower: boolean
   readonly since: number
   /** Undefined: there was no answer. */
-  readonly outcome: Promise<Delivered | undefined>
+  readonly outcome: Promise<DeliveryOutcome | undefined>
 }
 
 export class SendQueue {
@@ -40,7 +40,7 @@ export class SendQueue {
   readonly #deliver: Deliver
   readonly #entries: SendEntry[] = []
   /** The attempts in flight, in the order of `#entries`. Abandoning them replaces the array, which `isAbandoned` detects. */
-  #underWay: UnderWay[] = []
+  #underWay: SendInFlight[] = []
   #bytes = 0
   /** How many sends may be in flight. Each prompt answer adds one, which doubles it per round trip, as in TCP's slow start. */
   #window = 1
@@ -73,7 +73,7 @@ export class SendQueue {
   }
 
   /** Resolves with the answer to the first send, or undefined if none came. `first` is that send with its current `failures`. */
-  async answer(first: SendEntry): Promise<Delivered | undefined> {
+  async answer(first: SendEntry): Promise<DeliveryOutcome | undefined> {
     if (this.#underWay.length === 0) this.#send(first, undefined)
     this.#follow()
     const attempt = this.#underWay[0]

@@ -7,7 +7,7 @@ import type { WorkflowsView } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
 import type { OutgoingCallInit } from '../call/call-init.ts'
-import type { Delivered } from '../call/client.ts'
+import type { DeliveryOutcome } from '../call/client.ts'
 import type { Target } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -49,7 +49,7 @@ export interface TaskQueueServices {
   readonly generation: () => number
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
-  readonly deliver: (call: OutgoingCallInit, over: () => boolean, waits?: Waits) => Promise<Delivered>
+  readonly deliver: (call: OutgoingCallInit, over: () => boolean, waits?: Waits) => Promise<DeliveryOutcome>
   /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
   readonly holdAlarm?: HoldAlarm | undefined

@@ -24,7 +24,7 @@ const MOST_LINES = 8
 const MOST_REPLAYED = 10_000
 
 /** A position in a queue of a module, such as that for the slots of a step limit. It stays there while its actor sleeps. */
-export interface Claim {
+export interface QueueTicket {
   /** No object waits for the claim any more, so the queue has to call `wake` when it is granted. */
   park(wake: () => void): void
   /** Gives the claim up. */
@@ -35,7 +35,7 @@ export interface Claim {
 export interface SleepNote {
   /** The wall-clock time of the actor's next work that waits for neither a claim nor a stalled target. */
   readonly dueAt: number
-  readonly claims: readonly Claim[]
+  readonly claims: readonly QueueTicket[]
   /** The number of the actor's undelivered sends. */
   readonly sends: number
   /** The targets that have not answered. */

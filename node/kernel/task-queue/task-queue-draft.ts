@@ -41,9 +41,9 @@ import type { ProvidedWorkflows, SectionDraftInit } from './services.ts'
 /** The prefix of the generated IDs of repeating alarms that onActivate sets. A later start finds them by it. */
 const OF_START = '#start'
 
-type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
+type AlarmCall = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** An alarm as the code asks for it. `isDelay`: the code gave a delay, not a fixed time. */
-type Wanted = Call & { readonly isDelay: boolean }
+type RequestedAlarm = AlarmCall & { readonly isDelay: boolean }
 
 export interface TaskQueueDraftInit extends Pick<SectionDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
   readonly workflows: ProvidedWorkflows
@@ -199,7 +199,7 @@ export class TaskQueueDraft {
   }
 
   /** For an alarm without an ID: the ID of the existing alarm that it repeats or replaces, if any [alarms-do-not-multiply]. */
-  #idFor(wanted: Wanted): string | undefined {
+  #idFor(wanted: RequestedAlarm): string | undefined {
     const atStart = this.#setAtStart
     const repeats = wanted.every !== 0
     if (!repeats && atStart === undefined) return undefined
@@ -217,7 +217,7 @@ export class TaskQueueDraft {
   }
 
   /** The existing alarm with this ID, if setting it again must not change its time. */
-  #alarmWhoseTimeStays(id: string, wanted: Wanted, now: number): AlarmEntry | undefined {
+  #alarmWhoseTimeStays(id: string, wanted: RequestedAlarm, now: number): AlarmEntry | undefined {
     const { every } = wanted
     const isStart = this.#setAtStart !== undefined
     const before = this.#find(id) ?? (isStart ? this.#init.taskQueue.alarm(id) : undefined)
@@ -228,7 +228,7 @@ export class TaskQueueDraft {
   }
 
   /** The alarm with converted arguments. Undefined if the class cannot convert them: then it equals no other, and is replaced. */
-  #readable(alarm: AlarmEntry): Call | undefined {
+  #readable(alarm: AlarmEntry): AlarmCall | undefined {
     try {
       return current(this.#init, alarm)
     } catch {
@@ -280,15 +280,15 @@ export class TaskQueueDraft {
   }
 }
 
-type Reader = Pick<TaskQueueDraftInit, 'info' | 'makeRef'>
+type AlarmReader = Pick<TaskQueueDraftInit, 'info' | 'makeRef'>
 
 /** The alarm with its arguments converted for the running release. Throws UnfitWork. */
-const current = ({ info, makeRef }: Reader, alarm: AlarmEntry): AlarmEntry => ({
+const current = ({ info, makeRef }: AlarmReader, alarm: AlarmEntry): AlarmEntry => ({
   ...alarm,
   args: argumentsFor(info, alarm, makeRef),
 })
 
-const listed = (alarms: readonly AlarmEntry[], reader: Reader): readonly ScheduledCall[] =>
+const listed = (alarms: readonly AlarmEntry[], reader: AlarmReader): readonly ScheduledCall[] =>
   alarms
     .map((alarm) => current(reader, alarm))
     .toSorted((a, b) => a.at - b.at)
@@ -317,11 +317,11 @@ const isReady = (alarm: AlarmEntry, now: number): boolean =>
   alarm.at <= now && !isBegun(alarm) && alarm.failures === 0
 
 /** Whether the existing `alarm` can stand in for `wanted`: the same call and rhythm, at the wanted time or within the delay. */
-const serves = (alarm: Call | undefined, wanted: Wanted): boolean =>
+const serves = (alarm: AlarmCall | undefined, wanted: RequestedAlarm): boolean =>
   isSame(alarm, wanted) &&
   (wanted.every !== 0 || (wanted.isDelay ? alarm.at <= wanted.at : alarm.at === wanted.at))
 
-const isSame = (a: Call | undefined, b: Call): a is Call =>
+const isSame = (a: AlarmCall | undefined, b: AlarmCall): a is AlarmCall =>
   a?.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
 
 /** The first time of an alarm, and its rhythm. Throws BadInputError. */

@@ -5,8 +5,8 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import {
   type AlarmEntry,
+  type CallProgress,
   openNumberOf,
-  type Progress,
   type SendEntry,
   sendLine,
   type TaskQueue,
@@ -68,7 +68,7 @@ export interface TaskCompanion {
   stop?(isLost: boolean): void
 }
 
-interface Accompanied {
+interface CompanionOwner {
   readonly companions: readonly TaskCompanion[]
   makeNeededCompanions(): void
 }
@@ -89,13 +89,13 @@ export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: numbe
 const MAX_FAILED_CHECKPOINTS = 100
 
 /** Whether the checkpoint is that of a send or an alarm, which may return under another ID, as the retry of a dead letter. */
-const isOfSend = ({ call, dropsResult }: Progress): boolean =>
+const isOfSend = ({ call, dropsResult }: CallProgress): boolean =>
   dropsResult || (call.path === '' && !isBoot(call.caller))
 
 export class TaskQueueRunner {
   readonly #init: TaskQueueDelegate
   readonly #run: AlarmRun
-  readonly #live: Accompanied
+  readonly #live: CompanionOwner
   readonly #deleteActor: () => void
   // Made on demand, because most actors have no task queue.
   #numbers: OpenNumbers | undefined
@@ -110,7 +110,7 @@ export class TaskQueueRunner {
   /** The highest task number from before this object started. Only sends up to it are known to be acknowledged. */
   readonly #lastBeforeStart: number
 
-  constructor(init: TaskQueueDelegate, run: AlarmRun, live: Accompanied, deleteActor: () => void) {
+  constructor(init: TaskQueueDelegate, run: AlarmRun, live: CompanionOwner, deleteActor: () => void) {
     this.#deleteActor = deleteActor
     this.#live = live
     this.#init = init
@@ -233,7 +233,7 @@ export class TaskQueueRunner {
   }
 
   /** The draft for one call. An alarm's run begins with the alarm's own change. `seen`: a transaction's view of the queue. */
-  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue, progress?: Progress): TaskQueueDraft {
+  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue, progress?: CallProgress): TaskQueueDraft {
     const init = seen ? { ...this.#forDraft, taskQueue: seen } : this.#forDraft
     const first = alarm && (progress?.ofAlarm ?? afterRun(alarm, this.#services.clock.wall()))
     return new TaskQueueDraft(init, first)
@@ -287,7 +287,7 @@ export class TaskQueueRunner {
   }
 
   /** Whether the caller will never repeat the call. */
-  #isAbandoned({ call }: Progress): boolean {
+  #isAbandoned({ call }: CallProgress): boolean {
     const { log, services } = this.#init
     return services.isGone(call.caller) || log.calls.lookup(call).kind === 'expired'
   }
@@ -300,7 +300,7 @@ export class TaskQueueRunner {
   }
 
   /** The low-water mark after a checkpoint. Ignores the running alarm's or send's own number, which may stay open for hours. */
-  lowWaterMarkAfter({ n, call }: Progress): number {
+  lowWaterMarkAfter({ n, call }: CallProgress): number {
     const { key, incarnation } = this.#init.entry
     const own = call.path === '' && call.caller === actorCaller(key, incarnation) ? call.n : 0
     return Math.min(n, this.#neededNumbers.lowestBut(own))

@@ -26,12 +26,12 @@ import { timeoutOf } from '../call/long-calls.ts'
 import { checkedOptions } from '../call/ref.ts'
 import { currentScope } from '../call/scope.ts'
 import { encodeArguments, type Target } from '../call/target.ts'
-import type { Enter } from '../call/through.ts'
+import type { EnterScope } from '../call/through.ts'
 import { Bypass } from '../call/through.ts'
-import type { Attempt } from '../messages/transaction-frames.ts'
+import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 import { BUILT_IN, COMMIT, RECEIPTS_TYPE } from '../type/reserved.ts'
-import { CONFLICT, type Failure, fatal } from './calls.ts'
-import { type Coordinator, Transaction } from './coordinator.ts'
+import { type AttemptFailure, CONFLICT, fatal } from './calls.ts'
+import { CoordinatedTransaction, type Coordinator } from './coordinator.ts'
 import { keyReused } from './limits.ts'
 import { runWithTx, type TxParts } from './tx.ts'
 import { isWriter, Voting } from './voting.ts'
@@ -51,22 +51,22 @@ const OPTIONS = {
 type Send = readonly [to: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array]
 type Returned = { readonly value: unknown }
 /** `digest`: of the name and the arguments of the transaction. An erasure removes `returned`. */
-type Kept = { readonly digest: string; readonly returned?: Returned }
-type Outcome = Returned | { readonly error: unknown }
+type KeptResult = { readonly digest: string; readonly returned?: Returned }
+type FunctionOutcome = Returned | { readonly error: unknown }
 
 /** The call that asks the primary to commit. */
 export interface Commit {
   readonly primary: ActorKey
   readonly args: Uint8Array
-  readonly attempt: Attempt
+  readonly attempt: TransactionAttempt
   readonly timeoutMs: number
 }
 
 /** Resolves with undefined if the attempt has committed, or with its setback if another may succeed. Otherwise rejects. */
-export type Committer = (commit: Commit) => Promise<Failure | undefined>
+export type Committer = (commit: Commit) => Promise<AttemptFailure | undefined>
 
 /** Runs the app's function once, in this process or in an attached one. */
-export type Perform = (enter: Enter, signal: AbortSignal) => Promise<unknown>
+export type RunAppFunction = (enter: EnterScope, signal: AbortSignal) => Promise<unknown>
 
 /** Throws BadInputError. */
 export function checkTransaction(work: unknown, options: TransactionOptions): void {
@@ -92,16 +92,16 @@ function keyOfTransaction(options: TransactionOptions): CallKey | undefined {
  * A function has no actor that could keep its idempotency key and deliver its sends. So a transaction that needs either
  * makes a `Receipt` its participant. The receipt's lock makes repeats with the same key wait for each other.
  */
-export class Receipt extends Actor<{ kept?: Kept }> {
+export class Receipt extends Actor<{ kept?: KeptResult }> {
   static readonly actorName = RECEIPTS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options = { idleMs: 5000 }
 
-  open(): Kept | undefined {
+  open(): KeptResult | undefined {
     return this.state.kept
   }
 
-  close(sends: readonly Send[], kept: Kept | undefined): void {
+  close(sends: readonly Send[], kept: KeptResult | undefined): void {
     for (const send of sends)
       must(currentScope(), 'the scope of a method').sending((outbox) => outbox.send(...send))
     if (kept === undefined) return this.context.deleteSelf()
@@ -124,7 +124,7 @@ export class Receipt extends Actor<{ kept?: Kept }> {
 export const hasResult = (state: Receipt['state'] | undefined): boolean =>
   isErased(erased(encode(state?.kept?.returned?.value)))
 
-function repeated(first: Kept, key: CallKey): Outcome {
+function repeated(first: KeptResult, key: CallKey): FunctionOutcome {
   if (first.digest !== key.digest) return { error: keyReused() }
   if (first.returned) return first.returned
   const text =
@@ -134,7 +134,7 @@ function repeated(first: Kept, key: CallKey): Outcome {
 
 export class AppTransactions {
   /** The running transactions, for which a peer waits before it leaves. */
-  readonly open = new Set<Transaction>()
+  readonly open = new Set<CoordinatedTransaction>()
   readonly #coordinator: Coordinator
   readonly #parts: TxParts
 
@@ -145,12 +145,16 @@ export class AppTransactions {
 
   async run<Result>(work: TransactionWork<Result>, options: TransactionOptions = {}): Promise<Result> {
     checkTransaction(work, options)
-    const perform: Perform = (enter, signal) => runWithTx(work, this.#parts, enter, signal)
+    const perform: RunAppFunction = (enter, signal) => runWithTx(work, this.#parts, enter, signal)
     return (await this.coordinate(perform, options)) as Result
   }
 
   /** An attached process passes its own `commit`: it calls the primary itself, to learn the outcome even if this peer dies. */
-  async coordinate(work: Perform, options: TransactionOptions, commit = this.commit): Promise<unknown> {
+  async coordinate(
+    work: RunAppFunction,
+    options: TransactionOptions,
+    commit = this.commit,
+  ): Promise<unknown> {
     const { mesh, clock, client } = this.#coordinator.init
     const { signal } = options
     const key = keyOfTransaction(options)
@@ -165,7 +169,7 @@ export class AppTransactions {
     const deadline = clock.now() + timeoutOf(options)
     const since = Math.floor(clock.wall())
     const seed = { id: hashOf(this.#coordinator.steps.uniqueName()), at: since }
-    const transaction = new Transaction(this.#coordinator, {
+    const transaction = new CoordinatedTransaction(this.#coordinator, {
       since,
       chain: [],
       seed: () => seed,
@@ -192,8 +196,8 @@ export class AppTransactions {
   }
 
   async #runAttempts(
-    transaction: Transaction,
-    work: Perform,
+    transaction: CoordinatedTransaction,
+    work: RunAppFunction,
     receipt: ActorKey,
     key: CallKey | undefined,
     deadline: number,
@@ -220,21 +224,21 @@ export class AppTransactions {
 
   /** Runs the function for one attempt. It keeps the app's asynchronous context, which may hold a web request or a session. */
   async #perform(
-    transaction: Transaction,
-    work: Perform,
+    transaction: CoordinatedTransaction,
+    work: RunAppFunction,
     receipt: ActorKey,
     key: CallKey | undefined,
-  ): Promise<Outcome> {
+  ): Promise<FunctionOutcome> {
     const { client, target } = this.#coordinator.init
     const sends: Send[] = []
     const scope = transaction.scope({
       outbox: { send: ({ key, init }, method, args) => void sends.push([{ key, init }, method, args]) },
     })
-    const enter: Enter = (request) => running.run(scope, request)
+    const enter: EnterScope = (request) => running.run(scope, request)
     const ask = (method: keyof Receipt, ...args: unknown[]) =>
       enter(() => client.call(target(receipt), method, args))
     try {
-      const first = key && ((await ask('open')) as Kept | undefined)
+      const first = key && ((await ask('open')) as KeptResult | undefined)
       if (first) return repeated(first, key)
       const value = await work(enter, scope.signal)
       if (key || sends.length > 0)
@@ -249,11 +253,11 @@ export class AppTransactions {
 
   /** Resolves with undefined once the attempt has committed. */
   async #conclude(
-    transaction: Transaction,
-    outcome: Outcome,
+    transaction: CoordinatedTransaction,
+    outcome: FunctionOutcome,
     deadline: number,
     commit: Committer,
-  ): Promise<Failure | undefined> {
+  ): Promise<AttemptFailure | undefined> {
     const { init, steps } = this.#coordinator
     const { calls } = transaction
     const participants = [...calls.participants.values()]

@@ -17,11 +17,11 @@ import type { CallScopeInit, CallState, InTransaction, JoinedCall } from '../cal
 import type { Waits } from '../call/waits.ts'
 import type { Answer } from '../messages/frames.ts'
 import {
-  type Attempt,
+  type AbortReason,
   nameOfAttempt,
   type Participant,
-  type Report,
-  type Setback,
+  type ParticipantReport,
+  type TransactionAttempt,
 } from '../messages/transaction-frames.ts'
 import { LOCK } from '../type/reserved.ts'
 import {
@@ -38,35 +38,35 @@ import type { Steps } from './steps.ts'
 /** A call may take this much longer than its work, for its way there and back. The rest of its time counts as waiting. */
 const TRAVEL_MS = 100
 
-export interface Failure {
-  readonly setback: Setback
+export interface AttemptFailure {
+  readonly setback: AbortReason
   readonly obstacle?: ActorKey | undefined
   readonly error?: unknown
 }
 
-export const CONFLICT: Failure = { setback: 'conflict' }
-export const fatal = (error: unknown): Failure => ({ setback: 'error', error })
+export const CONFLICT: AttemptFailure = { setback: 'conflict' }
+export const fatal = (error: unknown): AttemptFailure => ({ setback: 'error', error })
 
 export interface TransactionCallsInit {
   readonly steps: Steps
-  readonly attempt: Attempt
+  readonly attempt: TransactionAttempt
   /** The actors that wait for this method, and last the method's own actor. Empty for the app's function. */
   readonly chain: readonly ActorKey[]
   readonly seed: () => Seed
   readonly waits: Waits
 }
 
-type Named = Pick<NestedCall, 'target' | 'method'>
+type CalledMethod = Pick<NestedCall, 'target' | 'method'>
 
 export class TransactionCalls implements InTransaction {
-  readonly attempt: Attempt
+  readonly attempt: TransactionAttempt
   readonly name: string
   readonly waits: Waits
   readonly participants = new Map<ActorKey, Participant>()
   readonly ranges: Uint8Array[] = []
   readonly cancellation = new Cancellation()
   /** Once the attempt has failed, its code has no effect any more, and nobody waits for that code. */
-  failure: Failure | undefined
+  failure: AttemptFailure | undefined
   /** The error of a call that threw after a change below it. It replaces the code's result [no-half-call-commits]. */
   uncatchable: { readonly error: unknown } | undefined
   isCommitted = false
@@ -74,7 +74,7 @@ export class TransactionCalls implements InTransaction {
   holdsNothing = false
   draft: CallState | undefined
   readonly #init: TransactionCallsInit
-  readonly #open = new Set<Named>()
+  readonly #open = new Set<CalledMethod>()
   /** For each open query, the function that ends its wait. */
   readonly #queries = new Set<() => void>()
   /** The actors that may have a lock, whether or not they have answered. */
@@ -148,7 +148,7 @@ export class TransactionCalls implements InTransaction {
   }
 
   /** Ends the open calls, and frees the locks that are known here. Only the first failure counts. */
-  fail(failure: Failure): void {
+  fail(failure: AttemptFailure): void {
     if (this.failure !== undefined) return
     this.failure = failure
     for (const end of this.#queries) end()
@@ -170,7 +170,7 @@ export class TransactionCalls implements InTransaction {
     if (this.ranges.push(range) > MOST_QUERIES) this.fail(fatal(tooManyQueries()))
   }
 
-  report(): Report {
+  report(): ParticipantReport {
     const workMs = Math.max(0, this.#init.steps.clock.now() - this.#began - this.#waitedMs)
     const { setback, obstacle } = this.failure ?? {}
     const participants = [...this.participants.values()]
@@ -235,7 +235,11 @@ export class TransactionCalls implements InTransaction {
     if (this.failure?.error) throw this.failure.error
   }
 
-  #take({ participants, ranges = [], setback, obstacle }: Report, hasThrown: boolean, error: unknown): void {
+  #take(
+    { participants, ranges = [], setback, obstacle }: ParticipantReport,
+    hasThrown: boolean,
+    error: unknown,
+  ): void {
     for (const each of participants) this.add(each)
     for (const each of ranges) this.addRange(each)
     if (setback !== undefined) this.fail({ setback, obstacle, ...(setback === 'error' && { error }) })
@@ -243,7 +247,11 @@ export class TransactionCalls implements InTransaction {
   }
 
   /** An answer without a report means that no method has run. Without an answer, one may have [no-half-call-commits]. */
-  #takeUnreported({ target: { key }, method }: Named, answer: Answer | undefined, error: unknown): void {
+  #takeUnreported(
+    { target: { key }, method }: CalledMethod,
+    answer: Answer | undefined,
+    error: unknown,
+  ): void {
     const { chain, steps } = this.#init
     if (error instanceof ReentrantCallError) {
       // The call was refused to end a deadlock. Another attempt cannot help if the called actor waits for this very call, or if

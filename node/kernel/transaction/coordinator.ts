@@ -32,12 +32,12 @@ import { NotFoundError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep } from '../../ports/timing.ts'
 import type { CallNumbers } from '../call/call-numbers.ts'
-import type { Holder } from '../call/cycles.ts'
+import type { BlockingRun } from '../call/cycles.ts'
 import { CallScope, type CallScopeInit, ownScope } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
-import { type Attempt, IS_RUNNING } from '../messages/transaction-frames.ts'
+import { IS_RUNNING, type TransactionAttempt } from '../messages/transaction-frames.ts'
 import { LOCK } from '../type/reserved.ts'
-import { type Failure, fatal, TransactionCalls } from './calls.ts'
+import { type AttemptFailure, fatal, TransactionCalls } from './calls.ts'
 import { ATTEMPT_MS, notInTime, rangeKeptChanging, tookTooLong } from './limits.ts'
 import { Steps, type StepsInit } from './steps.ts'
 
@@ -59,7 +59,7 @@ export class Coordinator {
   readonly init: CoordinatorInit
   readonly steps: Steps
   /** The transactions that this peer coordinates, by the names of their present attempts. */
-  readonly running = new Map<string, Transaction>()
+  readonly running = new Map<string, CoordinatedTransaction>()
 
   constructor(init: CoordinatorInit) {
     this.init = init
@@ -72,13 +72,14 @@ export class Coordinator {
   }
 
   /** For the search for deadlocks: whoever waits for a lock of `attempt` waits for that attempt's open calls. */
-  holder(attempt: string): Holder | undefined {
+  holder(attempt: string): BlockingRun | undefined {
     const waits = this.running.get(attempt)?.calls.waits
     return waits && { waits, isQueued: false, isStart: false, isTransaction: false }
   }
 }
 
-export interface TransactionInit extends Pick<Attempt, 'since' | 'root' | 'method' | 'isReadOnly'> {
+export interface CoordinatedTransactionInit
+  extends Pick<TransactionAttempt, 'since' | 'root' | 'method' | 'isReadOnly'> {
   readonly chain: readonly ActorKey[]
   readonly seed: () => Seed
   /** When the transaction's caller stops waiting, on the monotonic clock. A function, because the deadline may move. */
@@ -86,13 +87,13 @@ export interface TransactionInit extends Pick<Attempt, 'since' | 'root' | 'metho
 }
 
 /** One transaction at its coordinator, through all its attempts. */
-export class Transaction {
+export class CoordinatedTransaction {
   /** The calls of the present attempt. */
   calls: TransactionCalls
   /** The attempt needs no more locks, so it is in no deadlock. An older transaction waits for it, and does not wound it. */
   isVoting = false
   readonly #coordinator: Coordinator
-  readonly #init: TransactionInit
+  readonly #init: CoordinatedTransactionInit
   /** The number of the first attempt. */
   #first: number | undefined
   /** Closes the present attempt's number in `CallNumbers`. */
@@ -100,9 +101,9 @@ export class Transaction {
   #attempts = 0
   #conflicts = 0
   #hasMetPhantom = false
-  #cancelled: Failure | undefined
+  #cancelled: AttemptFailure | undefined
 
-  constructor(coordinator: Coordinator, init: TransactionInit) {
+  constructor(coordinator: Coordinator, init: CoordinatedTransactionInit) {
     this.#coordinator = coordinator
     this.#init = init
     this.calls = this.#nextAttempt()
@@ -115,7 +116,7 @@ export class Transaction {
     this.#first ??= id.n
     this.#settle = settle
     this.#attempts++
-    const attempt: Attempt = {
+    const attempt: TransactionAttempt = {
       by: init.mesh.boot,
       n: id.n,
       since,
@@ -148,7 +149,7 @@ export class Transaction {
   }
 
   /** Returns the failure whose error the caller gets, or undefined if the transaction is worth another attempt. */
-  verdict(failure: Failure): Failure | undefined {
+  verdict(failure: AttemptFailure): AttemptFailure | undefined {
     if (failure.setback === 'error') return failure
     if (this.#cancelled) return this.#cancelled
     this.#hasMetPhantom ||= failure.setback === 'phantom'
@@ -159,7 +160,10 @@ export class Transaction {
   }
 
   /** Begins the next attempt, which first locks the `obstacle`, and then the root. A failure of that is in `calls.failure`. */
-  async retry({ setback, obstacle }: Failure, begun?: (calls: TransactionCalls) => void): Promise<void> {
+  async retry(
+    { setback, obstacle }: AttemptFailure,
+    begun?: (calls: TransactionCalls) => void,
+  ): Promise<void> {
     const { clock } = this.#coordinator.steps
     this.#endAttempt()
     // A wounded transaction needs no pause: its next attempt queues behind the older transaction's lock.

@@ -1,5 +1,5 @@
 // How a transaction reads something that is no actor. "All bookings of room 7" has nothing that could be locked, so the commit
-// checks instead that no row has moved in that *range* since the read. One module provides this (`Provided` in ../module.ts).
+// checks instead that no row has moved in that *range* since the read. One module provides this (`ProvidedApi` in ../module.ts).
 //
 // The kernel tells the module when states change, and carries the module's data between peers. That data is always bytes, which
 // only the module can read: the ranges that were read, the moves of a change, and the rows of a changed actor.
@@ -7,17 +7,17 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Attribution } from '../../api/running-call.ts'
-import type { Attempt } from '../messages/transaction-frames.ts'
+import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 
-export interface Ranges {
+export interface RangeValidator {
   /** True if no other call has moved a row in these ranges since they were read. Rejects if that cannot be known. */
-  validate(attempt: Attempt, ranges: readonly Uint8Array[], timeoutMs: number): Promise<boolean>
+  validate(attempt: TransactionAttempt, ranges: readonly Uint8Array[], timeoutMs: number): Promise<boolean>
   /** Answers `changedRows` of a transaction at one of its actors. Undefined if the actor keeps its stored rows. May throw. */
   rowsOf(actor: ActorKey, table: Uint8Array, tentative: TentativeState): Uint8Array | undefined
   /** The moves between two states of the actor, if there are any. A state is undefined if the actor does not exist. */
   movesBetween(actor: ActorKey, before: object | undefined, after: object | undefined): Uint8Array | undefined
   /** The attempt has prepared these moves. `isAborted` resolves with false if the outcome will not be known here. */
-  prepared(actor: ActorKey, moves: Uint8Array, attempt: Attempt, isAborted: Promise<boolean>): void
+  prepared(actor: ActorKey, moves: Uint8Array, attempt: TransactionAttempt, isAborted: Promise<boolean>): void
   /** See `observe` of an `ActorLog`. `isConversion`: the change brings the state into the shape of another class. */
   observe(actor: ActorKey, log: ActorLog, isConversion?: boolean): (() => void) | undefined
   /** The actor's state is replaced as a whole, which `observe` does not see. */

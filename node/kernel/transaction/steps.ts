@@ -7,20 +7,20 @@ import { NotFoundError, UnknownTypeError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { CallIdentity } from '../call/call-numbers.ts'
-import type { Client } from '../call/client.ts'
+import type { CallClient } from '../call/client.ts'
 import type { Target } from '../call/target.ts'
 import {
-  type Attempt,
+  type CommitVote,
   IS_RUNNING,
   NO,
   nameOfAttempt,
-  type Step,
-  type Vote,
+  type TransactionAttempt,
+  type TransactionStep,
   vote,
   YES,
 } from '../messages/transaction-frames.ts'
 import { STEP } from '../type/reserved.ts'
-import type { Ranges } from './ranges.ts'
+import type { RangeValidator } from './ranges.ts'
 
 /** The time-out of a message whose loss does no harm, because it only saves time or is repeated. */
 const NOTICE_MS = 2000
@@ -29,10 +29,10 @@ const NO_MARKS = { own: 0, all: 0 }
 export interface StepsInit {
   readonly mesh: MeshHandle
   readonly clock: Clock
-  readonly client: Client
+  readonly client: CallClient
   readonly makeRef: MakeRef
   readonly target: (actor: ActorKey) => Target
-  readonly validateRanges: Ranges['validate']
+  readonly validateRanges: RangeValidator['validate']
 }
 
 export class Steps {
@@ -53,18 +53,18 @@ export class Steps {
   }
 
   /** A new ID for a call of the attempt. A rerun needs no old IDs, because nothing of the first run can commit. */
-  identityIn({ by, n }: Pick<Attempt, 'by' | 'n'>): CallIdentity {
+  identityIn({ by, n }: Pick<TransactionAttempt, 'by' | 'n'>): CallIdentity {
     return { id: { caller: by, n, path: this.uniqueName() }, lowWaterMarks: () => NO_MARKS }
   }
 
   /** Whether the attempt began in an earlier boot of this peer. */
-  isOver({ by }: Attempt): boolean {
+  isOver({ by }: TransactionAttempt): boolean {
     const { self, boot } = this.#init.mesh
     return peerOfBoot(by) === self && by !== boot
   }
 
   /** Resolves with the actor's vote. Rejects with the actor's objection, or with the error of a call that got no answer. */
-  async ask(actor: ActorKey, step: Step, timeoutMs: number): Promise<Vote> {
+  async ask(actor: ActorKey, step: TransactionStep, timeoutMs: number): Promise<CommitVote> {
     const { client, target, mesh } = this.#init
     const identity = this.identityIn({ by: mesh.boot, n: 0 })
     const call = { target: target(actor), method: STEP, args: encode(step), timeoutMs, identity }
@@ -81,7 +81,7 @@ export class Steps {
   }
 
   /** Asks the coordinator whether the attempt still needs its locks. True if the coordinator does not answer. */
-  isRunning(attempt: Attempt, wound: boolean): Promise<boolean> {
+  isRunning(attempt: TransactionAttempt, wound: boolean): Promise<boolean> {
     const asked = { attempt: nameOfAttempt(attempt), wound }
     return this.#init.mesh.ask(peerOfBoot(attempt.by), IS_RUNNING, asked, NOTICE_MS).catch(() => true)
   }

@@ -12,7 +12,14 @@ import type { IndexOf } from '../../api/indexes.ts'
 import type { Transaction, TransactionWork } from '../../api/transactions.ts'
 import { madeThrough } from '../call/ref.ts'
 import { lateCall } from '../call/scope.ts'
-import { Bypass, type Enter, indexThrough, kvThrough, methodsThrough, type Through } from '../call/through.ts'
+import {
+  Bypass,
+  type EnterScope,
+  indexThrough,
+  kvThrough,
+  methodsThrough,
+  type OwnerScope,
+} from '../call/through.ts'
 
 export interface TxParts {
   readonly node: Omit<Transaction, 'signal'>
@@ -23,12 +30,12 @@ export interface TxParts {
 export async function runWithTx<Result>(
   work: TransactionWork<Result>,
   parts: TxParts,
-  enter: Enter,
+  enter: EnterScope,
   signal: AbortSignal,
 ): Promise<Result> {
   const bypass = new Bypass()
   let isOver = false
-  const enterOpen: Enter = (start) => {
+  const enterOpen: EnterScope = (start) => {
     if (isOver) throw lateCall()
     bypass.hasJoined = true
     return enter(start)
@@ -47,8 +54,8 @@ export async function runWithTx<Result>(
 }
 
 /** Wraps the node's operations, so that each starts in `enter`. Nothing else joins the transaction [only-tx-joins]. */
-function makeTx({ node, makeRef }: TxParts, enter: Enter, signal: AbortSignal): Transaction {
-  const way: Through = {
+function makeTx({ node, makeRef }: TxParts, enter: EnterScope, signal: AbortSignal): Transaction {
+  const way: OwnerScope = {
     async request(start) {
       const result = await enter(start)
       if (typeof result !== 'object') return result

@@ -10,8 +10,13 @@
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { MeshError, TakenError } from '../../api/errors.ts'
-import { NO, type Participant, type Step, type Vote } from '../messages/transaction-frames.ts'
-import { CONFLICT, type Failure, fatal, type TransactionCalls } from './calls.ts'
+import {
+  type CommitVote,
+  NO,
+  type Participant,
+  type TransactionStep,
+} from '../messages/transaction-frames.ts'
+import { type AttemptFailure, CONFLICT, fatal, type TransactionCalls } from './calls.ts'
 import { VOTING_MS } from './limits.ts'
 import type { Steps } from './steps.ts'
 
@@ -56,7 +61,7 @@ export class Voting {
   }
 
   /** Resolves with undefined if the primary may commit. `movesRows`: the primary's own change moves rows of an index. */
-  async prepare(movesRows: boolean): Promise<Failure | undefined> {
+  async prepare(movesRows: boolean): Promise<AttemptFailure | undefined> {
     const [attempt, primary] = [this.#attempt, must(this.#primary, 'the primary of a commit')]
     const read = this.#others.filter((each) => !isWriter(each))
     const hasRead = read.length + this.#calls.ranges.length > 0 // [lock-orders-queries], [ranges-validate-after-prepare]
@@ -76,22 +81,22 @@ export class Voting {
   }
 
   /** For an attempt without a change. Resolves with undefined if all that it has read still holds. */
-  validate(): Promise<Failure | undefined> {
+  validate(): Promise<AttemptFailure | undefined> {
     return this.#validate(this.#others)
   }
 
   /** Fails with `error` only if the reads still hold: after a lost lock, the code may have seen an impossible mix of states. */
-  async refuse(error: unknown): Promise<Failure> {
+  async refuse(error: unknown): Promise<AttemptFailure> {
     return (await this.validate()) ?? fatal(error)
   }
 
-  async #validate(some: readonly Participant[]): Promise<Failure | undefined> {
+  async #validate(some: readonly Participant[]): Promise<AttemptFailure | undefined> {
     const votes = this.#ask(some, (seen) => ({ kind: 'validate', attempt: this.#attempt, ...seen }))
     const phantom = this.#calls.ranges.length === 0 ? undefined : await this.#validateRanges()
     return failureIn(await votes) ?? phantom
   }
 
-  async #validateRanges(): Promise<Failure | undefined> {
+  async #validateRanges(): Promise<AttemptFailure | undefined> {
     const { attempt, ranges } = this.#calls
     const leftMs = this.#deadline - this.#steps.clock.now()
     return this.#steps.validateRanges(attempt, ranges, leftMs).then(
@@ -101,7 +106,7 @@ export class Voting {
   }
 
   /** Each claim ignores its `partners`, so that two actors can swap unique values. So the claimed keys are compared here. */
-  async #claim(): Promise<Failure | undefined> {
+  async #claim(): Promise<AttemptFailure | undefined> {
     const claimants = this.#all.filter(({ changesKeys }) => changesKeys)
     const partners = claimants.map(({ actor }) => actor)
     const votes = await this.#ask(claimants, (seen) => ({
@@ -122,8 +127,8 @@ export class Voting {
 
   #ask(
     some: readonly Participant[],
-    step: (seen: Pick<Participant, 'token' | 'writes'>) => Step,
-  ): Promise<readonly Cast[]> {
+    step: (seen: Pick<Participant, 'token' | 'writes'>) => TransactionStep,
+  ): Promise<readonly CastVote[]> {
     const leftMs = this.#deadline - this.#steps.clock.now()
     return Promise.all(
       some.map(({ actor, token, writes }) =>
@@ -139,9 +144,9 @@ export class Voting {
   }
 }
 
-type Cast = Vote & { readonly failure?: Failure }
+type CastVote = CommitVote & { readonly failure?: AttemptFailure }
 
-function failureIn(votes: readonly Cast[]): Failure | undefined {
+function failureIn(votes: readonly CastVote[]): AttemptFailure | undefined {
   const against = votes.find(({ is }) => is !== 'yes')
   return against && (against.failure ?? CONFLICT)
 }

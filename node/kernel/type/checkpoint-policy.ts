@@ -4,19 +4,19 @@ import type { ActorOptions, CheckpointPolicy } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** Answered changes are written after this time or this many calls. If both are Infinity, the class calls `checkpoint` itself. */
-export interface Relaxed {
+export interface RelaxedLimits {
   readonly everyMs: number
   readonly everyCalls: number
 }
 
 /** The policy of a method. Undefined: each of its calls is written before it is answered. */
-export type RelaxedOf = (method: string) => Relaxed | undefined
+export type RelaxedOf = (method: string) => RelaxedLimits | undefined
 
 /** Throws a BadInputError that names the class and the option. */
 export function relaxedOf(type: string, input: ActorOptions, methods: ReadonlySet<string>): RelaxedOf {
   const { checkpoint = 'every-call', checkpointPerMethod = {} } = input
   const all = relaxed(`${type}.options.checkpoint`, checkpoint)
-  const own = new Map<string, Relaxed | undefined>()
+  const own = new Map<string, RelaxedLimits | undefined>()
   for (const [method, policy] of Object.entries(checkpointPerMethod)) {
     const option = `${type}.options.checkpointPerMethod`
     if (!methods.has(method))
@@ -26,7 +26,7 @@ export function relaxedOf(type: string, input: ActorOptions, methods: ReadonlySe
   return (method) => (own.has(method) ? own.get(method) : all)
 }
 
-function relaxed(option: string, policy: CheckpointPolicy): Relaxed | undefined {
+function relaxed(option: string, policy: CheckpointPolicy): RelaxedLimits | undefined {
   if (policy === 'every-call') return undefined
   if (policy === 'manual') return { everyMs: Number.POSITIVE_INFINITY, everyCalls: Number.POSITIVE_INFINITY }
   const wrong = new BadInputError(

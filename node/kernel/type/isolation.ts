@@ -1,6 +1,6 @@
 // Checks the option `isolation` of a type.
 
-import { type Fields, integer, object, optional, tryRead, where } from '../../../checkpoint/shapes.ts'
+import { integer, object, optional, type ShapeFields, tryRead, where } from '../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -20,7 +20,7 @@ const MIN_UNRESPONSIVE_MS = 250
 /** With less memory, the runtime itself would not fit. */
 const MIN_MEMORY_MB = 16
 
-const fields: Fields<Exclude<ActorOptions['isolation'], 'worker' | undefined>> = {
+const fields: ShapeFields<Exclude<ActorOptions['isolation'], 'worker' | undefined>> = {
   worker: optional(where((value) => URL.canParse(String(value)), 'a URL')),
   unresponsiveMs: optional(
     where((ms) => typeof ms === 'number' && ms >= MIN_UNRESPONSIVE_MS && ms <= 2 ** 31 - 1, 'milliseconds'),

@@ -15,13 +15,13 @@ import { namesOf } from './type-names.ts'
 export type Declaration = (info: TypeInfo) => Partial<Capability>
 
 /** Given in a test mesh, which starts no workers, and knows under which names all of its peers have their classes. */
-interface InTest {
+interface TestMeshTypes {
   readonly nameOf: (type: ActorClass) => string | undefined
 }
 
 export class ActorTypes {
   readonly #declarations: readonly Declaration[]
-  readonly #inTest: InTest | undefined
+  readonly #inTest: TestMeshTypes | undefined
   readonly #types = new Map<string, TypeInfo>()
   /** By class, because a reference is made from a class, whose own name may differ from that of its type. */
   readonly #classes = new Map<ActorClass, TypeInfo>()
@@ -31,7 +31,7 @@ export class ActorTypes {
     types: ActorClasses,
     declarations: readonly Declaration[] = [],
     builtIn: readonly ActorClass[] = [],
-    inTest?: InTest,
+    inTest?: TestMeshTypes,
   ) {
     this.#declarations = declarations
     this.#inTest = inTest

@@ -1,16 +1,16 @@
 // Checks the placement options of an actor type.
 
-import type { Placement } from '../../../mesh/placement/occupancy.ts'
+import type { PlacementDemands } from '../../../mesh/placement/occupancy.ts'
 import { isAmount, MAX_AMOUNT } from '../../../mesh/resources.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** The options `resources` and `owner` as the registry stores them; undefined if the type has neither. Throws BadInputError. */
-export function placementOf(type: string, { resources, owner }: ActorOptions): Placement | undefined {
+export function placementOf(type: string, { resources, owner }: ActorOptions): PlacementDemands | undefined {
   if (resources !== undefined) checkResources(resources, `${type}.options.resources`)
   if (owner !== undefined && owner !== 'head')
     throw new BadInputError(`${type}.options.owner is ${JSON.stringify(owner)}: 'head', or left out`)
-  const placement: Placement = {
+  const placement: PlacementDemands = {
     ...(resources !== undefined && { resources }),
     ...(owner !== undefined && { owner }),
   }

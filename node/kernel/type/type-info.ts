@@ -310,10 +310,10 @@ function withoutGenerators(name: string, type: ActorClass, methods: readonly str
 }
 
 /** Who calls: an ordinary caller, the runtime (`system`, as with `#delete`), or an alarm of the actor itself. */
-export type How = 'call' | 'system' | 'alarm'
+export type InvokedAs = 'call' | 'system' | 'alarm'
 
 /** Throws UnknownMethodError unless this kind of caller may call the method. */
-export function checkMethod(info: TypeInfo, method: string, how: How): void {
+export function checkMethod(info: TypeInfo, method: string, how: InvokedAs): void {
   if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) return
   const known = [...info.methods].sort()

@@ -23,9 +23,9 @@ import { causeOf, DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import { CONSUMERS_TYPE, DEAD_LETTERS_TYPE } from '../../kernel/type/reserved.ts'
 import { Signal, sleep } from '../../ports/timing.ts'
 import { type ChangeReader, PACE_MS, type SizedChange } from '../queries/feed/changes.ts'
-import type { Declared } from './declaration.ts'
-import type { Lease, Position } from './leases.ts'
-import { type Pending, PendingChanges } from './pending-changes.ts'
+import type { DeclaredConsumer } from './declaration.ts'
+import type { ConsumerLease, ConsumerPosition } from './leases.ts'
+import { type PendingChange, PendingChanges } from './pending-changes.ts'
 
 const BATCH_BYTES = 4 * 1024 * 1024
 /** How long `#rest` waits if no retry is due. In practice, a change or the end of the lease wakes it before. */
@@ -43,17 +43,17 @@ export const encodeBatch = (changes: readonly ConsumedChange[]): Uint8Array =>
   encode(changes.map(({ name, state }) => [name, state]))
 
 export interface ConsumerParts extends Pick<KernelParts, 'mesh' | 'clock' | 'logger'> {
-  readonly reader: (consumer: Declared, after: string | undefined) => ChangeReader
+  readonly reader: (consumer: DeclaredConsumer, after: string | undefined) => ChangeReader
   /** `call` and `watch` reach the only actor of a built-in type. By default, a call has no time limit. */
   readonly call: (type: string, method: string, args: unknown[], timeoutMs?: number) => Promise<unknown>
   readonly watch: (type: string, method: string, args: unknown[]) => Watch<unknown>
 }
 
 export interface ConsumptionInit extends ConsumerParts {
-  readonly consumer: Declared
-  readonly lease: Lease
+  readonly consumer: DeclaredConsumer
+  readonly lease: ConsumerLease
   /** Stores the position, and renews the lease. Undefined if the lease is over. */
-  readonly save: (position: Position, hasTriedAll: boolean) => Promise<Lease | undefined>
+  readonly save: (position: ConsumerPosition, hasTriedAll: boolean) => Promise<ConsumerLease | undefined>
   /** Runs `handle` or `reset` of the app, within the consumer's `timeoutMs`. */
   readonly invoke: (
     code: (context: ConsumerContext) => unknown,
@@ -74,9 +74,9 @@ export class Consumption {
   readonly #watches: Watch<unknown>[] = []
   readonly #over = new AbortController()
   readonly #signal: AbortSignal
-  #lease: Lease
+  #lease: ConsumerLease
   /** The position after all that was read, handled or not. Its `behindSince` is undefined while the feed has nothing new. */
-  #readUpTo: Position
+  #readUpTo: ConsumerPosition
   #pass: AsyncGenerator<SizedChange & { readonly cursor: string }> | undefined
   #hasSavedPass = false
   #cause = ''
@@ -112,7 +112,7 @@ export class Consumption {
     }
   }
 
-  get #position(): Position {
+  get #position(): ConsumerPosition {
     return this.#pending.position ?? this.#readUpTo
   }
 
@@ -194,7 +194,7 @@ export class Consumption {
   }
 
   /** Tries a change again that has failed alone. A probe precedes its last attempt [outage-makes-no-letters]. */
-  async #retry(change: Pending): Promise<void> {
+  async #retry(change: PendingChange): Promise<void> {
     const { consumer } = this.#init
     const { probe } = this.#pending
     const isLast = change.failures + 1 >= consumer.retry.attempts && probe !== undefined
@@ -208,19 +208,19 @@ export class Consumption {
    * Makes a dead letter of a change that has crashed a host [deadly-change-is-singled-out]. Without room for the letter, the
    * change waits as if it had thrown.
    */
-  async #singleOut(change: Pending): Promise<void> {
+  async #singleOut(change: PendingChange): Promise<void> {
     if (await this.#keepLetter(change, DEADLY)) return
     this.#cause = DEADLY.cause
     this.#pending.failed([change], this.#init.clock.now())
   }
 
-  #isDeadly({ change }: Pending): boolean {
+  #isDeadly({ change }: PendingChange): boolean {
     const culprit = this.#lease.blame?.culprit
     return culprit !== undefined && culprit === digestOf(encodeBatch([change]))
   }
 
   /** False if there is no room for the letter. */
-  async #keepLetter(change: Pending, failure: ReturnType<typeof causeOf>): Promise<boolean> {
+  async #keepLetter(change: PendingChange, failure: ReturnType<typeof causeOf>): Promise<boolean> {
     const { consumer, call, logger } = this.#init
     const actor = actorKey(consumer.info.name, change.change.name)
     const attempts = Math.max(1, change.failures)
@@ -233,7 +233,10 @@ export class Consumption {
     return true
   }
 
-  #handle(batch: readonly Pending[], changes: readonly ConsumedChange[] = batch.map(({ change }) => change)) {
+  #handle(
+    batch: readonly PendingChange[],
+    changes: readonly ConsumedChange[] = batch.map(({ change }) => change),
+  ) {
     // Copies, because a handler that changes a state and then throws must get the original again.
     return this.#attempt(batch, changes, (context) =>
       this.#init.consumer.code.handle(snapshot(changes), context),
@@ -242,7 +245,7 @@ export class Consumption {
 
   /** Calls the app's `code`, and saves the position. Resolves with the cause if `code` has thrown. */
   async #attempt(
-    batch: readonly Pending[],
+    batch: readonly PendingChange[],
     changes: readonly ConsumedChange[],
     code: (context: ConsumerContext) => unknown,
   ): Promise<ReturnType<typeof causeOf> | undefined> {
@@ -268,7 +271,7 @@ export class Consumption {
     return failure
   }
 
-  async #save(position: Position): Promise<void> {
+  async #save(position: ConsumerPosition): Promise<void> {
     const hasTriedAll =
       this.#hasSavedPass && this.#pending.nextBatch.length + this.#retriedLetters().length === 0
     const lease = await this.#init.save(position, hasTriedAll) // [lease-counts-crashes]

@@ -15,7 +15,7 @@ import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 import { isLive } from '../queries/rows/index-hosts.ts'
 
 /** A consumer with its defaults. */
-export interface Declared extends Required<Pick<Consumer, 'version' | 'batchSize' | 'timeoutMs'>> {
+export interface DeclaredConsumer extends Required<Pick<Consumer, 'version' | 'batchSize' | 'timeoutMs'>> {
   readonly name: string
   readonly info: TypeInfo
   readonly retry: RetryPolicy
@@ -38,7 +38,7 @@ const RETRY: RetryPolicy = { ...DEFAULT_RETRY, maxDelayMs: 64_000 }
 export function checkConsumers(
   consumers: Readonly<Record<string, Consumer>>,
   types: ActorTypes,
-): readonly Declared[] {
+): readonly DeclaredConsumer[] {
   return Object.entries(consumers).map(([name, code]) => {
     const where = `consumers.${name}`
     if (!/^[a-z][\w-]{0,63}$/i.test(name))
@@ -76,7 +76,7 @@ export function checkConsumers(
   })
 }
 
-export function withConsumers(capabilities: Capabilities, all: readonly Declared[]): Capabilities {
+export function withConsumers(capabilities: Capabilities, all: readonly DeclaredConsumer[]): Capabilities {
   const followed = Array.from(
     Map.groupBy(all, ({ info }) => info.name),
     ([type, its]) => [
@@ -90,7 +90,7 @@ export function withConsumers(capabilities: Capabilities, all: readonly Declared
   return { ...capabilities, ...Object.fromEntries(followed) }
 }
 
-export interface Offer {
+export interface ConsumerOffer {
   readonly name: string
   readonly type: string
   readonly peer: PeerEntry
@@ -99,7 +99,7 @@ export interface Offer {
 }
 
 /** The consumers that each host declares, also if it is away. A peer that only calls may have any release, so it offers none. */
-export const offersIn = ({ peers }: RegistryState): readonly Offer[] =>
+export const offersIn = ({ peers }: RegistryState): readonly ConsumerOffer[] =>
   [...peers.values()]
     .filter(({ canHost }) => canHost)
     .flatMap((peer) =>
@@ -112,9 +112,9 @@ export const offersIn = ({ peers }: RegistryState): readonly Offer[] =>
  * The host that should run the consumer: that with the newest class, because only it can read all states. In a downgrade, hosts
  * with the older class come first. Among equal hosts, a hash of the name spreads the consumers.
  */
-export function chosenOffer(registry: RegistryState, name: string): Offer | undefined {
-  const rankOf = ({ peer }: Offer): number => hash53(`${name} ${peer.peer}`)
-  const classOf = ({ type, classVersion }: Offer): number =>
+export function chosenOffer(registry: RegistryState, name: string): ConsumerOffer | undefined {
+  const rankOf = ({ peer }: ConsumerOffer): number => hash53(`${name} ${peer.peer}`)
+  const classOf = ({ type, classVersion }: ConsumerOffer): number =>
     downgradeTarget(registry, type, classVersion) === undefined ? classVersion : -1
   return offersIn(registry)
     .filter((offer) => offer.name === name)

@@ -23,8 +23,8 @@ import { CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
 import { Backoff, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import type { Queries } from '../queries/queries.ts'
 import { type ConsumerParts, Consumption, encodeBatch } from './consumption.ts'
-import { checkConsumers, chosenOffer, type Declared, offersIn, withConsumers } from './declaration.ts'
-import { keyOfConsumer, type Lease, leasesOn } from './leases.ts'
+import { checkConsumers, chosenOffer, type DeclaredConsumer, offersIn, withConsumers } from './declaration.ts'
+import { type ConsumerLease, keyOfConsumer, leasesOn } from './leases.ts'
 
 /** The first and the longest pause between requests for the lease. The former host needs one batch to give it back. */
 const ACQUIRE_MS = [10, 500] as const
@@ -35,12 +35,12 @@ const STATUS_MS = 1000
 const LAST_REPORTS_MS = 2000
 
 /** What the host of a consumer knows about it. */
-export type Standing = Pick<ConsumerStatus, 'phase' | 'lagMs' | 'progress' | 'why'>
+export type ConsumerStanding = Pick<ConsumerStatus, 'phase' | 'lagMs' | 'progress' | 'why'>
 
 const STANDING = requestType(
   'consumer',
   anyName,
-  object<Standing>({
+  object<ConsumerStanding>({
     phase: oneOf('waiting', 'copying', 'following', 'failing'),
     lagMs: nullable(amount()),
     progress: amount(),
@@ -48,7 +48,7 @@ const STANDING = requestType(
   }),
 )
 
-const absent = (why: string): Standing => ({ phase: 'waiting', lagMs: null, progress: 0, why })
+const absent = (why: string): ConsumerStanding => ({ phase: 'waiting', lagMs: null, progress: 0, why })
 
 /** A test mesh lets real time pass while code of the app waits for something outside. */
 export type OnConsume = <Result>(consumer: string, work: () => Promise<Result>) => Promise<Result>
@@ -66,7 +66,7 @@ export interface ConsumersOptions {
 
 export class DeclaredConsumers implements Module {
   readonly actors: readonly ActorClass[]
-  readonly declared: readonly Declared[]
+  readonly declared: readonly DeclaredConsumer[]
   readonly #init: ConsumersInit
   readonly #runners = new Map<string, Runner>()
   #isEnding = false
@@ -95,7 +95,7 @@ export class DeclaredConsumers implements Module {
   }
 
   /** The standings of the consumers that run at this peer, by name. */
-  get standings(): ReadonlyMap<string, Standing> {
+  get standings(): ReadonlyMap<string, ConsumerStanding> {
     return new Map(Array.from(this.#runners, ([name, { standing }]) => [name, standing]))
   }
 
@@ -181,7 +181,7 @@ export class DeclaredConsumers implements Module {
 /** Runs one consumer, for as long as the registry chooses this boot for it. */
 class Runner {
   readonly #init: ConsumersInit
-  readonly #consumer: Declared
+  readonly #consumer: DeclaredConsumer
   readonly #boot: BootId
   readonly #finished = new AbortController()
   readonly #aborted = new AbortController()
@@ -195,7 +195,7 @@ class Runner {
   /** The time of `finish()`, or of the end of the call that was running then. `LAST_REPORTS_MS` counts from here. */
   #finishedAt = Number.POSITIVE_INFINITY
 
-  constructor(init: ConsumersInit, consumer: Declared) {
+  constructor(init: ConsumersInit, consumer: DeclaredConsumer) {
     this.#init = init
     this.#consumer = consumer
     this.#boot = init.mesh.boot
@@ -211,7 +211,7 @@ class Runner {
     return this.#calling !== undefined || this.#init.clock.now() < this.#finishedAt + LAST_REPORTS_MS
   }
 
-  get standing(): Standing {
+  get standing(): ConsumerStanding {
     const now = this.#init.clock.wall()
     const since = this.#consumption ? (this.#consumption.behindSince ?? now) : this.#behindSince
     const lagMs = Math.max(0, Math.round(now - since))
@@ -239,7 +239,7 @@ class Runner {
     const [acquiring, afterError] = [new Backoff(...ACQUIRE_MS), new Backoff(...AFTER_ERROR_MS)]
     while (!signal.aborted)
       try {
-        const lease = (await this.#call('acquire')) as Lease | string | undefined
+        const lease = (await this.#call('acquire')) as ConsumerLease | string | undefined
         if (signal.aborted) break
         if (typeof lease === 'string') {
           await this.#waitInQuarantine(lease)
@@ -271,12 +271,12 @@ class Runner {
     return this.#woken.wait(QUARANTINE_POLL_MS)
   }
 
-  async #consume(lease: Lease): Promise<void> {
+  async #consume(lease: ConsumerLease): Promise<void> {
     const consumption = new Consumption({
       ...this.#init,
       consumer: this.#consumer,
       lease: { ...lease, behindSince: Math.min(lease.behindSince ?? Infinity, this.#behindSince) },
-      save: (...report) => this.#call('save', lease.resets, ...report) as Promise<Lease | undefined>,
+      save: (...report) => this.#call('save', lease.resets, ...report) as Promise<ConsumerLease | undefined>,
       invoke: (...call) => this.#invoke(...call),
       stop: this.#finished.signal,
     })

@@ -17,7 +17,7 @@ import { BUILT_IN, CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { chosenOffer } from './declaration.ts'
 
-export interface Position {
+export interface ConsumerPosition {
   /** Without a cursor, the consumer begins with `reset`. */
   readonly cursor: string | undefined
   /** In wall-clock milliseconds, so that the lag outlasts a change of host. Undefined if the consumer had handled all changes. */
@@ -33,14 +33,14 @@ interface Blame {
   readonly culprit: string | undefined
 }
 
-export interface Lease extends Position {
+export interface ConsumerLease extends ConsumerPosition {
   readonly blame?: Blame | undefined
   readonly token: number
   /** How often an operator has had the consumer begin anew. */
   readonly resets: number
 }
 
-interface Entry extends Lease {
+interface LeaseEntry extends ConsumerLease {
   /** The actor type and the consumer's version. If either changes, the cursor is void. */
   readonly source: string
   readonly holder: BootId | undefined
@@ -58,10 +58,10 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
     static readonly [BUILT_IN] = true
     static readonly options = { readOnly: ['resetsOf'] }
     /** The entry of a consumer that no release declares any more stays, so that the consumer continues after a rollback. */
-    override state = { consumers: new Map<string, Entry>() }
+    override state = { consumers: new Map<string, LeaseEntry>() }
 
     /** Undefined if `boot` is not the chosen host, or another has the lease. A text says why the consumer must not run. */
-    acquire(name: string, boot: BootId): Lease | string | undefined {
+    acquire(name: string, boot: BootId): ConsumerLease | string | undefined {
       this.#blameLostHolder(name)
       const known = this.state.consumers.get(name)
       const { holder = boot, token = 0, resets = 0 } = known ?? {}
@@ -82,9 +82,9 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
       name: string,
       boot: BootId,
       resets: number,
-      position: Position,
+      position: ConsumerPosition,
       hasTriedAll: boolean,
-    ): Lease | undefined {
+    ): ConsumerLease | undefined {
       const known = this.state.consumers.get(name)
       if (known?.holder !== boot || known.resets !== resets) return undefined
       return this.#renew(name, { ...known, ...position, blame: hasTriedAll ? undefined : known.blame })
@@ -116,7 +116,7 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
       this.state.consumers.set(name, { ...known, holder: undefined, blame })
     }
 
-    #renew(name: string, entry: Entry): Lease {
+    #renew(name: string, entry: LeaseEntry): ConsumerLease {
       const token = Math.max(entry.token + 1, Math.floor(clock.wall()) * TOKENS_PER_MS) // [token-only-rises]
       this.state.consumers.set(name, { ...entry, token })
       return { ...entry, token }

@@ -11,8 +11,8 @@
 import type { ConsumedChange } from '../../api/consumers.ts'
 import { pauseAfter } from '../../kernel/type/retry-policy.ts'
 import type { SizedChange } from '../queries/feed/changes.ts'
-import type { Declared } from './declaration.ts'
-import type { Position } from './leases.ts'
+import type { DeclaredConsumer } from './declaration.ts'
+import type { ConsumerPosition } from './leases.ts'
 
 /** With this many failing changes, or bytes of them, something else is wrong. The consumer then reads no further. */
 const MOST_FAILING = 1000
@@ -23,9 +23,9 @@ const OUTAGE = { attempts: Number.POSITIVE_INFINITY, delayMs: 250, factor: 2, ma
 /** The handled changes to keep as probes. More than one, because the actor that was handled last may be the next to fail. */
 const PROBES = 8
 
-export interface Pending extends SizedChange {
+export interface PendingChange extends SizedChange {
   /** The consumer's position before it has read the change. */
-  readonly before: Position
+  readonly before: ConsumerPosition
   /** How often the changes of this name have failed alone. */
   failures: number
   /** The time of the next attempt, on the monotonic clock. */
@@ -35,11 +35,11 @@ export interface Pending extends SizedChange {
 export class PendingChanges {
   /** No call is made before this time of the monotonic clock. */
   pausedUntil = 0
-  readonly #options: Pick<Declared, 'batchSize' | 'retry'>
+  readonly #options: Pick<DeclaredConsumer, 'batchSize' | 'retry'>
   /** All pending changes by name, in the order of the feed. */
-  readonly #all = new Map<string, Pending>()
+  readonly #all = new Map<string, PendingChange>()
   /** The changes that have not failed alone, in the order of their next attempts. */
-  readonly #queue = new Set<Pending>()
+  readonly #queue = new Set<PendingChange>()
   /** The probes: the last changes that were handled, unless their actors have changed again. */
   readonly #handled = new Map<string, ConsumedChange>()
   #size: number
@@ -48,14 +48,14 @@ export class PendingChanges {
   #singles: number
 
   /** `hasDeadlyBatch`: the first batch has crashed the previous host. */
-  constructor(options: Pick<Declared, 'batchSize' | 'retry'>, hasDeadlyBatch = false) {
+  constructor(options: Pick<DeclaredConsumer, 'batchSize' | 'retry'>, hasDeadlyBatch = false) {
     this.#options = options
     this.#size = options.batchSize
     this.#singles = hasDeadlyBatch ? options.batchSize : 0
   }
 
   /** The position before the oldest pending change [cursor-waits-for-handler]. Undefined if nothing is pending. */
-  get position(): Position | undefined {
+  get position(): ConsumerPosition | undefined {
     const all = [...this.#all.values()]
     const since = all.reduce((least, { before }) => Math.min(least, before.behindSince!), Infinity)
     return all[0] && { cursor: all[0].before.cursor, behindSince: since }
@@ -70,13 +70,13 @@ export class PendingChanges {
     return this.#all.size >= MOST_FAILING || bytes >= MOST_FAILING_BYTES
   }
 
-  get nextBatch(): readonly Pending[] {
+  get nextBatch(): readonly PendingChange[] {
     return [...this.#queue.values().take(this.#singles > 0 ? 1 : this.#size)]
   }
 
   /** Of the changes that have failed alone, the one that is due first. */
-  get nextRetry(): Pending | undefined {
-    let first: Pending | undefined
+  get nextRetry(): PendingChange | undefined {
+    let first: PendingChange | undefined
     for (const each of this.#all.values())
       if (each.failures > 0 && each.dueAt < (first?.dueAt ?? Infinity)) first = each
     return first
@@ -88,7 +88,7 @@ export class PendingChanges {
   }
 
   /** Replaces an older change of the name [consumer-never-goes-back]. If that has failed alone, the new one goes alone too. */
-  add(read: SizedChange, { cursor, behindSince }: Position): void {
+  add(read: SizedChange, { cursor, behindSince }: ConsumerPosition): void {
     const { name } = read.change
     const older = this.#all.get(name)
     if (older) this.remove(older)
@@ -99,13 +99,13 @@ export class PendingChanges {
     if (pending.failures === 0) this.#queue.add(pending)
   }
 
-  remove(pending: Pending): void {
+  remove(pending: PendingChange): void {
     this.#all.delete(pending.change.name)
     this.#queue.delete(pending)
   }
 
   /** The batch is empty after a probe or a reset. */
-  succeeded(batch: readonly Pending[]): void {
+  succeeded(batch: readonly PendingChange[]): void {
     for (const each of batch) this.remove(each)
     for (const { change } of batch.slice(-PROBES)) this.#handled.set(change.name, change)
     for (const name of [...this.#handled.keys()].slice(0, -PROBES)) this.#handled.delete(name)
@@ -114,7 +114,7 @@ export class PendingChanges {
     this.#failuresInRow = 0
   }
 
-  failed(batch: readonly Pending[], now: number): void {
+  failed(batch: readonly PendingChange[], now: number): void {
     const alone = batch.length === 1 ? batch[0] : undefined
     // Another failure of a change that has failed alone before is no sign of an outage.
     if (!alone?.failures) {

@@ -18,7 +18,7 @@ import { ActivationLog } from '../../kernel/activation/activation-log.ts'
 import type { HostInit } from '../../kernel/host/residents.ts'
 import { countActors, pagesOfNames, SHARDS_PER_COMMAND } from '../../kernel/storage/compaction/compactor.ts'
 import { Forgetting } from '../../kernel/storage/compaction/forgetting.ts'
-import { type Use, useOf } from '../../kernel/storage/compaction/uses.ts'
+import { type JournalUse, useOf } from '../../kernel/storage/compaction/uses.ts'
 import { isExpired } from '../../kernel/storage/read/passive.ts'
 import { hasRecords, newestOf } from '../../kernel/storage/read/restore.ts'
 import { entryIn } from '../../kernel/type/actor-entry.ts'
@@ -52,7 +52,7 @@ export async function evacuate(init: HostInit, from: LogKey): Promise<void> {
 /** Copies some shards of one journal class. */
 class Evacuation {
   readonly #init: HostInit
-  readonly #from: Use
+  readonly #from: JournalUse
   readonly #shards: ReadonlyMap<ActorKey, ShardEntry>
   readonly #class: JournalClass
   readonly #forgetting: Forgetting
@@ -60,7 +60,7 @@ class Evacuation {
   #lentEpochs = 0
   #to: OpenJournal | undefined
 
-  constructor(init: HostInit, from: Use, shards: readonly ShardEntry[]) {
+  constructor(init: HostInit, from: JournalUse, shards: readonly ShardEntry[]) {
     this.#init = init
     this.#from = from
     this.#forgetting = new Forgetting(init)

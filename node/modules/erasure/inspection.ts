@@ -4,7 +4,7 @@
 // - [inspect-every-name] A journal is spared only if each name in it has just its living incarnation there. That includes
 //   the names of shards that have dropped the journal.
 
-import type { Contents } from '../../../checkpoint/records/journal-inventory.ts'
+import type { NameInJournal } from '../../../checkpoint/records/journal-inventory.ts'
 import { isTombstone, readHeader } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, peerOfBoot } from '../../../mesh/ids.ts'
 import { timeOf } from '../../../mesh/registry/stamps.ts'
@@ -12,7 +12,7 @@ import type { CompactionParts } from '../../kernel/storage/compaction/parts.ts'
 import type { Extent } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
 import { LENGTH } from '../../kernel/storage/inventory/journal-requests.ts'
 import { isExpired } from '../../kernel/storage/read/passive.ts'
-import { type Newest, newestOf, openSegments } from '../../kernel/storage/read/restore.ts'
+import { type NewestRecords, newestOf, openSegments } from '../../kernel/storage/read/restore.ts'
 import { erasesHistory } from '../../kernel/type/reserved.ts'
 
 /** The names of one page are looked up together, so that they share their requests. */
@@ -39,8 +39,8 @@ async function isErased(
   { mesh, reader }: InspectionParts,
   { journal }: Extent,
   actor: ActorKey,
-  [incarnation, onlySnapshot]: Contents,
-  newest: Newest | undefined,
+  [incarnation, onlySnapshot]: NameInJournal,
+  newest: NewestRecords | undefined,
 ): Promise<boolean> {
   // The journal has records of an incarnation that was deleted [inspect-every-name].
   if (newest?.incarnation !== incarnation) return true
@@ -58,7 +58,7 @@ async function newestAnywhere(
   parts: InspectionParts,
   actor: ActorKey,
   lengths: Map<LogKey, Promise<number>>,
-): Promise<Newest | undefined> {
+): Promise<NewestRecords | undefined> {
   const { mesh, reader } = parts
   const shard = mesh.registry!.shards.of(actor)
   if (shard === undefined) return undefined

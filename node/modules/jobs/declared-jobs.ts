@@ -58,7 +58,7 @@ interface JobState {
   readonly lastAt: number
 }
 
-interface Run {
+interface JobRun {
   readonly job: Job
   /** `seed.at` is the time at which the run was due. */
   readonly seed: Seed
@@ -71,7 +71,7 @@ interface State {
   /** By job, what each host has declared. The newest declaration is the last. */
   readonly declared: Map<string, Map<BootId, Job>>
   /** By {@link queueKeyOf}: the run that is under way, and the run that waits for it. */
-  readonly open: Map<string, { readonly running: Seed; next?: Run }>
+  readonly open: Map<string, { readonly running: Seed; next?: JobRun }>
   /** By job, the last run that has ended. */
   readonly ended: Map<string, NonNullable<JobStatus['last']>>
 }
@@ -174,7 +174,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
     }
 
     /** Sends the run, or lets it wait if another is under way [one-run-at-a-time]. */
-    #begin(id: string, run: Run): void {
+    #begin(id: string, run: JobRun): void {
       const queueKey = queueKeyOf(id, run.job)
       const open = this.state.open.get(queueKey)
       if (open !== undefined) open.next ??= run
@@ -190,7 +190,7 @@ const noSuchJob = (id: string, known: readonly JobStatus[]): BadInputError =>
     `no running host declares a job ${JSON.stringify(id)}. ${known.length > 0 ? `They declare ${known.map(({ name }) => name).join(', ')}` : 'Add it to the jobs of defineMesh'}`,
   )
 
-function sendRun(id: string, { job, seed, isRequested }: Run): void {
+function sendRun(id: string, { job, seed, isRequested }: JobRun): void {
   const { cron, timeZone, actor, name = id, method } = job
   const { key: target, init } = makeTarget(actor, name, undefined, [])
   // The cast holds because `JobLog` never runs in a worker, where the task queue is only a proxy.

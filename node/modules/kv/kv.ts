@@ -15,7 +15,7 @@ import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import { checkedOptions } from '../../kernel/call/ref.ts'
 import { checkKey, checkPrefix, checkVersion, encodeValue, shardNames, shardOf } from './limits.ts'
-import type { ShardEntry, ShardPut } from './shard.ts'
+import type { KvShardEntry, ShardPut } from './shard.ts'
 import type { KeyValueParts } from './watch.ts'
 import { watchShards } from './watch.ts'
 
@@ -33,7 +33,7 @@ export class KeyValue implements KeyValueStore {
   async get<Value>(key: string, options: CallOptions = {}): Promise<KvEntry<Value> | undefined> {
     checkKey(key)
     const entry = await this.#read(shardOf(key), 'get', [key], options)
-    return this.#entryOf(key, entry as ShardEntry | undefined) as KvEntry<Value> | undefined
+    return this.#entryOf(key, entry as KvShardEntry | undefined) as KvEntry<Value> | undefined
   }
 
   async put(key: string, value: unknown, options: CallOptions = {}): Promise<number> {
@@ -84,7 +84,7 @@ export class KeyValue implements KeyValueStore {
     } else checkKey(what)
     const query = typeof what === 'string' ? { key: what } : { prefix: what.prefix }
     const shards = typeof what === 'string' ? [shardOf(what)] : shardNames
-    const decode = (key: string, entry: ShardEntry) => this.#entryOf(key, entry)!
+    const decode = (key: string, entry: KvShardEntry) => this.#entryOf(key, entry)!
     const parts = { ...this.#parts, decode }
     return watchShards(parts, { query, shards, options }) as AsyncIterable<KvChange<Value>>
   }
@@ -108,7 +108,7 @@ export class KeyValue implements KeyValueStore {
     }
   }
 
-  #entryOf(key: string, entry: ShardEntry | undefined): KvEntry | undefined {
+  #entryOf(key: string, entry: KvShardEntry | undefined): KvEntry | undefined {
     if (entry === undefined) return undefined
     const value = decodeUser(Buffer.from(entry.value, 'base64'), this.#parts.makeRef)
     return { key, value, version: entry.version }

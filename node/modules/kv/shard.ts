@@ -18,7 +18,7 @@ const MAX_GONE = 1024
 const ANSWER_BYTES = 1024 * 1024
 
 /** `value` is the app's encoded value in base64, so that drafts and snapshots need not look into it. */
-export interface ShardEntry {
+export interface KvShardEntry {
   readonly value: string
   readonly version: number
 }
@@ -28,7 +28,7 @@ interface ShardState {
   revision: number
   /** Size of all keys and values. */
   bytes: number
-  entries: Map<string, ShardEntry>
+  entries: Map<string, KvShardEntry>
   /** Deleted keys, oldest first, with their last versions. */
   gone: Map<string, number>
   /** Deletions up to this revision may be forgotten. */
@@ -38,7 +38,7 @@ interface ShardState {
 export type ShardPut =
   | { readonly version: number }
   /** The key does not have the expected version, so nothing was changed. */
-  | { readonly current: ShardEntry | undefined }
+  | { readonly current: KvShardEntry | undefined }
   | { readonly full: string }
 
 /** One key, or all with a prefix. */
@@ -47,7 +47,7 @@ export type ShardQuery = { readonly key: string } | { readonly prefix: string }
 export interface ShardChanges {
   /** The revision from which to ask next time. */
   readonly after: number
-  readonly entries: readonly (ShardEntry & { readonly key: string })[]
+  readonly entries: readonly (KvShardEntry & { readonly key: string })[]
   readonly gone: readonly (readonly [key: string, version: number])[]
   /** All keys of the query, if deletions that the watcher lacks are forgotten [changes-since-revision]. */
   readonly keys: readonly string[] | undefined
@@ -67,7 +67,7 @@ export class KvShard extends Actor<ShardState> {
     forgotten: 0,
   }
 
-  get(key: string): ShardEntry | undefined {
+  get(key: string): KvShardEntry | undefined {
     return this.state.entries.get(key)
   }
 
@@ -145,7 +145,7 @@ function changesIn(state: ShardState, query: ShardQuery, asked: number): ShardCh
   }
 }
 
-function entriesOf({ entries }: ShardState, query: ShardQuery): (readonly [string, ShardEntry])[] {
+function entriesOf({ entries }: ShardState, query: ShardQuery): (readonly [string, KvShardEntry])[] {
   if ('prefix' in query) return [...entries].filter(([key]) => key.startsWith(query.prefix))
   const entry = entries.get(query.key)
   return entry ? [[query.key, entry]] : []
@@ -158,9 +158,9 @@ function goneIn({ gone }: ShardState, query: ShardQuery): (readonly [string, num
 }
 
 /** The oldest changes, as many as fit into one answer. */
-function page(changed: readonly (readonly [string, ShardEntry])[]) {
+function page(changed: readonly (readonly [string, KvShardEntry])[]) {
   const sorted = changed.toSorted(([, a], [, b]) => a.version - b.version)
-  const entries: (ShardEntry & { key: string })[] = []
+  const entries: (KvShardEntry & { key: string })[] = []
   let bytes = 0
   for (const [key, { value, version }] of sorted) {
     if (entries.length > 0 && bytes + sizeOf(key, value) > ANSWER_BYTES) break
@@ -170,5 +170,5 @@ function page(changed: readonly (readonly [string, ShardEntry])[]) {
   return { entries, isAll: entries.length === sorted.length }
 }
 
-const copyOf = (entry: ShardEntry | undefined): ShardEntry | undefined =>
+const copyOf = (entry: KvShardEntry | undefined): KvShardEntry | undefined =>
   entry && { value: entry.value, version: entry.version }

@@ -12,7 +12,7 @@ import { CallCancelledError, MeshError, MeshUnavailableError } from '../../api/e
 import type { KvChange, KvEntry, KvWatchOptions } from '../../api/kv.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, Signal, sleep } from '../../ports/timing.ts'
-import type { ShardChanges, ShardEntry, ShardQuery } from './shard.ts'
+import type { KvShardEntry, ShardChanges, ShardQuery } from './shard.ts'
 
 const PAUSE_FIRST_MS = 20
 const PAUSE_MOST_MS = 1000
@@ -32,7 +32,7 @@ const FINAL: ReadonlySet<string> = new Set([
 ])
 
 interface Parts extends KeyValueParts {
-  readonly decode: (key: string, entry: ShardEntry) => KvEntry
+  readonly decode: (key: string, entry: KvShardEntry) => KvEntry
 }
 
 interface Watched {
@@ -46,7 +46,7 @@ export function watchShards(parts: Parts, watched: Watched): AsyncIterable<KvCha
   const over = { done: true, value: undefined } as const
   return {
     [Symbol.asyncIterator]: () => {
-      const watch = new Watch(parts, watched)
+      const watch = new KvWatch(parts, watched)
       return {
         next: async () => {
           const value = await watch.next()
@@ -61,18 +61,18 @@ export function watchShards(parts: Parts, watched: Watched): AsyncIterable<KvCha
   }
 }
 
-type Pending =
-  | { readonly kind: 'put'; readonly entry: ShardEntry }
+type PendingKvChange =
+  | { readonly kind: 'put'; readonly entry: KvShardEntry }
   | { readonly kind: 'delete'; readonly version: number }
 
-class Watch {
+class KvWatch {
   readonly #parts: Parts
   readonly #query: ShardQuery
   readonly #given: AbortSignal | undefined
   readonly #over = new AbortController()
   readonly #arrived: Signal
   readonly #taken: Signal
-  readonly #pending = new Map<string, Pending>()
+  readonly #pending = new Map<string, PendingKvChange>()
   #failure: { readonly error: unknown } | undefined
 
   constructor(parts: Parts, { query, shards, options }: Watched) {
@@ -167,7 +167,7 @@ class Watch {
     if (known.delete(key)) this.#put(key, { kind: 'delete', version }) // Report a deletion only for a key that the app knows.
   }
 
-  #put(key: string, pending: Pending): void {
+  #put(key: string, pending: PendingKvChange): void {
     this.#pending.delete(key)
     this.#pending.set(key, pending) // [key-changes-coalesce]
     this.#arrived.raise()

@@ -3,14 +3,14 @@
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import type { MeshHandle, RequestType, Way } from '../../driver/mesh-handle.ts'
+import type { MeshHandle, Reachability, RequestType } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Signal } from '../../ports/timing.ts'
 
 /** Frames that another peer forwards can get lost without notice. So older requests fail, and their callers repeat them. */
 const FORWARDED_MS = 3000
 
-interface Open {
+interface OpenBootRequest {
   readonly boot: BootId
   readonly since: number
   readonly reject: (error: Error) => void
@@ -21,7 +21,7 @@ export class BootRequests {
   readonly changed: Signal
   readonly #mesh: MeshHandle
   readonly #clock: Clock
-  readonly #open = new Set<Open>()
+  readonly #open = new Set<OpenBootRequest>()
 
   constructor(mesh: MeshHandle, clock: Clock) {
     this.#mesh = mesh
@@ -54,7 +54,7 @@ export class BootRequests {
     this.changed.raise()
   }
 
-  wayChanged(peer: PeerId, way: Way): void {
+  wayChanged(peer: PeerId, way: Reachability): void {
     const before = this.#clock.now() - (way === 'forwarding' ? FORWARDED_MS : 0)
     this.#fail('has lost its link', ({ boot, since }) => since <= before && peerOfBoot(boot) === peer)
   }
@@ -64,7 +64,7 @@ export class BootRequests {
     this.changed.raise()
   }
 
-  #fail(why: string, isMeant: (open: Open) => boolean): void {
+  #fail(why: string, isMeant: (open: OpenBootRequest) => boolean): void {
     for (const open of this.#open) if (isMeant(open)) open.reject(new Error(why))
   }
 }

@@ -1,6 +1,6 @@
 // What code outside node/ may use of queries. The test mesh checks classes before it has a peer, and the simulator drops claims.
 
-export type { Verdict } from './migration/trials.ts'
+export type { UnreadyType } from './migration/trials.ts'
 export { CLAIM } from './query-requests.ts'
 export type { ReplicaStatus } from './replica/index-service.ts'
 export { declaredIndexes } from './rows/indexes.ts'

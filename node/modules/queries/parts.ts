@@ -8,7 +8,7 @@ import type { CallServices } from '../../kernel/call/call-init.ts'
 import type { Hosting, PeerParts } from '../../kernel/host/hosting.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { PastLogs } from '../past/history/past-logs.ts'
-import type { Source } from '../watches/inputs.ts'
+import type { InputSource } from '../watches/inputs.ts'
 import type { RecentCommits } from '../watches/recent-commits.ts'
 import type { BootRequests } from './boot-requests.ts'
 import type { Selection } from './query-requests.ts'
@@ -20,8 +20,8 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   /** The transactions that the current boot remembers. */
   readonly commits: () => RecentCommits
   /** For live queries: a selection of an index, and a stored state. `info`: the class that the reader has named, if any. */
-  readonly indexInput: (type: string, index: string, selection: Selection) => Source
-  readonly stateInput: (actor: ActorKey, info: TypeInfo | undefined) => Source
+  readonly indexInput: (type: string, index: string, selection: Selection) => InputSource
+  readonly stateInput: (actor: ActorKey, info: TypeInfo | undefined) => InputSource
   readonly requests: BootRequests
   readonly readers: Readers
   /** A single peer answers many reads from memory. Without turns, a loop of such reads would starve the event loop. */

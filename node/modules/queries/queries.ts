@@ -7,7 +7,7 @@ import { BadInputError } from '../../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import { Elsewhere } from '../../kernel/activation/elsewhere.ts'
-import type { Guard } from '../../kernel/activation/guards.ts'
+import type { ChangeGuard } from '../../kernel/activation/guards.ts'
 import { ActorTurns } from '../../kernel/activation/turns.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'
@@ -17,8 +17,8 @@ import type { Module } from '../../kernel/module.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { pollUntil, within } from '../../ports/timing.ts'
 import type { Past } from '../past/past.ts'
-import type { Source } from '../watches/inputs.ts'
-import type { Follower } from '../watches/subscription.ts'
+import type { InputSource } from '../watches/inputs.ts'
+import type { WatchFollower } from '../watches/subscription.ts'
 import { CHANGES } from '../watches/watch-frames.ts'
 import type { Watches } from '../watches/watches.ts'
 import { BootRequests } from './boot-requests.ts'
@@ -148,7 +148,7 @@ export class Queries implements Module {
   readonly states = ((given: string | ActorClass, names: Iterable<string>, options?: QueryOptions) =>
     this.readStates(given, names, options)) as StatesOf
 
-  #indexInput(type: string, index: string, selection: Selection, cut?: number): Source {
+  #indexInput(type: string, index: string, selection: Selection, cut?: number): InputSource {
     return {
       key: JSON.stringify({ type, index, selection, cut }),
       title: `${type}.indexes.${index}`,
@@ -159,9 +159,9 @@ export class Queries implements Module {
     }
   }
 
-  #stateInput(target: Target, named: TypeInfo | undefined, cut?: number): Source {
+  #stateInput(target: Target, named: TypeInfo | undefined, cut?: number): InputSource {
     const actor = target.key
-    const followChanges = (hear: Follower['hear']) =>
+    const followChanges = (hear: WatchFollower['hear']) =>
       this.#subscriptions.follow(target, CHANGES, hear, { onCost: undefined })
     return {
       key: JSON.stringify([actor, named?.version, cut]),
@@ -212,7 +212,7 @@ export class Queries implements Module {
     await within(clock, this.replicas.catchUp(), FINISH_MS, undefined)
   }
 
-  guardOf(info: TypeInfo): Guard | undefined {
+  guardOf(info: TypeInfo): ChangeGuard | undefined {
     const indexes = indexesOf(info)
     if (indexes.length === 0) return undefined
     return indexGuard(indexes, (...claim) => outside(() => this.#unique.claim(...claim)))

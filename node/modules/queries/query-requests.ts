@@ -1,6 +1,6 @@
 // The requests of the change feed, and those to the replicas of an index (ADR 0061).
 
-import type { Place } from '../../../checkpoint/records/records.ts'
+import type { BlockPosition } from '../../../checkpoint/records/records.ts'
 import {
   amount,
   bytes,
@@ -11,7 +11,7 @@ import {
   object,
   oneOf,
   optional,
-  type Reader,
+  type ShapeReader,
   text,
   tuple,
   variants,
@@ -21,7 +21,7 @@ import type { Ballot } from '../../../mesh/log-types.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
-import { type Attempt, attempt } from '../../kernel/messages/transaction-frames.ts'
+import { attempt, type TransactionAttempt } from '../../kernel/messages/transaction-frames.ts'
 
 /** A writer holds a {@link TAIL} with `after` for at most this long, so that a reader soon notices a lost connection. */
 export const TAIL_WAIT_MS = 3000
@@ -33,7 +33,7 @@ export const MOST_ROWS = 1000
 /** The most prefixes of one query. Each costs a read of the table. */
 export const MOST_PREFIXES = 1000
 
-const place = tuple<Place>(count, count)
+const place = tuple<BlockPosition>(count, count)
 
 /** What the header of a block says about one record. `entry` is the record's index in that header. */
 export type Mention = readonly [
@@ -43,7 +43,7 @@ export type Mention = readonly [
   sequence: number,
   block: number,
   entry: number,
-  changedAt?: Place,
+  changedAt?: BlockPosition,
 ]
 
 const mentions = list(tuple<Mention>(singleActor, count, count, count, count, count, optional(place)))
@@ -70,8 +70,11 @@ export const SCAN = requestType(
 )
 
 /** A position in all journals: it includes those with an ordinal below `next`, but those in `partial` only up to an offset. */
-export type Cut = readonly [next: number, partial: readonly (readonly [ordinal: number, offset: number])[]]
-export const cut = tuple<Cut>(count, list(place))
+export type JournalCut = readonly [
+  next: number,
+  partial: readonly (readonly [ordinal: number, offset: number])[],
+]
+export const cut = tuple<JournalCut>(count, list(place))
 
 /**
  * What a reader wants of each actor. For all but `stored`, the owner first brings the state to the shape of its own class.
@@ -84,7 +87,7 @@ export const cut = tuple<Cut>(count, list(place))
  *
  * With `cut`, the actor is wanted as it was before the transactions from that stamp on (watches/cuts.ts).
  */
-export type Wanted =
+export type WantedState =
   | { readonly kind: 'stored' }
   | { readonly kind: 'converted' }
   | { readonly kind: 'states'; readonly version?: number | undefined }
@@ -96,7 +99,7 @@ export type Wanted =
       readonly cut?: number | undefined
     }
 
-const wanted = variants<Wanted, 'kind'>('kind', {
+const wanted = variants<WantedState, 'kind'>('kind', {
   stored: {},
   converted: {},
   states: { version: optional(count) },
@@ -108,12 +111,12 @@ export interface StatesRequest {
   /** With the epochs of their shards. */
   readonly actors: readonly (readonly [actor: ActorKey, epoch: number])[]
   /** Leaves out the actors whose newest record the pass meets anyway: in `cut`, but in another journal or from `at` on. */
-  readonly unless?: { readonly cut: Cut; readonly at: Place } | undefined
-  readonly want: Wanted
+  readonly unless?: { readonly cut: JournalCut; readonly at: BlockPosition } | undefined
+  readonly want: WantedState
   readonly isBackground: boolean
 }
 
-const actors: Reader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
+const actors: ShapeReader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
 
 /** To the owner of the actors. The answer has the states of the first few, and none if the reader's link is busy. */
 export const STATES = requestType(
@@ -135,10 +138,12 @@ export interface TailRequest {
   /** The answer waits until a block from this one on has a record of the type. */
   readonly after?: number
   /** Asks for the changes from that block on, too. `known`: the reader has all states as of this cut. */
-  readonly changes?: { readonly from: number; readonly known: Cut; readonly want: Wanted } | undefined
+  readonly changes?:
+    | { readonly from: number; readonly known: JournalCut; readonly want: WantedState }
+    | undefined
 }
 
-export interface Tail {
+export interface JournalTail {
   /** The number of acknowledged blocks. */
   readonly length: number
   /** No block from this one on has a record of the type. */
@@ -159,11 +164,11 @@ export const TAIL = requestType(
     after: optional(count),
     changes: optional(object<NonNullable<TailRequest['changes']>>({ from: count, known: cut, want: wanted })),
   }),
-  object<Tail>({
+  object<JournalTail>({
     length: count,
     ofType: count,
     mentions: optional(mentions),
-    states: optional(tuple<NonNullable<Tail['states']>>(actors, bytes)),
+    states: optional(tuple<NonNullable<JournalTail['states']>>(actors, bytes)),
   }),
 )
 
@@ -171,7 +176,7 @@ export const TAIL = requestType(
 export const SHAPE = requestType('shape', object<{ readonly type: string }>({ type: name }), name)
 
 /** Where a row sorts among the rows of several prefixes: first by the `rest` after its prefix, and then by the prefix. */
-export type Position = readonly [rest: string, prefix: string]
+export type RowPosition = readonly [rest: string, prefix: string]
 
 /**
  * What a query wants of which rows, in sortable texts. selection.ts says which rows those are.
@@ -194,7 +199,7 @@ export interface Selection {
   readonly types?: readonly string[] | undefined
   readonly reverse: boolean
   /** For a following page: the position at which the page before has ended, and that page's `QueryAnswer.orders`. */
-  readonly after?: Position | undefined
+  readonly after?: RowPosition | undefined
   readonly orders?: readonly number[] | undefined
   /** The most rows or groups. 0 for the other kinds. */
   readonly limit: number
@@ -237,7 +242,7 @@ export interface QueryAnswer extends IndexStatus {
   /** With a page: the IDs of the replica's order of rows (`StoredIndex.orders`), which go into the page's cursor. */
   readonly orders?: readonly number[]
   /** With a page that has not reached the end of its selection: the position of the first row after it. */
-  readonly following?: Position | undefined
+  readonly following?: RowPosition | undefined
   /** The page cannot be continued here, because a release may have changed the keys since the page before. */
   readonly isReordered?: boolean
   /** The result is left out, because the watch has it already. */
@@ -253,7 +258,7 @@ export interface QueryAnswer extends IndexStatus {
 export const MOST_ORDERS = 5
 export const orderNames = list(count, MOST_ORDERS)
 const bound = text(4096)
-export const position = tuple<Position>(bound, bound)
+export const position = tuple<RowPosition>(bound, bound)
 /** A key has up to 1,000 characters. */
 const MOST_PARTS = 1000
 const namesByKey = list(tuple<NamesByKey[number]>(bound, list(text())))
@@ -287,7 +292,7 @@ const readRange = object<ReadRange>({ ...indexVersion, selection })
 export const indexOfRange = object<Omit<ReadRange, 'selection'>>(indexVersion)
 
 /** Where the logs of a type's hosts stood before a read (range-reads.ts). */
-export interface Marks {
+export interface LogPositions {
   /** A digest of the peers that the reader has known. */
   readonly membership: string
   /** One for each host, in the order of their boots. */
@@ -298,13 +303,13 @@ export interface Marks {
 export interface RangeRead {
   readonly type: string
   readonly range: ReadRange
-  readonly marks: Marks
+  readonly marks: LogPositions
 }
 
 export const rangeRead = object<RangeRead>({
   type: name,
   range: readRange,
-  marks: object<Marks>({ membership: name, positions: list(count) }),
+  marks: object<LogPositions>({ membership: name, positions: list(count) }),
 })
 
 /** The sortable keys whose rows a change of one actor moves in one index. `updated`: only the value changes. */
@@ -320,7 +325,7 @@ export type RowMoves = readonly IndexMoves[]
 
 export const rowMoves = list(tuple<IndexMoves>(text(), text(), list(text()), list(text())))
 
-export interface MarkRequest extends Pick<Marks, 'membership'> {
+export interface MarkRequest extends Pick<LogPositions, 'membership'> {
   /** No later boot of the peer may answer in its place. */
   readonly boot: BootId
   readonly type: string
@@ -334,7 +339,7 @@ export const MARK = requestType(
 )
 
 export interface UnmovedRequest extends Pick<MarkRequest, 'boot' | 'type'> {
-  readonly attempt: Attempt
+  readonly attempt: TransactionAttempt
   readonly reads: readonly (readonly [range: ReadRange, mark: number])[]
 }
 

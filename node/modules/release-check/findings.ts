@@ -25,7 +25,7 @@ const KINDS = [
   'rollback',
 ] as const
 
-export interface Problem {
+export interface ReleaseProblem {
   readonly kind: (typeof KINDS)[number]
   /** The type, index, method, job or consumer. */
   readonly subject: string
@@ -33,17 +33,17 @@ export interface Problem {
 }
 
 /** What a release has made of one actor. */
-export interface Trial {
+export interface ReleaseTrial {
   readonly actor: ActorKey
   /** False if the actor's state was not tried, but only its stored work. */
   readonly hasState: boolean
-  readonly problems: readonly Problem[]
+  readonly problems: readonly ReleaseProblem[]
   /** For each index that works. `taken`: the digests of its unique values. */
   readonly rows?: readonly { readonly digests: RowDigests; readonly taken: readonly string[] }[]
 }
 
 /** All problems of one kind with one subject. */
-export interface Finding extends Omit<Problem, 'why'> {
+export interface ReleaseFinding extends Omit<ReleaseProblem, 'why'> {
   readonly count: number
   /** The actors with the first names in sort order. A problem of the release as a whole has no `actor`. */
   readonly examples: readonly { readonly actor?: ActorKey; readonly why: string }[]
@@ -65,13 +65,13 @@ export interface CheckReport {
   readonly isComplete: boolean
   /** The number of states that were tried. */
   readonly actors: number
-  readonly findings: readonly Finding[]
+  readonly findings: readonly ReleaseFinding[]
   /** Findings that only a person can judge. They do not count for `ok`. */
-  readonly warnings: readonly Finding[]
+  readonly warnings: readonly ReleaseFinding[]
   readonly indexes: readonly IndexForecast[]
 }
 
-export const unendedMigration = (type: string, version: number): Problem => ({
+export const unendedMigration = (type: string, version: number): ReleaseProblem => ({
   kind: 'migration',
   subject: type,
   why: `its migration to the present shape of version ${version} has not ended, so migrate would meet states that lack fields. Wait for its end with "mesh actors migrate ${type}", and then check again, or make a new backup`,
@@ -90,7 +90,7 @@ interface IndexTally {
 const titleOf = (type: string, index: string): string => `${type}.indexes.${index}`
 
 export class Findings {
-  readonly #found = new Map<string, Finding>()
+  readonly #found = new Map<string, ReleaseFinding>()
   readonly #indexes = new Map<string, IndexTally>()
   /** The digests of each actor's rows in the old release. Kept as JSON, which takes a fraction of the memory. */
   readonly #oldRows = new Map<ActorKey, string>()
@@ -123,7 +123,7 @@ export class Findings {
       this.add(unendedMigration(type, version))
   }
 
-  addTrial({ actor, hasState, problems, rows = [] }: Trial): void {
+  addTrial({ actor, hasState, problems, rows = [] }: ReleaseTrial): void {
     if (hasState) this.#actors++
     for (const problem of problems) this.add(problem, actor)
     const oldRows: readonly RowDigests[] = JSON.parse(this.#oldRows.get(actor) ?? '[]')
@@ -148,7 +148,7 @@ export class Findings {
     }
   }
 
-  add({ kind, subject, why }: Problem, actor?: ActorKey): void {
+  add({ kind, subject, why }: ReleaseProblem, actor?: ActorKey): void {
     const key = `${kind} ${subject}`
     const { count = 0, examples = [] } = this.#found.get(key) ?? {}
     // Count a problem of the whole release once, although both the backup and the running peer may report it.

@@ -2,11 +2,11 @@
 
 export {
   type CheckReport,
-  type Finding,
   Findings,
   type IndexForecast,
-  type Problem,
-  type Trial,
+  type ReleaseFinding,
+  type ReleaseProblem,
+  type ReleaseTrial,
 } from './findings.ts'
 export { Release } from './release.ts'
 export type { Outline } from './rows.ts'

@@ -3,7 +3,7 @@
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { Replayed } from '../../../checkpoint/records/replay.ts'
+import type { ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
@@ -17,7 +17,7 @@ import { type OpenServices, openServices } from '../../api/services.ts'
 import { lettersIn } from '../../kernel/admin/dead-letters.ts'
 import { type Invoke, makeRef } from '../../kernel/call/ref.ts'
 import { makeTarget } from '../../kernel/call/target.ts'
-import { Context, type Reachable } from '../../kernel/execute/context.ts'
+import { Context, type ContextServices } from '../../kernel/execute/context.ts'
 import { LocalExecutor } from '../../kernel/execute/local-executor.ts'
 import { inPresentShape, whySchemaRefuses } from '../../kernel/execute/migration.ts'
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
@@ -36,11 +36,11 @@ import { declaredIndexes, indexesOf } from '../queries/rows/indexes.ts'
 import { workflowFor } from '../workflows/fit.ts'
 import type { StepEntry, WorkflowStart } from '../workflows/workflow-table.ts'
 import { workflowsIn } from '../workflows/workflow-table.ts'
-import { type Problem, type Trial, unendedMigration } from './findings.ts'
+import { type ReleaseProblem, type ReleaseTrial, unendedMigration } from './findings.ts'
 import { digestOf, digestsOf, type Outline, outlineOf } from './rows.ts'
 
 /** A stored send, alarm, workflow or dead letter. `isOwn`: the actor has scheduled it itself, so the method may be private. */
-interface Work {
+interface StoredTask {
   readonly what: string
   readonly target: ActorKey
   readonly method: string
@@ -69,7 +69,7 @@ export class Release {
   readonly #app: App
   readonly #types: ActorTypes
   readonly #isChecked: (type: string) => boolean
-  readonly #reachable: Reachable
+  readonly #reachable: ContextServices
   #services: OpenServices | undefined
   #wantsServices = false
 
@@ -111,8 +111,8 @@ export class Release {
   }
 
   /** The problems that depend on no single actor. Call this before {@link try}. */
-  problemsWith(registry: RegistryState): readonly Problem[] {
-    const problems: Problem[] = []
+  problemsWith(registry: RegistryState): readonly ReleaseProblem[] {
+    const problems: ReleaseProblem[] = []
     for (const info of this.#types.all.filter(({ name }) => this.#isChecked(name))) {
       const conflict = whyClassesConflict(registry, { capabilities: { [info.name]: capabilityOf(info) } })
       if (conflict !== undefined) problems.push({ kind: 'layout', subject: info.name, why: conflict })
@@ -137,9 +137,9 @@ export class Release {
   }
 
   /** Rejects only if a constructor needs the services, and they cannot be made. */
-  async try(actor: ActorKey, stored: Replayed | Error): Promise<Trial> {
+  async try(actor: ActorKey, stored: ReplayedActor | Error): Promise<ReleaseTrial> {
     const type = typeOfActor(actor)
-    let pending: readonly Work[]
+    let pending: readonly StoredTask[]
     try {
       if (stored instanceof Error) throw stored
       pending = [...workOf(actor, stored)]
@@ -174,7 +174,7 @@ export class Release {
   }
 
   /** Resolves with the state that the actor would have, or with why it would not start. */
-  async #start(info: TypeInfo, actor: ActorKey, stored: Replayed): Promise<object | string> {
+  async #start(info: TypeInfo, actor: ActorKey, stored: ReplayedActor): Promise<object | string> {
     const data = { meshId: '', key: actor, peer: '', boot: '', restarts: 0, restored: true, epoch: 0 }
     const context = new Context(data, this.#reachable)
     const limits = { maxBytes: Number.POSITIVE_INFINITY, makeRef: this.makeRef, clock: realClock }
@@ -194,7 +194,7 @@ export class Release {
     }
   }
 
-  #problemWith({ what, target, method, convert, isOwn, consumer }: Work): Problem | undefined {
+  #problemWith({ what, target, method, convert, isOwn, consumer }: StoredTask): ReleaseProblem | undefined {
     const type = typeOfActor(target)
     if (!this.#isChecked(type) || method.startsWith('#')) return undefined // System calls need no method of the class.
     if (consumer !== undefined)
@@ -225,11 +225,11 @@ export class Release {
 function rollbackProblems(
   { name, type, version, workVersion }: TypeInfo,
   registry: RegistryState,
-): Problem[] {
+): ReleaseProblem[] {
   const versions = shardsOfType(registry, name).map((shard) => shard.version ?? 0)
   const running = versions.reduce((a, b) => Math.max(a, b), 0)
   if (versions.length === 0 || running >= version) return []
-  const problems: Problem[] = []
+  const problems: ReleaseProblem[] = []
   if (type.downgrade === undefined)
     problems.push({
       kind: 'rollback',
@@ -246,17 +246,20 @@ function rollbackProblems(
 }
 
 /** A stored call may be the one that creates its target, so the arguments of the constructor are converted too. */
-const ofCall = (call: StoredCall): Pick<Work, 'method' | 'convert'> => ({
+const ofCall = (call: StoredCall): Pick<StoredTask, 'method' | 'convert'> => ({
   method: call.method,
   convert: (info, makeRef) => argumentsFor(info, creatingCallFor(info, call, makeRef), makeRef),
 })
 
-const ofWorkflow = (head: WorkflowStart, steps: Iterable<StepEntry>): Pick<Work, 'method' | 'convert'> => ({
+const ofWorkflow = (
+  head: WorkflowStart,
+  steps: Iterable<StepEntry>,
+): Pick<StoredTask, 'method' | 'convert'> => ({
   method: head.method,
   convert: (info, makeRef) => workflowFor(info, head, steps, makeRef),
 })
 
-function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iterable<Work> {
+function* workOf(actor: ActorKey, { taskQueue, state, absence }: ReplayedActor): Iterable<StoredTask> {
   for (const send of taskQueue.sends()) {
     const { target, origin } = send
     yield { what: `a waiting send to ${target}`, target, ...ofCall(send), isOwn: origin?.alarm !== undefined }
@@ -278,7 +281,7 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: Replayed): Iter
   }
 }
 
-function withRows(info: TypeInfo, state: object, trial: Trial): Trial {
+function withRows(info: TypeInfo, state: object, trial: ReleaseTrial): ReleaseTrial {
   const problems = [...trial.problems]
   const rows = indexesOf(info).flatMap((index) => {
     const entries = entriesIn(index, state, nameOfActor(trial.actor), {})

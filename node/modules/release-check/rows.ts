@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
-import type { Replayed } from '../../../checkpoint/records/replay.ts'
+import type { ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { migrationsIn } from '../../../mesh/registry/migrations.ts'
@@ -83,7 +83,11 @@ export async function* runningRows(
   if (indexed.size === 0) return
   const converted = new Set(migrations.flatMap(({ type, phase }) => (phase === 'done' ? type : [])))
   // The constructor of a class with isolation costs a thread, so it runs only where it may be needed.
-  const stateOf = async (info: TypeInfo, actor: ActorKey, stored: Replayed): Promise<object | undefined> => {
+  const stateOf = async (
+    info: TypeInfo,
+    actor: ActorKey,
+    stored: ReplayedActor,
+  ): Promise<object | undefined> => {
     if (converted.has(info.name)) return stored.state
     const construct = (init: Uint8Array) => hosting().initialState(info, startOf(actor), init)
     const convert = () => inPresentShape(info, stored, makeRef, construct)

@@ -6,14 +6,14 @@ import { VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { difference, encodePatch } from '../../kernel/draft/diff.ts'
-import { overlap, type Place } from '../../kernel/draft/footprint.ts'
-import type { Done } from '../../kernel/execute/executor.ts'
+import { type FootprintNode, overlap } from '../../kernel/draft/footprint.ts'
+import type { MethodSuccess } from '../../kernel/execute/executor.ts'
 import { tooLarge } from '../../kernel/execute/method-errors.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import type { AsOfCut } from './recent-commits.ts'
 import { digestOfValue, withPatch } from './values.ts'
-import type { InputValue, Query } from './watch-frames.ts'
+import type { InputValue, WatchQuery } from './watch-frames.ts'
 
 /** One version of a watched method's value, which all its watchers share. */
 export class Edition {
@@ -61,7 +61,7 @@ export class Edition {
 }
 
 /** The value or error of one run of the method, with the sequence number of the record on whose state it ran. */
-export type Result = { readonly record: number } & (
+export type FeedResult = { readonly record: number } & (
   | { readonly edition: Edition }
   | { readonly error: ErrorFrame }
 )
@@ -71,7 +71,7 @@ export interface FeedLimits {
   readonly makeRef: MakeRef
 }
 
-export class Feed implements Query {
+export class Feed implements WatchQuery {
   readonly method: string
   readonly args: Uint8Array
   readonly depth: number | undefined
@@ -91,9 +91,9 @@ export class Feed implements Query {
   #measured = 0
   readonly #resized: (feed: Feed) => void
   /** The newest result, which may not be durable yet. */
-  newest: Result | undefined
+  newest: FeedResult | undefined
   /** The newest durable result, which watchers may get. */
-  shown: Result | undefined
+  shown: FeedResult | undefined
   /** The actor's number `committed` (recent-commits.ts) for the `newest` and for the `shown` result. */
   readonly committed = { newest: 0, shown: 0 }
   /**
@@ -102,10 +102,10 @@ export class Feed implements Query {
    */
   #returned: { readonly value: unknown; readonly copy: StateCopy; readonly record: number } | undefined
   /** The read set of the last run. Undefined if it is unknown: then every change runs the method again. */
-  #reads: Place | undefined
+  #reads: FootprintNode | undefined
 
   constructor(
-    { method, args, depth, cut }: Query,
+    { method, args, depth, cut }: WatchQuery,
     limits: FeedLimits,
     isAbsent: boolean,
     resized: (feed: Feed) => void,
@@ -129,12 +129,12 @@ export class Feed implements Query {
     return this.#returned?.record
   }
 
-  dependsOn(changed: Place): boolean {
+  dependsOn(changed: FootprintNode): boolean {
     return this.#reads === undefined || overlap(this.#reads, changed)
   }
 
   /** Stores the result of a run on `copy`. Call it before `copy` can change. Throws UnserialisableValue or TooLargeError. */
-  take(done: Done, record: number, copy: StateCopy, { committed, image }: AsOfCut): void {
+  take(done: MethodSuccess, record: number, copy: StateCopy, { committed, image }: AsOfCut): void {
     const isAbsent = image ? image.absence !== undefined : this.#isAbsent
     const isEncoded = done.result.length > 0
     const result = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value

@@ -18,7 +18,7 @@ import { RecentCommits } from './recent-commits.ts'
 import { type GotFrame, isPresence, type ToHost, type ToWatcher, type WatchFrame } from './watch-frames.ts'
 import { WatchMemory } from './watch-memory.ts'
 import { admit, Watchable, type WatchableParts } from './watchable.ts'
-import { type Stream, WatchedActor } from './watched-actor.ts'
+import { type OutgoingWatchStream, WatchedActor } from './watched-actor.ts'
 
 /** The heartbeat interval. All watches share one quorum confirmation. A watcher stays `live` if it misses one beat. */
 const BEAT_MS = 2000
@@ -28,7 +28,7 @@ const SILENT_BEATS = 8
 const LARGE_BYTES = 64 * 1024
 
 /** The way back to a watching peer. */
-export interface Back {
+export interface WatcherRoute {
   readonly watcher: BootId
   readonly send: (frame: ToWatcher) => void
   /** The bytes that wait to be sent to that peer. */
@@ -40,9 +40,9 @@ export class HostedWatches implements HostModule {
   readonly #parts: WatchableParts
   readonly #queryParts: LiveQueryParts
   readonly #actors = new Map<ActorKey, WatchedActor>()
-  readonly #streams = new Map<string, Stream>()
+  readonly #streams = new Map<string, OutgoingWatchStream>()
   /** Streams whose watcher has been in the registry. If the registry lacks such a boot later, it is dead, and not just new. */
-  readonly #registered = new WeakSet<Stream>()
+  readonly #registered = new WeakSet<OutgoingWatchStream>()
   /** By token: the newest `watch` frame of each stream for which `admit` is still running. */
   readonly #waiting = new Map<string, WatchFrame>()
   readonly #beats: Debounce
@@ -86,7 +86,7 @@ export class HostedWatches implements HostModule {
     return this.#actors.get(actor)?.attendance.present ?? NOBODY
   }
 
-  receive(frame: ToHost, back: Back): void {
+  receive(frame: ToHost, back: WatcherRoute): void {
     const stream = this.#streams.get(frame.token)
     this.#waiting.delete(frame.token)
     if (frame.kind === 'unwatch') return stream?.actor.remove(stream)
@@ -115,7 +115,7 @@ export class HostedWatches implements HostModule {
     return this.#parts.mesh.registry?.boots.get(watcher)?.status
   }
 
-  async #begin(frame: WatchFrame, back: Back): Promise<void> {
+  async #begin(frame: WatchFrame, back: WatcherRoute): Promise<void> {
     const { send, watcher } = back
     const { token } = frame
     this.#waiting.set(token, frame)
@@ -159,7 +159,11 @@ export class HostedWatches implements HostModule {
     })
   }
 
-  #acknowledged(stream: Stream, frame: WatchFrame | GotFrame, { send, queued }: Back): void {
+  #acknowledged(
+    stream: OutgoingWatchStream,
+    frame: WatchFrame | GotFrame,
+    { send, queued }: WatcherRoute,
+  ): void {
     const got = frame.kind === 'got' ? frame.n : 0
     const { actor, inFlight } = stream
     if (got === stream.sent) stream.inFlight = undefined
@@ -174,7 +178,7 @@ export class HostedWatches implements HostModule {
     actor.tell(stream)
   }
 
-  #ended({ token, actor }: Stream): void {
+  #ended({ token, actor }: OutgoingWatchStream): void {
     this.#streams.delete(token)
     if (this.#streams.size === 0) this.#beats.stop()
     if (actor.size > 0) return

@@ -12,9 +12,9 @@ import type { Target } from '../../kernel/call/target.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
-import type { FollowedInput, Relay } from './reader.ts'
+import type { FollowedInput, WatchRelay } from './reader.ts'
 import { type Commits, LIVE_MS } from './subscription.ts'
-import { type InputValue, keyOfQuery, type Query } from './watch-frames.ts'
+import { type InputValue, keyOfQuery, type WatchQuery } from './watch-frames.ts'
 
 /** The pause before a refused watch is tried again. As long as a beat, so a refused input costs no more than a live one. */
 const AGAIN_MS = 2000
@@ -29,23 +29,23 @@ const WATCH_BYTES = 2048
 
 type Listener = (state: WatchState<unknown>) => void
 
-type FollowActor = (target: Target, query: Query, listener: Listener, relay: Relay) => FollowedInput
+type FollowActor = (target: Target, query: WatchQuery, listener: Listener, relay: WatchRelay) => FollowedInput
 
-/** Where an input comes from. Other modules make their own sources, and give them to `Reading.read`. */
-export interface Source extends Pick<Query, 'cut'> {
+/** Where an input comes from. Other modules make their own sources, and give them to `WatchReading.read`. */
+export interface InputSource extends Pick<WatchQuery, 'cut'> {
   /** The same for equal reads. */
   readonly key: string
   readonly title: string
   /** The same read as of `cut`. Such an input has one outcome, which never changes. */
-  readonly at: (cut: number) => Source
-  readonly follow: (listener: Listener, relay: Relay) => FollowedInput
+  readonly at: (cut: number) => InputSource
+  readonly follow: (listener: Listener, relay: WatchRelay) => FollowedInput
   readonly valueOf: (watched: unknown) => InputValue
   /** The value for a watch that is refused because its actor does not exist. Default: that error. */
   readonly ifAbsent?: InputValue
 }
 
 /** The value or error of one read. */
-export interface Outcome extends Commits {
+export interface ReadOutcome extends Commits {
   /** The encoded result, from which each run decodes its own copy. For an error: a fingerprint by which errors are compared. */
   readonly bytes: Uint8Array
   readonly error?: ErrorFrame
@@ -56,27 +56,27 @@ export interface Outcome extends Commits {
 /** A live query, as its inputs see it. */
 export interface InputUser {
   changed(): void
-  /** {@link Input.isLive} has changed. */
+  /** {@link WatchInput.isLive} has changed. */
   liveChanged(): void
   pay(ms: number): void
 }
 
-interface Ask {
+interface FreshnessRequest {
   readonly user: InputUser
   readonly resolve: () => void
 }
 
-export class Inputs {
+export class WatchInputs {
   readonly #clock: Clock
   readonly #followActor: FollowActor
-  readonly #all = new Map<string, Input>()
+  readonly #all = new Map<string, WatchInput>()
 
   constructor(clock: Clock, followActor: FollowActor) {
     this.#clock = clock
     this.#followActor = followActor
   }
 
-  ofActor(target: Target, query: Query): Source {
+  ofActor(target: Target, query: WatchQuery): InputSource {
     return {
       key: `${target.key.length}:${target.key}${keyOfQuery(query)}`,
       title: `${target.key}.${query.method}`,
@@ -87,35 +87,35 @@ export class Inputs {
     }
   }
 
-  /** Adds `user` to the input for `source`. The user has to await {@link Input.fresh} before it takes the first outcome. */
-  join(source: Source, user: InputUser): Input {
+  /** Adds `user` to the input for `source`. The user has to await {@link WatchInput.fresh} before it takes the first outcome. */
+  join(source: InputSource, user: InputUser): WatchInput {
     const input =
-      this.#all.get(source.key) ?? new Input(source, this.#clock, () => this.#all.delete(source.key))
+      this.#all.get(source.key) ?? new WatchInput(source, this.#clock, () => this.#all.delete(source.key))
     this.#all.set(source.key, input)
     input.users.add(user)
     return input
   }
 }
 
-export class Input {
+export class WatchInput {
   readonly users = new Set<InputUser>()
-  outcome: Outcome | undefined
+  outcome: ReadOutcome | undefined
   /** False while the outcome may be old. */
   isLive = true
-  readonly source: Source
+  readonly source: InputSource
   readonly #ended: () => void
   readonly #retry: Debounce
   /** Marks the input as not live if a new watch takes too long for its first value. */
   readonly #firstValueTimer: Debounce
   #following: FollowedInput | undefined
   /** The callers of `fresh` whose request is in flight. Undefined if no request is. */
-  #asked: Ask[] | undefined
+  #asked: FreshnessRequest[] | undefined
   /** The callers of `fresh` that came after that request had left. They share the next one. */
-  #waiting: Ask[] = []
+  #waiting: FreshnessRequest[] = []
   /** If this input is itself a live query: the bytes of that query's own inputs. */
   #inputBytes = 0
 
-  constructor(source: Source, clock: Clock, ended: () => void) {
+  constructor(source: InputSource, clock: Clock, ended: () => void) {
     this.source = source
     this.#ended = ended
     this.#retry = new Debounce(clock, AGAIN_MS, () => this.#begin())
@@ -145,7 +145,7 @@ export class Input {
 
   leave(user: InputUser): void {
     this.users.delete(user)
-    const stays = (ask: Ask): boolean => ask.user !== user
+    const stays = (ask: FreshnessRequest): boolean => ask.user !== user
     this.#waiting = this.#waiting.filter(stays)
     this.#asked = this.#asked?.filter(stays)
     if (this.users.size > 0) return
@@ -193,7 +193,7 @@ export class Input {
     this.#retry.stop()
     this.#firstValueTimer.ask()
     this.#asked = [...(this.#asked ?? []), ...this.#waiting.splice(0)]
-    const onCost: Relay['onCost'] = (ms, inputBytes = this.#inputBytes) => {
+    const onCost: WatchRelay['onCost'] = (ms, inputBytes = this.#inputBytes) => {
       this.#inputBytes = inputBytes
       if (ms > 0) this.#charge(ms)
     }
@@ -234,7 +234,7 @@ export class Input {
   }
 }
 
-function outcomeOf(given: InputValue): Omit<Outcome, keyof Commits> {
+function outcomeOf(given: InputValue): Omit<ReadOutcome, keyof Commits> {
   if (!('error' in given)) return { bytes: encode(given.value), isAbsent: given.isAbsent === true }
   const { error } = given
   return { bytes: encode([error.name, error.message, error.code, error.data]), error }

@@ -27,12 +27,12 @@ import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { outside } from '../../api/running-call.ts'
-import type { Place } from '../../kernel/draft/footprint.ts'
+import type { FootprintNode } from '../../kernel/draft/footprint.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Signal, sleep } from '../../ports/timing.ts'
 import type { Feed } from './feed.ts'
-import { INPUT_COST_MS, type InputUser, type Outcome, type Source } from './inputs.ts'
-import { type AtCut, type HeldInput, Reading, type ReadingParts } from './reading.ts'
+import { INPUT_COST_MS, type InputSource, type InputUser, type ReadOutcome } from './inputs.ts'
+import { type AtCut, type HeldInput, WatchReading, type WatchReadingParts } from './reading.ts'
 import type { RecentCommits } from './recent-commits.ts'
 
 /** The least time between two runs. Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
@@ -49,15 +49,15 @@ const MOST_MISSED = 100
 
 /** Work on the actor's object. `run` runs a feed's method once, and resolves with false if the object can no longer do so. */
 export type WatchWork = (
-  run: (feed: Feed, reading: Reading) => Promise<boolean>,
+  run: (feed: Feed, reading: WatchReading) => Promise<boolean>,
   whenDurable: (record: number) => Promise<void>,
 ) => Promise<void>
 
-type Run = Parameters<WatchWork>[0]
+type QueryRun = Parameters<WatchWork>[0]
 type WhenDurable = Parameters<WatchWork>[1]
 
 /** What the queries of one host share. */
-export interface LiveQueryParts extends ReadingParts {
+export interface LiveQueryParts extends WatchReadingParts {
   readonly commits: RecentCommits
   /** Rejects if a host does not answer. */
   readonly takeCut: () => Promise<number>
@@ -79,7 +79,7 @@ export interface QueryOwner extends LiveQueryParts {
   readonly resized: (feed: Feed) => void
 }
 
-interface Held extends HeldInput {
+interface QueryInput extends HeldInput {
   readonly user: InputUser
   /** This input's share of {@link LiveQuery.inputBytes}. */
   bytes: number
@@ -94,16 +94,16 @@ export class LiveQuery {
   committed = 0
   readonly #feed: Feed
   readonly #owner: QueryOwner
-  readonly #held = new Map<string, Held>()
+  readonly #held = new Map<string, QueryInput>()
   /** Resolves the calls of `fresh` for which no confirmation has succeeded yet. */
   readonly #asks: (() => void)[] = []
   readonly #interrupt: Signal
-  /** Set only during a run, because a `Reading` keeps the actor's object in memory. */
-  #reading: Reading | undefined
+  /** Set only during a run, because a `WatchReading` keeps the actor's object in memory. */
+  #reading: WatchReading | undefined
   /** What the newest run has read, by the keys of the inputs. */
-  #outcomes: Reading['outcomes'] | undefined
+  #outcomes: WatchReading['outcomes'] | undefined
   /** During a run: the changes of the query's own actor. They are checked at the end, when the run's read set is known. */
-  #missed: Place[] | undefined
+  #missed: FootprintNode[] | undefined
   #phase: 'idle' | 'working' | 'stopped' = 'idle'
   #isOutdated = false
   /** The cost of the present work, if only requests for a fresh value have caused it. Undefined if a change has. */
@@ -136,7 +136,7 @@ export class LiveQuery {
   }
 
   /** Runs the method within a pass. Resolves like `run`, or with true as soon as the method detaches. */
-  runInPass(run: Run, whenDurable: WhenDurable): Promise<boolean> {
+  runInPass(run: QueryRun, whenDurable: WhenDurable): Promise<boolean> {
     return new Promise((resolve, reject) => {
       const reading = this.#newReading(() => {
         if (this.isDetached) return
@@ -155,7 +155,7 @@ export class LiveQuery {
   }
 
   /** Takes a change of the query's own actor, and runs the method again if it has read what was `changed`. */
-  ownChanged(changed: Place): void {
+  ownChanged(changed: FootprintNode): void {
     if (this.#missed !== undefined && this.#missed.length < MOST_MISSED) this.#missed.push(changed)
     else if (this.#missed !== undefined || this.#feed.dependsOn(changed)) this.#changed()
   }
@@ -249,7 +249,7 @@ export class LiveQuery {
   }
 
   /** Asks the query's own actor and these inputs to prove that they are fresh. False if that is interrupted, or fails. */
-  async #confirm(some: Iterable<Held>): Promise<boolean> {
+  async #confirm(some: Iterable<QueryInput>): Promise<boolean> {
     const proofs = Array.from(some, ({ input, user }) => input.fresh(user))
     try {
       return (await this.#interrupt.unless(Promise.all([this.#owner.confirm(), ...proofs]))) !== undefined
@@ -264,8 +264,8 @@ export class LiveQuery {
   }
 
   /** The inputs that may have other transactions now than in the newest run [committed-always-rises]. */
-  #overtaken(): ReadonlySet<Held> {
-    const isOvertaken = ([key, { input }]: readonly [string, Held]): boolean => {
+  #overtaken(): ReadonlySet<QueryInput> {
+    const isOvertaken = ([key, { input }]: readonly [string, QueryInput]): boolean => {
       const [read, now] = [this.#outcomes!.get(key), input.outcome!]
       if (read === undefined) return false // The method has not awaited that read.
       return read.committed !== now.committed || read.by !== now.by || !Number.isFinite(now.committed)
@@ -274,7 +274,7 @@ export class LiveQuery {
   }
 
   /** Runs the method at a new cut [busy-query-reads-cut]. False if the result must not be shown. `busy` inputs keep changing. */
-  async #runAtCut(busy: ReadonlySet<Held>): Promise<boolean> {
+  async #runAtCut(busy: ReadonlySet<QueryInput>): Promise<boolean> {
     const cut = await this.#owner.takeCut().catch(reasonOf)
     this.#obstacle = `transactions keep changing its inputs${typeof cut === 'string' ? `, and ${cut}` : ''}`
     if (typeof cut === 'string' || this.#phase === 'stopped') return false
@@ -282,7 +282,7 @@ export class LiveQuery {
     // Begin all reads at the cut now, because the method may await them one after the other.
     for (const { input } of busy) this.#hold(input.source.at(cut))
     if (!(await this.#confirm(quiet)) || this.#phase !== 'working') return false
-    const known = new Map<string, Outcome>()
+    const known = new Map<string, ReadOutcome>()
     for (const { input } of quiet)
       if (input.outcome!.committed < cut) known.set(input.source.key, input.outcome!)
       else this.#hold(input.source.at(cut))
@@ -325,7 +325,11 @@ export class LiveQuery {
     return hasRun
   }
 
-  async #finish(running: Promise<boolean>, reading: Reading, whenDurable: WhenDurable): Promise<boolean> {
+  async #finish(
+    running: Promise<boolean>,
+    reading: WatchReading,
+    whenDurable: WhenDurable,
+  ): Promise<boolean> {
     const feed = this.#feed
     const hasRun = (await running.catch(() => false)) && !reading.cancellation.isCancelled
     const [missed, ranMs] = [this.#missed!, reading.end()]
@@ -345,16 +349,16 @@ export class LiveQuery {
     )
   }
 
-  #newReading(detach: () => void, given?: AtCut): Reading {
+  #newReading(detach: () => void, given?: AtCut): WatchReading {
     const { method, depth = 0, cut } = this.#feed
     const atCut = cut === undefined ? given : { cut }
     const title = `${this.#owner.actor}.${method}`
-    this.#reading = new Reading({ parts: this.#owner, title, depth, atCut, hold: this.#hold, detach })
+    this.#reading = new WatchReading({ parts: this.#owner, title, depth, atCut, hold: this.#hold, detach })
     this.#outcomes = this.#reading.outcomes
     return this.#reading
   }
 
-  readonly #hold = (source: Source): HeldInput => {
+  readonly #hold = (source: InputSource): HeldInput => {
     const known = this.#held.get(source.key)
     if (known !== undefined) return known
     const user: InputUser = {
@@ -370,12 +374,12 @@ export class LiveQuery {
       await input.fresh(user)
       held.joining = undefined
     })
-    const held: Held = { input, user, joining, bytes: 0 }
+    const held: QueryInput = { input, user, joining, bytes: 0 }
     this.#held.set(source.key, held)
     return held
   }
 
-  #weigh(some: Iterable<Held>): void {
+  #weigh(some: Iterable<QueryInput>): void {
     for (const held of some) {
       const bytes = held.input.bytesPerUser
       this.inputBytes += bytes - held.bytes

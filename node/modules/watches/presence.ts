@@ -11,7 +11,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { Presence, PresenceIdentity } from '../../api/watch.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
-import { type Following, Reader, type ReaderInit } from './reader.ts'
+import { type Following, WatchReader, type WatchReaderInit } from './reader.ts'
 import type { Announcement } from './watch-frames.ts'
 
 /** Small, because a view may show each presence to each watcher, which makes the traffic quadratic. */
@@ -25,8 +25,8 @@ export function refusePresence(): never {
   )
 }
 
-export interface PresenceInit extends Omit<ReaderInit, 'method' | 'follow'> {
-  readonly follow: (listener: Parameters<ReaderInit['follow']>[0], value: () => Uint8Array) => Following
+export interface PresenceInit extends Omit<WatchReaderInit, 'method' | 'follow'> {
+  readonly follow: (listener: Parameters<WatchReaderInit['follow']>[0], value: () => Uint8Array) => Following
 }
 
 /** Begins a presence with the value `first`, and returns the app's handle. */
@@ -34,7 +34,7 @@ export function beginPresence(first: unknown, init: PresenceInit): Presence {
   if (currentScope() !== undefined) refusePresence()
   let value = encodePresent(first)
   let following: Following | undefined
-  const reader = new Reader({
+  const reader = new WatchReader({
     ...init,
     method: 'presence',
     follow: (listener) => {

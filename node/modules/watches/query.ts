@@ -9,13 +9,13 @@ import type { Target } from '../../kernel/call/target.ts'
 import { type Arguments, encodedWithin } from '../../kernel/call/target.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import { checkMethod, type TypeInfo } from '../../kernel/type/type-info.ts'
-import type { Query } from './watch-frames.ts'
+import type { WatchQuery } from './watch-frames.ts'
 
 /** The arguments of a watch stay in memory at both ends, and are its key. */
 const MAX_QUERY_BYTES = 64 * 1024
 
 /** Encodes the method and arguments of a watch. Throws if they are invalid. */
-export function queryOf(parts: KernelParts, target: Target, method: string, args: Arguments): Query {
+export function queryOf(parts: KernelParts, target: Target, method: string, args: Arguments): WatchQuery {
   try {
     parts.checkOpen()
     const info = parts.client.classToCheck(target, method)

@@ -14,7 +14,7 @@ import { timeoutOf } from '../../kernel/call/long-calls.ts'
 import { type CallScope, currentScope } from '../../kernel/call/scope.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { type Commits, type Follower, NOT_BEGUN } from './subscription.ts'
+import { type Commits, NOT_BEGUN, type WatchFollower } from './subscription.ts'
 
 type State = WatchState<unknown>
 type Listener = (state: State) => void
@@ -34,24 +34,24 @@ export interface FollowedInput extends Following {
   commits(): Commits
 }
 
-/** See {@link Reader.relay}. */
-export type Relay = Pick<Follower, 'onCost'>
+/** See {@link WatchReader.relay}. */
+export type WatchRelay = Pick<WatchFollower, 'onCost'>
 
-/** Each watch of a node is a {@link Reader}, but the public type has no `relay`. */
-export const asRelay = (watch: Watch<unknown>, onCost: Relay['onCost']): void =>
-  (watch as Reader).relay(onCost)
+/** Each watch of a node is a {@link WatchReader}, but the public type has no `relay`. */
+export const asRelay = (watch: Watch<unknown>, onCost: WatchRelay['onCost']): void =>
+  (watch as WatchReader).relay(onCost)
 
-export interface ReaderInit {
+export interface WatchReaderInit {
   readonly target: Pick<Target, 'key'>
   readonly method: string
   readonly options: CallOptions
   readonly clock: Clock
   /** Subscribes `listener`, which is never called synchronously. */
-  readonly follow: (listener: Listener, relay?: Relay) => Following
+  readonly follow: (listener: Listener, relay?: WatchRelay) => Following
 }
 
 /** The subscription of a reader, which lasts while the reader has at least one listener. */
-interface Use {
+interface ReaderSession {
   /** Inside a method, undefined until the output gate lets the watch begin. */
   following: Following | undefined
   /** The restarts that the shared subscription had counted before this reader's first value. */
@@ -64,17 +64,17 @@ interface Use {
 /** How often a watch inside a method checks whether that method has returned. */
 const SCOPE_LOOK_MS = 1000
 
-export class Reader implements Watch<unknown> {
-  readonly #init: ReaderInit
+export class WatchReader implements Watch<unknown> {
+  readonly #init: WatchReaderInit
   readonly #scope: CallScope | undefined = currentScope()
   readonly #timeoutMs: number
   readonly #listeners = new Set<Listener>()
   #state: State = NOT_BEGUN
-  #use: Use | undefined
-  #relay: Relay | undefined
+  #use: ReaderSession | undefined
+  #relay: WatchRelay | undefined
 
   /** Throws BadInputError for options that a watch cannot have. */
-  constructor(init: ReaderInit) {
+  constructor(init: WatchReaderInit) {
     const { target, method, options } = init
     if (options.durability !== undefined)
       throw new BadInputError(
@@ -147,7 +147,7 @@ export class Reader implements Watch<unknown> {
    * - Values are shared with all equal relays of this peer, so never change a Map, Set, Date or typed array in them.
    * - `fresh()` waits for the changes of the actor, but runs no method that they do not concern.
    */
-  relay(onCost: Relay['onCost']): void {
+  relay(onCost: WatchRelay['onCost']): void {
     if (this.#use !== undefined) throw new BadInputError('this watch is in use: call relay before subscribe')
     this.#relay = { onCost }
   }
@@ -228,7 +228,7 @@ export class Reader implements Watch<unknown> {
         : clock.setTimer(this.#timeoutMs, () => {
             if (!this.#state.hasValue) failed(about(target.key, this.#unavailable(this.#timeoutMs)))
           })
-    const use: Use = {
+    const use: ReaderSession = {
       following: undefined,
       restartsBefore: undefined,
       copies: this.#relay ? undefined : new OwnCopies(),
@@ -259,7 +259,7 @@ export class Reader implements Watch<unknown> {
     }
   }
 
-  #hear(use: Use, state: State): void {
+  #hear(use: ReaderSession, state: State): void {
     if (state.isOver) return this.#end(state.error)
     use.restartsBefore ??= state.restarts
     const restarts = state.restarts - use.restartsBefore

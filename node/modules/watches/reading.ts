@@ -10,8 +10,8 @@ import type { Arguments, Target } from '../../kernel/call/target.ts'
 import { fromFrame } from '../../kernel/messages/remote-error.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { FeedLimits } from './feed.ts'
-import type { Input, Inputs, Outcome, Source } from './inputs.ts'
-import type { Query } from './watch-frames.ts'
+import type { InputSource, ReadOutcome, WatchInput, WatchInputs } from './inputs.ts'
+import type { WatchQuery } from './watch-frames.ts'
 
 /** Enough for the largest page of an index, with a few reads for each row. Each may cost a stream. */
 const MOST_INPUTS = 5000
@@ -19,9 +19,9 @@ const MOST_INPUTS = 5000
 const MOST_DEPTH = 8
 
 /** What the runs of one host share. */
-export interface ReadingParts extends Pick<FeedLimits, 'makeRef'> {
-  readonly inputs: Inputs
-  readonly queryOf: (target: Target, method: string, args: Arguments) => Query
+export interface WatchReadingParts extends Pick<FeedLimits, 'makeRef'> {
+  readonly inputs: WatchInputs
+  readonly queryOf: (target: Target, method: string, args: Arguments) => WatchQuery
   readonly stopwatch: SharedStopwatch
   /** Resolves when the event loop has time for a run that has waited. */
   readonly turn: () => Promise<void>
@@ -29,7 +29,7 @@ export interface ReadingParts extends Pick<FeedLimits, 'makeRef'> {
 
 /** An input, as one query holds it from run to run. */
 export interface HeldInput {
-  readonly input: Input
+  readonly input: WatchInput
   /** Resolves when the input's outcome is fresh enough for this query [first-value-is-fresh]. Undefined after that. */
   joining: Promise<void> | undefined
 }
@@ -37,44 +37,44 @@ export interface HeldInput {
 export interface AtCut {
   readonly cut: number
   /** Outcomes that are known to fit the cut, by input. Undefined if this query is itself read at the cut, and so runs once. */
-  readonly known?: ReadonlyMap<string, Outcome>
+  readonly known?: ReadonlyMap<string, ReadOutcome>
 }
 
-export interface ReadingInit {
-  readonly parts: ReadingParts
+export interface WatchReadingInit {
+  readonly parts: WatchReadingParts
   /** The watched method, for errors. */
   readonly title: string
-  /** See {@link Query.depth}. */
+  /** See {@link WatchQuery.depth}. */
   readonly depth: number
   /** If the run reads at a cut: its stamp, and the outcomes that are known to be of that cut. */
   readonly atCut: AtCut | undefined
-  readonly hold: (source: Source) => HeldInput
+  readonly hold: (source: InputSource) => HeldInput
   /** Tells the pass not to wait for this run, which may take long. Can be called more than once. */
   readonly detach: () => void
 }
 
 /** Undefined unless the running code is a watched method that may read others. */
-export function currentReading(): Reading | undefined {
+export function currentReading(): WatchReading | undefined {
   const interceptor = currentScope()?.interceptor
-  return interceptor instanceof Reading ? interceptor : undefined
+  return interceptor instanceof WatchReading ? interceptor : undefined
 }
 
-export class Reading implements CallInterceptor {
+export class WatchReading implements CallInterceptor {
   /** Cancelled if nobody needs the result any more. */
   readonly cancellation = new Cancellation()
   /** The inputs that the method has asked for, by key, each with its outcome once that has arrived. */
-  readonly outcomes = new Map<string, Outcome | undefined>()
+  readonly outcomes = new Map<string, ReadOutcome | undefined>()
   /** The number of reads that have no answer yet. */
   waiting = 0
   /** The method has returned a promise, or has read an input. */
   isDetached = false
-  readonly #init: ReadingInit
+  readonly #init: WatchReadingInit
   readonly #rejections = new Set<(error: Error) => void>()
   #isRunning = false
   #ranMs = 0
   #stop: (() => number) | undefined
 
-  constructor(init: ReadingInit) {
+  constructor(init: WatchReadingInit) {
     this.#init = init
   }
 
@@ -110,7 +110,7 @@ export class Reading implements CallInterceptor {
     return this.#call(target, this.#init.parts.queryOf(target, method, args), mustExist)
   }
 
-  async #call(target: Target, query: Query, mustExist: boolean): Promise<Uint8Array> {
+  async #call(target: Target, query: WatchQuery, mustExist: boolean): Promise<Uint8Array> {
     const { parts, title, depth } = this.#init
     // Queries that read each other in a cycle end here [depth-breaks-cycles].
     if (depth >= MOST_DEPTH)
@@ -123,7 +123,7 @@ export class Reading implements CallInterceptor {
   }
 
   /** Answers a read from the input for that source, and rejects with that input's error. */
-  async read(source: Source): Promise<Outcome> {
+  async read(source: InputSource): Promise<ReadOutcome> {
     const { parts, title, hold, atCut } = this.#init
     const { outcomes } = this
     if (this.cancellation.isCancelled) throw this.#cancelled()

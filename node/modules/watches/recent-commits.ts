@@ -10,12 +10,12 @@
 //   failover or a lack of memory costs a query another try, and never gives it a wrong value.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { Stored } from '../../../checkpoint/records/replay.ts'
+import type { StateAndInit } from '../../../checkpoint/records/replay.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { HybridClock } from '../../driver/hybrid-clock.ts'
 import type { CommitObserver } from '../../kernel/activation/observers.ts'
-import type { Version } from '../../kernel/execute/executor.ts'
+import type { StateVersion } from '../../kernel/execute/executor.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { CUT_ANSWER_MS, type CutRequest } from './cuts.ts'
@@ -29,8 +29,8 @@ const SWEEP_MS = 1000
 const LEAST_IMAGES = 16
 
 export interface BeforeImage
-  extends Version,
-    Stored,
+  extends StateVersion,
+    StateAndInit,
     Pick<ActorLog, 'incarnation' | 'absence' | 'taskQueue'> {
   /** The commit stamp of the transaction that has replaced this state. */
   readonly stamp: number
@@ -42,7 +42,7 @@ export interface AsOfCut {
   readonly image?: BeforeImage | undefined
 }
 
-interface Recent {
+interface ActorCommits {
   committed: number
   /** The commit stamp of the actor's last transaction. */
   stamp: number
@@ -62,11 +62,11 @@ export interface RecentCommitsInit {
 
 export class RecentCommits implements CommitObserver {
   readonly #init: RecentCommitsInit
-  readonly #actors = new Map<ActorKey, Recent>()
+  readonly #actors = new Map<ActorKey, ActorCommits>()
   /** By type: the highest `committed` of the actors that have left {@link #actors}. */
   readonly #forgotten = new Map<string, number>()
   /** Oldest first, each with its actor and the time when it was taken. */
-  readonly #images = new Map<BeforeImage, readonly [Recent, takenAt: number]>()
+  readonly #images = new Map<BeforeImage, readonly [ActorCommits, takenAt: number]>()
   /** These three maps give the time at which each entry expires: IDs of open cuts, stamps of closed cuts, and wanted types. */
   readonly #openCuts = new Map<string, number>()
   readonly #cuts = new Map<number, number>()
@@ -137,7 +137,7 @@ export class RecentCommits implements CommitObserver {
     return Math.max(own, this.#init.arrivedAt(actor))
   }
 
-  #keep(recent: Recent, stamp: number, log: ActorLog): void {
+  #keep(recent: ActorCommits, stamp: number, log: ActorLog): void {
     const { state, bytes, fields, version, init, incarnation, absence } = log
     const [copy, taskQueue] = [log.copy.hold(), TaskQueue.from(log.taskQueue.toData())]
     const image = { stamp, copy, state, bytes, fields, version, init, incarnation, absence, taskQueue }

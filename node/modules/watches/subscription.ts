@@ -25,7 +25,7 @@ import { isStandIn } from '../../kernel/type/actor-entry.ts'
 import { Backoff, Debounce } from '../../ports/timing.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import { digestOfValue, nextValue } from './values.ts'
-import type { Announcement, Query, ToHost, ToWatcher, UpdateFrame } from './watch-frames.ts'
+import type { Announcement, ToHost, ToWatcher, UpdateFrame, WatchQuery } from './watch-frames.ts'
 
 /** Silence is counted in ticks, because a pause of this process is not the host's fault. */
 export const TICK_MS = 500
@@ -55,7 +55,7 @@ export interface Commits {
 
 export const NO_COMMITS: Commits = { committed: 0, by: '' }
 
-export interface Follower {
+export interface WatchFollower {
   /** Gets the follower's share of the time that the method has taken. */
   readonly onCost: ((ms: number, inputBytes?: number) => void) | undefined
   hear(state: WatchState<unknown>): void
@@ -66,7 +66,7 @@ export interface Follower {
 export interface SubscriptionInit {
   readonly services: CallServices
   readonly target: Target
-  readonly query: Query
+  readonly query: WatchQuery
   /** For a presence: its newest value. */
   readonly present: (() => Announcement) | undefined
   readonly trace: TraceHeaders | undefined
@@ -77,7 +77,7 @@ export interface SubscriptionInit {
   readonly ended: () => void
 }
 
-interface Stream {
+interface IncomingWatchStream {
   readonly token: string
   readonly owner: BootId
   readonly shard: ShardEntry
@@ -90,13 +90,13 @@ export class Subscription {
   commits = NO_COMMITS
   readonly #init: SubscriptionInit
   /** Each follower with the number of the ask that must be answered before it gets a value [first-value-is-fresh]. */
-  readonly #followers = new Map<Follower, number>()
+  readonly #followers = new Map<WatchFollower, number>()
   /** The pending `fresh()` promises, by ask, and who waits for each. */
-  readonly #asks = new Map<number, PromiseWithResolvers<void> & { readonly by: Set<Follower> }>()
+  readonly #asks = new Map<number, PromiseWithResolvers<void> & { readonly by: Set<WatchFollower> }>()
   readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
   readonly #retry: Debounce
   #state: WatchState<unknown> = NOT_BEGUN
-  #stream: Stream | undefined
+  #stream: IncomingWatchStream | undefined
   /** The incarnation and record from which the value comes. Undefined before the first value, and for a stand-in's. */
   #origin: (Pick<UpdateFrame, 'record' | 'losses'> & { readonly incarnation: number }) | undefined
   /** The value's digest, for opening a new stream. Empty: a patch did not fit, so the whole value is needed. */
@@ -125,17 +125,17 @@ export class Subscription {
     return this.#hostsWhy ?? this.#why
   }
 
-  add(follower: Follower): void {
+  add(follower: WatchFollower): void {
     this.#followers.set(follower, this.#asked + 1)
     void this.fresh(follower, true)
   }
 
-  remove(follower: Follower): void {
+  remove(follower: WatchFollower): void {
     if (this.#followers.delete(follower) && this.#followers.size === 0) this.end(undefined)
   }
 
   /** Resolves when the value is as fresh as a read that begins now, or the watch ends. Concurrent calls share an ask. */
-  fresh(follower: Follower, mustRun: boolean): Promise<void> {
+  fresh(follower: WatchFollower, mustRun: boolean): Promise<void> {
     if (this.#state.isOver) return Promise.resolve()
     const ask = this.#asked + 1
     if (mustRun) this.#mustRun = ask
@@ -284,13 +284,13 @@ export class Subscription {
   }
 
   /** Splits a cost among the followers. Calls `onCost` in a microtask, because a follower may leave or throw in it. */
-  #charge(us: number | undefined, pays = (_follower: Follower): boolean => true): void {
+  #charge(us: number | undefined, pays = (_follower: WatchFollower): boolean => true): void {
     if (us === undefined) return
     const payers = [...this.#followers.keys()].filter(pays)
     for (const { onCost } of payers) if (onCost) queueMicrotask(() => onCost(us / 1000 / payers.length))
   }
 
-  #take(update: UpdateFrame, stream: Stream): void {
+  #take(update: UpdateFrame, stream: IncomingWatchStream): void {
     this.#charge(update.costUs)
     if (update.inputBytes !== undefined) {
       const share = update.inputBytes / this.#followers.size

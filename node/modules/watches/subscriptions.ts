@@ -13,26 +13,26 @@ import { hashOf } from '../../kernel/call/keys.ts'
 import { isForCallers } from '../../kernel/call/plain-calls.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { toFrame, typeOfError } from '../../kernel/messages/remote-error.ts'
-import { Debounce, Sweep } from '../../ports/timing.ts'
+import { Debounce, PacedDebounce } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import type { HostedWatches } from './hosted-watches.ts'
-import type { FollowedInput, Following, Relay } from './reader.ts'
+import type { FollowedInput, Following, WatchRelay } from './reader.ts'
 import {
-  type Follower,
   NO_COMMITS,
   NOT_BEGUN,
   Subscription,
   type SubscriptionInit,
   TICK_MS,
+  type WatchFollower,
 } from './subscription.ts'
 import {
   keyOfQuery,
   PRESENCE,
-  type Query,
   readWatchFrame,
   type ToHost,
   type ToWatcher,
   WATCH_SERVICE,
+  type WatchQuery,
 } from './watch-frames.ts'
 
 export class Subscriptions {
@@ -42,7 +42,7 @@ export class Subscriptions {
   readonly #all = new Map<unknown, Subscription>()
   readonly #streams = new Map<string, Subscription>()
   readonly #ticks: Debounce
-  readonly #sweep: Sweep
+  readonly #sweep: PacedDebounce
 
   constructor(services: CallServices, hosted: () => HostedWatches) {
     const { mesh, clock } = services
@@ -52,7 +52,7 @@ export class Subscriptions {
       this.#ticks.ask()
       for (const subscription of [...this.#all.values()]) subscription.tick()
     })
-    this.#sweep = new Sweep(clock, 0, () => {
+    this.#sweep = new PacedDebounce(clock, 0, () => {
       const refusal = refusalAsCaller(mesh, 'a watch')
       for (const subscription of [...this.#all.values()])
         if (refusal) subscription.end(refusal)
@@ -78,7 +78,7 @@ export class Subscriptions {
   announce(
     target: Target,
     identity: PresenceIdentity | undefined,
-    hear: Follower['hear'],
+    hear: WatchFollower['hear'],
     value: () => Uint8Array,
   ): Following {
     const { key, attempt } = identity ?? { key: this.#services.exchange.token(), attempt: 0 }
@@ -89,9 +89,9 @@ export class Subscriptions {
   /** Calls `hear` with a value that is as fresh as a read, and with each state after that. Never calls it synchronously. */
   follow(
     target: Target,
-    query: Query,
-    hear: Follower['hear'],
-    relay: Relay | undefined,
+    query: WatchQuery,
+    hear: WatchFollower['hear'],
+    relay: WatchRelay | undefined,
     present?: SubscriptionInit['present'],
   ): FollowedInput {
     // The span lasts until the first value.
@@ -107,7 +107,7 @@ export class Subscriptions {
       subscription?.add(follower)
       if (error) queueMicrotask(() => follower.hear({ ...NOT_BEGUN, isOver: true, error }))
     }
-    const follower: Follower = {
+    const follower: WatchFollower = {
       hear: (state) => {
         endSpan(state.error)
         hear(state)

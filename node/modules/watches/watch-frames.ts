@@ -20,7 +20,7 @@ import type { TraceHeaders } from '../../ports/tracing.ts'
 export const WATCH_SERVICE = 'watch'
 
 /** A method with its encoded arguments. */
-export interface Query {
+export interface WatchQuery {
   readonly method: string
   readonly args: Uint8Array
   /** Set if a live query reads this one: the depth of nesting, from 1. Values then have the type {@link InputValue}. */
@@ -35,12 +35,13 @@ export type InputValue =
   | { readonly error: ErrorFrame }
 
 /** The query of a stream that carries a presence. No method runs for it. */
-export const PRESENCE: Query = { method: '#presence', args: new Uint8Array() }
-export const isPresence = ({ method }: Query): boolean => method === PRESENCE.method
+export const PRESENCE: WatchQuery = { method: '#presence', args: new Uint8Array() }
+export const isPresence = ({ method }: WatchQuery): boolean => method === PRESENCE.method
 
 /** The query of a stream that gets a new value whenever the actor may have changed. It runs no method, and starts no actor. */
-export const CHANGES: Query = { method: '#changes', args: new Uint8Array(), depth: 1 }
-export const runsMethod = (query: Query): boolean => !isPresence(query) && query.method !== CHANGES.method
+export const CHANGES: WatchQuery = { method: '#changes', args: new Uint8Array(), depth: 1 }
+export const runsMethod = (query: WatchQuery): boolean =>
+  !isPresence(query) && query.method !== CHANGES.method
 
 /** A presence with its encoded value. */
 export interface Announcement {
@@ -51,10 +52,10 @@ export interface Announcement {
 }
 
 /** The same text for equal queries. */
-export const keyOfQuery = ({ method, args, depth = 0, cut = 0 }: Query): string =>
+export const keyOfQuery = ({ method, args, depth = 0, cut = 0 }: WatchQuery): string =>
   `${depth} ${cut} ${method.length}:${method}${Buffer.from(args).toString('latin1')}`
 
-interface Asking {
+interface WatcherFrameFields {
   /** Names the stream. */
   readonly token: string
   /** The watcher raises this number to ask for an update that is as fresh as a read. */
@@ -68,7 +69,7 @@ interface Asking {
 }
 
 /** Begins a stream. It is repeated until the first update arrives. */
-export interface WatchFrame extends Asking, Query {
+export interface WatchFrame extends WatcherFrameFields, WatchQuery {
   /** The epoch of the actor's shard. */
   readonly epoch: number
   readonly kind: 'watch'
@@ -83,7 +84,7 @@ export interface WatchFrame extends Asking, Query {
 }
 
 /** Acknowledges update `n`, so that the host may send the next. */
-export interface GotFrame extends Asking {
+export interface GotFrame extends WatcherFrameFields {
   readonly kind: 'got'
   readonly n: number
 }

@@ -7,14 +7,14 @@
 /** A single value may exceed the limit, as a single state may. So a value counts for at most this share of the limit. */
 const GIANT_SHARE = 0.75
 
-interface Held {
+interface MemoryCharge {
   readonly bytes: number
   readonly end: () => void
 }
 
 export class WatchMemory {
   readonly #mostBytes: number
-  readonly #all = new Map<object, Held>()
+  readonly #all = new Map<object, MemoryCharge>()
   /** The watches by the leading zeros of their bytes, so the largest come first. */
   readonly #bySize = Array.from({ length: 33 }, () => new Set<object>())
   #bytes = 0
@@ -38,7 +38,7 @@ export class WatchMemory {
     }
   }
 
-  delete(watch: object): Held | undefined {
+  delete(watch: object): MemoryCharge | undefined {
     const held = this.#all.get(watch)
     if (held === undefined) return undefined
     this.#all.delete(watch)

@@ -15,7 +15,7 @@ import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { Feed } from './feed.ts'
 import type { WatchWork } from './live-query.ts'
 import { checkWatchable } from './query.ts'
-import type { Reading } from './reading.ts'
+import type { WatchReading } from './reading.ts'
 import type { RecentCommits } from './recent-commits.ts'
 import { runsMethod, type WatchFrame } from './watch-frames.ts'
 import { WatchedRuns } from './watched-run.ts'
@@ -152,7 +152,7 @@ export class Watchable {
   }
 
   /** For a live query, an actor that does not exist is a value [input-outlasts-errors]. */
-  async #showAbsence(feed: Feed, reading: Reading): Promise<boolean> {
+  async #showAbsence(feed: Feed, reading: WatchReading): Promise<boolean> {
     const { key } = this.#entry
     const { committed, image } = this.#parts.commits.asOf(key, reading.cut)
     if (image === undefined || image.absence !== undefined) {

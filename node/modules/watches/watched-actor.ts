@@ -52,7 +52,7 @@ const NOTABLE_COST_MS = 10
 const MOST_OLD_STATES = 2
 
 /** One peer's watch. */
-export interface Stream {
+export interface OutgoingWatchStream {
   readonly token: string
   readonly watcher: BootId
   readonly send: (frame: ToWatcher) => void
@@ -87,13 +87,13 @@ export interface WatchedActorInit extends FeedLimits, LiveQueryParts {
   readonly memory: WatchMemory
   readonly nextNumber: () => number
   /** Called for each stream that ends. */
-  readonly ended: (stream: Stream) => void
+  readonly ended: (stream: OutgoingWatchStream) => void
 }
 
 /** What the stream of a presence shows. */
 const NO_VALUE = new Edition('')
 
-const costOf = ({ costMs }: Stream) => costMs > 0 && { costUs: Math.ceil(costMs * 1000) }
+const costOf = ({ costMs }: OutgoingWatchStream) => costMs > 0 && { costUs: Math.ceil(costMs * 1000) }
 
 const takesTooMuch = (title: string, bytes: number): Error =>
   new OverloadedError(
@@ -106,7 +106,7 @@ export class WatchedActor implements ActorObserver {
   readonly #init: WatchedActorInit
   /** The feeds that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
-  readonly #streams = new Map<Feed, Set<Stream>>()
+  readonly #streams = new Map<Feed, Set<OutgoingWatchStream>>()
   /** Each feed that runs a method has a `LiveQuery`, in case the method turns out to be asynchronous. Most never do. */
   readonly #queries = new Map<Feed, LiveQuery>()
   readonly #owner: QueryOwner
@@ -164,7 +164,10 @@ export class WatchedActor implements ActorObserver {
   }
 
   /** Adds a stream. The caller then has to call {@link ask}, or the stream gets no first update. */
-  add(frame: WatchFrame, { watcher, send }: Pick<Stream, 'watcher' | 'send'>): Stream {
+  add(
+    frame: WatchFrame,
+    { watcher, send }: Pick<OutgoingWatchStream, 'watcher' | 'send'>,
+  ): OutgoingWatchStream {
     const key = keyOfQuery(frame)
     let feed = this.#feeds.get(key)
     if (feed === undefined || feed.hasFailed) {
@@ -180,7 +183,7 @@ export class WatchedActor implements ActorObserver {
       if (isPresence(feed)) feed.shown = { edition: NO_VALUE, record: 0 }
       else this.#rerun(feed)
     }
-    const stream: Stream = {
+    const stream: OutgoingWatchStream = {
       token: frame.token,
       watcher,
       send,
@@ -201,7 +204,7 @@ export class WatchedActor implements ActorObserver {
     return stream
   }
 
-  remove(stream: Stream): void {
+  remove(stream: OutgoingWatchStream): void {
     const { feed } = stream
     const streams = this.#streams.get(feed)
     if (streams?.delete(stream) !== true) return
@@ -233,7 +236,7 @@ export class WatchedActor implements ActorObserver {
     this.#changing()
   }
 
-  ask(stream: Stream, { ask, run, present }: WatchFrame | GotFrame): void {
+  ask(stream: OutgoingWatchStream, { ask, run, present }: WatchFrame | GotFrame): void {
     if (ask <= stream.asked) return
     stream.asked = ask
     if (present !== undefined) {
@@ -278,7 +281,7 @@ export class WatchedActor implements ActorObserver {
   }
 
   /** Sends an update, if there is one and the watcher has acknowledged the last. */
-  tell(stream: Stream): void {
+  tell(stream: OutgoingWatchStream): void {
     const { feed, token, proven } = stream
     const { shown } = feed
     if (shown === undefined || !this.#streams.get(feed)?.has(stream)) return
@@ -331,11 +334,11 @@ export class WatchedActor implements ActorObserver {
     })
   }
 
-  #all(): readonly Stream[] {
+  #all(): readonly OutgoingWatchStream[] {
     return [...this.#streams.values()].flatMap((streams) => [...streams])
   }
 
-  #end(stream: Stream, error: ErrorFrame | undefined): void {
+  #end(stream: OutgoingWatchStream, error: ErrorFrame | undefined): void {
     this.remove(stream)
     stream.send({
       kind: 'over',
@@ -347,7 +350,7 @@ export class WatchedActor implements ActorObserver {
   }
 
   /** Confirms that this host has the newest state, and then answers the streams' asks [fresh-needs-confirmation]. */
-  async #prove(streams: readonly Stream[]): Promise<void> {
+  async #prove(streams: readonly OutgoingWatchStream[]): Promise<void> {
     const asks = streams.map(({ asked }) => asked)
     try {
       await this.#confirm()
@@ -370,7 +373,7 @@ export class WatchedActor implements ActorObserver {
     if (!this.check()) throw new Error(NOT_HERE)
   }
 
-  #answer(stream: Stream, ask: number): void {
+  #answer(stream: OutgoingWatchStream, ask: number): void {
     // Prove nothing to a live query during a deletion: its transaction is over, but the tombstone has yet to end the stream.
     if (stream.feed.depth && this.#init.actor.isEnding()) return
     stream.answered = Math.max(stream.answered, ask)
@@ -379,7 +382,7 @@ export class WatchedActor implements ActorObserver {
   }
 
   /** Lets the live query answer the ask, because its inputs have to be confirmed, too [fresh-covers-inputs]. */
-  #passOn(stream: Stream, ask: number): void {
+  #passOn(stream: OutgoingWatchStream, ask: number): void {
     stream.passedOn = ask
     void this.#queryOf(stream.feed)!
       .fresh()
@@ -387,7 +390,7 @@ export class WatchedActor implements ActorObserver {
   }
 
   /** The beat of a live query repeats the last answer. It asks no input, because each has beats of its own [live-needs-proof]. */
-  #proveQuery(stream: Stream, why: string): void {
+  #proveQuery(stream: OutgoingWatchStream, why: string): void {
     if (why !== '') stream.send({ kind: 'waiting', token: stream.token, why })
     else if (stream.answered >= 0) this.#answer(stream, stream.answered)
   }

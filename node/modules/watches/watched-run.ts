@@ -11,11 +11,11 @@ import { type EndPoisonCheck, quarantinedError, workOf } from '../../kernel/acti
 import { notFound } from '../../kernel/call/call-errors.ts'
 import { ownScope } from '../../kernel/call/scope.ts'
 import {
-  type Done,
   ExecutorLost,
-  type Outcome,
+  type MethodOutcome,
+  type MethodSuccess,
   RunAgain,
-  type Version,
+  type StateVersion,
   versionOf,
 } from '../../kernel/execute/executor.ts'
 import { explain } from '../../kernel/execute/method-errors.ts'
@@ -27,7 +27,7 @@ import { mark } from '../../scheduling/blocked-loop.ts'
 import type { Feed } from './feed.ts'
 import type { WatchWork } from './live-query.ts'
 import { whyNoQuery } from './query.ts'
-import type { Reading } from './reading.ts'
+import type { WatchReading } from './reading.ts'
 import type { AsOfCut, RecentCommits } from './recent-commits.ts'
 
 interface WatchedParts extends CompanionParts {
@@ -58,7 +58,7 @@ export class WatchedRuns implements Companion {
     const actor = this.#actor
     return actor.read((overtakes) => {
       const parts = { ...actor, commits, overtakes }
-      const run = (feed: Feed, reading: Reading): Promise<boolean> => {
+      const run = (feed: Feed, reading: WatchReading): Promise<boolean> => {
         this.#running++
         return runWatched(parts, feed, reading).finally(() => this.#running--)
       }
@@ -68,7 +68,7 @@ export class WatchedRuns implements Companion {
 }
 
 /** Runs the feed's method in a turn, under a poison check if it is a suspect. False after a lost object or a cancellation. */
-async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
+async function runWatched(parts: WatchedParts, feed: Feed, reading: WatchReading): Promise<boolean> {
   const { entry, services, log } = parts
   const work = () => workOf(feed)
   let endPoisonCheck: EndPoisonCheck | undefined
@@ -98,7 +98,7 @@ async function runWatched(parts: WatchedParts, feed: Feed, reading: Reading): Pr
   }
 }
 
-async function runInTurn(parts: WatchedParts, feed: Feed, reading: Reading): Promise<boolean> {
+async function runInTurn(parts: WatchedParts, feed: Feed, reading: WatchReading): Promise<boolean> {
   try {
     return await parts.services.turns.take(() => parts.mayRead() && run(parts, feed, reading))
   } catch (error) {
@@ -107,7 +107,7 @@ async function runInTurn(parts: WatchedParts, feed: Feed, reading: Reading): Pro
   }
 }
 
-function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promise<boolean> {
+function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | Promise<boolean> {
   const { entry, info, executor, log, services, spoil, overtakes } = parts
   const { clock, mesh } = services
   const { method, args, trace } = feed
@@ -130,7 +130,7 @@ function run(parts: WatchedParts, feed: Feed, reading: Reading): boolean | Promi
   // Only the first run is traced, because later ones serve all watchers.
   const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
   feed.trace = undefined
-  const take = (outcome: Outcome): true => {
+  const take = (outcome: MethodOutcome): true => {
     const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base, asOf)
     if (error !== undefined) feed.threw(error, base.sequence, asOf.committed)
     if ('error' in outcome && !overtakes) spoil() // [failure-discards-object]: it may have left fields half changed
@@ -189,8 +189,8 @@ const notLive = (actor: string, method: string): Error =>
 function errorOfTaking(
   { info }: WatchedParts,
   feed: Feed,
-  done: Done,
-  base: Version & { readonly sequence: number },
+  done: MethodSuccess,
+  base: StateVersion & { readonly sequence: number },
   asOf: AsOfCut,
 ): ErrorFrame | undefined {
   try {

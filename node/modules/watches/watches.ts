@@ -10,12 +10,12 @@ import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import { CUT } from './cuts.ts'
 import { HostedWatches } from './hosted-watches.ts'
-import { Inputs } from './inputs.ts'
+import { WatchInputs } from './inputs.ts'
 import { beginPresence, checkedIdentity } from './presence.ts'
 import { queryOf } from './query.ts'
-import { Reader } from './reader.ts'
+import { WatchReader } from './reader.ts'
 import { Subscriptions } from './subscriptions.ts'
-import type { Query } from './watch-frames.ts'
+import type { WatchQuery } from './watch-frames.ts'
 
 export class Watches implements Module {
   readonly subscriptions: Subscriptions
@@ -32,7 +32,7 @@ export class Watches implements Module {
     this.provides = {
       watch: (target, method, args, options) => {
         const follow = subscriptions.follow.bind(subscriptions, target, this.queryOf(target, method, args))
-        return new Reader({ target, method, options, clock, follow })
+        return new WatchReader({ target, method, options, clock, follow })
       },
       presence: (target, value, options, identity) => {
         checkOpen()
@@ -44,7 +44,7 @@ export class Watches implements Module {
   }
 
   host(parts: HostParts, host: Host): HostedWatches {
-    const inputs = new Inputs(parts.clock, (...followed) => this.subscriptions.follow(...followed))
+    const inputs = new WatchInputs(parts.clock, (...followed) => this.subscriptions.follow(...followed))
     this.#hosted = new HostedWatches(parts, host, { inputs, queryOf: this.queryOf })
     return this.#hosted
   }
@@ -66,7 +66,7 @@ export class Watches implements Module {
   }
 
   /** See {@link queryOf}. */
-  readonly queryOf = (target: Target, method: string, args: Arguments): Query =>
+  readonly queryOf = (target: Target, method: string, args: Arguments): WatchQuery =>
     queryOf(this.#parts, target, method, args)
 
   stop(): void {

@@ -6,7 +6,7 @@ import { hasOwnBuffer } from '../../../checkpoint/free-buffer.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
-import type { Invocation, Outcome } from '../../kernel/execute/executor.ts'
+import type { Invocation, MethodOutcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import type { FlowScope } from '../workflows/flow-requests.ts'
 
@@ -56,7 +56,7 @@ export type ToWorker =
       readonly hasTaskQueue: boolean
       readonly place: FlowScope['place'] | undefined
       /** Lets the peer's thread take the run back. Undefined if the worker has no other run that could hold this one up. */
-      readonly claim: Claim | undefined
+      readonly claim: RunClaim | undefined
     } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure' | 'ifAsync'>)
   | { readonly t: 'cancel'; readonly run: number }
   | {
@@ -90,7 +90,7 @@ export type FromWorker =
   | { readonly t: 'detach'; readonly run: number }
   /** A read in the reader has needed more than the state, and must run in the actor's own thread [reader-never-guesses]. */
   | { readonly t: 'needsObject'; readonly run: number }
-  | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
+  | { readonly t: 'done'; readonly run: number; readonly outcome: MethodOutcome }
   /** The peer's thread replies with `answer` or `failed`, and the same number in `call`. */
   | ({ readonly t: 'request'; readonly call: number } & WorkerRequest)
   /** Gets no answer. */
@@ -98,14 +98,14 @@ export type FromWorker =
   | { readonly t: 'ask'; readonly syncRequest: WorkerRequest }
 
 /** Shared memory, by which the peer's thread can take a run back from a worker that is too busy to hear messages. */
-export type Claim = Int32Array
+export type RunClaim = Int32Array
 
-export const newClaim = (): Claim => new Int32Array(new SharedArrayBuffer(4))
+export const newClaim = (): RunClaim => new Int32Array(new SharedArrayBuffer(4))
 
 /** True only for the first of the two threads that calls this function. The run then belongs to that thread. */
-export const takeClaim = (claim: Claim): boolean => Atomics.exchange(claim, 0, 1) === 0
+export const takeClaim = (claim: RunClaim): boolean => Atomics.exchange(claim, 0, 1) === 0
 
-export const isClaimed = (claim: Claim): boolean => Atomics.load(claim, 0) === 1
+export const isClaimed = (claim: RunClaim): boolean => Atomics.load(claim, 0) === 1
 
 /** A copy in a buffer of its own, to be transferred. Cloning a view would copy the whole buffer behind it. */
 export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(bytes)

@@ -35,7 +35,7 @@ import { feedLoops } from '../queries/feed/feed-loops.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../queries/reads/index-ref.ts'
 import { NOBODY, refusePresence } from '../watches/presence.ts'
-import { Reader, type ReaderInit } from '../watches/reader.ts'
+import { WatchReader, type WatchReaderInit } from '../watches/reader.ts'
 import { FlowScope } from '../workflows/flow-requests.ts'
 import type { AnswerTo } from './messages.ts'
 import { type FromWorker, moved, ownOutput, type ToWorker, type WorkerRequest } from './messages.ts'
@@ -43,14 +43,14 @@ import type { Calling, Querying, WorkerRequests } from './requests.ts'
 import { followRelayed } from './watches.ts'
 
 /** The connection of a worker to the thread that started it. */
-export interface Line {
+export interface ParentConnection {
   readonly post: (message: FromWorker, buffers: ArrayBuffer[]) => void
   /** Blocks this thread until the peer's thread has answered, which it does at once. */
   readonly ask: (syncRequest: WorkerRequest) => AnswerTo
   readonly clock: Clock
 }
 
-export interface PeerProxyInit extends Line {
+export interface PeerProxyInit extends ParentConnection {
   /** The types in the worker's module. */
   readonly types: ActorTypes
   readonly info: TypeInfo
@@ -285,13 +285,13 @@ export class PeerProxy {
     options: CallOptions,
     open: (watch: number) => void,
   ): Watch<unknown> {
-    const follow: ReaderInit['follow'] = (listener) => {
+    const follow: WatchReaderInit['follow'] = (listener) => {
       const watch = this.#next++
       open(watch)
       const fetch = (isFresh: boolean) => this.#request('nextState', [watch, isFresh])
       return followRelayed(fetch, () => this.#notify('close', watch), this.makeRef, listener)
     }
-    return new Reader({ target: { key }, method, options, clock: this.#init.clock, follow })
+    return new WatchReader({ target: { key }, method, options, clock: this.#init.clock, follow })
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {

@@ -13,9 +13,9 @@ import type { Cancellation } from '../../kernel/call/cancellation.ts'
 import {
   type Executor,
   type Invocation,
-  type Outcome,
+  type MethodOutcome,
   RunAgain,
-  type Version,
+  type StateVersion,
 } from '../../kernel/execute/executor.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 
@@ -49,7 +49,7 @@ export class ReaderThread {
   hasFailed = false
 
   /** `version` must be the actor's newest state. */
-  constructor({ open, failed }: ReaderThreadInit, version: Version) {
+  constructor({ open, failed }: ReaderThreadInit, version: StateVersion) {
     version.copy.hold()
     this.#started = this.#start(open, version)
       .catch((error: unknown) => {
@@ -69,7 +69,7 @@ export class ReaderThread {
     return this.#running === 0 && this.#missed === undefined
   }
 
-  async run(work: Invocation): Promise<Outcome> {
+  async run(work: Invocation): Promise<MethodOutcome> {
     if (this.#executor === undefined) {
       await this.#started
       throw new RunAgain() // [reader-has-same-state]
@@ -85,7 +85,7 @@ export class ReaderThread {
     }
   }
 
-  changed(version: Version, patches: Uint8Array): void {
+  changed(version: StateVersion, patches: Uint8Array): void {
     if (this.#executor === undefined) this.#missed?.push([version, patches])
     else this.#executor.changed(version, patches)
   }
@@ -94,7 +94,7 @@ export class ReaderThread {
     this.#ended.abort()
   }
 
-  async #start(open: ReaderThreadInit['open'], version: Version): Promise<void> {
+  async #start(open: ReaderThreadInit['open'], version: StateVersion): Promise<void> {
     let isServing = false
     const executor = await open(this.#ended.signal, () => isServing && this.end())
     try {

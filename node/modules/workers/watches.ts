@@ -12,7 +12,7 @@ import { nextValue } from '../watches/values.ts'
 type State = WatchState<unknown>
 
 /** States can overtake each other, so each has a number. `value` is a patch that replaces the whole value. */
-type Sent = readonly [n: number, state: Omit<State, 'value'>, value: Uint8Array]
+type NumberedWatchState = readonly [n: number, state: Omit<State, 'value'>, value: Uint8Array]
 
 /** The side in the peer's thread. Its methods resolve with an encoded state, and reject with the error of the watch. */
 export class RelayedWatch {
@@ -55,7 +55,7 @@ export class RelayedWatch {
     const { value, ...rest } = this.#state
     if (rest.error !== undefined) throw rest.error
     this.#given = this.#state
-    return encode([++this.#count, rest, encode([VALUE, value])] satisfies Sent)
+    return encode([++this.#count, rest, encode([VALUE, value])] satisfies NumberedWatchState)
   }
 }
 
@@ -70,7 +70,7 @@ export function followRelayed(
   let count = 0
   const take = (bytes: Uint8Array | undefined): void => {
     if (bytes === undefined || last.isOver) return
-    const [n, rest, value] = decodeUser(bytes, makeRef) as Sent
+    const [n, rest, value] = decodeUser(bytes, makeRef) as NumberedWatchState
     if (n < count) return
     count = n
     const state = { ...rest, value: nextValue(last.value, value, makeRef) }
@@ -84,7 +84,7 @@ export function followRelayed(
   }
   follow().catch((error: Error) => listener({ ...last, isOver: true, error }))
   const fresh = async (): Promise<void> => {
-    // Ignore a failure: `Reader` has its own timer for a time-out, and any other error also reaches the loop above.
+    // Ignore a failure: `WatchReader` has its own timer for a time-out, and any other error also reaches the loop above.
     while (!last.isOver) {
       const bytes = await fetch(true).catch(() => undefined)
       if (bytes !== undefined) return take(bytes)

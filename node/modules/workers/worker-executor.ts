@@ -16,9 +16,9 @@ import {
   type ExecutorInit,
   ExecutorLost,
   type Invocation,
-  type Outcome,
+  type MethodOutcome,
   RunAgain,
-  type Version,
+  type StateVersion,
 } from '../../kernel/execute/executor.ts'
 import { UnfitState } from '../../kernel/execute/migration.ts'
 import {
@@ -33,13 +33,13 @@ import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
 import {
-  type Claim,
   type FromWorker,
   isClaimed,
   moved,
   newClaim,
   own,
   ownOutput,
+  type RunClaim,
   type ToWorker,
   takeClaim,
 } from './messages.ts'
@@ -82,11 +82,11 @@ export async function openWorkerExecutor(
   }
 }
 
-interface Running {
+interface WorkerRun {
   readonly work: Invocation
   readonly scope: CallScope
-  readonly claim: Claim | undefined
-  readonly resolve: (outcome: Outcome) => void
+  readonly claim: RunClaim | undefined
+  readonly resolve: (outcome: MethodOutcome) => void
   readonly reject: (error: ExecutorLost | RunAgain) => void
   /** The value of `#checks` when the run was issued, and when it was cancelled. */
   readonly issuedAt: number
@@ -95,12 +95,12 @@ interface Running {
   isDetached?: boolean
 }
 
-const isRead = ({ work: { kind } }: Running): boolean => kind === 'read' || kind === 'tracked'
-const hasBegun = ({ claim }: Running): boolean => claim === undefined || isClaimed(claim)
+const isRead = ({ work: { kind } }: WorkerRun): boolean => kind === 'read' || kind === 'tracked'
+const hasBegun = ({ claim }: WorkerRun): boolean => claim === undefined || isClaimed(claim)
 /** Whether the run is the method of a workflow, which stays open all the time, and mostly waits. */
-const isWorkflow = ({ work }: Running): boolean => work.scope.supervisor?.isLasting === true
+const isWorkflow = ({ work }: WorkerRun): boolean => work.scope.supervisor?.isLasting === true
 /** A read that has not returned a promise has the thread to itself. */
-const isSynchronous = (running: Running): boolean => isRead(running) && !running.isDetached
+const isSynchronous = (running: WorkerRun): boolean => isRead(running) && !running.isDetached
 
 class WorkerExecutor implements Executor {
   readonly ready: Promise<void>
@@ -110,7 +110,7 @@ class WorkerExecutor implements Executor {
   readonly #isolation: Isolation
   readonly #settings: WorkerExecutorSettings
   readonly #nextCheck: Debounce
-  readonly #runs = new Map<number, Running>()
+  readonly #runs = new Map<number, WorkerRun>()
   #initial: Uint8Array = new Uint8Array()
   /** Settles when the worker has made the object, or has given it a state. */
   #objectReady: PromiseWithResolvers<void> | undefined
@@ -161,7 +161,7 @@ class WorkerExecutor implements Executor {
     return this.#initial
   }
 
-  async begin({ copy, fields }: Version, isInitial: boolean): Promise<void> {
+  async begin({ copy, fields }: StateVersion, isInitial: boolean): Promise<void> {
     const pieces = isInitial ? undefined : encodePieces(copy.state)
     copy.hold()
     for (let piece = pieces?.next(); piece !== undefined && piece.done !== true; ) {
@@ -184,7 +184,7 @@ class WorkerExecutor implements Executor {
     await taken
   }
 
-  run(work: Invocation): Promise<Outcome> {
+  run(work: Invocation): Promise<MethodOutcome> {
     if (this.#endedWith !== undefined) return Promise.reject(this.#endedWith)
     if (!this.#settings.isReader) {
       if (this.#goesToReader(work)) return this.#readerAt(work.base).run(work)
@@ -214,7 +214,7 @@ class WorkerExecutor implements Executor {
       this.#lost(CANCELLED, true)
   }
 
-  changed(version: Version, encoded: Uint8Array): void {
+  changed(version: StateVersion, encoded: Uint8Array): void {
     const patches = own(encoded)
     this.#post({ t: 'changed', bytes: version.bytes, patches }, moved(patches))
     this.#reader?.changed(version, encoded)
@@ -231,7 +231,7 @@ class WorkerExecutor implements Executor {
     if (this.#endedWith === undefined) this.#close(new ExecutorLost('its object is over'))
   }
 
-  #begin(run: number, running: Running): void {
+  #begin(run: number, running: WorkerRun): void {
     const { kind, method, args: values, scope, closure } = running.work
     const args = own(values)
     const { chain, taskQueue, cancellation } = scope
@@ -261,7 +261,7 @@ class WorkerExecutor implements Executor {
   }
 
   /** Takes a call back that the worker has not begun. If the result is true, the worker never will begin it. */
-  #withdraw({ work, claim }: Running): boolean {
+  #withdraw({ work, claim }: WorkerRun): boolean {
     return claim !== undefined && work.scope.supervisor === undefined && takeClaim(claim)
   }
 
@@ -270,7 +270,7 @@ class WorkerExecutor implements Executor {
   }
 
   /** The runs that have begun, and have lasted for a whole interval. Without the methods of workflows, which only wait. */
-  get #longRuns(): readonly Running[] {
+  get #longRuns(): readonly WorkerRun[] {
     return [...this.#runs.values()].filter(
       (running) => !isWorkflow(running) && this.#checks - running.issuedAt > 1 && hasBegun(running),
     )
@@ -299,8 +299,9 @@ class WorkerExecutor implements Executor {
    * Whether to end the thread [cancelled-thread-ends]. It computes for one of the `suspects`. Which one is known only if there is
    * a synchronous read among them, so otherwise all writes and steps must be overdue.
    */
-  #computesForCancelledRun(suspects: readonly Running[]): boolean {
-    const isOverdue = ({ cancelledAt = this.#checks }: Running) => this.#checks - cancelledAt >= GRACE_CHECKS
+  #computesForCancelledRun(suspects: readonly WorkerRun[]): boolean {
+    const isOverdue = ({ cancelledAt = this.#checks }: WorkerRun) =>
+      this.#checks - cancelledAt >= GRACE_CHECKS
     const blocker = suspects.find(isSynchronous)
     if (blocker !== undefined) return isOverdue(blocker)
     if (!suspects.some(isOverdue)) return false
@@ -323,7 +324,7 @@ class WorkerExecutor implements Executor {
     return isHeldUp && mayUseReader(info, work) && this.#reader?.hasFailed !== true
   }
 
-  #readerAt(version: Version): ReaderThread {
+  #readerAt(version: StateVersion): ReaderThread {
     const [init, settings] = [this.#init, { ...this.#settings, isReader: true }]
     if (this.#reader === undefined || this.#reader.isOver)
       this.#reader = new ReaderThread(
@@ -371,18 +372,18 @@ class WorkerExecutor implements Executor {
     }
   }
 
-  #detached(running: Running | undefined): void {
+  #detached(running: WorkerRun | undefined): void {
     if (running === undefined) return
     running.isDetached = true
     running.work.detach?.()
   }
 
-  #done(run: number, outcome: Outcome): void {
+  #done(run: number, outcome: MethodOutcome): void {
     const running = this.#remove(run)
     running?.resolve('error' in outcome ? outcome : { ...outcome, hasCalledOut: running.scope.hasCalledOut })
   }
 
-  #remove(run: number): Running | undefined {
+  #remove(run: number): WorkerRun | undefined {
     const running = this.#runs.get(run)
     this.#runs.delete(run)
     if (running !== undefined) running.scope.open = false

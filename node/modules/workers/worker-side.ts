@@ -13,7 +13,7 @@ import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { afterCheckpoint } from '../../kernel/call/keys.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import { Context } from '../../kernel/execute/context.ts'
-import type { Invocation, Outcome, Version } from '../../kernel/execute/executor.ts'
+import type { Invocation, MethodOutcome, StateVersion } from '../../kernel/execute/executor.ts'
 import { type Instance, withState } from '../../kernel/execute/instance.ts'
 import { LocalExecutor } from '../../kernel/execute/local-executor.ts'
 import { explain } from '../../kernel/execute/method-errors.ts'
@@ -24,10 +24,10 @@ import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { declaredIndexes } from '../queries/rows/indexes.ts'
 import { Flows } from '../workflows/flow.ts'
 import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
-import { type Line, PeerProxy } from './peer-proxy.ts'
+import { type ParentConnection, PeerProxy } from './peer-proxy.ts'
 import type { WorkerSideStart } from './thread.ts'
 
-export interface WorkerSideInit extends Line {
+export interface WorkerSideInit extends ParentConnection {
   readonly start: WorkerSideStart
   /** The module's URL, for errors. */
   readonly module: string
@@ -40,7 +40,7 @@ const NO_TIME_LIMIT = Number.POSITIVE_INFINITY
 
 export class WorkerSide {
   readonly #info: TypeInfo
-  readonly #post: Line['post']
+  readonly #post: ParentConnection['post']
   readonly #executor: LocalExecutor
   readonly #peer: PeerProxy
   readonly #cancellations = new Map<number, Cancellation>()
@@ -145,7 +145,7 @@ export class WorkerSide {
     this.#executor.changed(this.#version())
   }
 
-  #version(): Version {
+  #version(): StateVersion {
     return { bytes: this.#bytes, copy: this.#copies.newest, fields: this.#fields }
   }
 
@@ -196,14 +196,14 @@ export class WorkerSide {
       },
     }
     const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))
-    new Promise<Outcome | undefined>((resolve) => resolve(outside(execute))).then(
+    new Promise<MethodOutcome | undefined>((resolve) => resolve(outside(execute))).then(
       (outcome) => this.#done(run, outcome && kind === 'tracked' ? this.#encoded(method, outcome) : outcome),
       (error: unknown) => this.#done(run, { error: toFrame(error) }),
     )
   }
 
   /** Runs a read in a reader thread. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
-  async #read(work: Invocation): Promise<Outcome | undefined> {
+  async #read(work: Invocation): Promise<MethodOutcome | undefined> {
     const { ownState } = this.#info
     const outcome = await (ownState ? this.#readFields(work) : this.#executor.run(work))
     const mayLackPrivate = !ownState && 'error' in outcome && outcome.error.name === 'TypeError'
@@ -211,7 +211,7 @@ export class WorkerSide {
   }
 
   /** For a class with `getState`. Each read gets an object to itself: it may change the fields [own-state-is-exclusive]. */
-  async #readFields(work: Invocation): Promise<Outcome> {
+  async #readFields(work: Invocation): Promise<MethodOutcome> {
     const [spare, copy] = [this.#spare, work.base.copy.hold()]
     this.#spare = undefined
     try {
@@ -226,7 +226,7 @@ export class WorkerSide {
   }
 
   /** A watched method returns its value unencoded, but only bytes may leave this thread. */
-  #encoded(method: string, outcome: Outcome): Outcome {
+  #encoded(method: string, outcome: MethodOutcome): MethodOutcome {
     if ('error' in outcome || outcome.result.length > 0) return outcome
     const { value, ...done } = outcome
     try {
@@ -236,7 +236,7 @@ export class WorkerSide {
     }
   }
 
-  #done(run: number, outcome: Outcome | undefined): void {
+  #done(run: number, outcome: MethodOutcome | undefined): void {
     // Keep the cancellation of a workflow: its closures outlast its method, until the host cancels the run.
     if (!this.#workflows.has(run)) this.#cancellations.delete(run)
     if (outcome === undefined) return this.#post({ t: 'needsObject', run }, [])

@@ -10,13 +10,13 @@ import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
-import { type Rule, type RunOutcome, ruleFor } from '../../kernel/call/repeat-rules.ts'
+import { type RepeatRule, type RunOutcome, ruleFor } from '../../kernel/call/repeat-rules.ts'
 import { type ErrorFrame, toFrame, typeOfFrame } from '../../kernel/messages/remote-error.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
 import { type FlowRequest, FlowScope } from './flow-requests.ts'
 import { blamedFor, invoke, NOTED } from './invoke.ts'
-import type { Slot } from './slots.ts'
+import type { SemaphoreSlot } from './slots.ts'
 import type { StepEntry, WorkflowHead } from './workflow-table.ts'
 
 /** The time limit of a step without a `timeoutMs`. Longer than a language model takes for an answer. */
@@ -25,7 +25,7 @@ const STEP_MS = 10 * 60_000
 const OVERTIME_MS = 60_000
 
 /** How code of a workflow has ended. The result is encoded. */
-export type Ending =
+export type CodeOutcome =
   | { readonly result: Uint8Array }
   | { readonly error: ErrorFrame; readonly isMistake?: boolean }
 
@@ -36,19 +36,22 @@ const MISTAKES: ReadonlySet<string | undefined> = new Set([
   'TOO_LARGE',
 ])
 
-export const isMistake = ({ error, isMistake }: Extract<Ending, { readonly error: ErrorFrame }>): boolean =>
+export const isMistake = ({
+  error,
+  isMistake,
+}: Extract<CodeOutcome, { readonly error: ErrorFrame }>): boolean =>
   isMistake === true || (error.kind === 'mesh' && MISTAKES.has(error.code))
 
-export class Attempt {
+export class StepAttempt {
   readonly #parts: CompanionParts
   readonly #wake: () => void
-  readonly #slot: Slot | undefined
+  readonly #slot: SemaphoreSlot | undefined
   readonly #cancellation = new Cancellation()
   readonly #updated: () => void
   #timer: { cancel(): void } | undefined
   #span: RunSpan | undefined
   #isOver = false
-  ending: Ending | undefined
+  ending: CodeOutcome | undefined
   /** The step's function has begun and not returned. Also false once it has outlived its time limit by `OVERTIME_MS`. */
   isExecuting = false
   #outcome: RunOutcome = 'aborted'
@@ -62,14 +65,14 @@ export class Attempt {
   hasUpdates = false
   isAborted = false
 
-  constructor(parts: CompanionParts, wake: () => void, updated: () => void, slot: Slot | undefined) {
+  constructor(parts: CompanionParts, wake: () => void, updated: () => void, slot: SemaphoreSlot | undefined) {
     this.#slot = slot
     this.#parts = parts
     this.#wake = wake
     this.#updated = updated
   }
 
-  get retry(): Rule['retry'] {
+  get retry(): RepeatRule['retry'] {
     return ruleFor('step', this.#outcome).retry
   }
 
@@ -163,7 +166,7 @@ export class Attempt {
   }
 
   /** Ends the attempt with an error, even if the step's function is still running or has already returned. */
-  fail(ending: Ending): void {
+  fail(ending: CodeOutcome): void {
     this.#end(ending)
     this.abort()
     if (this.isExecuting)
@@ -201,7 +204,7 @@ export class Attempt {
     return NOTED
   }
 
-  #end(ending: Ending): void {
+  #end(ending: CodeOutcome): void {
     this.ending = ending
     this.#close('error' in ending ? typeOfFrame(ending.error) : undefined)
     this.#wake()

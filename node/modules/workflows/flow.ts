@@ -42,8 +42,8 @@ const MAX_NAME_LENGTH = 256
 
 type Closure = (...args: never[]) => unknown
 /** Validates the arguments of a name, and returns its function and options. Throws if the arguments are wrong. */
-type Check = () => readonly [Closure, NameOptions]
-type Branches = Readonly<Record<string, () => unknown>>
+type NameArgumentCheck = () => readonly [Closure, NameOptions]
+type BranchFunctions = Readonly<Record<string, () => unknown>>
 
 /** The branch whose code is running, also after an `await` and in the functions that it calls. */
 const runningBranch = new AsyncLocalStorage<{ readonly of: Flow; readonly id: BranchId }>()
@@ -155,12 +155,12 @@ class Flow {
     }
   }
 
-  async #name(name: string, check: Check): Promise<never> {
+  async #name(name: string, check: NameArgumentCheck): Promise<never> {
     const asked = this.#ask(name, check)
     return asked === undefined ? never() : this.#decode<never>(await asked.outcome)
   }
 
-  async #race(name: string, branches: Branches, options: RaceOptions): Promise<unknown> {
+  async #race(name: string, branches: BranchFunctions, options: RaceOptions): Promise<unknown> {
     const asked = this.#ask(name, () => {
       checkNames(options, { cancellable: true }, 'options')
       return [() => {}, { kind: 'race', ms: undefined, keys: keysOf(name, branches), ...marksOf(options) }]
@@ -198,7 +198,10 @@ class Flow {
   }
 
   /** Asks the host for the outcome of a name. Undefined if the run is over or the request is wrong: the code must then hang. */
-  #ask(name: string, check: Check): { closure: number; outcome: Promise<Uint8Array> } | undefined {
+  #ask(
+    name: string,
+    check: NameArgumentCheck,
+  ): { closure: number; outcome: Promise<Uint8Array> } | undefined {
     const checked = this.#checked(name, () => {
       checkName(name, this.#names)
       this.#copies.checkBinaries()
@@ -319,7 +322,7 @@ function functionOf<Work>(name: string, work: Work): Work {
   throw new BadInputError(`"${name}" got no function. Put () => in front of its work`)
 }
 
-function keysOf(name: string, branches: Branches): readonly string[] {
+function keysOf(name: string, branches: BranchFunctions): readonly string[] {
   const works = Object.values(branches ?? {})
   if (works.length > 0 && works.every(isFunction)) return Object.keys(branches)
   throw new BadInputError(

@@ -2,13 +2,13 @@
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import type { Work } from '../../../mesh/registry/types.ts'
-import type { Origin } from '../../api/running-call.ts'
+import type { HostWork } from '../../../mesh/registry/types.ts'
+import type { CodeOrigin } from '../../api/running-call.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { checkChange } from '../../kernel/activation/guarded-changes.ts'
 import { type EndPoisonCheck, quarantinedError } from '../../kernel/activation/poison-checks.ts'
 import { type CallScopeInit, ownScope } from '../../kernel/call/scope.ts'
-import { type Invocation, type Outcome, versionOf } from '../../kernel/execute/executor.ts'
+import { type Invocation, type MethodOutcome, versionOf } from '../../kernel/execute/executor.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { sleep } from '../../ports/timing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
@@ -19,7 +19,7 @@ import type { WorkflowHead } from './workflow-table.ts'
 const QUARANTINE_POLL_MS = 1000
 
 /** What a function has changed in a turn. */
-export interface Change {
+export interface TurnChange {
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
 }
@@ -32,7 +32,7 @@ export async function invoke(
   { entry, executor, log }: CompanionParts,
   work: Omit<Invocation, 'base' | 'scope' | 'extension'>,
   scope: Partial<CallScopeInit>,
-): Promise<Outcome> {
+): Promise<MethodOutcome> {
   mark()
   const running = executor.run({
     blamed: { method: work.method },
@@ -48,11 +48,11 @@ export async function invoke(
 /** Runs the guards on the change in `outcome`; a refusal becomes its error. Call `endClaim` after committing or dropping it. */
 export async function runGuards(
   parts: CompanionParts,
-  work: Omit<Origin, 'actor'>,
-  outcome: Outcome,
-  taskQueue: Change['taskQueue'],
+  work: Omit<CodeOrigin, 'actor'>,
+  outcome: MethodOutcome,
+  taskQueue: TurnChange['taskQueue'],
   isWanted: () => boolean,
-): Promise<readonly [outcome: Outcome, endClaim?: () => void]> {
+): Promise<readonly [outcome: MethodOutcome, endClaim?: () => void]> {
   if ('error' in outcome || !isWanted()) return [outcome]
   try {
     const { patches } = outcome
@@ -76,7 +76,7 @@ export async function runGuards(
  */
 export async function beginPoisonCheck(
   { entry, services: { poisonChecks, clock, warn } }: CompanionParts,
-  work: Work,
+  work: HostWork,
   wasInterrupted: boolean,
   isWanted: () => boolean,
 ): Promise<EndPoisonCheck | undefined> {

@@ -19,15 +19,15 @@ import { requestType } from '../../driver/mesh-handle.ts'
 export const COUNT_WAIT_MS = 2000
 
 /** A workflow's place in the list. */
-export type ListPlace = readonly [startedAt: number, type: string, name: string, id: string]
-export const listPlace = tuple<ListPlace>(number, text(), text(), text())
-export const placeInList = ({ startedAt, type, name, id }: OpenWorkflow): ListPlace => [
+export type WorkflowListPosition = readonly [startedAt: number, type: string, name: string, id: string]
+export const listPlace = tuple<WorkflowListPosition>(number, text(), text(), text())
+export const placeInList = ({ startedAt, type, name, id }: OpenWorkflow): WorkflowListPosition => [
   startedAt,
   type,
   name,
   id,
 ]
-export const comparePlaces = (a: ListPlace, b: ListPlace): number =>
+export const comparePlaces = (a: WorkflowListPosition, b: WorkflowListPosition): number =>
   a[0] - b[0] || compareIds(a[1], b[1]) || compareIds(a[2], b[2]) || compareIds(a[3], b[3])
 
 /** The first `limit` workflows, the oldest first. */
@@ -49,7 +49,7 @@ export function addCount(sums: Map<string, WorkflowCount>, more: WorkflowCount):
 export interface WorkflowsWanted {
   readonly type?: string | undefined
   readonly method?: string | undefined
-  readonly after?: ListPlace | undefined
+  readonly after?: WorkflowListPosition | undefined
   readonly limit: number
 }
 

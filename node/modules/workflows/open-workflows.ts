@@ -17,11 +17,11 @@ import {
   COUNT_WAIT_MS,
   type HostedWorkflows,
   hostedWorkflows,
-  type ListPlace,
   listPlace,
   oldestOf,
   placeInList,
   WORKFLOWS,
+  type WorkflowListPosition,
   type WorkflowsWanted,
 } from './open-workflow-requests.ts'
 
@@ -95,7 +95,7 @@ export class OpenWorkflows {
   }
 }
 
-function placeAfter(after: string): ListPlace {
+function placeAfter(after: string): WorkflowListPosition {
   try {
     return listPlace(JSON.parse(after))
   } catch {

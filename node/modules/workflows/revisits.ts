@@ -6,7 +6,7 @@ import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
 import type { ReadDue } from '../../kernel/host/host-module.ts'
 import type { HostParts, Resident } from '../../kernel/host/residents.ts'
-import type { Due } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
+import type { DueActor } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
 import { sleep, within } from '../../ports/timing.ts'
 
 /** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
@@ -17,7 +17,7 @@ const RETRY_MS = 5000
 const PAGE = 64
 
 /** Starts one actor, or reads one page of a segment's actors. A visit that rejects is queued again after `RETRY_MS`. */
-type Visit = () => Promise<void>
+type RevisitTask = () => Promise<void>
 
 const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): boolean =>
   newest?.hasWaitingWork === true && newest.segment.epoch < shard.epoch
@@ -25,7 +25,7 @@ const needsRevisit = ({ newest, shard }: Pick<Resident, 'newest' | 'shard'>): bo
 export class Revisits {
   readonly #init: HostParts
   /** The queue of visits. The first one is running. */
-  readonly #visits = new Set<Visit>()
+  readonly #visits = new Set<RevisitTask>()
   #isRunning = false
   #stopped = false
 
@@ -42,7 +42,7 @@ export class Revisits {
     if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
   }
 
-  addSegment(read: ReadDue, after: Due = [NEVER, parseActorKey('')]): void {
+  addSegment(read: ReadDue, after: DueActor = [NEVER, parseActorKey('')]): void {
     this.#add(async () => {
       const lines = await read(after, PAGE)
       for (const [, key] of lines) this.#add(() => this.#start(key, needsRevisit))
@@ -60,7 +60,7 @@ export class Revisits {
     this.#visits.clear()
   }
 
-  #add(visit: Visit): void {
+  #add(visit: RevisitTask): void {
     if (this.#stopped) return
     this.#visits.add(visit)
     this.resume()

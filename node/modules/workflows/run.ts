@@ -57,11 +57,11 @@ import { MOVE_PAUSE_MS } from '../../kernel/task-queue/limits.ts'
 import { pauseAfter } from '../../kernel/type/retry-policy.ts'
 import { needsConversion } from '../../kernel/type/stored-work.ts'
 import { sleep } from '../../ports/timing.ts'
-import { Attempt, type Ending, isMistake, seedOfName } from './attempt.ts'
+import { type CodeOutcome, isMistake, StepAttempt, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
 import { Fit, UNDEFINED, workflowFor } from './fit.ts'
 import { type BranchId, type FlowRequest, FlowScope, type NameRequest } from './flow-requests.ts'
-import { beginPoisonCheck, blamedFor, type Change, invoke, NOTED, runGuards } from './invoke.ts'
+import { beginPoisonCheck, blamedFor, invoke, NOTED, runGuards, type TurnChange } from './invoke.ts'
 import {
   cannotLose,
   foreignPromise,
@@ -74,9 +74,9 @@ import {
   tooManyNames,
   winnerIsGone,
 } from './run-errors.ts'
-import type { Slot, StepSlots } from './slots.ts'
+import type { SemaphoreSlot, StepSlots } from './slots.ts'
 import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
-import type { Setback, StepEnd, StepEntry, WorkflowEntry, WorkflowHead } from './workflow-table.ts'
+import type { StepEnd, StepEntry, WorkflowEntry, WorkflowErrorNote, WorkflowHead } from './workflow-table.ts'
 import { headIn, MAX_NAMES, MAX_RESULT_BYTES, storeHead, storeSteps, workflowsIn } from './workflow-table.ts'
 import { checkRunnable, endOf, WorkflowsDraft } from './workflows-draft.ts'
 
@@ -84,7 +84,7 @@ const KEPT_ERRORS = 5
 const NO_ARGUMENTS = encode([])
 
 /** A name for which the code waits. */
-interface Open extends PromiseWithResolvers<Uint8Array> {
+interface AwaitedName extends PromiseWithResolvers<Uint8Array> {
   readonly request: NameRequest
   readonly branch: FlowBranch
   /** Set only for a race. */
@@ -92,20 +92,20 @@ interface Open extends PromiseWithResolvers<Uint8Array> {
   /** The last `until` before this name, if other names have been open ever since, so that it may have lost a `Promise.race`. */
   wait: NameRequest | undefined
   /** Set if the code asked for this name while handling an error: the steps that were open then [compensation-waits]. */
-  readonly stepsAtError: readonly Open[] | undefined
+  readonly stepsAtError: readonly AwaitedName[] | undefined
   /** The code asked for this name after it had already seen its branch's cancellation. */
   readonly isAfterCancellation: boolean
-  attempt?: Attempt | undefined
-  lastAttempt?: Attempt | undefined
+  attempt?: StepAttempt | undefined
+  lastAttempt?: StepAttempt | undefined
   /** The step's claim on a slot of its limit, until an attempt takes the claim over. */
-  slot?: Slot | undefined
+  slot?: SemaphoreSlot | undefined
   /** The condition of this `until` has found nothing in the current state, so it need not run until the state changes. */
   foundNothing?: boolean
 }
 
 export class WorkflowRun {
   /** Attempts whose outcome is not recorded yet. */
-  readonly attempts = new Set<Attempt>()
+  readonly attempts = new Set<StepAttempt>()
   readonly #parts: CompanionParts
   readonly #stepSlots: StepSlots
   readonly #steps: WorkflowEntry['steps']
@@ -113,21 +113,21 @@ export class WorkflowRun {
   readonly #updated: () => void
   readonly #fit: Fit
   /** The slots that an earlier run has claimed. The first turn gives them to their steps, and frees the rest. */
-  #inherited: readonly Slot[]
+  #inherited: readonly SemaphoreSlot[]
   #isUnfit = false
-  readonly #open = new Set<Open>()
+  readonly #open = new Set<AwaitedName>()
   /** Attempts that have failed, as by a time-out, while their functions were still running. */
-  #overdue: readonly Attempt[] = []
+  #overdue: readonly StepAttempt[] = []
   /** Set while the code handles the error of a name: the steps that were open when it got that error. */
-  #stepsAtError: readonly Open[] | undefined
+  #stepsAtError: readonly AwaitedName[] | undefined
   #hasThrown = false
   readonly #branches = new Branches()
   /** The name whose outcome the code has got last. */
-  #last: Open | undefined
+  #last: AwaitedName | undefined
   /** From the start, and from each outcome, until the code waits. A request at another time breaks [only-names-are-awaited]. */
   #mayRequest = true
   /** Steps and turns without the option `cancellable` that an earlier cancellation has skipped, by their errors' messages. */
-  readonly #skipped = new Map<string, Open>()
+  readonly #skipped = new Map<string, AwaitedName>()
   /** Cancelled when this run is over. */
   readonly #lifetime = new Cancellation()
   #head: WorkflowHead
@@ -136,7 +136,7 @@ export class WorkflowRun {
   #names: number
   readonly #asked = new Set<string>()
   /** How the workflow's method has ended, or the mistake that has stopped it. */
-  #ending: Ending | undefined
+  #ending: CodeOutcome | undefined
   #phase: 'starting' | 'held' | 'waiting' | 'queued' | 'in turn' = 'starting'
   /** `wake` was called during the current turn, so another turn has to follow. */
   #isWoken = false
@@ -146,7 +146,7 @@ export class WorkflowRun {
   readonly #suspects = new Set<string>()
   // The record that the current turn is making.
   readonly #changedSteps = new Map<string, StepEntry>()
-  #change: Change | undefined
+  #change: TurnChange | undefined
   #endClaim: (() => void) | undefined
 
   constructor(
@@ -155,7 +155,7 @@ export class WorkflowRun {
     { head, steps }: WorkflowEntry,
     mayBeginSteps: () => boolean,
     updated: () => void,
-    inherited: readonly Slot[],
+    inherited: readonly SemaphoreSlot[],
   ) {
     this.#inherited = inherited
     this.#parts = parts
@@ -183,13 +183,13 @@ export class WorkflowRun {
   }
 
   /** Overdue attempts for which a compensation waits. They delay a move: the next host would not wait [compensation-waits]. */
-  get awaited(): readonly Attempt[] {
+  get awaited(): readonly StepAttempt[] {
     const undoes = this.#open.values().some((open) => open.stepsAtError && isShielded(open))
     return undoes ? this.#overdue.filter(({ isExecuting }) => isExecuting) : []
   }
 
   /** Hands over the claims on slots, which thus keep their positions in the queues when this run stops. */
-  takeSlots(): readonly Slot[] {
+  takeSlots(): readonly SemaphoreSlot[] {
     const slots = [...this.#open].flatMap(({ slot }) => slot ?? [])
     for (const open of this.#open) open.slot = undefined
     return slots
@@ -359,7 +359,7 @@ export class WorkflowRun {
 
   #openName(request: NameRequest): Promise<Uint8Array> {
     const branch = this.#branches.at(request.site.branch)
-    const open: Open = {
+    const open: AwaitedName = {
       request,
       branch,
       wait: this.#last?.wait,
@@ -382,12 +382,12 @@ export class WorkflowRun {
   }
 
   /** Whether a branch of a race begins with an uncancellable wait. Such a wait undoes nothing, and would hold up its race. */
-  #cannotLose({ request: { kind, cancellable, site }, branch }: Open): boolean {
+  #cannotLose({ request: { kind, cancellable, site }, branch }: AwaitedName): boolean {
     if (cancellable !== false || (kind !== 'until' && kind !== 'sleep')) return false
     return this.#raceOf(branch)?.request.site.batch === site.batch
   }
 
-  #beginRace(race: Open, keys: readonly string[]): void {
+  #beginRace(race: AwaitedName, keys: readonly string[]): void {
     const { name, closure, cancellable } = race.request
     const winner = (): string | undefined => {
       const stored = this.#stored(race)
@@ -404,7 +404,7 @@ export class WorkflowRun {
     if (this.#stored(race) === undefined) this.#put(race, {})
   }
 
-  #raceOf({ fork }: FlowBranch): Open | undefined {
+  #raceOf({ fork }: FlowBranch): AwaitedName | undefined {
     return fork && this.#open.values().find((open) => open.fork === fork)
   }
 
@@ -446,7 +446,7 @@ export class WorkflowRun {
    * The open names that still need an outcome. After a failure, those are only the steps with a running attempt. After the method
    * has returned, its other branches may still be undoing their work, so only cancellable waits are dropped.
    */
-  #wanted(): readonly Open[] {
+  #wanted(): readonly AwaitedName[] {
     const all = [...this.#open].filter(({ fork }) => fork === undefined) // A race ends through its branches.
     if (this.#hasFailed) return all.filter(({ attempt }) => attempt !== undefined)
     if (this.#ending === undefined || this.#head.isCancelled) return all
@@ -456,8 +456,8 @@ export class WorkflowRun {
   }
 
   /** The wanted names that need not wait for others [compensation-waits]. */
-  #ready(): readonly Open[] {
-    const isReaction = (open: Open): boolean =>
+  #ready(): readonly AwaitedName[] {
+    const isReaction = (open: AwaitedName): boolean =>
       open.stepsAtError !== undefined && this.#stored(open) === undefined
     return this.#wanted().filter((open) => {
       if (!isReaction(open)) return true
@@ -468,7 +468,7 @@ export class WorkflowRun {
   }
 
   /** The open steps that this name may compensate: all of them, or in the loser of a race only those of that branch. */
-  #stepsBeside({ branch }: Open): readonly Open[] {
+  #stepsBeside({ branch }: AwaitedName): readonly AwaitedName[] {
     const around = (!this.#head.isCancelled && this.#cancelledWith(branch)) || this.#branches.method
     return [...this.#open].filter((open) => open.request.kind === 'step' && open.branch.isWithin(around))
   }
@@ -519,11 +519,11 @@ export class WorkflowRun {
 
   /** Gives the code the stored outcomes of its open names, in their original order, until none is left [outcome-is-final]. */
   async #giveOutcomes(withheld?: ReadonlySet<StepEntry>): Promise<void> {
-    const outcomeOf = (open: Open): StepEnd | undefined => {
+    const outcomeOf = (open: AwaitedName): StepEnd | undefined => {
       const stored = this.#stored(open)
       return stored?.end && !withheld?.has(stored) && !this.#waitsForBranches(open) ? stored.end : undefined
     }
-    const tickOf = (open: Open): number => outcomeOf(open)?.tick ?? Infinity
+    const tickOf = (open: AwaitedName): number => outcomeOf(open)?.tick ?? Infinity
     while (this.#open.size > 0) {
       const first = [...this.#open].reduce((a, b) => (tickOf(b) < tickOf(a) ? b : a))
       const end = outcomeOf(first)
@@ -538,13 +538,13 @@ export class WorkflowRun {
   }
 
   /** Whether a race still waits for its losers [race-ends-losers], or for a name that new code has added to its winner. */
-  #waitsForBranches({ fork }: Open): boolean {
+  #waitsForBranches({ fork }: AwaitedName): boolean {
     if (fork === undefined) return false
     if (this.#open.values().some(({ branch }) => branch.hasLostIn(fork))) return true
     return fork.branches.values().some((branch) => !branch.hasLost && !branch.isOver)
   }
 
-  #give(open: Open, { how, value }: StepEnd): void {
+  #give(open: AwaitedName, { how, value }: StepEnd): void {
     const { request, branch } = open
     if (request.kind === 'until') open.wait = request
     if (branch.isSequential) open.wait = undefined
@@ -597,7 +597,7 @@ export class WorkflowRun {
   }
 
   /** Whether a cancellation of the workflow, or the loss of a race, reaches this name [cancellation-keeps-results]. */
-  #isCancelled({ request, branch }: Open): boolean {
+  #isCancelled({ request, branch }: AwaitedName): boolean {
     return request.cancellable !== false && this.#cancelledWith(branch) !== undefined
   }
 
@@ -611,7 +611,7 @@ export class WorkflowRun {
   }
 
   /** Runs a turn or an `until`, ends a wait that is due, or notes an interrupted step. False if the name goes on waiting. */
-  async #tryToEnd(open: Open): Promise<boolean> {
+  async #tryToEnd(open: AwaitedName): Promise<boolean> {
     const { name, kind } = open.request
     const stored = this.#stored(open)
     const isDue = (stored?.dueAt ?? Infinity) <= this.#now
@@ -633,14 +633,14 @@ export class WorkflowRun {
   }
 
   /** Runs the function of a turn or an `until`, and keeps its change for `#commit`. Undefined if an `until` finds nothing. */
-  async #runInTurn(open: Open): Promise<Ending | undefined> {
+  async #runInTurn(open: AwaitedName): Promise<CodeOutcome | undefined> {
     const { name, closure, kind } = open.request
     const taskQueue = this.#parts.taskQueue.draft(undefined)
     taskQueue.section(WorkflowsDraft).runningKey = this.#head.key
     const at = this.#now
     const seed = () => seedOfName(this.#head.key, { name, at })
     taskQueue.runsFor(seed)
-    let mistake: Ending | undefined
+    let mistake: CodeOutcome | undefined
     const ask = (request: FlowRequest): Promise<Uint8Array> => {
       if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }
       return NOTED
@@ -669,8 +669,8 @@ export class WorkflowRun {
     return outcome
   }
 
-  /** Whether `patches` consume what a wait has found: they come from the `until` itself, or change what `Open.wait` reads. */
-  async #takesFromState({ request, wait }: Open, patches: Uint8Array): Promise<boolean> {
+  /** Whether `patches` consume what a wait has found: they come from the `until` itself, or change what `AwaitedName.wait` reads. */
+  async #takesFromState({ request, wait }: AwaitedName, patches: Uint8Array): Promise<boolean> {
     if (request.kind === 'until') return true
     if (wait === undefined) return false
     const { log, taskQueue, services } = this.#parts
@@ -685,7 +685,7 @@ export class WorkflowRun {
   }
 
   /** Gives the step its outcome, or the time of its next attempt. Without `open.attempt`, an earlier object has lost that. */
-  #attemptEnded(open: Open, ending: Ending): void {
+  #attemptEnded(open: AwaitedName, ending: CodeOutcome): void {
     const { request, attempt } = open
     const { attempts, lostAttempts = 0, throws = 0, at } = this.#stored(open)!
     const retry = attempt?.retry ?? 'wait'
@@ -717,12 +717,12 @@ export class WorkflowRun {
     if (attempt !== undefined) this.#warn(`the step "${request.name}" failed, and will be retried`, error)
   }
 
-  #hasAttemptsLeft(open: Open): boolean {
+  #hasAttemptsLeft(open: AwaitedName): boolean {
     const { attempts = 0, lostAttempts = 0 } = this.#stored(open) ?? {}
     return open.request.kind === 'step' && attempts - lostAttempts < open.request.retry.attempts
   }
 
-  #settle(open: Open, ending: Ending): void {
+  #settle(open: AwaitedName, ending: CodeOutcome): void {
     if ('error' in ending) {
       this.#noteError(open, ending.error, undefined)
       if (isMistake(ending)) return this.#mistake(ending.error)
@@ -734,7 +734,7 @@ export class WorkflowRun {
     this.#settle(open, { error: toFrame(tooLarge(open.request.name)) })
   }
 
-  #end(open: Open, how: StepEnd['how'], value: Uint8Array): void {
+  #end(open: AwaitedName, how: StepEnd['how'], value: Uint8Array): void {
     this.#suspects.delete(open.request.name)
     const n = this.#stored(open)?.n
     if (how !== 'done' && n) this.#put(open, { interruptedN: n })
@@ -743,14 +743,14 @@ export class WorkflowRun {
     this.wake()
   }
 
-  #noteError(open: Open, error: ErrorFrame, dueAt: number | undefined): void {
+  #noteError(open: AwaitedName, error: ErrorFrame, dueAt: number | undefined): void {
     const errors = [...(this.#stored(open)?.errors ?? []), this.#setback(error)].slice(-KEPT_ERRORS)
     this.#put(open, { errors, isRunning: false, dueAt })
     this.wake()
   }
 
   /** Records that a wait or an attempt begins. Returns true if the caller has to start an attempt after the commit. */
-  #begin(open: Open): boolean {
+  #begin(open: AwaitedName): boolean {
     const { kind, ms } = open.request
     const stored = this.#stored(open)
     if (this.#isCancelled(open) || kind === 'turn' || stored?.end !== undefined) return false
@@ -773,7 +773,7 @@ export class WorkflowRun {
   }
 
   /** Whether the step may begin under its limit. If not, claims a slot, and records the step as due [due-time-from-tasks]. */
-  #hasSlot(open: Open): boolean {
+  #hasSlot(open: AwaitedName): boolean {
     if (open.request.kind !== 'step' || open.request.limit === undefined) return true
     if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
     if (open.slot !== undefined) return open.slot.isGranted
@@ -784,7 +784,7 @@ export class WorkflowRun {
     return false
   }
 
-  #inherit(open: Open): void {
+  #inherit(open: AwaitedName): void {
     const { request } = open
     const slot = this.#inherited.find(({ step }) => step === request.name)
     if (request.kind !== 'step' || !request.limit || !slot?.isClaimOn(request.limit)) return
@@ -792,7 +792,7 @@ export class WorkflowRun {
     this.#attend(open, slot)
   }
 
-  #attend(open: Open, slot: Slot): void {
+  #attend(open: AwaitedName, slot: SemaphoreSlot): void {
     open.slot = slot
     slot.attend(() => this.wake())
   }
@@ -811,16 +811,16 @@ export class WorkflowRun {
     }
   }
 
-  #attempt(open: Open): void {
+  #attempt(open: AwaitedName): void {
     const { closure, ms } = open.request
-    open.attempt = new Attempt(this.#parts, () => this.wake(), this.#updated, open.slot)
+    open.attempt = new StepAttempt(this.#parts, () => this.wake(), this.#updated, open.slot)
     open.slot = undefined
     this.attempts.add(open.attempt)
     const isLast = (): boolean => this.#isCancelled(open) || this.#hasFailed || !this.#hasAttemptsLeft(open)
     open.attempt.run(this.#head, this.#stored(open)!, closure, ms, isLast).catch(() => {}) // The next object repeats it.
   }
 
-  #finish(ending: Ending): void {
+  #finish(ending: CodeOutcome): void {
     const { id } = this.#head
     if ('error' in ending) {
       const { error } = ending
@@ -872,11 +872,11 @@ export class WorkflowRun {
     )
   }
 
-  #stored({ request: { name } }: Open): StepEntry | undefined {
+  #stored({ request: { name } }: AwaitedName): StepEntry | undefined {
     return this.#changedSteps.get(name) ?? this.#steps.get(name)
   }
 
-  #put(open: Open, fields: Partial<StepEntry>): void {
+  #put(open: AwaitedName, fields: Partial<StepEntry>): void {
     const { name, kind } = open.request
     const stored = this.#stored(open) ?? {
       name,
@@ -925,9 +925,10 @@ export class WorkflowRun {
     return fromFrame(frame, this.#parts.services.makeRef)
   }
 
-  #setback(error: ErrorFrame): Setback {
+  #setback(error: ErrorFrame): WorkflowErrorNote {
     return { at: Math.floor(this.#now), text: causeOf(this.#errorOf(error)).cause }
   }
 }
 
-const isShielded = ({ request, branch }: Open): boolean => request.cancellable === false || branch.isShielded
+const isShielded = ({ request, branch }: AwaitedName): boolean =>
+  request.cancellable === false || branch.isShielded

@@ -11,9 +11,9 @@ import type { Companion, CompanionParts } from '../../kernel/activation/actor-mo
 import type { SleepNote } from '../../kernel/task-queue/sleepers.ts'
 import { changesSectionsVisibly } from '../../kernel/task-queue/task-queue-runner.ts'
 import { pollUntil } from '../../ports/timing.ts'
-import type { Attempt } from './attempt.ts'
+import type { StepAttempt } from './attempt.ts'
 import { WorkflowRun } from './run.ts'
-import { Slot, type StepSlots } from './slots.ts'
+import { SemaphoreSlot, type StepSlots } from './slots.ts'
 import { UpdateWriter } from './update-writer.ts'
 import { type WorkflowEntry, workflowsIn } from './workflow-table.ts'
 
@@ -25,13 +25,13 @@ const RUN_BYTES = 10_000
 /** An open workflow that only waits, and so has no run in memory. */
 interface Dormant extends WorkflowEntry {
   readonly dueAt: number
-  readonly slots: readonly Slot[]
+  readonly slots: readonly SemaphoreSlot[]
 }
 
 const openIn = ({ steps }: WorkflowEntry) => [...steps.values()].filter(({ end }) => end === undefined)
 
 /** When the workflow's first wait ends, not counting the steps that wait for one of `slots`. */
-const dueAtOf = (workflow: WorkflowEntry, slots: readonly Slot[]): number => {
+const dueAtOf = (workflow: WorkflowEntry, slots: readonly SemaphoreSlot[]): number => {
   const claiming = new Set(slots.map(({ step }) => step))
   return Math.min(
     ...openIn(workflow).map(({ name, dueAt = Infinity }) => (claiming.has(name) ? Infinity : dueAt)),
@@ -39,7 +39,7 @@ const dueAtOf = (workflow: WorkflowEntry, slots: readonly Slot[]): number => {
 }
 
 /** Whether only a time or a slot can end the workflow's waits, so that it needs no run [waiting-workflow-stays-dormant]. */
-function onlyWaits(workflow: WorkflowEntry, slots: readonly Slot[]): boolean {
+function onlyWaits(workflow: WorkflowEntry, slots: readonly SemaphoreSlot[]): boolean {
   const waits = openIn(workflow).filter(({ kind }) => kind !== 'race')
   if (waits.length === 0 || workflow.head.isCancelled || slots.some(({ isWaiting }) => !isWaiting))
     return false
@@ -89,7 +89,7 @@ export class WorkflowRuns implements Companion {
     return Math.min(...[...this.#runs.values(), ...this.#dormant.values()].map(({ dueAt }) => dueAt))
   }
   /** The running attempts of steps. */
-  get running(): readonly Attempt[] {
+  get running(): readonly StepAttempt[] {
     return [...this.#runs.values()].flatMap(({ attempts, awaited }) => [...attempts, ...awaited])
   }
 
@@ -98,7 +98,7 @@ export class WorkflowRuns implements Companion {
   /** Takes over the slots that the actor's last object has claimed before it was passivated. */
   inherit(note: SleepNote): void {
     const claims = Map.groupBy(
-      note.claims.filter((claim) => claim instanceof Slot),
+      note.claims.filter((claim) => claim instanceof SemaphoreSlot),
       ({ workflow }) => workflow,
     )
     for (const workflow of workflowsIn(this.#parts.log.taskQueue).all()) {
@@ -124,7 +124,7 @@ export class WorkflowRuns implements Companion {
     }
   }
 
-  #makeDormant(workflow: WorkflowEntry, slots: readonly Slot[]): void {
+  #makeDormant(workflow: WorkflowEntry, slots: readonly SemaphoreSlot[]): void {
     const { id } = workflow.head
     this.#dormant.set(id, { ...workflow, slots, dueAt: dueAtOf(workflow, slots) })
     for (const slot of slots) slot.park(() => this.#wakeDormant(id))
@@ -176,7 +176,7 @@ export class WorkflowRuns implements Companion {
     if (dormant !== undefined && this.#dormant.delete(id)) this.#run(dormant, dormant.slots)
   }
 
-  #run(workflow: WorkflowEntry, slots: readonly Slot[]): void {
+  #run(workflow: WorkflowEntry, slots: readonly SemaphoreSlot[]): void {
     const { id, key, method } = workflow.head
     const run = new WorkflowRun(
       this.#parts,

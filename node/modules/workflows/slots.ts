@@ -12,7 +12,7 @@ import { hash53 } from '../../../mesh/placement/hash.ts'
 import { outside } from '../../api/running-call.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
-import type { Claim } from '../../kernel/task-queue/sleepers.ts'
+import type { QueueTicket } from '../../kernel/task-queue/sleepers.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, Signal } from '../../ports/timing.ts'
 import type { ReportUse } from './limiter.ts'
@@ -43,17 +43,17 @@ export interface SlotsInit {
 }
 
 /** What the queues of one host share. */
-interface Shared extends SlotsInit {
+interface SlotQueueParts extends SlotsInit {
   readonly stopping: Signal
   isStopped: boolean
   waiting: number
 }
 
 /** What stands for the limit's name outside this host [limit-name-stays-here]. */
-const digestOf = ({ salt }: Shared, { name }: StepLimit): string => hashOf(`${salt()} ${name}`)
+const digestOf = ({ salt }: SlotQueueParts, { name }: StepLimit): string => hashOf(`${salt()} ${name}`)
 
 /** One attempt's slot, claimed or granted. It stays in its queue while the actor sleeps (sleepers.ts), so it must be small. */
-export class Slot implements Claim {
+export class SemaphoreSlot implements QueueTicket {
   /** The key of the step's workflow. */
   readonly workflow: string
   readonly step: string
@@ -124,13 +124,13 @@ export class Slot implements Claim {
 
 /** The steps of this host under one limit. */
 class SlotQueue {
-  readonly shared: Shared
+  readonly shared: SlotQueueParts
   /** The limit as the newest claim gave it, with the digest in place of its name. */
   limit: StepLimit
   /** In FIFO order. */
-  readonly waiting = new Set<Slot>()
-  readonly holding = new Set<Slot>()
-  readonly starting = new Set<Slot>()
+  readonly waiting = new Set<SemaphoreSlot>()
+  readonly holding = new Set<SemaphoreSlot>()
+  readonly starting = new Set<SemaphoreSlot>()
   /** When the queue next reports by itself, on the wall clock. 0 while a report is in flight. */
   nextReportAt = 0
   /** The queue has changed since its last report to the limiter. */
@@ -138,7 +138,7 @@ class SlotQueue {
   readonly #wakeUp: Signal
   readonly #pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS)
 
-  constructor(shared: Shared, limit: StepLimit) {
+  constructor(shared: SlotQueueParts, limit: StepLimit) {
     this.shared = shared
     this.limit = limit
     this.#wakeUp = new Signal(shared.clock)
@@ -150,14 +150,14 @@ class SlotQueue {
     return Math.min(concurrency, Math.ceil(perSecond)) + 1
   }
 
-  add(slot: Slot, limit: StepLimit): void {
+  add(slot: SemaphoreSlot, limit: StepLimit): void {
     const isOther = limit.concurrency !== this.limit.concurrency || limit.perSecond !== this.limit.perSecond
     this.limit = limit
     this.shared.waiting++
     if (this.waiting.add(slot).size <= this.#mostReported || isOther) this.changed()
   }
 
-  remove(slot: Slot): void {
+  remove(slot: SemaphoreSlot): void {
     this.starting.delete(slot)
     if (this.holding.delete(slot)) this.changed()
     if (!this.waiting.delete(slot)) return
@@ -209,7 +209,7 @@ class SlotQueue {
 }
 
 export class StepSlots {
-  readonly #shared: Shared
+  readonly #shared: SlotQueueParts
   /** By the digest of each limit's name. */
   readonly #queues = new Map<string, SlotQueue>()
   #hosts: ReadonlySet<BootId> = new Set()
@@ -227,7 +227,7 @@ export class StepSlots {
   }
 
   /** If the queue is full, returns the milliseconds after which the step should claim again [bounded-slot-queues]. */
-  claim(named: StepLimit, workflow: string, step: string): Slot | number {
+  claim(named: StepLimit, workflow: string, step: string): SemaphoreSlot | number {
     const { waiting, mostBytes, clock } = this.#shared
     const limit = { ...named, name: digestOf(this.#shared, named) }
     const queue = this.#queues.get(limit.name) ?? this.#open(limit)
@@ -237,7 +237,7 @@ export class StepSlots {
       const ms = Math.min(OUTSIDE_MOST_MS, Math.max(OUTSIDE_LEAST_MS, clock.now() - first!.since))
       return ms * (0.5 + (hash53(`${workflow} ${step}`) % 1000) / 1000)
     }
-    const slot = new Slot(queue, workflow, step)
+    const slot = new SemaphoreSlot(queue, workflow, step)
     queue.add(slot, limit)
     return slot
   }

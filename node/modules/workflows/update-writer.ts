@@ -2,10 +2,10 @@
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
-import type { Outcome } from '../../kernel/execute/executor.ts'
+import type { MethodOutcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import { Debounce } from '../../ports/timing.ts'
-import type { Attempt } from './attempt.ts'
+import type { StepAttempt } from './attempt.ts'
 import { STORE_UPDATES } from './flow-requests.ts'
 import { invoke, runGuards } from './invoke.ts'
 
@@ -14,13 +14,13 @@ const UPDATE_MS = 50
 
 export class UpdateWriter {
   readonly #parts: CompanionParts
-  readonly #attempts: () => readonly Attempt[]
+  readonly #attempts: () => readonly StepAttempt[]
   readonly #debounce: Debounce
   /** Set while updates are pending: the method of a workflow that has made some, as the record's label in the history. */
   #method: string | undefined
   #isStopped = false
 
-  constructor(parts: CompanionParts, attempts: () => readonly Attempt[]) {
+  constructor(parts: CompanionParts, attempts: () => readonly StepAttempt[]) {
     this.#parts = parts
     this.#attempts = attempts
     this.#debounce = new Debounce(parts.services.clock, UPDATE_MS, () =>
@@ -62,10 +62,10 @@ export class UpdateWriter {
   }
 
   #record(
-    outcome: Outcome,
+    outcome: MethodOutcome,
     method: string,
-    wanted: readonly Attempt[],
-    withUpdates: readonly Attempt[],
+    wanted: readonly StepAttempt[],
+    withUpdates: readonly StepAttempt[],
   ): void {
     if ('error' in outcome) {
       for (const attempt of wanted)

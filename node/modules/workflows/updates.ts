@@ -36,7 +36,7 @@ const WHOLE = Symbol('whole')
 type Field = string | typeof WHOLE
 
 /** What one run of an update has done. */
-interface Effect {
+interface UpdateEffect {
   readonly patch?: Uint8Array | undefined
   readonly error?: ErrorFrame
   /** The top-level fields of the state that the update has read or written. */
@@ -45,12 +45,12 @@ interface Effect {
   readonly read: ReadonlySet<Field>
 }
 
-interface Batch {
+interface UpdateBatch {
   /** Keeps the actor's state from changing in place, because `before` and `after` share containers with it. */
   readonly held: StateCopy
   readonly before: object
   readonly after: StateCopies
-  readonly updates: { readonly by: Updater; readonly change: () => unknown; readonly effect: Effect }[]
+  readonly updates: { readonly by: Updater; readonly change: () => unknown; readonly effect: UpdateEffect }[]
   readonly updaters: Set<Updater>
 }
 
@@ -59,7 +59,7 @@ export class Updates {
   readonly #thrown: ExtensionInit['thrown']
   readonly #unknown: UnknownFields | undefined
   #newest: StateCopy
-  #batch: Batch | undefined
+  #batch: UpdateBatch | undefined
 
   constructor({ copy, makeRef, thrown, unknown }: ExtensionInit) {
     this.#unknown = unknown
@@ -119,7 +119,7 @@ export class Updates {
     return errors
   }
 
-  #effectOf({ scope: step }: Updater, change: () => unknown, state: StateCopies): Effect {
+  #effectOf({ scope: step }: Updater, change: () => unknown, state: StateCopies): UpdateEffect {
     const draft = new Draft(state.newest, undefined, this.#unknown)
     const { lowWaterMarks, chain, deadline, owner, strayed } = step
     const supervisor = new FlowScope('update', flowOf(step)!.ask)
@@ -146,7 +146,7 @@ export class Updates {
     }
   }
 
-  #begin(before: object): Batch {
+  #begin(before: object): UpdateBatch {
     this.#batch = {
       held: this.#newest.hold(),
       before,
@@ -157,23 +157,23 @@ export class Updates {
     return this.#batch
   }
 
-  #apply({ patch }: Effect, state: StateCopies): void {
+  #apply({ patch }: UpdateEffect, state: StateCopies): void {
     if (patch !== undefined) state.apply(patch, this.#makeRef, 0)
   }
 }
 
-const DROPPED: Effect = { used: new Set(), read: new Set() }
+const DROPPED: UpdateEffect = { used: new Set(), read: new Set() }
 
 const at = (state: object, field: Field): unknown => (field === WHOLE ? state : memberOf(state, field))
 
 const overlap = (some: ReadonlySet<Field>, others: ReadonlySet<Field>): boolean =>
   others.size > 0 && [...some].some((field) => field === WHOLE || others.has(field) || others.has(WHOLE))
 
-const isSame = (first: Effect, again: Effect): boolean =>
+const isSame = (first: UpdateEffect, again: UpdateEffect): boolean =>
   again.error === undefined && difference(first.patch, again.patch) === undefined
 
 /** Runs `work`, and notes which top-level fields of the draft's state it uses. */
-function fieldsIn(draft: Draft, work: () => unknown): Effect {
+function fieldsIn(draft: Draft, work: () => unknown): UpdateEffect {
   const view = draft.state as Record<string | symbol, unknown>
   const [used, read] = [new Set<Field>(), new Set<Field>()]
   const using = (key: string | symbol, isRead = true): typeof view => {

@@ -10,7 +10,7 @@ import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workflow-types.ts'
 import type { HostParts, Resident } from '../../kernel/host/residents.ts'
 import { useOf } from '../../kernel/storage/compaction/uses.ts'
-import { type Due, FIRST_DUE } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
+import { type DueActor, FIRST_DUE } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
 import { restore } from '../../kernel/storage/read/restore.ts'
 import { within } from '../../ports/timing.ts'
 import {
@@ -33,7 +33,7 @@ const READS_AT_A_TIME = 8
 const MOST_WAITS = 3
 const ERROR_LENGTH = 200
 
-interface Counted {
+interface ShardCensus {
   readonly shard: ShardEntry
   /** Identifies the record that was read. Undefined if the actor was awake. */
   readonly record: string | undefined
@@ -45,7 +45,7 @@ interface Counted {
 export class WorkflowCensus {
   readonly #init: HostParts
   /** Undefined once the census is forgotten, which also ends a running `#count`. */
-  #counted: Map<ActorKey, Counted> | undefined
+  #counted: Map<ActorKey, ShardCensus> | undefined
   #counting: Promise<string> | undefined
   #forgetting: { cancel(): void } | undefined
 
@@ -57,7 +57,7 @@ export class WorkflowCensus {
     const { clock, mesh, boot } = this.#init
     this.#forgetting?.cancel()
     this.#forgetting = clock.setTimer(FORGET_MS, () => this.stop())
-    const counted = this.#counted ?? new Map<ActorKey, Counted>()
+    const counted = this.#counted ?? new Map<ActorKey, ShardCensus>()
     this.#counted = counted
     this.#counting ??= this.#count(counted)
       .catch(reasonOf)
@@ -92,7 +92,7 @@ export class WorkflowCensus {
   }
 
   /** Brings `counted` up to date. Resolves with the reason why workflows may be missing, or with an empty text. */
-  async #count(counted: Map<ActorKey, Counted>): Promise<string> {
+  async #count(counted: Map<ActorKey, ShardCensus>): Promise<string> {
     const { residents, mesh } = this.#init
     const names = await this.#candidates()
     let doubt = names.size > MOST_ACTORS ? `it counts those of only ${MOST_ACTORS} actors` : ''
@@ -129,8 +129,11 @@ export class WorkflowCensus {
     const journals = new Set(unread.flatMap(({ segments }) => segments.map(({ journal }) => journal)))
     for (const journal of Array.from(journals, (key) => mesh.registry!.journals.get(key)!)) {
       const { extent, shards } = useOf(journal, unread)!
-      const add = async (from: Due, until: number): Promise<void> => {
-        for (let after: Due | undefined = from; after && after[0] <= until && names.size <= MOST_ACTORS; ) {
+      const add = async (from: DueActor, until: number): Promise<void> => {
+        for (
+          let after: DueActor | undefined = from;
+          after && after[0] <= until && names.size <= MOST_ACTORS;
+        ) {
           const lines = await reader.due(extent, after, NAMES_PER_PAGE)
           for (const [at, key] of lines)
             if (at <= until && names.size <= MOST_ACTORS && shards.has(mesh.registry!.shards.keyOf(key)))
@@ -147,8 +150,8 @@ export class WorkflowCensus {
 
   async #read(
     { key, shard, last, newest, written, activation }: Resident,
-    before: Counted | undefined,
-  ): Promise<Counted> {
+    before: ShardCensus | undefined,
+  ): Promise<ShardCensus> {
     const log = activation?.log.now
     if (log !== undefined || last === undefined)
       return {

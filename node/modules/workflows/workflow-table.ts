@@ -2,7 +2,7 @@
 
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { Section, SectionChange, SectionType } from '../../../checkpoint/records/sections.ts'
-import { type Restored, restored } from '../../../checkpoint/records/seed.ts'
+import { type RestoreAge, restored } from '../../../checkpoint/records/seed.ts'
 import type { TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import {
   bytes,
@@ -13,8 +13,8 @@ import {
   object,
   oneOf,
   optional,
-  type Reader,
   record,
+  type ShapeReader,
   text,
   tuple,
 } from '../../../checkpoint/shapes.ts'
@@ -27,7 +27,7 @@ export const MAX_NAMES = 1000
 export const MAX_RESULT_BYTES = 16 * 1024 * 1024
 
 /** An error as text for an operator. All times in this file are wall-clock milliseconds. */
-export interface Setback {
+export interface WorkflowErrorNote {
   readonly at: number
   readonly text: string
 }
@@ -46,11 +46,11 @@ export interface WorkflowStart {
 }
 
 export interface WorkflowHead extends WorkflowStart {
-  readonly restored?: Restored | undefined
+  readonly restored?: RestoreAge | undefined
   readonly isCancelled?: boolean | undefined
   /** A workflow that was started under the same ID after the cancellation. It begins when this one has ended. */
   readonly next?: WorkflowStart | undefined
-  readonly failure?: Setback | undefined
+  readonly failure?: WorkflowErrorNote | undefined
   /** The workflow failed because its code does not match its recorded steps. A retry leaves them as they are. */
   readonly isUnfit?: boolean | undefined
   /** A retry has left errors, and a dry run has to find out whether the code has reacted to them. */
@@ -89,7 +89,7 @@ export interface StepEntry {
   /** When the step's next attempt begins, or when the wait ends. */
   readonly dueAt?: number | undefined
   /** The most recent errors. */
-  readonly errors: readonly Setback[]
+  readonly errors: readonly WorkflowErrorNote[]
   readonly end?: StepEnd | undefined
 }
 
@@ -100,7 +100,7 @@ export interface WorkflowEntry {
 }
 
 const name = text()
-const setback = object<Setback>({ at: number, text: name })
+const setback = object<WorkflowErrorNote>({ at: number, text: name })
 const start = {
   id: name,
   key: name,
@@ -144,7 +144,7 @@ type WorkflowChange =
   | readonly ['steps', id: string, steps: readonly StepEntry[]]
   | readonly ['finished', id: string]
 
-const CHANGES: { readonly [Kind in WorkflowChange[0]]: Reader<WorkflowChange> } = {
+const CHANGES: { readonly [Kind in WorkflowChange[0]]: ShapeReader<WorkflowChange> } = {
   workflow: tuple(name, workflowHead, optional(number)),
   steps: tuple(name, name, list(stepEntry)),
   finished: tuple(name, name),

@@ -39,7 +39,7 @@ const resolve: SystemMethod = ({ args, tasks }) => {
   return { result: new Uint8Array(), label: `#workflow ${how}` }
 }
 
-export class Workflows implements Module {
+export class WorkflowsModule implements Module {
   readonly actors: readonly ActorClass[]
   readonly sections = [WORKFLOW_SECTION]
   readonly provides = { workflows: providedWorkflows }

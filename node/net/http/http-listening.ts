@@ -3,7 +3,7 @@
 import type { AddressInfo, Server } from 'node:net'
 import { BadInputError, PortInUseError } from '../../api/errors.ts'
 
-interface Place {
+interface ListenAddress {
   /** What is served there. */
   readonly what: string
   readonly host: string
@@ -11,7 +11,7 @@ interface Place {
 }
 
 /** `listen`: `host:port`, or only a port of the loopback address. Throws BadInputError. */
-export function placeOf(what: string, listen: string): Place {
+export function placeOf(what: string, listen: string): ListenAddress {
   const match = /^(?:(?:\[([0-9a-f:.]+)\]|([^\s:/[\]]+)):)?(\d{1,5})$/i.exec(listen.trim())
   const port = Number(match?.[3])
   if (match === null || port > 65_535)
@@ -22,7 +22,7 @@ export function placeOf(what: string, listen: string): Place {
 }
 
 /** Resolves with the URL. Rejects with PORT_IN_USE or BAD_INPUT. */
-export function listenAt(server: Server, { what, host, port }: Place): Promise<string> {
+export function listenAt(server: Server, { what, host, port }: ListenAddress): Promise<string> {
   return new Promise((resolve, reject) => {
     server.on('error', (cause: NodeJS.ErrnoException) => {
       const where = `cannot serve ${what} on ${host}:${port}`

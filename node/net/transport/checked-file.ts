@@ -2,7 +2,7 @@
 
 import { rm } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
-import { type Reader, tryRead } from '../../../checkpoint/shapes.ts'
+import { type ShapeReader, tryRead } from '../../../checkpoint/shapes.ts'
 import { codeOf, reasonOf } from '../../../checkpoint/store/errors.ts'
 import { TransportError } from './errors.ts'
 import { readPrivateFile, writePrivateFile } from './private-file.ts'
@@ -17,7 +17,7 @@ export const writeCheckedFile = (path: string, value: object): Promise<void> =>
 /** Undefined if there is no such file. Throws FILE_UNREADABLE if the file may be sound, but the system refuses it. */
 export async function readCheckedFile<Value>(
   path: string,
-  shape: Reader<Value>,
+  shape: ShapeReader<Value>,
   warn?: (text: string) => void,
 ): Promise<Value | typeof DAMAGED | undefined> {
   const bytes = await readSmallFile(path, warn)
@@ -33,7 +33,7 @@ export async function readCheckedFile<Value>(
 /** For a file that can be rebuilt: a damaged one is reported, removed, and counts as missing. */
 export async function readOrDiscard<Value>(
   path: string,
-  shape: Reader<Value>,
+  shape: ShapeReader<Value>,
   warn: (text: string) => void,
 ): Promise<Value | undefined> {
   const value = await readCheckedFile(path, shape, warn)

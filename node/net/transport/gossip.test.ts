@@ -4,13 +4,13 @@ import type { Connection } from '@libp2p/interface'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { parseAddress } from './addresses.ts'
 import { Gossip } from './gossip.ts'
-import { createIdentity, type Identity } from './identity.ts'
+import { createIdentity, type PeerPrivateKey } from './identity.ts'
 import { startLibp2p } from './libp2p-node.ts'
 import { GOSSIP_PATIENT_TICKS } from './limits.ts'
-import { Gate } from './links/gate.ts'
+import { SocketGate } from './links/gate.ts'
 import { trust } from './links/strangers.ts'
 
-async function start(identity?: Identity) {
+async function start(identity?: PeerPrivateKey) {
   const heard = new Set<string>()
   const gossip = new Gossip({
     receive: (_from, bytes) => heard.add(Buffer.from(bytes).toString()),
@@ -20,7 +20,7 @@ async function start(identity?: Identity) {
     identity: identity ?? (await createIdentity()),
     listen: [parseAddress('127.0.0.1:0')],
     gossip,
-    gate: new Gate({ isAllowed: () => true, warn: () => {} }),
+    gate: new SocketGate({ isAllowed: () => true, warn: () => {} }),
   })
   gossip.start()
   node.addEventListener('connection:open', ({ detail }) => {

@@ -9,8 +9,8 @@ import {
   Handshake,
   type HandshakeMessage,
   type HandshakeSide,
+  type HandshakeVerdict,
   PROTOCOL_VERSION,
-  type Verdict,
 } from './handshake.ts'
 import { trustIn } from './test-support/peers.ts'
 
@@ -70,7 +70,7 @@ const meet = async (
   dialler: HandshakeSide,
   listener: HandshakeSide,
   tamper?: (message: HandshakeMessage) => HandshakeMessage | undefined,
-): Promise<[Verdict, Verdict]> => {
+): Promise<[HandshakeVerdict, HandshakeVerdict]> => {
   const [there, back] = [wire(tamper), wire()]
   const [a, b] = [new Handshake(dialler), new Handshake(listener)]
   await Promise.all([

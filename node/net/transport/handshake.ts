@@ -103,7 +103,7 @@ export interface HandshakeSide {
   decide(remote: Introduction): Promise<boolean>
 }
 
-export type Verdict =
+export type HandshakeVerdict =
   | { readonly kind: 'open'; readonly remote: Introduction }
   | { readonly kind: 'duplicate' }
   /** `by`: the side that refused. */
@@ -115,9 +115,9 @@ type Incoming = AsyncIterable<HandshakeMessage | undefined>
 
 /** Ends a script with a verdict, after a last message to the other side. */
 class Stop extends Error {
-  readonly verdict: Verdict
+  readonly verdict: HandshakeVerdict
   readonly reply: RejectCode | undefined
-  constructor(verdict: Verdict, reply?: RejectCode) {
+  constructor(verdict: HandshakeVerdict, reply?: RejectCode) {
     super(verdict.kind)
     this.verdict = verdict
     this.reply = reply
@@ -126,7 +126,7 @@ class Stop extends Error {
 
 const refuse = (code: RefusalCode): Stop => new Stop({ kind: 'refused', code, by: 'us' }, code)
 
-const NO_HEAD: Verdict = {
+const NO_HEAD: HandshakeVerdict = {
   kind: 'failed',
   detail: 'a new peer cannot be checked without a head ("mesh status" on a member says why there is none)',
 }
@@ -134,13 +134,13 @@ const NO_HEAD: Verdict = {
 /** One run of the handshake. `verdict` is set when the script has ended. */
 export class Handshake {
   readonly #side: HandshakeSide
-  #verdict: Verdict = { kind: 'failed', detail: 'the peer closed the stream during the handshake' }
+  #verdict: HandshakeVerdict = { kind: 'failed', detail: 'the peer closed the stream during the handshake' }
 
   constructor(side: HandshakeSide) {
     this.#side = side
   }
 
-  get verdict(): Verdict {
+  get verdict(): HandshakeVerdict {
     return this.#verdict
   }
 
@@ -237,7 +237,7 @@ const reader = (incoming: Incoming): Next => {
   }
 }
 
-const rejected = (code: RejectCode): Verdict => {
+const rejected = (code: RejectCode): HandshakeVerdict => {
   if (code === 'DUPLICATE') return { kind: 'duplicate' }
   if (code === 'NO_HEAD') return NO_HEAD
   if (code === 'MALFORMED') return { kind: 'failed', detail: 'the peer could not read our handshake' }

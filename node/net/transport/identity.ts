@@ -7,17 +7,17 @@ import { readSmallFile } from './checked-file.ts'
 import { TransportError } from './errors.ts'
 import { writePrivateFile } from './private-file.ts'
 
-export type Identity = PrivateKey
+export type PeerPrivateKey = PrivateKey
 
-export const createIdentity = async (): Promise<Identity> => await generateKeyPair('Ed25519')
+export const createIdentity = async (): Promise<PeerPrivateKey> => await generateKeyPair('Ed25519')
 
 /** The peer ID of an identity, in canonical form. */
-export const peerIdOf = (identity: Identity): PeerId => peerId(identity.publicKey.toString())
+export const peerIdOf = (identity: PeerPrivateKey): PeerId => peerId(identity.publicKey.toString())
 
-export const encodeIdentity = (identity: Identity): Uint8Array => privateKeyToProtobuf(identity)
+export const encodeIdentity = (identity: PeerPrivateKey): Uint8Array => privateKeyToProtobuf(identity)
 
 /** Undefined if the bytes are damaged. They have both keys of the pair, and a flipped bit makes these not match. */
-export async function decodeIdentity(bytes: Uint8Array): Promise<Identity | undefined> {
+export async function decodeIdentity(bytes: Uint8Array): Promise<PeerPrivateKey | undefined> {
   try {
     const identity = privateKeyFromProtobuf(bytes)
     const isPair = await identity.publicKey.verify(bytes, await identity.sign(bytes))
@@ -28,7 +28,7 @@ export async function decodeIdentity(bytes: Uint8Array): Promise<Identity | unde
 }
 
 /** Reads the key file, or creates it. Throws FILE_UNREADABLE if the file is not a key. */
-export const loadIdentity = async (path: string, warn?: (text: string) => void): Promise<Identity> => {
+export const loadIdentity = async (path: string, warn?: (text: string) => void): Promise<PeerPrivateKey> => {
   const bytes = await readSmallFile(path, warn)
   const identity = await (bytes ? decodeIdentity(bytes) : createIdentity())
   if (identity === undefined) throw lostIdentity(path, 'damaged')

@@ -7,10 +7,10 @@
 export { isOfOneMachine, parseAddress } from './addresses.ts'
 export { decodeFacts, decodeMeshMessage, decodeServiceFrame } from './codec.ts'
 export { type RefusalCode, refusalText, TransportError, type TransportErrorCode } from './errors.ts'
-export { createIdentity, type Identity, loadIdentity, peerIdOf } from './identity.ts'
+export { createIdentity, loadIdentity, type PeerPrivateKey, peerIdOf } from './identity.ts'
 export { decodeInvite, encodeInvite, type Invite } from './invite.ts'
 export { MAX_FRAME_BYTES, MAX_QUEUED_BYTES } from './limits.ts'
-export type { Attempt } from './links/meeting.ts'
+export type { DialOutcome } from './links/meeting.ts'
 export { DEFAULT_LISTEN, type LibP2pNetwork, type NetworkOptions, startNetwork } from './network.ts'
 export {
   createSecret,
@@ -19,4 +19,4 @@ export {
   readSecretFile,
   writeSecretFile,
 } from './secret.ts'
-export type { Standing, Trust } from './trust.ts'
+export type { PeerStanding, Trust } from './trust.ts'

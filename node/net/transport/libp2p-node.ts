@@ -13,12 +13,12 @@ import { AddressFilter } from './address-lists.ts'
 import { inWords, relayOf } from './addresses.ts'
 import { messageOf, NO_TRANSPORT, TransportError } from './errors.ts'
 import type { Gossip } from './gossip.ts'
-import type { Identity } from './identity.ts'
+import type { PeerPrivateKey } from './identity.ts'
 import { NEGOTIATION_TIMEOUT_MS } from './limits.ts'
 import type { Circuits } from './links/circuits.ts'
 import type { Dial } from './links/dialling.ts'
 import { inOnePiece } from './links/fewer-writes.ts'
-import type { Gate } from './links/gate.ts'
+import type { SocketGate } from './links/gate.ts'
 import { type Guards, guarded } from './links/guarded.ts'
 import { calmYamux } from './links/muxer.ts'
 import { cheaperNoise } from './links/noise.ts'
@@ -31,10 +31,10 @@ const MANY_CONNECTIONS = {
 }
 
 export interface NodeInit {
-  readonly identity: Identity
+  readonly identity: PeerPrivateKey
   readonly listen: readonly Multiaddr[]
   readonly gossip: Gossip
-  readonly gate: Gate
+  readonly gate: SocketGate
   /** Default: every address may be dialled. */
   readonly filter?: AddressFilter
   readonly circuits?: Circuits

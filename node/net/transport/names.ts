@@ -11,12 +11,12 @@ import type { LookupFunction } from 'node:net'
 /** A name server on the network answers within some milliseconds. */
 const SLOW_MS = 300
 
-interface Name {
+interface DnsEntry {
   asking?: Promise<readonly LookupAddress[]>
   last?: readonly LookupAddress[]
 }
 
-const names = new Map<string, Name>()
+const names = new Map<string, DnsEntry>()
 
 /** All addresses of a name. Rejects as `dns.lookup` does. */
 export async function addressesOf(host: string): Promise<readonly LookupAddress[]> {
@@ -29,7 +29,7 @@ export async function addressesOf(host: string): Promise<readonly LookupAddress[
   return Promise.race([asking.catch(() => last), slow]) // [dns-delays-nobody]
 }
 
-async function ask(host: string, name: Name): Promise<readonly LookupAddress[]> {
+async function ask(host: string, name: DnsEntry): Promise<readonly LookupAddress[]> {
   try {
     name.last = await lookup(host, { all: true })
     return name.last

@@ -36,7 +36,7 @@ import { decodeFacts, decodePlain, encodeFacts } from './codec.ts'
 import { Discovery } from './discovery.ts'
 import { NO_TRANSPORT, TransportError } from './errors.ts'
 import { Gossip } from './gossip.ts'
-import type { Identity } from './identity.ts'
+import type { PeerPrivateKey } from './identity.ts'
 import { type NodeInit, type StartedNode, startLibp2p } from './libp2p-node.ts'
 import {
   DIAL_TIMEOUT_MS,
@@ -48,12 +48,12 @@ import {
 } from './limits.ts'
 import { Circuits } from './links/circuits.ts'
 import type { StreamEnd } from './links/framed-stream.ts'
-import { Gate } from './links/gate.ts'
+import { SocketGate } from './links/gate.ts'
 import type { Link } from './links/link.ts'
 import { LinkTable } from './links/link-table.ts'
 import { LocalAddresses } from './links/local-addresses.ts'
 import { Losses } from './links/losses.ts'
-import { type Attempt, Meeting } from './links/meeting.ts'
+import { type DialOutcome, Meeting } from './links/meeting.ts'
 import { PeerPorts } from './links/peer-ports.ts'
 import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
@@ -69,7 +69,7 @@ export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
 const ANY_UNAUTHENTICATED = ''
 
 export interface NetworkOptions extends AddressLists {
-  readonly identity: Identity
+  readonly identity: PeerPrivateKey
   /** This peer's current boot. Call `reboot()` after a change. */
   boot(): BootId
   /** `host:port` or multiaddr. Default: {@link DEFAULT_LISTEN}, which is this machine only. */
@@ -117,7 +117,7 @@ export class LibP2pNetwork implements Network {
   readonly #renameService: StartedNode['renameService']
   #renaming: Promise<void> | undefined
   readonly #gossip: Gossip
-  readonly #gate: Gate
+  readonly #gate: SocketGate
   readonly #filter: AddressFilter
   readonly #circuits: Circuits
   readonly #relaySearch: RelaySearch
@@ -154,7 +154,7 @@ export class LibP2pNetwork implements Network {
       isMember: (peer) => options.trust.standing(peer) === 'member',
     })
     const filter = new AddressFilter(options)
-    const gate = new Gate({
+    const gate = new SocketGate({
       isAllowed: filter.allows,
       warn: (code, text) => {
         if (network !== undefined) network.#warnings.warn(code, ANY_UNAUTHENTICATED, text)
@@ -323,7 +323,7 @@ export class LibP2pNetwork implements Network {
   }
 
   /** Wanted peers without a link, with the result of the last dial; undefined before the first one has ended. */
-  missing(): ReadonlyMap<PeerId, Attempt | undefined> {
+  missing(): ReadonlyMap<PeerId, DialOutcome | undefined> {
     return this.#redialer.missing()
   }
 
@@ -469,7 +469,7 @@ export class LibP2pNetwork implements Network {
     for (const connection of this.#node.getConnections()) abort(connection)
   }
 
-  async #redial(peer: PeerId, addresses: readonly string[], patience: number): Promise<Attempt> {
+  async #redial(peer: PeerId, addresses: readonly string[], patience: number): Promise<DialOutcome> {
     const all = [...addresses, ...(this.#introduced.get(peer) ?? [])]
     const attempt = await this.#meeting.dial(peer, all, patience)
     if (attempt.kind === 'linked') return attempt

@@ -14,8 +14,8 @@ import {
   object,
   oneOf,
   optional,
-  type Reader,
   record,
+  type ShapeReader,
   text,
   tuple,
   type Variants,
@@ -54,7 +54,7 @@ import type {
   JournalEnd,
   PeerEntry,
   ShardEpoch,
-  Tally,
+  ShardTally,
 } from '../../../mesh/registry/types.ts'
 import {
   actor,
@@ -147,7 +147,7 @@ const anyFact = object<Fact>({
   relayed: optional(list(object<RelayedPeer>({ peer, relay: peer }), MAX_RELAYED)),
   behind: optional(list(object<LogCopy>({ log, peer }), 1_000)),
 })
-const fact: Reader<Fact> = (value) => {
+const fact: ShapeReader<Fact> = (value) => {
   const read = anyFact(value)
   if (!read.boot.startsWith(`${read.peer}/`)) throw new WrongShape('a boot of the peer').within('boot')
   return read
@@ -231,7 +231,10 @@ export const commands: Variants<Command, 'kind'> = {
   shard: { actor: singleActor, owner: nullable(boot) },
   occupy: { ...shardEpoch, by: oneOf('actor', 'tombstone', 'nothing'), forgotten },
   counted: {
-    shards: list(object<Item<'counted'>>({ shard: actor, tally: tuple<Tally>(count, count, count) }), MANY),
+    shards: list(
+      object<Item<'counted'>>({ shard: actor, tally: tuple<ShardTally>(count, count, count) }),
+      MANY,
+    ),
   },
   audit: {
     calls: list(
@@ -356,7 +359,7 @@ const notDone = object<CommandResult & { ok: false }>({
   ),
   detail: longText,
 })
-const result: Reader<CommandResult> = (value) =>
+const result: ShapeReader<CommandResult> = (value) =>
   (value as { readonly ok?: unknown } | null | undefined)?.ok === true ? done(value) : notDone(value)
 
 const relayed: Variants<RelayedMessage, 'kind'> = {
@@ -453,10 +456,10 @@ export const meshMessage = variants<MeshMessage, 'kind'>('kind', messages)
 
 export const MAX_SERVICE_NAME = 64
 const content = { service: text(MAX_SERVICE_NAME, 1), body: anything, stamp: optional(stamp) }
-export const serviceFrame: Reader<ServiceFrame> = object<Omit<ServiceFrame, 'to' | 'from'>>(content)
+export const serviceFrame: ShapeReader<ServiceFrame> = object<Omit<ServiceFrame, 'to' | 'from'>>(content)
 const passedOn = object<ServiceFrame>({ ...content, to: optional(peer), from: optional(boot) })
 /** A relayed frame names its receiver or its sender, never both. */
-export const relayedFrame: Reader<ServiceFrame> = (value) => {
+export const relayedFrame: ShapeReader<ServiceFrame> = (value) => {
   const frame = passedOn(value)
   if ((frame.to === undefined) === (frame.from === undefined))
     throw new WrongShape('a frame with either a receiver or a sender')

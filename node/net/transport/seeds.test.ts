@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { type PeerId, peerId } from '../../../mesh/ids.ts'
 import { parseAddress } from './addresses.ts'
 import { TransportError, type TransportErrorCode } from './errors.ts'
-import type { Attempt } from './links/meeting.ts'
+import type { DialOutcome } from './links/meeting.ts'
 import { Seeds, type SeedsInit } from './seeds.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }))
@@ -13,7 +13,7 @@ afterEach(() => {
 
 const running: Seeds[] = []
 const peer = peerId('12D3KooWA')
-const failed = (code: TransportErrorCode): Attempt => ({
+const failed = (code: TransportErrorCode): DialOutcome => ({
   kind: 'failed',
   error: new TransportError(code, `told ${code}`),
   late: false,
@@ -22,7 +22,7 @@ const failed = (code: TransportErrorCode): Attempt => ({
 /** `answer` is called for each dial. If it returns undefined, the dial hangs. */
 function seek(
   addresses: readonly string[],
-  answer: (address: string) => Attempt | undefined,
+  answer: (address: string) => DialOutcome | undefined,
   isRedialled = () => false,
   itself: Pick<SeedsInit, 'own' | 'onListed'> = { own: () => [] },
 ) {
@@ -108,7 +108,7 @@ it.each([
   ['is not its own once another peer has answered there', true, 0],
 ])('[replicas-are-declared] an address that this peer announces %s', async (_, isTaken, times) => {
   const onListed = vi.fn()
-  const answers: Attempt[] = isTaken ? [{ kind: 'linked', peer }] : []
+  const answers: DialOutcome[] = isTaken ? [{ kind: 'linked', peer }] : []
   const own = () => [parseAddress('10.0.0.1:1')]
   const { linked } = seek(['10.0.0.1:1'], () => answers.pop() ?? failed('UNREACHABLE'), undefined, {
     own,
@@ -123,7 +123,7 @@ it.each([
 it('[replicas-are-declared] a peer goes on looking for itself when nobody is missing', async () => {
   const onListed = vi.fn()
   const own: string[] = []
-  const answer = (address: string): Attempt =>
+  const answer = (address: string): DialOutcome =>
     address.includes('10.0.0.1') ? { kind: 'linked', peer } : failed('UNREACHABLE')
   seek(['10.0.0.1:1', '10.0.0.2:1'], answer, undefined, { own: () => own.map(parseAddress), onListed })
   await vi.advanceTimersByTimeAsync(60_000)

@@ -12,15 +12,15 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { inWords, placesOf } from './addresses.ts'
 import { refusalText, TransportError } from './errors.ts'
-import { type Attempt, metItself } from './links/meeting.ts'
+import { type DialOutcome, metItself } from './links/meeting.ts'
 import { nextPatience, pauseBefore } from './links/redial.ts'
 
 /** One address, and how the last dial ended. */
-interface Place {
+interface SeedAddress {
   readonly target: Multiaddr
   isDialling: boolean
   patience: number
-  last?: Attempt
+  last?: DialOutcome
   /** Another peer has answered here. */
   isTaken?: true
 }
@@ -39,13 +39,13 @@ export interface SeedsInit {
   /** At least one peer is there, and no wanted peer is missing. */
   isWhole(): boolean
   isRedialled(target: Multiaddr): boolean
-  dial(target: Multiaddr, patience: number): Promise<Attempt>
+  dial(target: Multiaddr, patience: number): Promise<DialOutcome>
 }
 
 export class Seeds {
   readonly #init: SeedsInit
   readonly #met = Promise.withResolvers<PeerId>()
-  #places: ReadonlyMap<string, Place> = new Map()
+  #places: ReadonlyMap<string, SeedAddress> = new Map()
   /** For each seed, the addresses to which it resolves. */
   #targets: readonly (readonly Multiaddr[])[]
   #attempt = 0
@@ -114,12 +114,12 @@ export class Seeds {
   }
 
   /** Behind NAT, a peer may not reach the address that it announces. */
-  #isOwn(target: Multiaddr, last: Attempt | undefined): boolean {
+  #isOwn(target: Multiaddr, last: DialOutcome | undefined): boolean {
     return (last !== undefined && metItself(last)) || this.#init.own().map(inWords).includes(inWords(target))
   }
 
   /** A script may have inherited the address that its server announces, so one at which another peer has answered never counts. */
-  #lookForItself({ target, last, isTaken }: Place): void {
+  #lookForItself({ target, last, isTaken }: SeedAddress): void {
     if (!this.#onListed || this.#isStopped || isTaken || !this.#isOwn(target, last)) return
     this.#onListed()
     this.#onListed = undefined
@@ -137,7 +137,7 @@ export class Seeds {
     const isAsked = this.#places.size > 0
     if (isAsked && this.#init.isWhole() && !this.#onListed) return // [dial-seeds-while-missing]
     this.#targets = await Promise.all(this.#init.addresses.map(placesOf)) // [dial-all-dns-addresses]
-    const places = this.#targets.flat().map((target): [string, Place] => {
+    const places = this.#targets.flat().map((target): [string, SeedAddress] => {
       const key = target.toString()
       return [key, this.#places.get(key) ?? { target, isDialling: false, patience: 1 }]
     })
@@ -145,7 +145,7 @@ export class Seeds {
     for (const place of this.#places.values()) void this.#dial(place)
   }
 
-  async #dial(place: Place): Promise<void> {
+  async #dial(place: SeedAddress): Promise<void> {
     const { last } = place
     const isThere = last?.kind === 'linked' && this.#init.isConnected(last.peer)
     if (place.isDialling || isThere || this.#isStopped) return // [skip-linked-seeds]

@@ -12,7 +12,7 @@ import { createIdentity } from './identity.ts'
 import { startLibp2p } from './libp2p-node.ts'
 import { ADDRESS_BUDGET, MAX_HELD_BYTES, UNAUTHENTICATED_BYTES, UNAUTHENTICATED_STREAMS } from './limits.ts'
 import { FramedStream } from './links/framed-stream.ts'
-import { Gate } from './links/gate.ts'
+import { SocketGate } from './links/gate.ts'
 import { STREAM_PROTOCOL } from './links/meeting.ts'
 import { shake } from './links/shake.ts'
 import { factOf, Peers, ping, secretOf, type TestPeer, trustIn, until } from './test-support/peers.ts'
@@ -35,7 +35,7 @@ beforeEach(async () => {
     identity: await createIdentity(),
     listen: [parseAddress('127.0.0.1:0')],
     gossip,
-    gate: new Gate({ isAllowed: () => true, warn: () => {} }),
+    gate: new SocketGate({ isAllowed: () => true, warn: () => {} }),
   }))
   gossip.start()
   member = await peers.start()
@@ -197,9 +197,9 @@ describe('a stranger', () => {
 
 describe('a member', () => {
   it('is no stranger to the gate any more: [handshake-time-limit]', async () => {
-    const guard = vi.spyOn(Gate.prototype, 'guard')
+    const guard = vi.spyOn(SocketGate.prototype, 'guard')
     const dialled = await peers.start()
-    const gate = guard.mock.contexts[0] as Gate
+    const gate = guard.mock.contexts[0] as SocketGate
     guard.mockRestore()
     await member.network.connectTo(dialled.addresses)
     gate.clear()

@@ -3,7 +3,7 @@
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { RefusalCode } from './errors.ts'
 
-export type Standing = 'member' | 'stranger' | 'expelled'
+export type PeerStanding = 'member' | 'stranger' | 'expelled'
 
 /** The credentials that a peer presents, in case the other side does not know its key. secret.ts makes the parts. */
 export interface PeerCredentials {
@@ -29,7 +29,7 @@ export interface Applicant extends PeerCredentials {
 export interface Trust {
   /** The public key of the mesh's secret; empty while this peer does not know it. */
   readonly meshKey: string
-  standing(peer: PeerId): Standing
+  standing(peer: PeerId): PeerStanding
   credentialsFor(self: PeerId, other: PeerId): PeerCredentials
   /** Resolves with the reason against a link, if there is one. Rejects if this peer cannot tell at present. */
   refusalOf(applicant: Applicant): Promise<RefusalCode | undefined>

@@ -19,15 +19,15 @@ import type { Door } from '../../../mesh/door.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { hasSecret, isOpenInvite, memberOf } from '../../../mesh/registry/access.ts'
 import { HOSTS, isAmong, isPromotion, type Role } from '../../../mesh/registry/roles.ts'
-import type { Access, Command, RegistryState, RejectReason } from '../../../mesh/registry/types.ts'
+import type { Command, MeshAccess, RegistryState, RejectReason } from '../../../mesh/registry/types.ts'
 import { WrongSecretError } from '../../api/errors.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { until } from '../../ports/real-world.ts'
 import { type RefusalCode, refusalText } from '../transport/errors.ts'
-import { type Identity, peerIdOf } from '../transport/identity.ts'
+import { type PeerPrivateKey, peerIdOf } from '../transport/identity.ts'
 import type { LibP2pNetwork } from '../transport/network.ts'
 import { isProof, isSigned, markOf, SECRET_BYTES, SigningKey } from '../transport/secret.ts'
-import type { Applicant, PeerCredentials, Standing, Trust } from '../transport/trust.ts'
+import type { Applicant, PeerCredentials, PeerStanding, Trust } from '../transport/trust.ts'
 import type { Credentials } from './credentials.ts'
 
 const LOOK_EVERY_MS = 500
@@ -49,14 +49,14 @@ export class Authorizer implements Trust, Door {
   readonly #ownKey: SigningKey
   #running: { readonly driver: MeshDriver; readonly network: LibP2pNetwork } | undefined
   #looking: NodeJS.Timeout | undefined
-  #followed: Access | undefined
+  #followed: MeshAccess | undefined
   readonly #guests = new Map<PeerId, Applicant & { readonly role: Role }>()
   /** Peers about which the head is being asked. */
   readonly #asking = new Set<PeerId>()
   /** Hosts that have called this peer expelled. */
   readonly #witnesses = new Set<PeerId>()
 
-  constructor(credentials: Credentials, identity: Identity) {
+  constructor(credentials: Credentials, identity: PeerPrivateKey) {
     this.credentials = credentials
     this.#self = peerIdOf(identity)
     this.#ownKey = new SigningKey(identity.raw.subarray(0, SECRET_BYTES))
@@ -82,7 +82,7 @@ export class Authorizer implements Trust, Door {
     return this.credentials.meshKey
   }
 
-  standing(peer: PeerId): Standing {
+  standing(peer: PeerId): PeerStanding {
     if (this.credentials.roles.has(peer)) return 'member'
     return this.credentials.isExpelled(peer) ? 'expelled' : 'stranger'
   }

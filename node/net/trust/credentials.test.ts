@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { type PeerId, peerId } from '../../../mesh/ids.ts'
 import { NO_ACCESS } from '../../../mesh/registry/state.ts'
-import type { Access } from '../../../mesh/registry/types.ts'
+import type { MeshAccess } from '../../../mesh/registry/types.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { createIdentity, peerIdOf } from '../transport/identity.ts'
 import type { LibP2pNetwork } from '../transport/network.ts'
@@ -12,7 +12,7 @@ import { Authorizer } from './authorizer.ts'
 import { Credentials } from './credentials.ts'
 
 const gone = peerId('gone')
-const table = (version: number, peers: readonly PeerId[], more: Partial<Access> = {}): Access => ({
+const table = (version: number, peers: readonly PeerId[], more: Partial<MeshAccess> = {}): MeshAccess => ({
   ...NO_ACCESS,
   version,
   members: peers.map((peer) => ({ peer, name: '', role: 'host' })),
@@ -52,7 +52,7 @@ test('[revocations-are-kept] older states of the registry bring back neither a p
 test('[member-list-never-goes-back]: a peer that reads the registry from its beginning never takes a former member for one', async () => {
   const identity = await createIdentity()
   const self = peerIdOf(identity)
-  let read: (state: { access: Access }) => void = () => expect.unreachable()
+  let read: (state: { access: MeshAccess }) => void = () => expect.unreachable()
   const onRegistry = (listener: typeof read) => {
     read = listener
   }

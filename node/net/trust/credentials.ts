@@ -8,7 +8,7 @@
 import { count, list, object, optional, text } from '../../../checkpoint/shapes.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { Role } from '../../../mesh/registry/roles.ts'
-import type { Access, MemberEntry } from '../../../mesh/registry/types.ts'
+import type { MemberEntry, MeshAccess } from '../../../mesh/registry/types.ts'
 import { DataDirectoryError } from '../../api/errors.ts'
 import { role } from '../../driver/registry-shapes.ts'
 import { DAMAGED, readOrDiscard, writeCheckedFile } from '../transport/checked-file.ts'
@@ -29,25 +29,25 @@ export interface CredentialsFiles {
   readonly access: string
 }
 
-type Member = Pick<MemberEntry, 'peer' | 'role'>
+type MemberRole = Pick<MemberEntry, 'peer' | 'role'>
 
 /** The content of the file `access`. */
-interface Stored extends Pick<Access, 'version' | 'secrets'> {
-  readonly members: readonly Member[]
+interface AccessFile extends Pick<MeshAccess, 'version' | 'secrets'> {
+  readonly members: readonly MemberRole[]
   readonly expelled: readonly PeerId[]
   /** The second copy of the file `secret`. */
   readonly secret?: string
 }
 
-export const storedAccess = object<Stored>({
+export const storedAccess = object<AccessFile>({
   version: count,
-  members: list(object<Member>({ peer: text(), role })),
+  members: list(object<MemberRole>({ peer: text(), role })),
   expelled: list(text()),
   secrets: list(text()),
   secret: optional(text()),
 })
 
-const NOBODY: Stored = { version: 0, members: [], expelled: [], secrets: [] }
+const NOBODY: AccessFile = { version: 0, members: [], expelled: [], secrets: [] }
 
 export class Credentials {
   readonly #files: CredentialsFiles
@@ -68,7 +68,7 @@ export class Credentials {
     neighbours: readonly PeerId[],
     warn: (text: string) => void,
   ): Promise<Credentials> {
-    const members = neighbours.map((peer): Member => ({ peer, role: 'host' }))
+    const members = neighbours.map((peer): MemberRole => ({ peer, role: 'host' }))
     const access = (await readOrDiscard(files.access, storedAccess, warn)) ?? { ...NOBODY, members }
     const inFile = await readSecretFile(files.secret, warn)
     const copy = copyToUse(inFile, access)
@@ -86,7 +86,7 @@ export class Credentials {
   private constructor(
     files: CredentialsFiles,
     secret: Uint8Array | undefined,
-    access: Stored,
+    access: AccessFile,
     warn: (text: string) => void,
   ) {
     this.#files = files
@@ -157,7 +157,7 @@ export class Credentials {
     return secret.publicKey
   }
 
-  follow(access: Access): void {
+  follow(access: MeshAccess): void {
     const expelled = new Set([...this.#list.expelled, ...access.expelled.map(({ peer }) => peer)]) // [revocations-are-kept]
     const { secrets } = this.isEarlier(access.secrets[0]!) ? this.#list : access // [revocations-are-kept]
     const members = access.members.flatMap((each) =>
@@ -182,7 +182,7 @@ export class Credentials {
     return this.#writing
   }
 
-  #use({ secret: _, ...access }: Stored): void {
+  #use({ secret: _, ...access }: AccessFile): void {
     this.#list = access
     this.#roles = new Map(access.members.map((each) => [each.peer, each.role]))
   }
@@ -197,7 +197,7 @@ export class Credentials {
   async #write(): Promise<void> {
     const secret = this.#secret?.secret
     const text = secret && formatSecret(secret)
-    const stored: Stored = { ...this.#list, ...(text && { secret: text }) }
+    const stored: AccessFile = { ...this.#list, ...(text && { secret: text }) }
     const access = JSON.stringify(stored)
     if (secret && text !== this.#written.secret) await writeSecretFile(this.#files.secret, secret)
     if (access !== this.#written.access) await writeCheckedFile(this.#files.access, stored)
@@ -211,7 +211,7 @@ export class Credentials {
  */
 export function copyToUse(
   inFile: Uint8Array | typeof DAMAGED | undefined,
-  { secret }: Pick<Stored, 'secret'>,
+  { secret }: Pick<AccessFile, 'secret'>,
 ): Uint8Array | undefined {
   const copy = secret === undefined ? undefined : parseSecret(secret)
   if (copy === undefined || inFile === undefined || inFile === DAMAGED) return copy

@@ -13,7 +13,7 @@ import { loadIdentity } from '../transport/identity.ts'
 import { decodeInvite } from '../transport/invite.ts'
 import { startLibp2p } from '../transport/libp2p-node.ts'
 import { CONNECTION_GRACE_MS } from '../transport/limits.ts'
-import { Gate } from '../transport/links/gate.ts'
+import { SocketGate } from '../transport/links/gate.ts'
 import { createSecret, markOf, parseSecret, SigningKey } from '../transport/secret.ts'
 import { Peers, type TestPeer, trustIn } from '../transport/test-support/peers.ts'
 import type { Trust } from '../transport/trust.ts'
@@ -330,7 +330,7 @@ describe('an expulsion', () => {
       identity: await loadIdentity(join(x.dataDir, 'identity.key')),
       listen: [],
       gossip: new Gossip({ receive() {}, debug() {} }),
-      gate: new Gate({ isAllowed: () => true, warn() {} }),
+      gate: new SocketGate({ isAllowed: () => true, warn() {} }),
     })
     const kept = await connect(multiaddr(addressesOf(a)[0]!), {
       signal: AbortSignal.timeout(20_000),

@@ -3,7 +3,7 @@
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
-import type { AnswerOf, RequestOf, Route } from './routes.ts'
+import type { AnswerOf, ControlRoute, RequestOf } from './routes.ts'
 import { ControlSocket } from './socket.ts'
 import { errorFromWire, type WatchLine } from './wire.ts'
 
@@ -19,7 +19,7 @@ const GIVE_UP_MS = 90_000
 const COPY_MS = 6 * 3600_000
 
 /** A command waits `ANSWER_MS` for a GET, and for a POST as long as for a call. These are the exceptions. */
-const WAIT_MS: Partial<Record<Route, number>> = {
+const WAIT_MS: Partial<Record<ControlRoute, number>> = {
   'POST /v1/trials': ANSWER_MS,
   'POST /v1/restore-progress': ANSWER_MS,
   'POST /v1/import': 2 * afterCall(), // a look-up, and then an admin call
@@ -50,7 +50,7 @@ export class ControlClient {
   }
 
   /** Sends a request of routes.ts. The body may be left out if no field is required. */
-  send<R extends Route>(
+  send<R extends ControlRoute>(
     route: R,
     ...[body]: Record<never, never> extends RequestOf<R> ? [RequestOf<R>?] : [RequestOf<R>]
   ): Promise<AnswerOf<R>> {
@@ -78,7 +78,7 @@ export class ControlClient {
    * Follows a stream, without a time limit. The node waits for a slow `onChange`. Resolves after the last line, or when the
    * signal is aborted. Rejects with the error that ended the stream, or `NO_ANSWER` if the node is gone.
    */
-  follow<R extends Route>(
+  follow<R extends ControlRoute>(
     route: R,
     body: RequestOf<R>,
     onChange: (change: AnswerOf<R> extends WatchLine<infer Change> ? Change : never) => unknown,

@@ -20,7 +20,7 @@ import { createConnection, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { number, object, optional, text } from '../../../checkpoint/shapes.ts'
-import { isServerOf, type Pipe, pipeShape, usesPipes } from './pipe.ts'
+import { isServerOf, type NamedPipe, pipeShape, usesPipes } from './pipe.ts'
 
 /** The system's buffer has 104 bytes on macOS and 108 on Linux, including a final zero. */
 const MAX_SOCKET_PATH_BYTES = 103
@@ -28,7 +28,7 @@ const MAX_SOCKET_PATH_BYTES = 103
 /** The content of `control.info`. */
 export interface ControlLocation {
   readonly pid: number
-  readonly pipe?: Pipe
+  readonly pipe?: NamedPipe
 }
 
 const content = object<ControlLocation & { readonly directory: string }>({

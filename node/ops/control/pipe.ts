@@ -12,22 +12,22 @@ import { object, text } from '../../../checkpoint/shapes.ts'
 /** A client says its password as soon as it has connected. This leaves room for one whose event loop is busy. */
 const PASSWORD_WAIT_MS = 30_000
 
-export interface Pipe {
+export interface NamedPipe {
   readonly name: string
   readonly clientPassword: string
   readonly serverPassword: string
 }
-export const pipeShape = object<Pipe>({ name: text(), clientPassword: text(), serverPassword: text() })
+export const pipeShape = object<NamedPipe>({ name: text(), clientPassword: text(), serverPassword: text() })
 
 export const usesPipes = (): boolean => process.platform === 'win32'
 
-export function newPipe(): Pipe {
+export function newPipe(): NamedPipe {
   const random = (): string => randomBytes(16).toString('hex')
   return { name: `\\\\.\\pipe\\actor-mesh-${random()}`, clientPassword: random(), serverPassword: random() }
 }
 
 /** From now on, the server's listeners get only connections that have said the password. */
-export function demandPassword(server: Server, pipe: Pipe): void {
+export function demandPassword(server: Server, pipe: NamedPipe): void {
   const listeners = server.listeners('connection')
   server.removeAllListeners('connection').on('connection', async (socket) => {
     const deadline = setTimeout(() => socket.destroy(), PASSWORD_WAIT_MS).unref()
@@ -41,7 +41,7 @@ export function demandPassword(server: Server, pipe: Pipe): void {
 }
 
 /** The client's half. It destroys a connection to anybody else. */
-export async function isServerOf(pipe: Pipe, socket: Socket): Promise<boolean> {
+export async function isServerOf(pipe: NamedPipe, socket: Socket): Promise<boolean> {
   socket.write(pipe.clientPassword)
   if (await says(socket, pipe.serverPassword)) return true
   socket.destroy()

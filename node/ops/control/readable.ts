@@ -7,7 +7,13 @@ import { Reference } from '../../../checkpoint/records/reference.ts'
 /** Deeper values are printed as `…`, because nobody reads them. */
 const MAX_DEPTH = 64
 
-type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json }
+type JsonValue =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly JsonValue[]
+  | { readonly [key: string]: JsonValue }
 
 /**
  * Conversions: bigint → its digits and `n`; Map → object if all keys are strings, else a list of pairs; Set → list;
@@ -19,7 +25,7 @@ export function toReadable(
   value: unknown,
   depth = 0,
   path: ReadonlySet<object> = new Set(),
-): Json | undefined {
+): JsonValue | undefined {
   switch (typeof value) {
     case 'string':
     case 'boolean':
@@ -35,10 +41,10 @@ export function toReadable(
   }
 }
 
-function objectToReadable(value: object, depth: number, path: ReadonlySet<object>): Json {
+function objectToReadable(value: object, depth: number, path: ReadonlySet<object>): JsonValue {
   if (depth >= MAX_DEPTH || path.has(value)) return '…'
   const below = new Set([...path, value])
-  const inner = (item: unknown): Json => toReadable(item, depth + 1, below) ?? null
+  const inner = (item: unknown): JsonValue => toReadable(item, depth + 1, below) ?? null
   if (value instanceof Reference) return String(value)
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? 'Invalid Date' : value.toISOString()
   if (isBytes(value)) return `base64:${Buffer.from(value).toString('base64')}`
@@ -49,7 +55,7 @@ function objectToReadable(value: object, depth: number, path: ReadonlySet<object
   if (value instanceof Set || Array.isArray(value)) return [...value].map(inner)
   const entries = value instanceof Map ? [...value] : Object.entries(value)
   if (!entries.every(([key]) => typeof key === 'string')) return entries.map((pair) => pair.map(inner))
-  const out: Record<string, Json> = Object.create(null)
+  const out: Record<string, JsonValue> = Object.create(null)
   for (const [key, item] of entries) {
     const readable = toReadable(item, depth + 1, below)
     if (readable !== undefined) out[key as string] = readable

@@ -24,7 +24,7 @@ import type { RestoreProgress } from '../../api/restoring.ts'
 import { RECORD } from '../../api/watch.ts'
 import { role } from '../../driver/registry-shapes.ts'
 import type { RunningRows } from '../../modules/release-check/rows.ts'
-import { type Declared, OPERATION_NAMES, OPERATIONS, type OperationName } from '../operations.ts'
+import { type DeclaredOperations, OPERATION_NAMES, OPERATIONS, type OperationName } from '../operations.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
 import { fromLine, toLine } from './lines.ts'
@@ -44,10 +44,10 @@ type RowsIn = (
   signal: AbortSignal,
 ) => AsyncIterable<RunningRows>
 
-type Handlers = ReturnType<typeof controlRoutes>
-export type Route = keyof Handlers
-export type RequestOf<R extends Route> = SentTo<Handlers[R]>
-export type AnswerOf<R extends Route> = AnswerFrom<Handlers[R]>
+type ControlHandlers = ReturnType<typeof controlRoutes>
+export type ControlRoute = keyof ControlHandlers
+export type RequestOf<R extends ControlRoute> = SentTo<ControlHandlers[R]>
+export type AnswerOf<R extends ControlRoute> = AnswerFrom<ControlHandlers[R]>
 
 const LONGEST_WAIT_MS = 10_000
 const shortWait = where<number>(
@@ -229,7 +229,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
   ),
 })
 
-type RouteOf<Name extends OperationName> = Declared[Name] extends {
+type RouteOf<Name extends OperationName> = DeclaredOperations[Name] extends {
   readonly route: infer Its extends readonly [string, ...unknown[]]
 }
   ? Its

@@ -29,7 +29,7 @@ interface Listener {
 }
 
 /** Runs when the wait for an answer is over. If it resolves, the server is alive, and the wait begins anew. */
-type Probe = () => Promise<unknown>
+type LivenessCheck = () => Promise<unknown>
 
 export class ControlSocket {
   readonly #directory: string
@@ -42,7 +42,7 @@ export class ControlSocket {
   }
 
   /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED, NO_ANSWER or DATA_DIR_OTHER_FORMAT. */
-  send(route: string, body: unknown, waitMs: number, probe?: Probe): Promise<unknown> {
+  send(route: string, body: unknown, waitMs: number, probe?: LivenessCheck): Promise<unknown> {
     return new Promise((done, fail) => {
       this.#requestWithin(waitMs, route, body, { heard: done, ended: () => done(undefined), fail }, probe)
     })
@@ -77,7 +77,13 @@ export class ControlSocket {
     })
   }
 
-  #requestWithin(waitMs: number, route: string, body: unknown, listener: Listener, probe?: Probe): void {
+  #requestWithin(
+    waitMs: number,
+    route: string,
+    body: unknown,
+    listener: Listener,
+    probe?: LivenessCheck,
+  ): void {
     const late = new AbortController()
     const outgoing = this.#request(route, body, listener, late.signal)
     const giveUp = (error: unknown): void => {

@@ -20,7 +20,7 @@ const COST_MS = { most: 400, cheap: 40 }
 const TIMEOUT_MS = 15_000
 
 /** One text for each column, or null if the state lacks that field. `gone`: there is no such actor. */
-type Row = readonly (string | null)[] | 'gone' | 'too large'
+type StateRow = readonly (string | null)[] | 'gone' | 'too large'
 
 export interface StateTable {
   /** The fields, in the order in which they were found. */
@@ -28,7 +28,7 @@ export interface StateTable {
   /** Some state has further fields. */
   readonly hasMoreFields: boolean
   /** For the first names, at least one. A row may lack its last cells. */
-  readonly rows: readonly Row[]
+  readonly rows: readonly StateRow[]
   /** It should not be read again and again. */
   readonly isCostly: boolean
 }
@@ -40,12 +40,12 @@ export async function stateTable(
   names: readonly string[],
 ): Promise<StateTable> {
   const columns = new Set<string>()
-  const rows: Row[] = []
+  const rows: StateRow[] = []
   let [costMs, hasMoreFields] = [0, false]
   const onCost = (ms: number): void => {
     costMs += ms
   }
-  const rowOf = (state: unknown): Row => {
+  const rowOf = (state: unknown): StateRow => {
     if (state === undefined) return 'gone'
     const fields = isRecord(state) ? state : { state }
     for (const field of Object.keys(fields)) {

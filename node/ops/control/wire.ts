@@ -2,7 +2,7 @@
 // that the command line can choose its exit code and say what to do.
 
 import type { Duplex } from 'node:stream'
-import { type Fields, object, type Reader, text, where } from '../../../checkpoint/shapes.ts'
+import { object, type ShapeFields, type ShapeReader, text, where } from '../../../checkpoint/shapes.ts'
 import { toReadable } from './readable.ts'
 
 /** Limits a call's arguments and result. Larger values belong in an app, not on a command line. */
@@ -22,12 +22,12 @@ export type BodyReader<Sent, Value> = ((body: unknown) => Value) & { readonly se
 
 /** Reads these fields as one object, and drops all others. */
 export const fields = <R extends FieldReaders>(readers: R): BodyReader<BodyOf<R, undefined>, BodyOf<R>> =>
-  object(readers as unknown as Fields<BodyOf<R>>)
+  object(readers as unknown as ShapeFields<BodyOf<R>>)
 
 /** Reads the value of one field. */
 export function field<Name extends string, Value>(
   name: Name,
-  read: Reader<Value>,
+  read: ShapeReader<Value>,
 ): BodyReader<Record<Name, Value>, Value> {
   const readBody = object<Record<string, unknown>>({ [name]: read } as never)
   return (body) => readBody(body)[name] as Value

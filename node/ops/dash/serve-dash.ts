@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
-import type { Route } from '../control/routes.ts'
+import type { ControlRoute } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
 import { ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
 
@@ -56,7 +56,7 @@ const LIBRARIES: Readonly<Record<string, string>> = {
 }
 
 /** Everything that only reads [dash-allows-listed-requests]. */
-const READS: ReadonlySet<string> = new Set<Route>([
+const READS: ReadonlySet<string> = new Set<ControlRoute>([
   'GET /v1/status',
   'GET /v1/members',
   'GET /v1/groups',
@@ -74,9 +74,9 @@ const READS: ReadonlySet<string> = new Set<Route>([
   'POST /v1/workflows',
   'POST /v1/consumers',
 ])
-const ACTOR_WATCH_ROUTE: Route = 'POST /v1/watch'
+const ACTOR_WATCH_ROUTE: ControlRoute = 'POST /v1/watch'
 /** What changes something, and is logged. */
-const CHANGES: ReadonlySet<string> = new Set<Route>([
+const CHANGES: ReadonlySet<string> = new Set<ControlRoute>([
   'POST /v1/call',
   'POST /v1/restore-record',
   'POST /v1/restart',

@@ -5,10 +5,10 @@ import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_c
 import type { ArchiveStatus } from '../../api/archive.ts'
 import type { ChannelMessages } from '../../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
-import type { Standing } from '../../modules/consumers/declared-consumers.ts'
+import type { ConsumerStanding } from '../../modules/consumers/declared-consumers.ts'
 import { ByMethod } from '../observe/by-method.ts'
 import type { Attributes, Meter, Observe } from './meter.ts'
-import type { MeasuredNode, PeerState, TypeCalls } from './peer-state.ts'
+import type { MeasuredNode, PeerGauges, TypeCalls } from './peer-state.ts'
 
 const TIMES = {
   unit: 's',
@@ -22,10 +22,10 @@ interface Observed {
   readonly isCounter?: true
   readonly unit: string
   readonly description: string
-  readonly values: (state: PeerState, node: MeasuredNode) => readonly Value[]
+  readonly values: (state: PeerGauges, node: MeasuredNode) => readonly Value[]
 }
 
-const ofTypes = (state: PeerState, value: (calls: TypeCalls) => number): readonly Value[] =>
+const ofTypes = (state: PeerGauges, value: (calls: TypeCalls) => number): readonly Value[] =>
   [...state.calls].map(([type, calls]) => [value(calls), { 'actor_mesh.actor.type': type }])
 
 const ofIndexes =
@@ -34,7 +34,7 @@ const ofIndexes =
     indexes.map((index) => [Number(index[field]), { 'actor_mesh.index': index.title }])
 
 const ofConsumers =
-  (value: (standing: Standing) => number): Observed['values'] =>
+  (value: (standing: ConsumerStanding) => number): Observed['values'] =>
   ({ consumers }) =>
     Array.from(consumers, ([name, standing]) => [value(standing), { 'actor_mesh.consumer': name }])
 
@@ -341,27 +341,27 @@ const OBSERVED: readonly Observed[] = [
 /** Callers can name types and methods that do not exist. All of these count as one. */
 const UNKNOWN: ReadonlySet<string | undefined> = new Set(['UNKNOWN_METHOD', 'UNKNOWN_TYPE'])
 
-interface Called {
+interface CallLabels {
   readonly type: string
   readonly method: string
   readonly error?: string
 }
 
 /** The attributes of a call, in metrics and traces. */
-export const attributesOfCall = ({ type, method, error }: Called): Attributes => ({
+export const attributesOfCall = ({ type, method, error }: CallLabels): Attributes => ({
   'rpc.system.name': 'actor_mesh',
   'rpc.method': UNKNOWN.has(error) ? '_OTHER' : `${type}/${method}`,
   ...(error !== undefined && { 'error.type': error }),
 })
 
 /** Reports all metrics of these nodes to the meter, until the returned function is called. */
-export const report = (meter: Meter, nodes: () => Iterable<MeasuredNode>): Stop =>
+export const report = (meter: Meter, nodes: () => Iterable<MeasuredNode>): Unsubscribe =>
   makeInstruments(meter, nodes)()
 
-type Stop = () => void
+type Unsubscribe = () => void
 
 /** Returns the function that starts the reports. They can be started again after a stop. */
-export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => Stop {
+export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => Unsubscribe {
   const served = meter.createHistogram('rpc.server.call.duration', {
     ...TIMES,
     description: 'Runs of methods by calls, sends and alarms, without the wait before.',
@@ -408,13 +408,13 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
     ...TIMES,
     description: 'The wait of transactions for the lock of an actor.',
   })
-  const attributesOf = (call: Called) => ({
+  const attributesOf = (call: CallLabels) => ({
     call: attributesOfCall(call),
     type: { 'actor_mesh.actor.type': call.type },
   })
   const known = new ByMethod((type, method) => attributesOf({ type, method }))
   /** The same objects for all successful calls of a method, so that a meter recognises them at once. */
-  const attributes = (call: Called) =>
+  const attributes = (call: CallLabels) =>
     (call.error === undefined && known.at(call.type, call.method)) || attributesOf(call)
   /** Most processes have one node. */
   let lastMeasured: string | undefined

@@ -10,7 +10,7 @@ import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { isCounted } from '../../kernel/type/reserved.ts'
-import type { Verdict } from '../../modules/queries/migration/trials.ts'
+import type { UnreadyType } from '../../modules/queries/migration/trials.ts'
 import type { ReplicaStatus } from '../../modules/queries/replica/index-service.ts'
 import type { Runtime } from '../../runtime.ts'
 import { isUnfit, partsOf, stateOf } from '../observe/placed-actor.ts'
@@ -26,7 +26,7 @@ export interface TypeCalls {
   runningMs: number
 }
 
-export interface PeerState {
+export interface PeerGauges {
   readonly isHead: boolean
   readonly headChanges: number
   readonly warnings: number
@@ -60,7 +60,7 @@ export interface PeerState {
   readonly consumers: Runtime['consumers']['standings']
   readonly migrations: readonly MigrationStatus[]
   /** Of the trials of this host's classes. */
-  readonly verdicts: readonly Verdict[]
+  readonly verdicts: readonly UnreadyType[]
   /** The budget. */
   readonly memoryBytes: number
   readonly diskReserveBytes: number
@@ -74,7 +74,7 @@ export interface MeasuredNode {
   readonly peer: PeerId
   readonly name: string
   readonly readiness: Pick<Readiness, keyof Readiness>
-  readonly state: () => Promise<PeerState>
+  readonly state: () => Promise<PeerGauges>
 }
 
 export interface PeerStateParts {
@@ -91,7 +91,7 @@ export interface PeerStateParts {
   readonly headChanges: { readonly count: number }
 }
 
-export async function peerState(parts: PeerStateParts): Promise<PeerState> {
+export async function peerState(parts: PeerStateParts): Promise<PeerGauges> {
   const { driver, runtime, disk, warnings, headChanges } = parts
   const living = driver.members().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect')
   const shards = [...(driver.registry?.shards.values() ?? [])]

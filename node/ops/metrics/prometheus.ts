@@ -10,7 +10,7 @@ const OVERFLOW: Attributes = { 'otel.metric.overflow': 'true' }
 
 const UNITS: Readonly<Record<string, string>> = { s: '_seconds', By: '_bytes' }
 
-type Kind = 'histogram' | 'counter' | 'gauge'
+type MetricKind = 'histogram' | 'counter' | 'gauge'
 
 interface Series {
   readonly labels: string
@@ -20,9 +20,9 @@ interface Series {
   readonly buckets: number[]
 }
 
-class Metric {
+class PrometheusMetric {
   readonly #name: string
-  readonly #kind: Kind
+  readonly #kind: MetricKind
   readonly #description: string
   readonly #bounds: readonly number[]
   readonly #series = new Map<string, Series>()
@@ -31,7 +31,7 @@ class Metric {
   #lastAttributes: Attributes | undefined
   #last: Series | undefined
 
-  constructor(kind: Kind, name: string, { unit, description, advice }: InstrumentOptions) {
+  constructor(kind: MetricKind, name: string, { unit, description, advice }: InstrumentOptions) {
     this.#name = `${name.replace(/\W/g, '_')}${UNITS[unit] ?? ''}${kind === 'counter' ? '_total' : ''}`
     this.#kind = kind
     this.#description = description
@@ -109,13 +109,13 @@ const escaped = (value: string): string =>
   value.toWellFormed().replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
 
 export class PrometheusMeter implements Meter {
-  readonly #metrics: Metric[] = []
+  readonly #metrics: PrometheusMetric[] = []
   readonly #observes = new Set<Observe>()
 
-  createHistogram(name: string, options: InstrumentOptions): Metric {
+  createHistogram(name: string, options: InstrumentOptions): PrometheusMetric {
     return this.#add('histogram', name, options)
   }
-  createCounter(name: string, options: InstrumentOptions): Metric {
+  createCounter(name: string, options: InstrumentOptions): PrometheusMetric {
     return this.#add('counter', name, options)
   }
   createObservableGauge(name: string, options: InstrumentOptions): object {
@@ -131,8 +131,8 @@ export class PrometheusMeter implements Meter {
     this.#observes.delete(observe)
   }
 
-  #add(kind: Kind, name: string, options: InstrumentOptions): Metric {
-    const metric = new Metric(kind, name, options)
+  #add(kind: MetricKind, name: string, options: InstrumentOptions): PrometheusMetric {
+    const metric = new PrometheusMetric(kind, name, options)
     this.#metrics.push(metric)
     return metric
   }

@@ -10,10 +10,10 @@ import type { MeasuredNode } from './peer-state.ts'
 import { reportProcess } from './process.ts'
 import { PrometheusMeter } from './prometheus.ts'
 
-export type Page = readonly [status: number, text: string, contentType?: string]
+export type MetricsResponse = readonly [status: number, text: string, contentType?: string]
 
 export interface MetricsPages {
-  answer(path: string): Promise<Page>
+  answer(path: string): Promise<MetricsResponse>
   close(): void
 }
 
@@ -27,9 +27,9 @@ const METRICS = 'text/plain; version=0.0.4; charset=utf-8'
 const LISTEN_AGAIN_MS = 500
 
 const PATHS = ['/metrics', '/livez', '/readyz', '/servingz']
-const OK: Page = [200, 'ok\n']
+const OK: MetricsResponse = [200, 'ok\n']
 
-export const unavailablePage = (why: string): Page => [503, `${why}\n`]
+export const unavailablePage = (why: string): MetricsResponse => [503, `${why}\n`]
 
 /** Measuring has a cost, so without `isWanted` it begins at the first request. */
 export function pagesOf(node: MeasuredNode, isWanted: boolean): MetricsPages {
@@ -61,7 +61,7 @@ export async function serveMetrics(
   logger: Logger,
 ): Promise<() => void> {
   const place = placeOf('metrics', listen)
-  const answer = async (method: string | undefined, path: string): Promise<Page> => {
+  const answer = async (method: string | undefined, path: string): Promise<MetricsResponse> => {
     if (!PATHS.includes(path)) return [404, `there is ${PATHS.join(', ')}\n`]
     if (method !== 'GET' && method !== 'HEAD') return [405, 'only GET is possible here\n']
     if (path === '/livez') return OK

@@ -21,9 +21,9 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
 import { checkHost } from '../../driver/rights.ts'
-import type { Saved } from '../../kernel/activation/activation-log.ts'
+import type { SaveProgress } from '../../kernel/activation/activation-log.ts'
 import { type ActivityDetails, IDLE, type RunDetails } from '../../kernel/activation/activity.ts'
-import type { Lock } from '../../kernel/activation/pending-calls.ts'
+import type { TransactionLock } from '../../kernel/activation/pending-calls.ts'
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { within } from '../../ports/timing.ts'
@@ -49,7 +49,7 @@ export interface ActorViewInit {
 const key = text<ActorKey>(10_000)
 const caller = text<ActorKey | PeerId>(10_000)
 const number = amount()
-const lock = object<Lock>({ root: optional(text(20_000)), primary: optional(key) })
+const lock = object<TransactionLock>({ root: optional(text(20_000)), primary: optional(key) })
 const readLook = object<ActivityDetails>({
   waiting: number,
   waitingMs: number,
@@ -75,7 +75,7 @@ const readLook = object<ActivityDetails>({
 /** To an actor's host: what is it doing? */
 const LOOK = requestType('actor', key, readLook)
 /** Asks an actor's host to write deferred changes. No answer if the actor is not in memory. */
-const SAVE = requestType('save', key, optional(object<Saved>({ durable: number, unsaved: number })))
+const SAVE = requestType('save', key, optional(object<SaveProgress>({ durable: number, unsaved: number })))
 /** To the head: what does the recovery of that boot wait for? */
 const RECOVERY = requestType(
   'recovery',
@@ -83,7 +83,7 @@ const RECOVERY = requestType(
   optional(object<WaitingRecovery>({ waitingFor: text(10_000), lacksReplicas: flag })),
 )
 
-interface Newest {
+interface DurableStatus {
   /** The last record that its replicas have, if it is in memory. */
   readonly durable: number | undefined
   readonly notes: readonly string[]
@@ -255,7 +255,7 @@ export class ActorView {
   }
 
   /** Has the host write what it deferred, and asks what the log still lacks. Undefined if the actor has no host. */
-  async #newestAt(actor: ActorKey): Promise<Newest | undefined> {
+  async #newestAt(actor: ActorKey): Promise<DurableStatus | undefined> {
     const { driver } = this.#init
     const entry = placedActor(driver.registry, actor)
     if (entry === undefined || entry.owner === null) return undefined

@@ -7,7 +7,7 @@ import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode } from '../../index.ts'
 import { realClock } from '../../ports/real-world.ts'
 import { Background } from '../../scheduling/background.ts'
-import { Blocks } from './blocks.ts'
+import { LoopBlockWarnings } from './blocks.ts'
 
 const block = (): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1300)
 
@@ -47,7 +47,7 @@ test('the warning names what has blocked the event loop', async () => {
 })
 
 test('the same cause is told again after a minute, or if it gets much worse', () => {
-  const blocks = new Blocks(10_000)
+  const blocks = new LoopBlockWarnings(10_000)
   const isTold = (ms: number, now: number) =>
     blocks.toReport({ ms, longest: { ms, method: 'Report.make' } }, [], now) !== undefined
   expect([isTold(2000, 0), isTold(3000, 5000), isTold(4000, 10_000), isTold(2000, 70_000)]).toEqual([

@@ -1,6 +1,6 @@
 // Tells a person what has blocked this peer's event loop (blocked-loop.ts), and what to do about it.
 
-import type { Block } from '../../scheduling/blocked-loop.ts'
+import type { LoopBlock } from '../../scheduling/blocked-loop.ts'
 
 /** The same cause is reported again after this time, or if it has blocked twice as long. */
 const REPEAT_MS = 60_000
@@ -15,7 +15,7 @@ const IN_MESH =
   'Check that the machine has free memory and processor time. If it has, please report this as a bug'
 const OUTSIDE = 'code outside actors (the app, a garbage collection, or a pause of the whole process)'
 
-export class Blocks {
+export class LoopBlockWarnings {
   readonly #busyTimeoutMs: number
   readonly #told = new Map<string, { readonly at: number; readonly ms: number }>()
 
@@ -27,7 +27,7 @@ export class Blocks {
    * Undefined if the cause was reported recently. `awaiting`: the methods that have begun and not ended, as
    * `type.method`.
    */
-  toReport(block: Block, awaiting: readonly string[], now: number): string | undefined {
+  toReport(block: LoopBlock, awaiting: readonly string[], now: number): string | undefined {
     const [cause, help] = causeOf(block, awaiting)
     for (const [known, { at }] of this.#told) if (now - at >= REPEAT_MS) this.#told.delete(known)
     if (block.ms < 2 * (this.#told.get(cause)?.ms ?? 0)) return undefined
@@ -36,7 +36,7 @@ export class Blocks {
   }
 }
 
-function causeOf({ ms, longest }: Block, awaiting: readonly string[]): readonly [string, string] {
+function causeOf({ ms, longest }: LoopBlock, awaiting: readonly string[]): readonly [string, string] {
   const { method, hadAwaited, ownWork } = longest
   if (longest.ms < ms / 2 && hadAwaited !== true)
     return [

@@ -3,7 +3,7 @@
 
 import type { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreRefusal, StoreUnavailable } from '../../../checkpoint/archive/object-store.ts'
-import { type Lack, probe, probeName } from '../../../checkpoint/archive/probe.ts'
+import { type MissingAbility, probe, probeName } from '../../../checkpoint/archive/probe.ts'
 import { Timelines } from '../../../checkpoint/archive/timelines.ts'
 import type { Warning } from './lasting-warnings.ts'
 
@@ -12,7 +12,7 @@ const AWAY_MS = 5000
 /** The pause after a probe that found a lack, which a person may mend meanwhile. */
 const LACKING_MS = 60_000
 
-const CONSEQUENCES: Readonly<Record<Lack['ability'], string>> = {
+const CONSEQUENCES: Readonly<Record<MissingAbility['ability'], string>> = {
   write: 'cannot write to the archive, so it makes no backup',
   read: 'cannot read the archive, so it makes no backup',
   list: 'cannot list the archive, so it makes no backup',
@@ -27,7 +27,7 @@ export class BucketWarnings {
   readonly #peerName: string
   /** The same for each probe, so that a bucket which deletes nothing keeps only one object. */
   readonly #name = probeName(Date.now())
-  #lacks: readonly Lack[] = []
+  #lacks: readonly MissingAbility[] = []
   /** In monotonic milliseconds. */
   #dueAt = 0
 

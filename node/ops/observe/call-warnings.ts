@@ -3,7 +3,7 @@
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { Activity } from '../../kernel/activation/activity.ts'
-import type { Lock } from '../../kernel/activation/pending-calls.ts'
+import type { TransactionLock } from '../../kernel/activation/pending-calls.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 import type { Runtime } from '../../runtime.ts'
 import { lockedBy } from './explain.ts'
@@ -22,7 +22,7 @@ const SAVED_MS = 5000
 /** A fenced peer gets a new `host`, so it is looked up at each use. */
 type Actors = { readonly host: Pick<Runtime['host'], 'activity' | 'problemOf' | 'savedOf'> }
 
-interface Found extends Warning {
+interface RankedWarning extends Warning {
   /** Of several with the same key, the worst is reported. */
   readonly badness: number
 }
@@ -62,7 +62,7 @@ export class CallWarnings {
     return last.since
   }
 
-  #warningOf(actor: ActorKey, activity: Activity): Found | undefined {
+  #warningOf(actor: ActorKey, activity: Activity): RankedWarning | undefined {
     const { waiting, waitingMs, isStarting } = activity
     const held = activity.running.find(({ lock, forMs }) => lock && forMs > LONG_MS)
     if (held?.lock !== undefined) return locked(actor, held.lock, held.forMs)
@@ -76,7 +76,7 @@ export class CallWarnings {
     return waiting >= CROWD && waitingMs > CROWD_MS ? crowded(actor, waiting, waitingMs, longest) : undefined
   }
 
-  #tooLong({ actor, method, forMs, awaits }: LongRun, waiting: number): Found {
+  #tooLong({ actor, method, forMs, awaits }: LongRun, waiting: number): RankedWarning {
     const usualMs = this.#usual.usualMs(method)
     const usually = usualMs === undefined ? '' : ` (usually ${roughly(usualMs)})`
     const others = waiting === 0 ? '' : `, and ${calls(waiting)} for it`
@@ -108,7 +108,7 @@ const crowded = (
   waiting: number,
   waitingMs: number,
   longest: LongRun | undefined,
-): Found => ({
+): RankedWarning => ({
   key: `crowd ${typeOfActor(actor)}`,
   code: 'LONG_MAILBOX',
   badness: waiting,
@@ -116,7 +116,7 @@ const crowded = (
   over: `no actor of the type ${typeOfActor(actor)} has many waiting calls here`,
 })
 
-const locked = (actor: ActorKey, lock: Lock, forMs: number): Found => ({
+const locked = (actor: ActorKey, lock: TransactionLock, forMs: number): RankedWarning => ({
   key: `lock ${typeOfActor(actor)}`,
   code: 'LONG_CALL',
   badness: forMs,
@@ -124,7 +124,7 @@ const locked = (actor: ActorKey, lock: Lock, forMs: number): Found => ({
   over: `no actor of the type ${typeOfActor(actor)} is locked for long here`,
 })
 
-const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: string): Found => ({
+const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: string): RankedWarning => ({
   key: `start ${typeOfActor(actor)}`,
   code: 'NOT_READY',
   badness: waitingMs,
@@ -133,7 +133,7 @@ const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: 
   over: `no calls wait for an actor of the type ${typeOfActor(actor)} to be ready here`,
 })
 
-const unsaved = (actor: ActorKey, forMs: number): Found => ({
+const unsaved = (actor: ActorKey, forMs: number): RankedWarning => ({
   key: 'unsaved',
   code: 'NOT_SAVED',
   badness: forMs,
@@ -142,7 +142,7 @@ const unsaved = (actor: ActorKey, forMs: number): Found => ({
 })
 
 /** The worst one of a kind, and how many there are. */
-function worst(found: readonly Found[]): Warning {
+function worst(found: readonly RankedWarning[]): Warning {
   const [first, ...others] = found.toSorted((a, b) => b.badness - a.badness)
   const { badness: _badness, text, ...warning } = first!
   const more = others.length === 0 ? '' : ` (and the like with ${others.length} more actors here)`

@@ -1,11 +1,11 @@
 // Warns of the consumers at this peer that fail for longer than a restart of a database takes.
 
-import type { Standing } from '../../modules/consumers/declared-consumers.ts'
+import type { ConsumerStanding } from '../../modules/consumers/declared-consumers.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
 
 const FAILING_MS = 60_000
 
-export const consumerWarnings = (standings: ReadonlyMap<string, Standing>): readonly Warning[] =>
+export const consumerWarnings = (standings: ReadonlyMap<string, ConsumerStanding>): readonly Warning[] =>
   [...standings].flatMap(([name, { phase, lagMs, why }]) =>
     phase === 'failing' && lagMs !== null && lagMs >= FAILING_MS
       ? {

@@ -12,7 +12,7 @@ const SAMPLE_MS = 1000
 /** The speed is that over this many samples with progress. */
 const SAMPLES = 30
 
-interface Counted {
+interface PeerCopyProgress {
   readonly peer: PeerId
   doneBytes: number
   totalBytes: number
@@ -45,7 +45,7 @@ export class CopyProgress {
     })
   }
 
-  #sample(): ReadonlyMap<StoreId, Counted> {
+  #sample(): ReadonlyMap<StoreId, PeerCopyProgress> {
     const at = this.#driver.now
     const copying = this.#count()
     this.#sampledAt = at
@@ -62,8 +62,8 @@ export class CopyProgress {
   }
 
   /** The stores of live peers that lack something. */
-  #count(): ReadonlyMap<StoreId, Counted> {
-    const stores = new Map<StoreId, Counted>()
+  #count(): ReadonlyMap<StoreId, PeerCopyProgress> {
+    const stores = new Map<StoreId, PeerCopyProgress>()
     for (const { peer, description } of live(this.#driver))
       stores.set(description.store, { peer, doneBytes: 0, totalBytes: 0, isNew: false })
     for (const { coldSegment, replicas } of this.#driver.registry?.journals.values() ?? []) {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, shardKey } from '../../../mesh/ids.ts'
 import type { CallsNow } from '../../api/inspection.ts'
 import type { ActorStatus } from '../../api/status.ts'
-import { explain, type Known, type SeenActor } from './explain.ts'
+import { type ActorEvidence, explain, type SeenActor } from './explain.ts'
 import type { PlacedActor } from './placed-actor.ts'
 
 const ref = (name: string) => ({ peerId: name, name })
@@ -43,7 +43,7 @@ const seen = (name: string, more: Partial<SeenActor> = {}, status: Partial<Actor
   ...more,
 })
 
-const known = (chain: readonly SeenActor[], more: Partial<Known> = {}): Known => ({
+const known = (chain: readonly SeenActor[], more: Partial<ActorEvidence> = {}): ActorEvidence => ({
   chain,
   able: ['one', 'two'],
   canKeep: 3,

@@ -29,7 +29,7 @@ export interface SeenActor {
   readonly recovery: string
 }
 
-export interface Known {
+export interface ActorEvidence {
   /** The actor, then one for which it waits, and so on. The last one is a second time in the list if they wait for each other. */
   readonly chain: readonly SeenActor[]
   /** Names of the live peers that could run it, and the number of those that keep replicas. */
@@ -47,7 +47,7 @@ export interface Known {
   readonly now: number
 }
 
-type Lock = NonNullable<CallsNow['running'][number]['lock']>
+type ExplainedLock = NonNullable<CallsNow['running'][number]['lock']>
 
 /** Shorter runs and waits are usual. */
 const LONG_MS = 1000
@@ -63,7 +63,7 @@ interface Answering {
   readonly advice?: string
 }
 
-export function explain(known: Known): ActorExplained {
+export function explain(known: ActorEvidence): ActorExplained {
   const [self, ...others] = known.chain
   const { status, calls } = self!
   const first = answering(self!, known)
@@ -106,7 +106,7 @@ const no = (sentence: string, advice?: string): Answering => ({
 })
 
 /** Whether it answers now, and if not, why. */
-function answering(seen: SeenActor, { isLive }: Known): Answering {
+function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
   const { entry, status, calls, problem, silence } = seen
   const { key, notice } = entry
   const { cause = '' } = status
@@ -218,13 +218,18 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
 }
 
 /** `peer`: where a transaction of the app runs, if that is known. */
-export function lockedBy(key: string, { root, primary }: Lock, forMs: number, peer?: string): string {
+export function lockedBy(
+  key: string,
+  { root, primary }: ExplainedLock,
+  forMs: number,
+  peer?: string,
+): string {
   const holder = root ? `the transaction ${root}` : `a transaction of the app${peer ? ` on ${peer}` : ''}`
   const vote = primary ? `. It has voted, and waits for the decision of ${primary}` : ''
   return `${key} has been locked for ${roughly(forMs)} by ${holder}${vote}`
 }
 
-function deadLetters({ deadLetters: all, now }: Known): readonly string[] {
+function deadLetters({ deadLetters: all, now }: ActorEvidence): readonly string[] {
   const older = all.length - MOST_NAMED
   const newest = all
     .slice(-MOST_NAMED)
@@ -236,7 +241,7 @@ function deadLetters({ deadLetters: all, now }: Known): readonly string[] {
 }
 
 /** Errors are counted by type, so they may be those of other actors there. */
-function failures({ status }: SeenActor, { methods, now }: Known): readonly string[] {
+function failures({ status }: SeenActor, { methods, now }: ActorEvidence): readonly string[] {
   const failing = methods
     .filter((method) => errorsOf(method) > 0)
     .sort((a, b) => errorsOf(b) - errorsOf(a))
@@ -255,7 +260,7 @@ function failures({ status }: SeenActor, { methods, now }: Known): readonly stri
 }
 
 /** Where it lives, and why there. */
-function place({ entry, status }: SeenActor, { able }: Known): readonly string[] {
+function place({ entry, status }: SeenActor, { able }: ActorEvidence): readonly string[] {
   const { labels, placement = {} } = entry.options
   if (status.peer === null) return []
   const at = `${entry.key} lives on ${status.peer.name}`
@@ -271,7 +276,10 @@ function place({ entry, status }: SeenActor, { able }: Known): readonly string[]
 }
 
 /** The actor's replicas, and whether any are missing. */
-function copies({ entry, status, isUncreated }: SeenActor, { isLive, canKeep }: Known): readonly string[] {
+function copies(
+  { entry, status, isUncreated }: SeenActor,
+  { isLive, canKeep }: ActorEvidence,
+): readonly string[] {
   if (isUncreated) return ['It does not exist until a first call has succeeded.']
   const { replicas, replicasWanted, status: now } = status
   const hasState = entry.owner !== null || entry.segments.length > 0
@@ -293,7 +301,7 @@ function copies({ entry, status, isUncreated }: SeenActor, { isLive, canKeep }: 
 }
 
 /** Advises more peers, unless a replica is lost: that one has to return first. */
-const moreReplicas = ({ status }: SeenActor, { canKeep, isLive }: Known): readonly string[] =>
+const moreReplicas = ({ status }: SeenActor, { canKeep, isLive }: ActorEvidence): readonly string[] =>
   canKeep < status.replicasWanted &&
   status.replicas.every(({ peerId }) => isLive(peerId)) &&
   status.status !== 'stopped'
@@ -301,7 +309,7 @@ const moreReplicas = ({ status }: SeenActor, { canKeep, isLive }: Known): readon
     : []
 
 /** What happened to it. */
-function history({ entry, status }: SeenActor, { reports, nameOf, now }: Known): readonly string[] {
+function history({ entry, status }: SeenActor, { reports, nameOf, now }: ActorEvidence): readonly string[] {
   const blamed = entry.poisonChecks.filter(({ lost }) => lost === 1)
   const tried = blamed.map(
     ({ method }) =>

@@ -8,7 +8,7 @@ const LASTING_MS = 10_000
 /** If a link has worked for this long, its next gap is reported again. */
 const REPAIRED_MS = 60_000
 
-interface Gap {
+interface LinkGap {
   readonly link: MissingLink
   readonly since: number
   seen: number
@@ -16,7 +16,7 @@ interface Gap {
 }
 
 export class LastingGaps {
-  readonly #gaps = new Map<string, Gap>()
+  readonly #gaps = new Map<string, LinkGap>()
   readonly #restored: (link: MissingLink) => void
 
   /** `restored`: called when a link that {@link toReport} has returned is missing no more. */

@@ -23,7 +23,7 @@ const LASTING_MS = 2000
 /** After so much time without it, a warning is over. */
 const CALM_MS = 10_000
 
-interface Known {
+interface TrackedWarning {
   readonly since: number
   seen: number
   /** The warning as it was logged; undefined if it was not. */
@@ -31,7 +31,7 @@ interface Known {
 }
 
 export class LastingWarnings {
-  readonly #known = new Map<string, Known>()
+  readonly #known = new Map<string, TrackedWarning>()
 
   /** Returns what the log has to say now. To be called every second or so; `now` in monotonic milliseconds. */
   toReport(present: readonly Warning[], now: number): readonly Reported[] {

@@ -15,7 +15,7 @@ const SAMPLE_MS = 5000
 /** Ten minutes. */
 const MAX_SAMPLES = 120
 
-type Sample = Omit<Totals, 'agoMs'> & { readonly at: number }
+type TotalsSample = Omit<Totals, 'agoMs'> & { readonly at: number }
 
 interface Counts {
   readonly type: string
@@ -34,7 +34,7 @@ export class MethodTable {
     const buckets = Array.from({ length: TIME_BOUNDS_MS.length + 1 }, () => 0)
     return { type, method, calls: 0, errors: Object.create(null), sumMs: 0, maxMs: 0, buckets }
   })
-  readonly #samples: Sample[] = [this.#sumsAt(performance.now())]
+  readonly #samples: TotalsSample[] = [this.#sumsAt(performance.now())]
 
   constructor(peer: string) {
     this.#peer = peer
@@ -57,7 +57,7 @@ export class MethodTable {
     return [...this.#samples, this.#sumsAt(now)].map(({ at, ...sums }) => ({ agoMs: now - at, ...sums }))
   }
 
-  #sumsAt(at: number): Sample {
+  #sumsAt(at: number): TotalsSample {
     const sums = { at, calls: 0, errors: 0, sumMs: 0 }
     for (const { calls, errors, sumMs } of this.#methods.values) {
       sums.calls += calls

@@ -4,7 +4,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-
 import { Actor } from '../../api/actor.ts'
 import type { MeasuredPeer, PeerMetrics } from '../../api/metrics.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
-import { Metrics } from './metrics.ts'
+import { MetricsCollector } from './metrics.ts'
 
 const ends: (() => void)[] = []
 afterEach(() => {
@@ -22,12 +22,15 @@ class Gate extends Actor<{ passed: number }> {
 
 const NO_DISK = { used: { journals: 0, registry: 0, retained: 0, other: 0 }, free: 1 }
 
-async function measuredMesh(): Promise<{ mesh: RuntimeMesh; metrics: ReadonlyMap<string, Metrics> }> {
+async function measuredMesh(): Promise<{
+  mesh: RuntimeMesh
+  metrics: ReadonlyMap<string, MetricsCollector>
+}> {
   const mesh = runtimeMesh()
-  const metrics = new Map<string, Metrics>()
+  const metrics = new Map<string, MetricsCollector>()
   for (const name of ['a', 'b', 'c']) {
     const { peer, runtime } = await mesh.add(name, [Gate])
-    const own = new Metrics({
+    const own = new MetricsCollector({
       mesh: peer,
       runtime,
       refOf: (of) => ({ peerId: of, name: of }),

@@ -12,7 +12,7 @@ import { ANSWER_MS, METRICS } from './metrics-schema.ts'
 import { Vitals } from './vitals.ts'
 import type { Warnings } from './warnings.ts'
 
-export interface MetricsInit {
+export interface MetricsCollectorInit {
   readonly mesh: Pick<MeshHandle, 'background' | 'self' | 'members' | 'answer' | 'ask'>
   readonly runtime: Pick<Runtime, 'host' | 'queries'>
   readonly refOf: (peer: PeerId) => PeerRef
@@ -30,14 +30,14 @@ interface Counting {
   readonly since: number
 }
 
-export class Metrics {
-  readonly #init: MetricsInit
+export class MetricsCollector {
+  readonly #init: MetricsCollectorInit
   #methods: Counting | undefined
   #vitals: Vitals | undefined
   #askedAt = 0
   #isKept = false
 
-  constructor(init: MetricsInit) {
+  constructor(init: MetricsCollectorInit) {
     this.#init = init
     init.mesh.answer(METRICS, () => this.own())
   }

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { bootId, type PeerId, peerId, storeId } from '../../../mesh/ids.ts'
 import type { Liveness, Member } from '../../../mesh/membership/types.ts'
 import type { MissingLink } from '../../api/node.ts'
-import { type Attempt, TransportError, type TransportErrorCode } from '../../net/transport/index.ts'
+import { type DialOutcome, TransportError, type TransportErrorCode } from '../../net/transport/index.ts'
 import { LastingGaps } from './lasting-gaps.ts'
 import { inSentences } from './link-sentences.ts'
 import { missingLinks } from './missing-links.ts'
@@ -38,14 +38,14 @@ const member = (
   ...(unreached.length > 0 && { unreached }),
 })
 
-const failed = (why: string, code: TransportErrorCode = 'UNREACHABLE'): Attempt => ({
+const failed = (why: string, code: TransportErrorCode = 'UNREACHABLE'): DialOutcome => ({
   kind: 'failed',
   error: new TransportError(code, `10.0.0.5:4001: ${why}`),
   late: false,
 })
 
 /** The description that `a` gives. */
-const seen = (members: readonly Member[], dials: Readonly<Record<string, Attempt | undefined>> = {}) =>
+const seen = (members: readonly Member[], dials: Readonly<Record<string, DialOutcome | undefined>> = {}) =>
   missingLinks({
     self: a,
     members,

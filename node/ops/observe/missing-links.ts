@@ -8,13 +8,13 @@ import type { MissingLink } from '../../api/node.ts'
 import type { PeerRef } from '../../api/status.ts'
 import { isOfOneMachine } from '../../net/transport/addresses.ts'
 import { EXCLUDED, NO_TRANSPORT, refusalText } from '../../net/transport/errors.ts'
-import type { Attempt } from '../../net/transport/index.ts'
+import type { DialOutcome } from '../../net/transport/index.ts'
 
 export interface SeenPeers {
   readonly self: PeerId
   readonly members: readonly Member[]
   /** Peers that this one tries to reach, with the result of the last attempt. */
-  readonly dials: ReadonlyMap<PeerId, Attempt | undefined>
+  readonly dials: ReadonlyMap<PeerId, DialOutcome | undefined>
   /** Describes a peer that is no member. */
   refOf(peer: PeerId): PeerRef
 }

@@ -27,11 +27,11 @@ import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { SUPERSEDED } from '../../driver/quota.ts'
-import type { Verdict } from '../../modules/queries/migration/trials.ts'
+import type { UnreadyType } from '../../modules/queries/migration/trials.ts'
 import type { ReplicaStatus } from '../../modules/queries/replica/index-service.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { pollUntil, sleep } from '../../ports/timing.ts'
-import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
+import { obstaclesOf, outageOf, type StopObstacle } from './risks.ts'
 import { visitorAdvice, visitorsOf } from './visitors.ts'
 
 export const NOT_ADMITTED = 'the mesh has not admitted this peer yet. Its log says what it waits for'
@@ -43,7 +43,7 @@ const TRIAL_MS = 900
 /** Under load, the last replica always lacks the newest blocks. It has this long to get them. */
 const LAG_MS = 200
 
-interface Copies {
+interface BootReplicas {
   readonly boot: BootId
   readonly lengths: readonly (readonly [LogKey, number])[]
   /** Those that are ready, or being built. */
@@ -53,22 +53,26 @@ interface Copies {
 export const COPIES = requestType(
   'copies',
   anything,
-  object<Copies>({ boot: text(), lengths: list(tuple(text(), count)), indexes: list(tuple(text(), flag)) }),
+  object<BootReplicas>({
+    boot: text(),
+    lengths: list(tuple(text(), count)),
+    indexes: list(tuple(text(), flag)),
+  }),
 )
 
 /** The replicas of each boot that has answered. */
-type Survey = ReadonlyMap<
+type ReplicaSurvey = ReadonlyMap<
   BootId | undefined,
   { readonly lengths: ReadonlyMap<LogKey, number>; readonly indexes: ReadonlyMap<string, boolean> }
 >
 
-const passing = (text: string): Obstacle => ({ text, isPassing: true })
+const passing = (text: string): StopObstacle => ({ text, isPassing: true })
 
 export class Readiness {
   readonly #driver: MeshDriver
   readonly #clock: Clock
   readonly #isEnding: () => boolean
-  readonly #verdicts: () => readonly Verdict[]
+  readonly #verdicts: () => readonly UnreadyType[]
   readonly #checks = new SharedRun(() => this.#check()) // [readiness-is-fresh]
   #hasServed = false
 
@@ -77,7 +81,7 @@ export class Readiness {
     clock: Clock,
     isEnding: () => boolean,
     indexes: () => readonly ReplicaStatus[] = () => [],
-    verdicts: () => readonly Verdict[] = () => [],
+    verdicts: () => readonly UnreadyType[] = () => [],
   ) {
     this.#driver = driver
     this.#clock = clock
@@ -157,14 +161,14 @@ export class Readiness {
     return isAnswered ? undefined : 'no head answers. If that lasts, "mesh status" says what to do'
   }
 
-  async #check(): Promise<readonly Obstacle[]> {
+  async #check(): Promise<readonly StopObstacle[]> {
     const found = this.whyAbsent === undefined ? await this.#obstacles() : []
     if (this.whyAbsent !== undefined) return [passing(this.whyAbsent)]
     this.#hasServed ||= !found.some(({ isPassing }) => isPassing)
     return found
   }
 
-  async #obstacles(): Promise<readonly Obstacle[]> {
+  async #obstacles(): Promise<readonly StopObstacle[]> {
     const deadline = this.#clock.now() + CHECK_MS
     const noHead = await this.#whyNoHead() // [readiness-is-fresh]
     if (noHead !== undefined) return [passing(noHead)]
@@ -183,7 +187,7 @@ export class Readiness {
     )
   }
 
-  async #survey(deadline: number): Promise<Survey> {
+  async #survey(deadline: number): Promise<ReplicaSurvey> {
     const leftMs = Math.max(0, deadline - this.#clock.now())
     const lost = new Set(
       this.#driver.members().flatMap(({ boot, liveness }) => (isLost(liveness) ? boot : [])),
@@ -198,7 +202,7 @@ export class Readiness {
   }
 
   /** [last-index-replica-stays] */
-  #lastIndexReplicas(survey: Survey): readonly Obstacle[] {
+  #lastIndexReplicas(survey: ReplicaSurvey): readonly StopObstacle[] {
     const all = this.#working().flatMap(({ boot, name }) =>
       Array.from(survey.get(boot)?.indexes ?? [], ([title, isReady]) => ({ boot, name, title, isReady })),
     )
@@ -211,7 +215,7 @@ export class Readiness {
   }
 
   /** `first` shows what was acknowledged, and `last` which replicas have it. */
-  #judge(first: Survey, last: Survey): readonly Obstacle[] {
+  #judge(first: ReplicaSurvey, last: ReplicaSurvey): readonly StopObstacle[] {
     const { peers, journals } = this.#driver.registry!
     const members = new Map(this.#driver.members().map((member) => [member.boot, member]))
     const ofPeers = this.#working().flatMap(({ boot, name, leaving }) => {
@@ -226,7 +230,7 @@ export class Readiness {
       const isFull = boot === this.#driver.boot && hasFullDisk(member) && member.description.canKeep
       return isFull ? { text: `the disk of ${name} is full`, isPassing: false } : []
     })
-    const lengthAt = (survey: Survey, peer: PeerId, log: LogKey): number =>
+    const lengthAt = (survey: ReplicaSurvey, peer: PeerId, log: LogKey): number =>
       survey.get(peers.get(peer)?.boot)?.lengths.get(log) ?? -1
     const ofCopies = obstaclesOf(this.#driver, (peer, { key, replicas }) => {
       const journal = journals.get(key)

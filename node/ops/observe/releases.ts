@@ -13,10 +13,12 @@ export function releaseOf(given: string | undefined): string | undefined {
   return given || undefined
 }
 
-type Peer = Pick<Fact, 'startedAt'> & { readonly description: Pick<Fact['description'], 'release' | 'types'> }
+type PeerRelease = Pick<Fact, 'startedAt'> & {
+  readonly description: Pick<Fact['description'], 'release' | 'types'>
+}
 
 /** Such as `1 of 3 on v2, 2 on v1`, with the release that came last first. Undefined if the peers agree. */
-export function rollOutOf(live: readonly Peer[]): string | undefined {
+export function rollOutOf(live: readonly PeerRelease[]): string | undefined {
   const peers = live.flatMap(({ startedAt, description: { release, types } }) =>
     release === undefined
       ? []
@@ -32,7 +34,8 @@ export function rollOutOf(live: readonly Peer[]): string | undefined {
     .join(', ')
 }
 
-type Running = { readonly release: string; readonly types: readonly string[] }
+type RunningRelease = { readonly release: string; readonly types: readonly string[] }
 
 /** Peers with other classes may be another app of the mesh. */
-const areComparable = (a: Running, b: Running): boolean => a.types.some((type) => b.types.includes(type))
+const areComparable = (a: RunningRelease, b: RunningRelease): boolean =>
+  a.types.some((type) => b.types.includes(type))

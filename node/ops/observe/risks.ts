@@ -35,7 +35,7 @@ const MOST_NAMED = 5
 const REGISTRY = 'the registry'
 const BEING_COPIED = 'actors that are being copied'
 
-interface Seen {
+interface RiskInputs {
   readonly registry: RegistryState
   readonly here: ReadonlyMap<PeerId, Member>
   readonly reach: Reach
@@ -47,14 +47,14 @@ interface Seen {
 type Lacks = (peer: PeerId, log: Pick<Log, 'key' | 'replicas'>) => boolean
 
 /** A reason not to end another peer. */
-export interface Obstacle {
+export interface StopObstacle {
   readonly text: string
   /** The obstacle is transient: the mesh removes it by itself. */
   readonly isPassing: boolean
 }
 
 /** Findings with the same `why` become one sentence. */
-interface Finding {
+interface RiskFinding {
   /** The loss of any one of them is enough. */
   readonly peers: readonly PeerId[]
   readonly mayLoseData: boolean
@@ -98,12 +98,12 @@ function distinctJournals({
 }
 
 /** Undefined while this peer has not seen the registry. */
-function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly Log[] } | undefined {
+function look(mesh: MeshHandle): { readonly seen: RiskInputs; readonly logs: readonly Log[] } | undefined {
   const { registry, pointer } = mesh
   if (!registry || !pointer) return undefined
   const members = live(mesh)
   const here = new Map(members.map((member) => [member.peer, member]))
-  const seen: Seen = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
+  const seen: RiskInputs = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
   const logs: readonly Log[] = [
     {
       key: pointer.key,
@@ -169,7 +169,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
 }
 
 /** What makes it unsafe to stop another peer: unintended risks, and re-replication in progress. */
-export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly Obstacle[] {
+export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly StopObstacle[] {
   const found = look(mesh)!
   const seen = { ...found.seen, lacks }
   // A recovery has to seal the journals without actors, too.
@@ -223,7 +223,7 @@ export function outageOf(mesh: MeshHandle): string | undefined {
   return `${waiting} of ${all} actors wait for peers that are away. "mesh status" says what to do`
 }
 
-function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly Risk[] {
+function inSentences(findings: readonly RiskFinding[], { nameOf }: RiskInputs): readonly Risk[] {
   const risks = [...Map.groupBy(findings, ({ why }) => why)].map(([why, alike]): Risk => {
     const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
     const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
@@ -261,7 +261,7 @@ function titleOf(type: string): string {
   return type === KV_TYPE ? 'the key-value store' : "the mesh's own actors"
 }
 
-function ofLog(log: Log, seen: Seen): readonly Finding[] {
+function ofLog(log: Log, seen: RiskInputs): readonly RiskFinding[] {
   const sound = log.replicas.filter((replica) => !flawOf(replica, log, seen)).map(({ peer }) => peer)
   // Whichever of them writes or recovers the log has to reach a majority.
   const areEnough = (peers: readonly PeerId[]): boolean =>
@@ -283,7 +283,7 @@ type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
 function flawOf(
   { peer, store }: Replica,
   { key, writer, replicas, whole }: Log,
-  { registry, here, lacks }: Seen,
+  { registry, here, lacks }: RiskInputs,
 ): Flaw | undefined {
   const member = here.get(peer)
   const entry = registry.peers.get(peer)
@@ -311,8 +311,8 @@ const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
 function whyTooFew(
   log: Log,
   sound: readonly PeerId[],
-  seen: Seen,
-): Pick<Finding, 'why' | 'intended' | 'isPassing'> {
+  seen: RiskInputs,
+): Pick<RiskFinding, 'why' | 'intended' | 'isPassing'> {
   const { registry, here, nameOf } = seen
   const asked = Math.min(SAFE_REPLICAS, log.class.replicas, log.class.peers?.length ?? SAFE_REPLICAS)
   if (asked < SAFE_REPLICAS && sound.length >= asked)
@@ -369,7 +369,7 @@ function whyTooFew(
   return said('The mesh is making new copies', 'there are too few copies')
 }
 
-const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: Seen): readonly string[] =>
+const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: RiskInputs): readonly string[] =>
   peers
     .toSorted()
     .flatMap((one, at, all) =>
@@ -381,7 +381,7 @@ const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: Seen): readon
     )
 
 /** Tries to place the actors of each peer on the others. */
-function ofOwners({ registry, here }: Seen): readonly Finding[] {
+function ofOwners({ registry, here }: RiskInputs): readonly RiskFinding[] {
   const hosts = [...registry.peers.values()]
     .map(
       (peer): HostCandidate => ({
@@ -396,10 +396,10 @@ function ofOwners({ registry, here }: Seen): readonly Finding[] {
     const others = hosts.flatMap((host) =>
       host === lost ? [] : { ...host, occupancy: host.occupancy.copy() },
     )
-    return registry.shards.alikeAt(lost.boot).flatMap(({ type, options, version, count }): Finding[] => {
+    return registry.shards.alikeAt(lost.boot).flatMap(({ type, options, version, count }): RiskFinding[] => {
       const actor = { ...options, type, version }
       const suitable = others.filter((host) => suits(host, actor))
-      const found = (why: string): Finding[] => [
+      const found = (why: string): RiskFinding[] => [
         { peers: [lost.peer], mayLoseData: false, what: [titleOf(type)], why, intended: false },
       ]
       if (suitable.length === 0)

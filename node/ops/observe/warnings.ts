@@ -2,8 +2,8 @@
 
 import type { Runtime } from '../../runtime.ts'
 import type { Background } from '../../scheduling/background.ts'
-import type { Block } from '../../scheduling/blocked-loop.ts'
-import { Blocks } from './blocks.ts'
+import type { LoopBlock } from '../../scheduling/blocked-loop.ts'
+import { LoopBlockWarnings } from './blocks.ts'
 import { CallWarnings, runsOf } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'
 import { inFull, LastingWarnings, type Warning } from './lasting-warnings.ts'
@@ -27,7 +27,7 @@ const NOTICED_SHARE = 0.5
 export class Warnings {
   readonly #init: WarningsInit
   readonly #calls: CallWarnings
-  readonly #blocks: Blocks
+  readonly #blocks: LoopBlockWarnings
   readonly #disk = new DiskTrend()
   readonly #lasting = new LastingWarnings()
   #diskAt = Number.NEGATIVE_INFINITY
@@ -36,7 +36,7 @@ export class Warnings {
   constructor(init: WarningsInit) {
     this.#init = init
     this.#calls = new CallWarnings(init.runtime)
-    this.#blocks = new Blocks(init.busyTimeoutMs)
+    this.#blocks = new LoopBlockWarnings(init.busyTimeoutMs)
   }
 
   /** The current warnings without their causes, which must not leave this peer. */
@@ -53,7 +53,7 @@ export class Warnings {
   }
 
   /** The event loop has just been blocked. */
-  blocked(block: Block, now: number): void {
+  blocked(block: LoopBlock, now: number): void {
     const awaiting = [...this.#init.runtime.host.activity()].flatMap(runsOf).map(({ method }) => method)
     const text = this.#blocks.toReport(block, awaiting, now)
     if (text !== undefined) this.#init.warn('BLOCKED', text)

@@ -23,7 +23,7 @@ import { Counter } from '../../kernel/test-support/types.ts'
 import { sleep } from '../../ports/timing.ts'
 import { served } from '../../web/http/test-support/served.ts'
 import { offerMetrics } from '../metrics/offer.ts'
-import type { PeerState } from '../metrics/peer-state.ts'
+import type { PeerGauges } from '../metrics/peer-state.ts'
 import { instrument } from './index.ts'
 
 const spans = new InMemorySpanExporter()
@@ -195,7 +195,7 @@ test('a watch has a span until its first value, with the run that it causes', as
 test("an app's SDK reads the metrics of its nodes, until they are not wanted any more", async () => {
   const mesh = await peers('a')
   const { peer, runtime } = mesh.node('a')
-  const state = async (): Promise<PeerState> => ({
+  const state = async (): Promise<PeerGauges> => ({
     isHead: true,
     background: {
       spentMs: {

@@ -6,9 +6,9 @@ import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { DiskWatch } from '../../driver/disk-watch.ts'
 import { readOrDiscard, writeCheckedFile } from '../../net/transport/checked-file.ts'
 import { isStoreGone, openOwnStore, storeIsGone, tidyAfterRestore } from './own-store.ts'
-import { IDENTITY_FILE, type Past, readMembership } from './peer-file.ts'
+import { type DirectoryHistory, IDENTITY_FILE, readMembership } from './peer-file.ts'
 
-export interface DataDirectory extends Past {
+export interface DataDirectory extends DirectoryHistory {
   readonly path: string
   readonly identity: string
   readonly secret: string

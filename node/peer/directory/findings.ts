@@ -9,7 +9,7 @@ import { copyToUse, lostSecret, storedAccess } from '../../net/trust/credentials
 import { isStoreGone, storeIsGone } from './own-store.ts'
 import { IDENTITY_FILE, PEER_FILE, readMembership } from './peer-file.ts'
 
-export interface Finding {
+export interface DirectoryFinding {
   /** The next start repairs it. */
   readonly heals: boolean
   readonly text: string
@@ -18,8 +18,8 @@ export interface Finding {
 const CHECKED_FILES = [PEER_FILE, 'access.info', 'listen.info']
 
 /** Throws FILE_UNREADABLE. The content of the store is checked by the peer that has it open. */
-export async function findingsIn(path: string): Promise<readonly Finding[]> {
-  const findings: Finding[] = []
+export async function findingsIn(path: string): Promise<readonly DirectoryFinding[]> {
+  const findings: DirectoryFinding[] = []
   const heals = (what: string): unknown =>
     findings.push({ heals: true, text: `${what}. The next start of the peer repairs that` })
   const stops = ({ message }: Error): unknown => findings.push({ heals: false, text: message })

@@ -17,8 +17,8 @@ import {
 import {
   decodeIdentity,
   encodeIdentity,
-  type Identity,
   loadIdentity,
+  type PeerPrivateKey,
   peerIdOf,
 } from '../../net/transport/identity.ts'
 import { writePrivateFile } from '../../net/transport/private-file.ts'
@@ -47,7 +47,7 @@ const peerRecord = object<PeerRecord>({
   neverKept: optional(flag),
 })
 
-export interface Past {
+export interface DirectoryHistory {
   readonly record: PeerRecord | undefined
   /** The peer has been in a mesh, whatever its store says. */
   readonly wasMember: boolean
@@ -59,7 +59,7 @@ export interface Past {
  * What the files outside the store say about the peer's past. A founder writes a record without a mesh before anything
  * else. So without a record, the files that only a member has are proof enough.
  */
-export async function readMembership(path: string, warn: (text: string) => void): Promise<Past> {
+export async function readMembership(path: string, warn: (text: string) => void): Promise<DirectoryHistory> {
   const has = (name: string): boolean => existsSync(join(path, name))
   const read = await readCheckedFile(join(path, PEER_FILE), peerRecord, warn)
   if (read === DAMAGED) warn(`${join(path, PEER_FILE)} is damaged, and will be made anew. Check the disk`)
@@ -90,7 +90,7 @@ export async function identityIn(
   directory: string,
   record: PeerRecord | undefined,
   warn: (text: string) => void,
-): Promise<Identity> {
+): Promise<PeerPrivateKey> {
   const path = join(directory, IDENTITY_FILE)
   if (record?.mesh === undefined) return loadIdentity(path, warn)
   const own = Buffer.from(record.identity, 'base64')
@@ -117,7 +117,7 @@ export class PeerFile {
 
   constructor(
     directory: string,
-    identity: Identity,
+    identity: PeerPrivateKey,
     stored: PeerRecord | undefined,
     neverKept = () => false,
   ) {

@@ -6,7 +6,7 @@
 import { BEAT_MS, decodeGatewayMessage, type GatewayMessage, type Problem } from '../http/protocol.ts'
 import type { Connect, Connection } from './connection.ts'
 import { ClientError } from './error.ts'
-import { pauseMs, type Timer } from './pauses.ts'
+import { pauseMs, type TimeoutHandle } from './pauses.ts'
 
 const LONGEST_PAUSE_MS = 5000
 /** A gateway that is silent for so long counts as gone. */
@@ -26,32 +26,32 @@ type Token = string | undefined
 type Welcome = Extract<GatewayMessage, { kind: 'welcome' }>
 
 /** One call of the app's `token`. */
-interface Asked {
+interface TokenRequest {
   outcome?: { readonly token: Token } | { readonly error: unknown }
 }
 
-interface Identity {
+interface UserIdentity {
   readonly token: Token
   readonly user: string
 }
 
 /** Who was signed in at one moment. */
-export interface Login {
+export interface ClientLogin {
   readonly reason: 'use' | 'dial' | 'renew'
-  readonly asked: Asked
+  readonly asked: TokenRequest
   /** Whom the page knew then. */
-  readonly known: Identity | undefined
+  readonly known: UserIdentity | undefined
   isSettled: boolean
   /** Undefined if nobody was known, and the token was of no use: then it is whoever comes next. */
   user: string | undefined
 }
 
 /** One connection. It never changes its user. */
-export interface Line {
+export interface GatewayConnection {
   readonly connection: Connection
   readonly url: string
   /** Until this one is settled, the connection may be that of a former user. */
-  readonly login: Login
+  readonly login: ClientLogin
   /** Of its last `hello`. */
   token?: Token
   isGreeting?: boolean
@@ -81,14 +81,14 @@ export class GatewayLink {
   readonly #init: LinkInit
   readonly #listener: LinkListener
   /** The unsettled ones, oldest first. */
-  readonly #logins = new Set<Login>()
+  readonly #logins = new Set<ClientLogin>()
   /** Shared by all uses in one turn. */
-  #asked: Asked | undefined
-  #known: Identity | undefined
-  #line: Line | undefined
+  #asked: TokenRequest | undefined
+  #known: UserIdentity | undefined
+  #line: GatewayConnection | undefined
   #probe: Connection | undefined
   /** With a line: until it counts as silent. Without: until the next one. */
-  #timer: Timer
+  #timer: TimeoutHandle
   #turn = 0
   #failures = 0
   #refusals = 0
@@ -100,12 +100,12 @@ export class GatewayLink {
   }
 
   /** The line, once it is known to be that of the present user. */
-  get line(): (Line & { readonly welcome: Welcome }) | undefined {
-    return this.#line?.login.isSettled ? (this.#line as Line & { welcome: Welcome }) : undefined
+  get line(): (GatewayConnection & { readonly welcome: Welcome }) | undefined {
+    return this.#line?.login.isSettled ? (this.#line as GatewayConnection & { welcome: Welcome }) : undefined
   }
 
   /** For each new call, watch and presence. Never calls the listener at once. */
-  login(reason: Login['reason'] = 'use'): Login {
+  login(reason: ClientLogin['reason'] = 'use'): ClientLogin {
     this.#asked ??= this.#ask()
     const known = this.#known
     const login = { reason, asked: this.#asked, known, isSettled: false, user: known?.user }
@@ -167,8 +167,8 @@ export class GatewayLink {
   }
 
   /** Returns whether the refused token is the present one. Without a line, the URL is of no use for any token. */
-  #settleRefused(line: Line | undefined): boolean {
-    const hasIt = ({ asked: { outcome } }: Login): boolean =>
+  #settleRefused(line: GatewayConnection | undefined): boolean {
+    const hasIt = ({ asked: { outcome } }: ClientLogin): boolean =>
       line === undefined || (outcome !== undefined && 'token' in outcome && outcome.token === line.token)
     const isPresent = line === undefined || hasIt(line.login)
     for (const login of this.#logins) {
@@ -178,9 +178,9 @@ export class GatewayLink {
     return isPresent
   }
 
-  #ask(): Asked {
-    const asked: Asked = {}
-    const end = (outcome: NonNullable<Asked['outcome']>): void => {
+  #ask(): TokenRequest {
+    const asked: TokenRequest = {}
+    const end = (outcome: NonNullable<TokenRequest['outcome']>): void => {
       clearTimeout(late)
       asked.outcome ??= outcome
       this.#identify()
@@ -229,7 +229,7 @@ export class GatewayLink {
     if (this.line) this.#ready(this.line)
   }
 
-  #settle(login: Login, user: string | undefined): void {
+  #settle(login: ClientLogin, user: string | undefined): void {
     login.user = user
     login.isSettled = true
     this.#logins.delete(login)
@@ -295,7 +295,7 @@ export class GatewayLink {
   }
 
   /** A connection keeps the cookies with which it began. Only another one shows whose the browser has now. */
-  #checkLogin({ url, token, welcome }: Line, reason: Login['reason']): void {
+  #checkLogin({ url, token, welcome }: GatewayConnection, reason: ClientLogin['reason']): void {
     this.login(reason)
     if (token !== undefined) return
     this.#probe?.close()

@@ -4,4 +4,4 @@ export function pauseMs(failures: number, longestMs: number, retryAfter = 0): nu
   return 1000 * retryAfter + (ms * (1 + Math.random())) / 2
 }
 
-export type Timer = ReturnType<typeof setTimeout> | undefined
+export type TimeoutHandle = ReturnType<typeof setTimeout> | undefined

@@ -14,8 +14,8 @@ import {
   type Problem,
 } from '../http/protocol.ts'
 import { ClientError, type Failure } from './error.ts'
-import { GatewayLink, type LinkInit, type Login } from './link.ts'
-import { pauseMs, type Timer } from './pauses.ts'
+import { type ClientLogin, GatewayLink, type LinkInit } from './link.ts'
+import { pauseMs, type TimeoutHandle } from './pauses.ts'
 import type { ClientCallOptions } from './types.ts'
 
 /** Actors remember a session three times as long, so no repeat comes too late. */
@@ -36,7 +36,7 @@ const USER_CHANGED: Failure = {
   detail: 'the user who made this call is no longer signed in',
 }
 
-export interface Target {
+export interface ClientTarget {
   readonly type: string
   readonly name: string
   readonly method: string
@@ -44,16 +44,16 @@ export interface Target {
 
 interface Retried {
   readonly actor: string
-  login: Login
+  login: ClientLogin
   failures: number
   /** Until its next attempt. */
-  pause?: Timer
+  pause?: TimeoutHandle
   /** Of its last attempt. */
   error?: ClientError | undefined
 }
 
-interface Call extends Retried {
-  readonly target: Target & { readonly key?: string }
+interface SessionCall extends Retried {
+  readonly target: ClientTarget & { readonly key?: string }
   readonly body: string
   /** Attempts that may have taken effect. */
   inDoubt: number
@@ -65,7 +65,7 @@ interface Call extends Retried {
 
 /** A watch or a presence. */
 export interface Lasting {
-  readonly request: ({ kind: 'watch' } & Target) | { kind: 'present'; type: string; name: string }
+  readonly request: ({ kind: 'watch' } & ClientTarget) | { kind: 'present'; type: string; name: string }
   readonly body: string
   /** Counts those who have joined it. Each needs an answer to a request that left after it came. */
   readonly joined: number
@@ -82,14 +82,14 @@ export interface Lasting {
   end?(): void
 }
 
-interface Kept extends Retried {
+interface SessionSubscription extends Retried {
   readonly lasting: Lasting
-  attempt?: Attempt | undefined
+  attempt?: SubscribeAttempt | undefined
   /** The ID of its first attempt, by which gateways know a presence again [presence-belongs-to-page]. */
   first?: number
 }
 
-interface Attempt {
+interface SubscribeAttempt {
   readonly id: number
   /** What `joined` was at the last request. */
   asked: number
@@ -100,14 +100,14 @@ interface Attempt {
 export class ClientSession {
   readonly #link: GatewayLink
   /** In the order of their numbers. */
-  readonly #calls = new Map<number, Call>()
+  readonly #calls = new Map<number, SessionCall>()
   /** Unanswered on this connection. Abandoned calls stay, because the gateway still counts them. */
   readonly #sent = new Set<number>()
-  readonly #kept = new Map<Lasting, Kept>()
-  readonly #attempts = new Map<number, Kept>()
+  readonly #kept = new Map<Lasting, SessionSubscription>()
+  readonly #attempts = new Map<number, SessionSubscription>()
   /** Presences whose newest value waits for `#pace`. */
   readonly #changed = new Set<Lasting>()
-  #pace: Timer
+  #pace: TimeoutHandle
   #numbers = 0
   /** Whose values the watches have. */
   #user: string | undefined
@@ -131,7 +131,7 @@ export class ClientSession {
     return this.#link.session
   }
 
-  call(target: Target, body: string, options: ClientCallOptions): Promise<unknown> {
+  call(target: ClientTarget, body: string, options: ClientCallOptions): Promise<unknown> {
     const { idempotencyKey: key, signal, timeoutMs = RESEND_MS } = options
     const n = this.#numbers++
     const actor = actorOf(target)
@@ -156,7 +156,7 @@ export class ClientSession {
         endPause(call)
         signal?.removeEventListener('abort', abort)
       }
-      const call: Call = {
+      const call: SessionCall = {
         target: { ...target, ...(key !== undefined && { key }) },
         actor,
         body,
@@ -268,7 +268,7 @@ export class ClientSession {
     this.#sendCalls()
   }
 
-  #ask(kept: Kept): void {
+  #ask(kept: SessionSubscription): void {
     if (this.#link.line === undefined || kept.pause !== undefined || !kept.login.isSettled) return
     const { lasting } = kept
     if (kept.attempt === undefined) {
@@ -357,14 +357,14 @@ export class ClientSession {
     kept.lasting.hear(message, body, served)
   }
 
-  #failed(call: Call, problem: Problem): void {
+  #failed(call: SessionCall, problem: Problem): void {
     if (problem.executed !== 'unknown') call.inDoubt--
     const isTooLate = Date.now() + 1000 * (problem.retryAfter ?? 0) > call.until
     if (isPassing(problem) && !isTooLate) this.#pause(call, problem)
     else call.fail(problem)
   }
 
-  #retry(kept: Kept, failure: Failure): void {
+  #retry(kept: SessionSubscription, failure: Failure): void {
     this.#endAttempt(kept)
     this.#pause(kept, failure)
     kept.lasting.pause(kept.error)
@@ -380,7 +380,7 @@ export class ClientSession {
     retried.pause = setTimeout(resume, pauseMs(++retried.failures, LONGEST_PAUSE_MS, failure.retryAfter))
   }
 
-  #endAttempt(kept: Kept): void {
+  #endAttempt(kept: SessionSubscription): void {
     if (kept.attempt === undefined) return
     const { id } = kept.attempt
     kept.attempt = undefined
@@ -430,7 +430,7 @@ export class ClientSession {
   }
 }
 
-const actorOf = ({ type, name }: Omit<Target, 'method'>): string => `${type}/${name}`
+const actorOf = ({ type, name }: Omit<ClientTarget, 'method'>): string => `${type}/${name}`
 
 /** Another gateway would refuse the same. */
 const isUnrefused = ({ error }: Retried): boolean =>
@@ -442,6 +442,6 @@ function endPause(retried: Retried): void {
 }
 
 /** Ends a pause, unless the gateway has asked for it. */
-function hurry(kept: Kept): void {
+function hurry(kept: SessionSubscription): void {
   if (kept.error?.retryAfter === undefined) endPause(kept)
 }

@@ -8,7 +8,7 @@ import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { isPassing } from '../http/protocol.ts'
 import { type ClientError, isSameError } from './error.ts'
 import { tell } from './listeners.ts'
-import type { ClientSession, Lasting, Target } from './session.ts'
+import type { ClientSession, ClientTarget, Lasting } from './session.ts'
 import type { ClientWatch, ClientWatchState } from './types.ts'
 
 type State = ClientWatchState<unknown>
@@ -43,7 +43,7 @@ class SharedFeed implements Lasting {
   /** Each attempt counts from 0. */
   #earlierRestarts = 0
 
-  constructor(target: Target, args: string) {
+  constructor(target: ClientTarget, args: string) {
     this.request = { kind: 'watch', ...target }
     this.body = args
   }
@@ -101,7 +101,7 @@ export class ClientWatches {
   }
 
   /** Has no effect, so a render may call it. */
-  watch(target: Target, args: string): ClientWatch<unknown> {
+  watch(target: ClientTarget, args: string): ClientWatch<unknown> {
     const feeds = this.#feeds
     const key = JSON.stringify([this.#session.id, target.type, target.name, target.method]) + args
     const own = new Set<Subscriber>()

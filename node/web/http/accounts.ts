@@ -2,10 +2,10 @@
 
 import { hash } from 'node:crypto'
 import { CLIENT_BYTES } from '../../limits/memory-budget.ts'
-import { type Allowance, Budget, type Commons, RESERVED_SHARE } from './budget.ts'
+import { Budget, type BudgetAllowance, type Commons, RESERVED_SHARE } from './budget.ts'
 import { FairQueue } from './fair-queue.ts'
 import { Holdings } from './holdings.ts'
-import type { Settings, UserBudget } from './options.ts'
+import type { GatewaySettings, UserBudget } from './options.ts'
 import { gatewayFull } from './problems.ts'
 
 /** 66 bits, in base64: too many for a visitor to find a cookie with the hash of somebody else. */
@@ -32,14 +32,14 @@ export class Accounts {
   /** What the clients of all gateways of the node may hold. */
   readonly clientBytes: number
   readonly queue: FairQueue
-  readonly #settings: Settings
+  readonly #settings: GatewaySettings
   readonly #commons: Commons
   /** A budget outlasts its user's connections, or connecting again would cancel a debt. */
   readonly #users = new Map<string, Budget>()
   readonly #groups = new Map<string, Budget>()
   #sweepAt = FIRST_SWEEP
 
-  constructor(node: object, settings: Settings) {
+  constructor(node: object, settings: GatewaySettings) {
     const ofMachine: number | undefined = Reflect.get(node, CLIENT_BYTES)
     const bytes = ofMachine ?? TEST_CLIENT_BYTES
     const ofNode = ofNodes.get(node) ?? {
@@ -75,7 +75,7 @@ export class Accounts {
     return budget
   }
 
-  #allowanceOf(group: string): Allowance {
+  #allowanceOf(group: string): BudgetAllowance {
     const { budget, groupBudgets } = this.#settings
     const usual: Record<keyof UserBudget, number> = { ...budget }
     for (const name of Object.keys(usual) as (keyof UserBudget)[]) usual[name] *= GROUP.users

@@ -9,12 +9,12 @@ import { BadInputError } from '../../api/errors.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { BYTES_OF } from './budget.ts'
 import { ClientConnection } from './connection.ts'
-import type { Guard } from './guard.ts'
+import type { GatewayGuard } from './guard.ts'
 import { checkOrigin } from './origin.ts'
 import { RequestRefused, wrongMethod } from './problems.ts'
 import { SUBPROTOCOL } from './protocol.ts'
-import { answer, problemReply, type ReadBody, type Reply } from './requests.ts'
-import { Visit } from './visit.ts'
+import { answer, type HttpReply, problemReply, type ReadBody } from './requests.ts'
+import { GatewayVisit } from './visit.ts'
 
 /** Time for a client to read a refusal while it still sends. A connection that is cut at once loses the answer. */
 const LINGER_MS = 1000
@@ -25,7 +25,7 @@ const LINGER_BYTES = 2 * 2 ** 20
 /** One listener for all gateways of a server. Node.js emits `upgrade` only if there is one. */
 const wantUpgrades = (): void => {}
 
-function socketServerOf(guard: Guard): WebSocketServer {
+function socketServerOf(guard: GatewayGuard): WebSocketServer {
   const { maxMessageBytes } = guard.settings.limits
   return new WebSocketServer({
     noServer: true,
@@ -41,7 +41,7 @@ function socketServerOf(guard: Guard): WebSocketServer {
 }
 
 /** Throws BadInputError. */
-export function attach(current: () => Guard, server: Server): void {
+export function attach(current: () => GatewayGuard, server: Server): void {
   // An app of Express emits events too, but no requests.
   if (!(server instanceof NetServer))
     throw new BadInputError(
@@ -108,12 +108,16 @@ const readerOf =
       incoming.on('data', pass).on('end', resolve).on('error', reject)
     })
 
-async function respond(guard: Guard, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
-  let reply: Reply
+async function respond(
+  guard: GatewayGuard,
+  incoming: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  let reply: HttpReply
   try {
     reply = await answer(guard, requestOf(incoming), readerOf(incoming), incoming.socket.remoteAddress)
   } catch (error) {
-    reply = new Visit(guard, 'http').failed(error, problemReply)
+    reply = new GatewayVisit(guard, 'http').failed(error, problemReply)
     await guard.seats.beforeRefusal()
   }
   const { status, headers, body, payer } = reply
@@ -143,7 +147,7 @@ function linger(incoming: IncomingMessage, pay: (bytes: number) => void): void {
   setTimeout(() => incoming.complete || incoming.destroy(), LINGER_MS).unref()
 }
 
-function upgrade(guard: Guard, incoming: IncomingMessage, raw: Duplex, head: Buffer): void {
+function upgrade(guard: GatewayGuard, incoming: IncomingMessage, raw: Duplex, head: Buffer): void {
   raw.on('error', () => {}) // it closes, too
   try {
     const request = requestOf(incoming)
@@ -167,7 +171,7 @@ function upgrade(guard: Guard, incoming: IncomingMessage, raw: Duplex, head: Buf
       new ClientConnection(guard, seat, () => requestOf(incoming), socket, raw)
     })
   } catch (error) {
-    const { status, headers, body } = new Visit(guard, 'websocket').failed(error, problemReply)
+    const { status, headers, body } = new GatewayVisit(guard, 'websocket').failed(error, problemReply)
     const lines = Object.entries({ ...headers, connection: 'close' }).map((header) => header.join(': '))
     raw.end([`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, ...lines, '', body].join('\r\n'), () =>
       raw.destroy(),

@@ -13,8 +13,8 @@
 
 import { TokenBucket } from 'limiter'
 import { Fifo } from '../../scheduling/fifo.ts'
-import { type FairQueue, Lane } from './fair-queue.ts'
-import { type Holding, Holdings, type Purpose } from './holdings.ts'
+import { type FairQueue, FairQueueLane } from './fair-queue.ts'
+import { Holdings, type Purpose, type SetHeldBytes } from './holdings.ts'
 import type { UserBudget } from './options.ts'
 import { gatewayFull, RequestRefused } from './problems.ts'
 
@@ -55,9 +55,9 @@ function recentCpuUsage(): NodeJS.CpuUsage {
 }
 
 /** The limits of a user or a group. */
-export type Allowance = UserBudget & { readonly isGroup?: true }
+export type BudgetAllowance = UserBudget & { readonly isGroup?: true }
 
-const beyond = ({ isGroup }: Allowance, limit: keyof UserBudget, waitMs = 0): RequestRefused =>
+const beyond = ({ isGroup }: BudgetAllowance, limit: keyof UserBudget, waitMs = 0): RequestRefused =>
   new RequestRefused(
     'TOO_MANY_REQUESTS',
     `${isGroup ? 'Your group has used up its' : 'You have used up your'} budget of ${limit}.`,
@@ -77,15 +77,15 @@ function fullBucket(
 /** A token bucket that begins full, and can be in debt. */
 class Rate {
   /** Where its tokens count as use [least-used-goes-first]. */
-  lane: Lane | undefined
-  readonly #limits: Allowance
+  lane: FairQueueLane | undefined
+  readonly #limits: BudgetAllowance
   readonly #name: keyof UserBudget
   readonly #bucket: TokenBucket
   readonly #ofGroup: Rate | undefined
 
   /** It saves up the tokens of so many `intervals`. */
   constructor(
-    limits: Allowance,
+    limits: BudgetAllowance,
     name: keyof UserBudget,
     ofGroup: Rate | undefined,
     intervals: number,
@@ -156,7 +156,7 @@ class Rate {
 class PacedRate extends Rate {
   readonly #peak: TokenBucket
 
-  constructor(limits: Allowance, name: keyof UserBudget, ofGroup: Rate | undefined, seconds: number) {
+  constructor(limits: BudgetAllowance, name: keyof UserBudget, ofGroup: Rate | undefined, seconds: number) {
     super(limits, name, ofGroup, seconds)
     const perSecond = PEAK.times[limits.isGroup ? 'group' : 'user'] * limits[name]
     this.#peak = fullBucket(PEAK.burstSeconds * perSecond, perSecond, 'second')
@@ -181,26 +181,27 @@ class PacedRate extends Rate {
 }
 
 /** What a gateway has learned about a method. It changes while a request waits. */
-export interface Expected {
+export interface MethodEstimate {
   /** The largest so far [answers-are-reserved]. */
   answerBytes?: number
 }
 
-export const answerBytesOf = (expected?: Expected): number => expected?.answerBytes ?? ANSWER_BYTES.unknown
+export const answerBytesOf = (expected?: MethodEstimate): number =>
+  expected?.answerBytes ?? ANSWER_BYTES.unknown
 
-interface Turn {
+interface BudgetWaiter {
   /** `value`: the first one of a watch. */
   readonly needs: 'request' | 'answer' | 'value' | 'time'
-  readonly expected: Expected | undefined
+  readonly expected: MethodEstimate | undefined
   readonly until: number
   /** Runs the work, unless it is refused. */
   readonly end: (refusal?: RequestRefused) => void
 }
 
-type Obstacle = Pick<Rate, 'waitMs' | 'refusal'>
+type RateObstacle = Pick<Rate, 'waitMs' | 'refusal'>
 
 /** The large answers of other users. Their end wakes the first who waits. */
-const OTHERS: Obstacle = { waitMs: () => TURN_MS, refusal: gatewayFull }
+const OTHERS: RateObstacle = { waitMs: () => TURN_MS, refusal: gatewayFull }
 
 /** What all budgets of a gateway share. */
 export interface Commons {
@@ -219,11 +220,11 @@ export class Budget {
   readonly newActors: Rate
   readonly holdings: Holdings
   readonly group: Budget | undefined
-  readonly #limits: Allowance
+  readonly #limits: BudgetAllowance
   readonly #answers: Commons['answers']
   readonly #fairQueue: FairQueue
-  readonly #lane: Lane
-  readonly #turns = new Fifo<Turn>()
+  readonly #lane: FairQueueLane
+  readonly #turns = new Fifo<BudgetWaiter>()
   #timer: NodeJS.Timeout | undefined
   #reserved = 0
   #reservations = 0
@@ -232,7 +233,7 @@ export class Budget {
   /** Resolves when the last of its resting watches has opened again. */
   #resting = Promise.resolve()
 
-  constructor(limits: Allowance, commons: Commons, group?: Budget) {
+  constructor(limits: BudgetAllowance, commons: Commons, group?: Budget) {
     this.#limits = limits
     this.#answers = commons.answers
     this.group = group
@@ -245,7 +246,7 @@ export class Budget {
     this.watchMs = new Rate(limits, 'watchMsPerSecond', group?.watchMs, 20)
     this.newActors = new Rate(limits, 'newActorsPerMinute', group?.newActors, 1, 'minute')
     this.#fairQueue = commons.queue
-    this.#lane = new Lane(commons.queue, limits.requestsPerSecond, group ? group.#lane : undefined)
+    this.#lane = new FairQueueLane(commons.queue, limits.requestsPerSecond, group ? group.#lane : undefined)
     for (const rate of [this.requests, this.bytes, this.callMs]) rate.lane = this.#lane
   }
 
@@ -303,7 +304,7 @@ export class Budget {
     return this.#resting
   }
 
-  hold(first: number): Holding {
+  hold(first: number): SetHeldBytes {
     return this.holdings.hold(first)
   }
 
@@ -335,7 +336,7 @@ export class Budget {
   }
 
   /** Without an order, the user who has just made room would always be the first to take it. */
-  #waitsForOthers({ needs, expected }: Turn): boolean {
+  #waitsForOthers({ needs, expected }: BudgetWaiter): boolean {
     if (this.group !== undefined || needs === 'request' || needs === 'time') return false
     if (answerBytesOf(expected) <= ANSWER_BYTES.least) return false
     const [first = this] = this.#answers.waiting
@@ -344,17 +345,18 @@ export class Budget {
 
   /** Runs `work` after all that came before, once there is no debt. Rejects with RequestRefused if that takes seconds. */
   inTurn<Result>(
-    needs: Turn['needs'],
+    needs: BudgetWaiter['needs'],
     work: () => Result | Promise<Result>,
-    expected?: Expected,
+    expected?: MethodEstimate,
   ): Promise<Result> {
     return new Promise((resolve, refuse) => {
-      const end: Turn['end'] = (refusal) => (refusal ? refuse(refusal) : resolve((async () => work())()))
+      const end: BudgetWaiter['end'] = (refusal) =>
+        refusal ? refuse(refusal) : resolve((async () => work())())
       this.#queue({ needs, expected, until: performance.now() + TURN_MS, end })
     })
   }
 
-  #queue(turn: Turn): void {
+  #queue(turn: BudgetWaiter): void {
     this.#turns.push(turn)
     if (this.#turns.size === 1) this.#advance()
   }
@@ -394,9 +396,9 @@ export class Budget {
     }
   }
 
-  #passOn(turn: Turn, group: Budget): void {
+  #passOn(turn: BudgetWaiter, group: Budget): void {
     this.#isAtGroup = true
-    const end: Turn['end'] = (refusal) => {
+    const end: BudgetWaiter['end'] = (refusal) => {
       turn.end(refusal)
       this.#isAtGroup = false
       if (this.#turns.size > 0) queueMicrotask(this.#advance)
@@ -404,7 +406,7 @@ export class Budget {
     group.#queue({ ...turn, end })
   }
 
-  #obstacleOf({ needs }: Turn): Obstacle | undefined {
+  #obstacleOf({ needs }: BudgetWaiter): RateObstacle | undefined {
     const deepest = this.#deepest
     if (deepest.waitMs() > 0) return deepest
     if (needs === 'request' && this.requests.waitMs(1) > 0) return this.requests

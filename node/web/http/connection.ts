@@ -10,7 +10,7 @@ import type { Presence, PresenceIdentity, Watch, WatchState } from '../../api/wa
 import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
 import { ClientCopy } from './encode.ts'
-import type { Admitted, Guard, Login, Wish } from './guard.ts'
+import type { Admitted, GatewayGuard, VerifiedLogin, Wish } from './guard.ts'
 import type { MeteredWatch } from './metered-watch.ts'
 import { PacedSocket } from './paced-socket.ts'
 import { problemOf, RequestRefused } from './problems.ts'
@@ -18,20 +18,20 @@ import { type ClientMessage, encodeBody, isPassing } from './protocol.ts'
 import type { Seat } from './seats.ts'
 import { type Socket, StreamSocket } from './stream-socket.ts'
 import { Streams } from './streams.ts'
-import { Visit } from './visit.ts'
+import { GatewayVisit } from './visit.ts'
 
-type Message<Kind> = Extract<ClientMessage, { kind: Kind }>
+type ClientMessageOf<Kind> = Extract<ClientMessage, { kind: Kind }>
 
-interface Client {
-  readonly login: Login
+interface ConnectedClient {
+  readonly login: VerifiedLogin
   readonly budget: Budget
   readonly session: string
 }
 
 /** A watch or a presence. */
-interface Held {
+interface ClientSubscription {
   readonly id: number
-  readonly visit: Visit
+  readonly visit: GatewayVisit
   readonly admitted: Admitted
   /** As `performance.now()`. */
   readonly since: number
@@ -55,7 +55,7 @@ const KEPT_FAILURES = 512
 const GRACE_MS = 2000
 
 export class ClientConnection {
-  readonly #guard: Guard
+  readonly #guard: GatewayGuard
   readonly #seat: Seat
   /** Makes the request that has opened the connection. Keeping one would take kilobytes, also for each stranger. */
   readonly #request: () => Request
@@ -63,17 +63,17 @@ export class ClientConnection {
   readonly #transport: 'http' | 'websocket'
   /** The last calls that were refused for now, with the reason. Their successors must not overtake them. */
   readonly #putOff = new Map<number, unknown>()
-  readonly #held = new Map<number, Held>()
+  readonly #held = new Map<number, ClientSubscription>()
   /** The newest state of each watch that waits for room in the socket. So a slow client gets one patch for many changes. */
-  readonly #unsent = new Map<Held, WatchState<unknown>>()
+  readonly #unsent = new Map<ClientSubscription, WatchState<unknown>>()
   /** The last IDs that have failed. A change that was on its way then must not begin its presence again. */
   readonly #failed: number[] = []
-  #client: Client | undefined
+  #client: ConnectedClient | undefined
   #dropLogin: (() => void) | undefined
   /** Until a hello is late. */
   #timer: NodeJS.Timeout | undefined
 
-  constructor(guard: Guard, seat: Seat, request: () => Request, socket: Socket, raw: Writable) {
+  constructor(guard: GatewayGuard, seat: Seat, request: () => Request, socket: Socket, raw: Writable) {
     this.#guard = guard
     this.#seat = seat
     this.#request = request
@@ -107,7 +107,7 @@ export class ClientConnection {
 
   /** A message waits for its turn and its budget. That slows down a flood, which refusals would not. */
   async #receive(text: string): Promise<void> {
-    const visit = new Visit(this.#guard, this.#transport)
+    const visit = new GatewayVisit(this.#guard, this.#transport)
     const client = this.#client
     try {
       let refusal = await client?.budget
@@ -133,7 +133,7 @@ export class ClientConnection {
     }
   }
 
-  #close(error: unknown, visit = new Visit(this.#guard, this.#transport)): void {
+  #close(error: unknown, visit = new GatewayVisit(this.#guard, this.#transport)): void {
     this.#socket.send({ kind: 'closing' }, visit.failed(error, encodeBody))
     this.#socket.close()
     if (problemOf(error, 'no').status === 401) for (const id of this.#held.keys()) this.#end(id) // without grace
@@ -155,7 +155,7 @@ export class ClientConnection {
     this.#timer = setTimeout(late, sendTimeoutMs)
   }
 
-  async #hello({ session, token }: Message<'hello'>, visit: Visit): Promise<void> {
+  async #hello({ session, token }: ClientMessageOf<'hello'>, visit: GatewayVisit): Promise<void> {
     const guard = this.#guard
     const request = this.#request()
     if (token !== undefined) request.headers.set('authorization', `Bearer ${token}`)
@@ -198,10 +198,10 @@ export class ClientConnection {
 
   /** Resolves when the call has begun, so that the next one begins after it. */
   async #call(
-    { login, budget, session }: Client,
-    message: Message<'call'>,
+    { login, budget, session }: ConnectedClient,
+    message: ClientMessageOf<'call'>,
     body: string,
-    visit: Visit,
+    visit: GatewayVisit,
     refusal: RequestRefused | undefined,
   ): Promise<void> {
     const guard = this.#guard
@@ -235,7 +235,7 @@ export class ClientConnection {
     }
   }
 
-  #explain(visit: Visit, error: unknown): string {
+  #explain(visit: GatewayVisit, error: unknown): string {
     const text = visit.failed(error, encodeBody)
     this.#client?.budget.bytes.pay(text.length)
     return text
@@ -259,10 +259,10 @@ export class ClientConnection {
   }
 
   async #hold(
-    { login, budget, session }: Client,
-    message: Message<'watch' | 'present'>,
+    { login, budget, session }: ConnectedClient,
+    message: ClientMessageOf<'watch' | 'present'>,
     body: string,
-    visit: Visit,
+    visit: GatewayVisit,
   ): Promise<void> {
     const guard = this.#guard
     const { id, kind } = message
@@ -282,7 +282,14 @@ export class ClientConnection {
       const admitted = await guard.admit(asked, () => body)
       if (!this.#socket.isOpen) return visit.answered()
       const leave = guard.keep(admitted, (error) => this.#lose(held, error))
-      const held: Held = { id, visit, admitted, since: performance.now(), leave, copy: new ClientCopy() }
+      const held: ClientSubscription = {
+        id,
+        visit,
+        admitted,
+        since: performance.now(),
+        leave,
+        copy: new ClientCopy(),
+      }
       this.#held.set(id, held)
       if (kind === 'watch') return visit.reach(() => this.#watch(held))
       // With the user in it, nobody can replace the presence of another.
@@ -293,7 +300,7 @@ export class ClientConnection {
     }
   }
 
-  #present(held: Held, shown: object, identity?: PresenceIdentity): void {
+  #present(held: ClientSubscription, shown: object, identity?: PresenceIdentity): void {
     try {
       if (held.presence !== undefined) return held.presence.set(shown)
       const { type, name } = held.admitted.wish
@@ -306,7 +313,7 @@ export class ClientConnection {
     void held.presence.ended.then((error) => error && this.#socket.isOpen && this.#fail(held, error))
   }
 
-  #watch(held: Held): void {
+  #watch(held: ClientSubscription): void {
     const { admitted } = held
     const hear = (state: WatchState<unknown>): void => {
       if (this.#held.get(held.id) !== held) return
@@ -347,7 +354,7 @@ export class ClientConnection {
     }
   }
 
-  #show(held: Held, state: WatchState<unknown>): void {
+  #show(held: ClientSubscription, state: WatchState<unknown>): void {
     const { id, copy, visit } = held
     const { live, restarts, hasValue } = state
     const { budget } = this.#client!
@@ -365,11 +372,11 @@ export class ClientConnection {
     }
   }
 
-  #lose(held: Held, error: unknown): void {
+  #lose(held: ClientSubscription, error: unknown): void {
     if (this.#held.get(held.id) === held) this.#fail(held, error)
   }
 
-  #fail({ id, visit }: Pick<Held, 'id' | 'visit'>, error: unknown): void {
+  #fail({ id, visit }: Pick<ClientSubscription, 'id' | 'visit'>, error: unknown): void {
     this.#socket.send({ kind: 'ended', id }, this.#explain(visit, error))
     if (this.#failed.push(id) > KEPT_FAILURES) this.#failed.shift()
     this.#end(id)

@@ -8,7 +8,7 @@
 
 import { hash } from 'node:crypto'
 import { groupOf } from './accounts.ts'
-import { type FairQueue, Lane } from './fair-queue.ts'
+import { type FairQueue, FairQueueLane } from './fair-queue.ts'
 import { gatewayFull, RequestRefused } from './problems.ts'
 
 /** How many credentials are remembered. One account must not push out those of the others. */
@@ -65,7 +65,7 @@ export class KnownCredentials {
   }
 }
 
-export class StrangersLane extends Lane {
+export class StrangersLane extends FairQueueLane {
   override readonly isUser = false
 
   override get use(): number {
@@ -76,10 +76,10 @@ export class StrangersLane extends Lane {
 /** [strangers-take-turns] */
 export class Strangers {
   readonly #queue: FairQueue
-  readonly #root: Lane
+  readonly #root: FairQueueLane
   readonly #room: number
   /** Of each address, and of each credential at an address, while it has requests. */
-  readonly #lanes = new Map<string, { readonly lane: Lane; requests: number }>()
+  readonly #lanes = new Map<string, { readonly lane: FairQueueLane; requests: number }>()
   #requests = 0
 
   /** `room`: how many requests may wait for their turn or for `user`. */
@@ -102,7 +102,10 @@ export class Strangers {
       throw crowded()
     let lane = this.#root
     for (const name of names) {
-      const used = this.#lanes.get(name) ?? { lane: new Lane(this.#queue, Infinity, lane), requests: 0 }
+      const used = this.#lanes.get(name) ?? {
+        lane: new FairQueueLane(this.#queue, Infinity, lane),
+        requests: 0,
+      }
       this.#lanes.set(name, used)
       used.requests++
       lane = used.lane

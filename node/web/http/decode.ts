@@ -48,7 +48,7 @@ const utf8 = new TextDecoder('utf-8', { fatal: true })
 export const decodeText = (bytes: Uint8Array): string => attempt(() => utf8.decode(bytes), 'Send UTF-8.')
 
 /** The members of each Set, and the keys and values of each Map in turn. They are put in once they have been checked. */
-type Contents = Map<object, unknown[]>
+type CollectionContents = Map<object, unknown[]>
 
 /** `bytes`: about what the value takes in memory, if no part is shared. */
 export function decodeValue(
@@ -57,7 +57,7 @@ export function decodeValue(
   maxBytes: number,
 ): { readonly value: unknown; readonly bytes: number } {
   const json: unknown = attempt(() => JSON.parse(body), 'This is no JSON.')
-  const contents: Contents = new Map()
+  const contents: CollectionContents = new Map()
   const maxValues = body.length * VALUES_PER_CHARACTER
   const maxSlots = Math.min(maxBytes, 8 * maxValues) + MAX_SLOT
   const value =
@@ -90,7 +90,7 @@ function slotsOf(keys: readonly unknown[]): number {
 const tooSparse = (): RequestRefused =>
   new RequestRefused('TOO_LARGE', 'Too many objects have numbers as keys. Use Maps, or lists of pairs.')
 
-function ofTable(table: unknown, contents: Contents, maxSlots: number): unknown {
+function ofTable(table: unknown, contents: CollectionContents, maxSlots: number): unknown {
   let [bigInts, slots] = [0, 0]
   for (const row of Array.isArray(table) ? table : []) {
     if (typeof row !== 'object' || row === null) continue
@@ -113,7 +113,7 @@ function ofTable(table: unknown, contents: Contents, maxSlots: number): unknown 
 /** Visits a shared part as often as it occurs, as schemas and encoders will. Returns the size in memory. */
 function checkPlain(
   root: unknown,
-  contents: Contents,
+  contents: CollectionContents,
   { maxValues, maxBytes, maxSlots }: Record<'maxValues' | 'maxBytes' | 'maxSlots', number>,
 ): number {
   let [values, bytes, slots] = [0, 0, 0]

@@ -64,7 +64,7 @@ function patchText(before: State, after: State): string | undefined {
 }
 
 /** `status`: the client has the value already. */
-type Change = { readonly kind: 'value' | 'patch' | 'status'; readonly body?: string }
+type WatchUpdate = { readonly kind: 'value' | 'patch' | 'status'; readonly body?: string }
 
 /** What one client has of a watch. */
 export class ClientCopy {
@@ -79,7 +79,7 @@ export class ClientCopy {
   }
 
   /** What brings the client to `state`. */
-  changeTo(state: State, encoding: Encoding | 'patches'): Change {
+  changeTo(state: State, encoding: Encoding | 'patches'): WatchUpdate {
     const [before, digest] = [this.state, this.#digest]
     this.state = state
     if (!state.hasValue || (before?.hasValue && Object.is(before.value, state.value)))

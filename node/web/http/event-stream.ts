@@ -2,7 +2,7 @@
 
 import type { WatchState } from '../../api/watch.ts'
 import { ClientCopy } from './encode.ts'
-import type { Admitted, Guard, Login } from './guard.ts'
+import type { Admitted, GatewayGuard, VerifiedLogin } from './guard.ts'
 import { BEAT_MS } from './protocol.ts'
 import { within } from './rechecks.ts'
 import type { Seat } from './seats.ts'
@@ -13,7 +13,7 @@ const utf8 = new TextEncoder()
 
 /** Waits for the first value, so that a watch that fails at once gets its status. The stream frees the seat. */
 export async function eventStream(
-  guard: Guard,
+  guard: GatewayGuard,
   seat: Seat,
   admitted: Admitted,
   explain: (error: unknown) => string,
@@ -66,9 +66,9 @@ export async function eventStream(
     }
   }
 
-  const keepLogin = (login: Login) =>
+  const keepLogin = (login: VerifiedLogin) =>
     guard.keepLogin(login, () => void within(limits.sendTimeoutMs, renew(login)).catch(fail), fail)
-  const renew = async (before: Login): Promise<void> => {
+  const renew = async (before: VerifiedLogin): Promise<void> => {
     const login = await guard.identify(before.request, before)
     await guard.allowAgain(admitted)
     if (failure !== undefined) return

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { StrangersLane } from './credentials.ts'
-import { FairQueue, Lane } from './fair-queue.ts'
+import { FairQueue, FairQueueLane } from './fair-queue.ts'
 import { served } from './test-support/served.ts'
 
 const range = (length: number) => Array.from({ length }, (_, n) => n)
@@ -21,8 +21,8 @@ describe('the fair queue', () => {
     const queue = new FairQueue(true)
     const begun: string[] = []
     /** A user who has used so many seconds of the budget. */
-    const user = (name: string, usedSeconds: number, parent?: Lane) => {
-      const lane = new Lane(queue, 100, parent)
+    const user = (name: string, usedSeconds: number, parent?: FairQueueLane) => {
+      const lane = new FairQueueLane(queue, 100, parent)
       lane.add(usedSeconds)
       return (requests = 1, timeoutMs = 60_000) =>
         Promise.all(range(requests).map(async () => (await lane.turn(timeoutMs)) && begun.push(name) > 0))
@@ -62,7 +62,7 @@ describe('the fair queue', () => {
 
   it('the members of a group take turns', async () => {
     const { queue, begun, user, pass } = start()
-    const firm = new Lane(queue, 400)
+    const firm = new FairQueueLane(queue, 400)
     void user('eve', 0, firm)(1000)
     void user('ada', 0, firm)()
     await pass(20)

@@ -45,7 +45,7 @@ export class FairQueue {
   #lateMs = 0
   #timer: NodeJS.Timeout | undefined
   #servedAt = 0
-  #lightest: Lane | undefined
+  #lightest: FairQueueLane | undefined
 
   constructor(measuresLateness: boolean) {
     this.#measuresLateness = measuresLateness
@@ -57,7 +57,7 @@ export class FairQueue {
   }
 
   /** [lateness-admits-less] */
-  pauseMsOf(lane: Lane): number {
+  pauseMsOf(lane: FairQueueLane): number {
     if (this.#lateMs === 0) return 0
     const excess = lane.use - (this.#leastUse ?? Infinity)
     if (excess <= 0) return 0
@@ -65,7 +65,7 @@ export class FairQueue {
   }
 
   /** Calls `begin` when `lane` is next, which may be at once. */
-  enter(lane: Lane, begin: () => void): void {
+  enter(lane: FairQueueLane, begin: () => void): void {
     const { use } = lane
     if (lane.isUser && use <= (this.#leastUse ?? Infinity)) this.#lightest = lane
     if (lane.isUser) this.#ready.push([begin, use])
@@ -122,14 +122,14 @@ export class FairQueue {
 }
 
 /** The requests of one user, group, address or credential, in their order. */
-export class Lane {
+export class FairQueueLane {
   readonly requestsPerSecond: number
   /** False for the lane of strangers, for whose sake nobody pauses. */
   readonly isUser: boolean = true
   /** When its last request came, as `performance.now()`. */
   askedAt = -Infinity
   readonly #queue: FairQueue
-  readonly #parent: Lane | undefined
+  readonly #parent: FairQueueLane | undefined
   readonly #waiting = new Set<(mayBegin: boolean) => void>()
   /** It pauses, or waits in its parent or in the queue. */
   #isAsking = false
@@ -137,7 +137,7 @@ export class Lane {
   #use = 0
   #usedAt = 0
 
-  constructor(queue: FairQueue, requestsPerSecond: number, parent?: Lane) {
+  constructor(queue: FairQueue, requestsPerSecond: number, parent?: FairQueueLane) {
     this.#queue = queue
     this.requestsPerSecond = requestsPerSecond
     this.#parent = parent

@@ -5,7 +5,7 @@ import type { MeshNode } from '../../api/node.ts'
 import type { HasApi } from './api.ts'
 import { attach } from './attach.ts'
 import type { ExposedActors, ExposedLists } from './expose.ts'
-import { Guard } from './guard.ts'
+import { GatewayGuard } from './guard.ts'
 import { type GatewayOptions, type Identified, settingsOf } from './options.ts'
 import { answer } from './requests.ts'
 
@@ -46,14 +46,14 @@ export function createGateway<
   Lists extends ExposedLists = Record<never, never>,
   Found extends Identified = Identified,
 >(node: MeshNode, options: GatewayOptions<Actors, Lists, Found>): Gateway<Actors, Lists> {
-  const guard = new Guard(node, settingsOf(options as unknown as GatewayOptions))
+  const guard = new GatewayGuard(node, settingsOf(options as unknown as GatewayOptions))
   void node.closed.then(() => guard.close())
   return gatewayOver(() => guard)
 }
 
 /** @internal The guard changes when an edited app is loaded. */
 export function gatewayOver<Actors extends ExposedActors, Lists extends ExposedLists>(
-  current: () => Guard,
+  current: () => GatewayGuard,
 ): Gateway<Actors, Lists> {
   return {
     async fetch(request) {

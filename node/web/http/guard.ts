@@ -26,7 +26,7 @@ import { GATEWAY } from '../../kernel/type/reserved.ts'
 import { describeType, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { asRelay } from '../../modules/watches/reader.ts'
 import { Accounts, accountOf } from './accounts.ts'
-import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type Expected } from './budget.ts'
+import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type MethodEstimate } from './budget.ts'
 import { credentialsOf } from './credentials.ts'
 import { decodeValue, type Encoding } from './decode.ts'
 import { encodeValue } from './encode.ts'
@@ -34,7 +34,7 @@ import { type Access, type Exposed, type GatewayUser, isSchema, USER } from './e
 import { ServedList } from './lists.ts'
 import { MeteredWatch } from './metered-watch.ts'
 import { describeGateway } from './openapi.ts'
-import { MAX_TIMER_MS, type Settings } from './options.ts'
+import { type GatewaySettings, MAX_TIMER_MS } from './options.ts'
 import { forbidden, RequestRefused } from './problems.ts'
 import { LISTS } from './protocol.ts'
 import { Rechecks, subjectOf, within } from './rechecks.ts'
@@ -53,7 +53,7 @@ export interface Wish extends Omit<Access, 'exists'> {
 export type Keys = { readonly idempotencyKey?: string; readonly session?: CallSession }
 
 /** What the app has said about the credentials of a request. */
-export interface Login {
+export interface VerifiedLogin {
   readonly user: GatewayUser
   /** A copy of the user, because the app may change its object in place. */
   readonly asIdentified: GatewayUser
@@ -67,8 +67,8 @@ export interface Login {
 }
 
 /** One request of a known user. */
-export interface Asked {
-  readonly login: Login
+export interface UserRequest {
+  readonly login: VerifiedLogin
   readonly budget: Budget
   readonly wish: Wish
   readonly encoding: Encoding
@@ -80,7 +80,7 @@ export interface Asked {
 }
 
 /** A request that has passed all checks. */
-export interface Admitted extends Asked {
+export interface Admitted extends UserRequest {
   readonly args: unknown[]
   /** The size of the arguments in memory. */
   readonly bytes: number
@@ -102,9 +102,9 @@ const NAMING_PARTS = 8
 /** A list of a million wrong items must not get a million complaints. */
 const MAX_ISSUES = 10
 
-export class Guard {
+export class GatewayGuard {
   readonly node: MeshNode
-  readonly settings: Settings
+  readonly settings: GatewaySettings
   readonly seats: Seats
   readonly #types = new Map<string, { readonly exposed: Exposed; readonly info: TypeInfo }>()
   readonly #lists = new Map<string, ServedList>()
@@ -113,12 +113,12 @@ export class Guard {
   readonly #readsExists = new Set<Exposed>()
   readonly #rechecks: Rechecks
   /** By type and method. */
-  readonly #methods = new Map<string, Expected>()
+  readonly #methods = new Map<string, MethodEstimate>()
   /** Two generations, of which the older one is dropped as a whole. */
   #knownActors = { newer: new Set<string>(), older: new Set<string>() }
 
   /** Throws BadInputError. */
-  constructor(node: MeshNode, settings: Settings) {
+  constructor(node: MeshNode, settings: GatewaySettings) {
     this.node = node
     this.settings = settings
     this.seats = new Seats(settings, new Accounts(node, settings))
@@ -149,12 +149,12 @@ export class Guard {
     seat: Seat,
     kind: 'connection' | 'request',
     request: Request,
-  ): Promise<Pick<Asked, 'login' | 'budget'>> {
+  ): Promise<Pick<UserRequest, 'login' | 'budget'>> {
     return this.seats.enter(seat, kind, request, () => this.identify(request))
   }
 
   /** `before`: the login of a connection that is renewed. Its watches have that user as an argument, so no other will do. */
-  async identify(request: Request, before?: Login): Promise<Login> {
+  async identify(request: Request, before?: VerifiedLogin): Promise<VerifiedLogin> {
     const { version } = this.#rechecks
     const credentials = credentialsOf(request)
     const ask = async () => this.settings.user(request, this.node)
@@ -190,12 +190,12 @@ export class Guard {
    * For a connection that lasts: calls `renew` when it is time to identify the user again, and `end` when the login is
    * over. Returns the function that stops both.
    */
-  keepLogin(login: Login, renew: () => void, end: (error: unknown) => void): () => void {
+  keepLogin(login: VerifiedLogin, renew: () => void, end: (error: unknown) => void): () => void {
     const { user, request, version } = login
     const { renewMs, sendTimeoutMs } = this.settings.limits
     let expiry: NodeJS.Timeout | undefined
     let isStopped = false
-    const expire = ({ expiresAt }: Login): void => {
+    const expire = ({ expiresAt }: VerifiedLogin): void => {
       clearTimeout(expiry)
       const leftMs = Math.max(0, expiresAt - Date.now())
       if (!isStopped && leftMs <= MAX_TIMER_MS) expiry = setTimeout(() => end(expired()), leftMs).unref()
@@ -281,7 +281,7 @@ export class Guard {
   }
 
   /** `read` gives the body, which is not read for a user who may not do this. */
-  async admit(asked: Asked, read: () => string | Promise<string>): Promise<Admitted> {
+  async admit(asked: UserRequest, read: () => string | Promise<string>): Promise<Admitted> {
     const { login, budget, wish, visit } = asked
     const { version } = this.#rechecks
     let permission = await budget.callMs.time(() => this.#allow(login.user, wish))
@@ -330,7 +330,7 @@ export class Guard {
     return this.#runCallback('range', inputOf(user, wish), () => exposed.queryFor(user, method!, args))
   }
 
-  #methodOf({ type, method }: Wish): Expected {
+  #methodOf({ type, method }: Wish): MethodEstimate {
     const name = `${type}/${method}`
     if (!this.#methods.has(name)) this.#methods.set(name, {})
     return this.#methods.get(name)!
@@ -385,7 +385,7 @@ export class Guard {
 
   /** What the schemas make of a client's arguments, with the user in its places. The value of a presence is one argument. */
   async argumentsOf(
-    { login: { user }, budget, wish, encoding }: Asked,
+    { login: { user }, budget, wish, encoding }: UserRequest,
     body: string,
   ): Promise<Pick<Admitted, 'args' | 'bytes'>> {
     const { kind, schemas } = wish
@@ -445,7 +445,7 @@ export class Guard {
   }
 
   /** Asking whether the actor exists would take a round trip, and let later calls overtake. So each new name counts. */
-  #payForActor({ budget, wish }: Asked): boolean {
+  #payForActor({ budget, wish }: UserRequest): boolean {
     const actor = subjectOf(wish.type, wish.name)
     const { newer, older } = this.#knownActors
     if (!newer.has(actor) && !older.has(actor)) {
@@ -457,7 +457,7 @@ export class Guard {
   }
 
   /** The text of a result. Rejects with RequestRefused if the user is far beyond the budget. */
-  async resultText(asked: Asked, result: unknown): Promise<string> {
+  async resultText(asked: UserRequest, result: unknown): Promise<string> {
     const { budget, wish, encoding, visit } = asked
     // A value that repeats itself has a short text, but came from its host in full.
     const bytes = weigh(result, Infinity)
@@ -475,7 +475,7 @@ export class Guard {
     }
   }
 
-  #payForAnswer({ budget, wish }: Asked, bytes: number): void {
+  #payForAnswer({ budget, wish }: UserRequest, bytes: number): void {
     const expected = this.#methodOf(wish)
     budget.bytes.pay(bytes)
     expected.answerBytes = Math.max(bytes, expected.answerBytes ?? ANSWER_BYTES.least)

@@ -24,7 +24,7 @@ type Amounts = Record<Measure, number>
 export type Purpose = 'watch' | 'growth' | 'connection' | 'request' | 'underWay'
 
 /** Bytes that count until they are set to 0. */
-export type Holding = (bytes: number) => void
+export type SetHeldBytes = (bytes: number) => void
 
 /** Up to which share of a limit each goes on. A user's own limit is only about fairness, so it may be exceeded for a moment. */
 const SHARES: Readonly<Record<'own' | 'shared', Record<Purpose, number>>> = {
@@ -62,9 +62,9 @@ export class Holdings {
     return this.#held.bytes === 0
   }
 
-  hold(first: number, measure: Measure = 'bytes'): Holding {
+  hold(first: number, measure: Measure = 'bytes'): SetHeldBytes {
     let held = 0
-    const holding: Holding = (amount) => {
+    const holding: SetHeldBytes = (amount) => {
       const more = Math.ceil(amount) - held
       held += more
       if (more !== 0) this.#add(measure, more)

@@ -11,10 +11,10 @@ import type { ServedList } from './lists.ts'
 import { CODES, isPassing } from './problems.ts'
 import { LISTS } from './protocol.ts'
 
-type Json = Record<string, unknown>
+type JsonObject = Record<string, unknown>
 
 const ref = (kind: string, name: string) => ({ $ref: `#/components/${kind}/${name}` })
-const asJson = (schema: Json): Json => ({ 'application/json': { schema } })
+const asJson = (schema: JsonObject): JsonObject => ({ 'application/json': { schema } })
 
 /** The name of a component has few kinds of characters. */
 const idOf = (name: string): string => name.replace(/\W/gu, (other) => `-${other.codePointAt(0)}-`)
@@ -25,8 +25,8 @@ export async function describeGateway(
   types: ReadonlyMap<string, { readonly exposed: Exposed; readonly info: TypeInfo }>,
   lists: ReadonlyMap<string, ServedList>,
 ): Promise<string> {
-  const paths: Json = {}
-  const schemas: Json = { Problem: PROBLEM }
+  const paths: JsonObject = {}
+  const schemas: JsonObject = { Problem: PROBLEM }
   const argumentsOf = async (id: string, listed: Exposed['methods'][string]) => {
     const given = listed.filter((schema) => schema !== USER)
     for (const [at, schema] of given.entries()) Object.assign(schemas, componentsOf(schema, `${id}.${at}`))
@@ -106,7 +106,7 @@ async function isRequired(schema: StandardSchemaV1): Promise<boolean> {
 }
 
 /** The schema and its definitions. Their references start at the schema, but must start at the document. */
-function componentsOf(schema: StandardSchemaV1, id: string): Json {
+function componentsOf(schema: StandardSchemaV1, id: string): JsonObject {
   const nameOf = (definition?: string): string =>
     definition === undefined ? id : `${id}.${idOf(definition)}`
   const moved = (key: string, value: unknown): unknown =>
@@ -175,14 +175,14 @@ const PROBLEM = {
   },
 }
 
-const failure = (description: string, status?: number): Json => ({
+const failure = (description: string, status?: number): JsonObject => ({
   description,
   ...(status !== undefined &&
     isPassing(status) && { headers: { 'Retry-After': { required: true, schema: SECONDS } } }),
   content: { 'application/problem+json': { schema: ref('schemas', 'Problem') } },
 })
 
-const watchable = (what: string, schema: Json): Json => ({
+const watchable = (what: string, schema: JsonObject): JsonObject => ({
   description: `${what} For a GET with \`Accept: text/event-stream\`, an event for each new result. The event \`status\` has \`{ live, restarts }\`, and \`problem\` is the last one.`,
   content: { ...asJson(schema), 'text/event-stream': {} },
 })

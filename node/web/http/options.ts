@@ -99,7 +99,7 @@ export interface GatewayOptions<
   readonly onError?: (error: unknown) => void
 }
 
-export type Settings = Required<Omit<GatewayOptions, 'actors' | 'lists'>> & {
+export type GatewaySettings = Required<Omit<GatewayOptions, 'actors' | 'lists'>> & {
   readonly actors: ExposedActors
   readonly lists: ExposedLists
   readonly limits: GatewayLimits
@@ -155,7 +155,7 @@ function madeBy<Helper, Made>(make: (helper: Helper) => Made, helper: Helper, ad
 }
 
 /** Throws BadInputError. */
-export function settingsOf(options: GatewayOptions): Settings {
+export function settingsOf(options: GatewayOptions): GatewaySettings {
   if (typeof options?.user !== 'function')
     throw new BadInputError('a gateway needs { user: (request) => ({ id }), actors: (expose) => ({ … }) }')
   const { user, path = '/mesh', origins = [], onError = printError } = options

@@ -5,7 +5,7 @@ import type { Writable } from 'node:stream'
 import { Fifo } from '../../scheduling/fifo.ts'
 import { type Budget, BYTES_OF } from './budget.ts'
 import { MAX_LINE } from './decode.ts'
-import type { Holding } from './holdings.ts'
+import type { SetHeldBytes } from './holdings.ts'
 import type { GatewayLimits } from './options.ts'
 import { BEAT_MS, encodeMessage, type GatewayMessage } from './protocol.ts'
 import type { Socket } from './stream-socket.ts'
@@ -38,7 +38,7 @@ export class PacedSocket {
   /** The first one is being handled. */
   readonly #messages = new Fifo<string>()
   #room = Promise.withResolvers<void>()
-  #payer: { readonly budget: Budget; readonly holding: Holding } | undefined
+  #payer: { readonly budget: Budget; readonly holding: SetHeldBytes } | undefined
   /** Bytes of `#messages`, and of the message that is arriving. */
   #waiting = 0
   #partial = 0

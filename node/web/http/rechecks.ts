@@ -15,7 +15,7 @@ export const subjectOf = (...names: string[]): string =>
   hash('sha256', JSON.stringify(names), 'base64').slice(0, 16)
 
 /** A login, a watch or a presence. */
-export interface Checked {
+export interface Recheckable {
   readonly subjects: readonly string[]
   /** {@link Rechecks.version} from before its last check. */
   readonly version: number
@@ -52,7 +52,7 @@ export class Rechecks {
   }
 
   /** Returns the function that stops following. */
-  follow(checked: Checked): () => void {
+  follow(checked: Recheckable): () => void {
     let { version } = checked
     let isStopped = false
     let last = Promise.resolve()

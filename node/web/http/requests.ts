@@ -13,7 +13,7 @@ import {
 } from './decode.ts'
 import { encodeValue } from './encode.ts'
 import { eventStream } from './event-stream.ts'
-import { type Guard, type Keys, onlyReads } from './guard.ts'
+import { type GatewayGuard, type Keys, onlyReads } from './guard.ts'
 import type { GatewayLimits } from './options.ts'
 import { checkOrigin } from './origin.ts'
 import { RequestRefused, wrongMethod } from './problems.ts'
@@ -27,9 +27,9 @@ import {
 } from './protocol.ts'
 import type { Seat, Seats } from './seats.ts'
 import { Streams } from './streams.ts'
-import { Visit } from './visit.ts'
+import { GatewayVisit } from './visit.ts'
 
-export interface Reply {
+export interface HttpReply {
   readonly status: number
   readonly headers: Record<string, string>
   readonly body: string | ReadableStream<Uint8Array> | null
@@ -46,14 +46,14 @@ const PIECE_BYTES = 64 * 1024
 
 /** Never rejects. */
 export async function answer(
-  guard: Guard,
+  guard: GatewayGuard,
   request: Request,
   read: ReadBody,
   address?: string,
-): Promise<Reply> {
-  const visit = new Visit(guard, 'http')
+): Promise<HttpReply> {
+  const visit = new GatewayVisit(guard, 'http')
   let seat: Seat | undefined
-  let reply: Reply
+  let reply: HttpReply
   try {
     checkOrigin(request, guard.settings.origins)
     seat = guard.seats.take(address)
@@ -81,12 +81,12 @@ export async function answer(
 }
 
 async function serve(
-  guard: Guard,
+  guard: GatewayGuard,
   request: Request,
   read: ReadBody,
   seat: Seat,
-  visit: Visit,
-): Promise<Reply> {
+  visit: GatewayVisit,
+): Promise<HttpReply> {
   const { headers, method } = request
   const { limits, path } = guard.settings
   const url = new URL(request.url)
@@ -122,7 +122,7 @@ async function serve(
 }
 
 /** Strangers do not learn what is exposed. */
-async function serveDescription(guard: Guard, request: Request, seat: Seat): Promise<Reply> {
+async function serveDescription(guard: GatewayGuard, request: Request, seat: Seat): Promise<HttpReply> {
   const { budget } = await guard.enter(seat, 'request', request)
   const body = await guard.description()
   budget.checkAnswer(true)
@@ -131,7 +131,12 @@ async function serveDescription(guard: Guard, request: Request, seat: Seat): Pro
 }
 
 /** Opens the connection of a client without WebSockets, or passes a batch on to one. */
-async function serveStream(guard: Guard, request: Request, read: ReadBody, seat: Seat): Promise<Reply> {
+async function serveStream(
+  guard: GatewayGuard,
+  request: Request,
+  read: ReadBody,
+  seat: Seat,
+): Promise<HttpReply> {
   const { url, headers } = request
   const { limits } = guard.settings
   const streams = Streams.of(guard.node)
@@ -162,7 +167,7 @@ async function serveStream(guard: Guard, request: Request, read: ReadBody, seat:
 }
 
 /** Without its last header, nginx holds events back. */
-const eventsReply = (body: ReadableStream<Uint8Array>): Reply => ({
+const eventsReply = (body: ReadableStream<Uint8Array>): HttpReply => ({
   status: 200,
   headers: { ...headersFor(EVENTS), 'x-accel-buffering': 'no' },
   body,
@@ -238,7 +243,12 @@ async function bodyOf(
 }
 
 /** Only a stream tells whether a framework's client has read the answer. It frees the seat. */
-function inPieces(bytes: Uint8Array, guard: Guard, seat: Seat, budget: Budget): ReadableStream<Uint8Array> {
+function inPieces(
+  bytes: Uint8Array,
+  guard: GatewayGuard,
+  seat: Seat,
+  budget: Budget,
+): ReadableStream<Uint8Array> {
   const holding = budget.hold(bytes.length)
   let at = 0
   let stalled: NodeJS.Timeout
@@ -274,14 +284,14 @@ function inPieces(bytes: Uint8Array, guard: Guard, seat: Seat, budget: Budget): 
 }
 
 /** Each answer is for one user and one moment, and no browser may take it for a page. */
-const headersFor = (type: string): Reply['headers'] => ({
+const headersFor = (type: string): HttpReply['headers'] => ({
   'content-type': type,
   'cache-control': 'no-store, no-transform',
   'x-content-type-options': 'nosniff',
 })
 
 /** The origin has been checked. Its `user` may need any header. */
-const preflight = ({ headers }: Request): Reply => ({
+const preflight = ({ headers }: Request): HttpReply => ({
   status: 204,
   headers: {
     'access-control-allow-headers': headers.get('access-control-request-headers') ?? '',
@@ -290,12 +300,15 @@ const preflight = ({ headers }: Request): Reply => ({
   body: null,
 })
 
-const HEADERS_OF_STATUS: Readonly<Record<number, Reply['headers']>> = {
+const HEADERS_OF_STATUS: Readonly<Record<number, HttpReply['headers']>> = {
   401: { 'www-authenticate': 'Bearer' },
   405: { allow: 'POST' },
 }
 
-export const problemReply = (problem: Problem, encoding: Encoding = 'json'): Reply & { body: string } => ({
+export const problemReply = (
+  problem: Problem,
+  encoding: Encoding = 'json',
+): HttpReply & { body: string } => ({
   status: problem.status,
   headers: {
     ...headersFor('application/problem+json'),

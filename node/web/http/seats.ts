@@ -8,7 +8,7 @@ import { TokenBucket } from 'limiter'
 import type { Accounts } from './accounts.ts'
 import { type Budget, BYTES_OF } from './budget.ts'
 import { crowded, digestOf, KnownCredentials, Strangers } from './credentials.ts'
-import type { Settings } from './options.ts'
+import type { GatewaySettings } from './options.ts'
 import { RequestRefused } from './problems.ts'
 
 export interface Seat {
@@ -38,7 +38,7 @@ const LATE_REFUSAL_MS = 1000
 const REFUSAL_BYTES = 16 * 1024
 
 export class Seats {
-  readonly #settings: Settings
+  readonly #settings: GatewaySettings
   readonly #taken = new Set<Seat>()
   readonly #accounts: Accounts
   /** With the function that takes the seat out of its budget. */
@@ -55,7 +55,7 @@ export class Seats {
   })
   #phase: 'open' | 'draining' | 'closed' = 'open'
 
-  constructor(settings: Settings, accounts: Accounts) {
+  constructor(settings: GatewaySettings, accounts: Accounts) {
     this.#accounts = accounts
     this.#settings = settings
     this.#refusals.content = PROMPT_REFUSALS_PER_SECOND

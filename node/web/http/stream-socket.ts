@@ -24,7 +24,7 @@ export interface Socket extends EventEmitter {
 }
 
 export const RECEIPTS = ['taken', 'busy', 'gone'] as const
-export type Receipt = (typeof RECEIPTS)[number]
+export type BatchReceipt = (typeof RECEIPTS)[number]
 
 const CLOSED = 3
 
@@ -80,7 +80,7 @@ export class StreamSocket extends EventEmitter implements Socket {
   }
 
   /** Holds one batch at a time. The next one waits a while for that to be read. */
-  async receive(n: number, batch: string): Promise<Receipt> {
+  async receive(n: number, batch: string): Promise<BatchReceipt> {
     if (this.#unread !== '')
       await once(this, 'read', { signal: AbortSignal.timeout(BEAT_MS) }).catch(() => {})
     if (!this.raw.writable || n > this.#nextBatch) return 'gone'

@@ -9,9 +9,9 @@ import { MESH, type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
 import { missingRegistryReplicas } from '../../driver/presence.ts'
 import { RequestRefused } from './problems.ts'
 import { BEAT_MS, STREAM_HEADER } from './protocol.ts'
-import { RECEIPTS, type Receipt, StreamSocket } from './stream-socket.ts'
+import { type BatchReceipt, RECEIPTS, StreamSocket } from './stream-socket.ts'
 
-export interface Batch {
+export interface MessageBatch {
   readonly stream: string
   readonly user: string
   readonly n: number
@@ -20,8 +20,8 @@ export interface Batch {
 
 export const BATCH = requestType(
   'batch',
-  object<Batch>({ stream: text(), user: text(), n: count, messages: text() }),
-  where<Receipt>((value) => RECEIPTS.some((receipt) => receipt === value), 'a receipt'),
+  object<MessageBatch>({ stream: text(), user: text(), n: count, messages: text() }),
+  where<BatchReceipt>((value) => RECEIPTS.some((receipt) => receipt === value), 'a receipt'),
 )
 
 /** Longer than a stream lets a batch wait, and shorter than a client waits. */
@@ -32,9 +32,9 @@ export interface StreamRoute {
   self(): string
   /** The peer has lost most of its mesh, so another gateway may reach more actors. */
   isCutOff(): boolean
-  onBatch(receive: (batch: Batch) => Receipt | Promise<Receipt>): void
+  onBatch(receive: (batch: MessageBatch) => BatchReceipt | Promise<BatchReceipt>): void
   /** Undefined if there is no such peer. Rejects if it does not answer. */
-  forward(peer: string, batch: Batch): Promise<Receipt | undefined>
+  forward(peer: string, batch: MessageBatch): Promise<BatchReceipt | undefined>
 }
 
 /** The key under which a node has its route, if its peer can be in another process. */
@@ -71,7 +71,7 @@ export class Streams {
     route.onBatch((batch) => this.#receive(batch))
   }
 
-  async #receive({ stream, user, n, messages }: Batch): Promise<Receipt> {
+  async #receive({ stream, user, n, messages }: MessageBatch): Promise<BatchReceipt> {
     const open = this.#open.get(stream)
     return open?.user() === user ? open.socket.receive(n, messages) : 'gone' // [stream-has-one-user]
   }

@@ -3,12 +3,12 @@
 import { type GatewayAnswered, gatewayAnswered } from '../../api/channels.ts'
 import type { Executed } from '../../api/errors.ts'
 import { type RunSpan, type TraceHeaders, tracing } from '../../ports/tracing.ts'
-import type { Guard, Wish } from './guard.ts'
+import type { GatewayGuard, Wish } from './guard.ts'
 import { INTERNAL, problemOf } from './problems.ts'
 import type { Problem } from './protocol.ts'
 
-export class Visit {
-  readonly #guard: Guard
+export class GatewayVisit {
+  readonly #guard: GatewayGuard
   readonly #transport: GatewayAnswered['transport']
   readonly #startedAt = performance.now()
   readonly #toFree: (() => void)[] = []
@@ -17,7 +17,7 @@ export class Visit {
   #executed: Executed = 'no'
   #isAnswered = false
 
-  constructor(guard: Guard, transport: GatewayAnswered['transport']) {
+  constructor(guard: GatewayGuard, transport: GatewayAnswered['transport']) {
     this.#guard = guard
     this.#transport = transport
   }

@@ -9,7 +9,7 @@ import { Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { encodeBlock } from '../../../checkpoint/records/records.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
-import { iso, Lease, reachOf } from '../../../node/modules/past/index.ts'
+import { ArchiveLease, iso, reachOf } from '../../../node/modules/past/index.ts'
 import { realClock } from '../../../node/ports/real-world.ts'
 import * as envelopes from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
@@ -93,7 +93,7 @@ export const archive: Targets = {
     read: async (bytes) => {
       const objects = new MemoryObjects()
       await objects.put('leases/999999999998', objectWith(bytes))
-      const lease = new Lease(objects, undefined, realClock)
+      const lease = new ArchiveLease(objects, undefined, realClock)
       await lease.look()
       await lease.write(OPEN)
     },

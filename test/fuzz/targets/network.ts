@@ -7,7 +7,7 @@ import { Encoder } from 'cbor-x'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { VALUE } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
-import { type Reader, tryRead } from '../../../checkpoint/shapes.ts'
+import { type ShapeReader, tryRead } from '../../../checkpoint/shapes.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import { applyIssued } from '../../../mesh/registry/apply.ts'
@@ -260,7 +260,7 @@ const journalReaders = [
   CULPRIT,
   IS_RUNNING,
   { body: step, answer: vote },
-].flatMap(({ body, answer }) => [body, answer] as Reader<unknown>[])
+].flatMap(({ body, answer }) => [body, answer] as ShapeReader<unknown>[])
 
 const metrics = {
   peer: { peerId: peer, name: 'n' },

@@ -7,7 +7,7 @@
 // - [money-is-conserved] In the end all money that left has arrived, once, and there is as much as at the beginning.
 
 import { checkList, type ListOperation } from '../../check/linearizability.ts'
-import type { Draw, Operation, Problem, Recorded, Workload } from '../workload.ts'
+import type { BrokenGuarantee, Draw, Recorded, Workload, WorkloadCall } from '../workload.ts'
 import { type Audited, type Balance, type BookEntry, OPENING_BALANCE } from './actors.ts'
 import { mostToRead, promiseOf } from './lists.ts'
 
@@ -65,7 +65,7 @@ export const bank: Workload = {
   },
 }
 
-function next(draw: Draw): Operation {
+function next(draw: Draw): WorkloadCall {
   const pick = (from: readonly string[]): string => from[Math.floor(draw.random() * from.length)]!
   const kind = draw.random()
   if (kind < 0.06) {
@@ -131,7 +131,7 @@ function looksOf(operation: Recorded): readonly Look[] {
 }
 
 /** Each book is a list to which a transfer appends here, and its deposit there, at some time after it began. */
-function checkBooks(history: readonly Recorded[]): readonly Problem[] {
+function checkBooks(history: readonly Recorded[]): readonly BrokenGuarantee[] {
   const lists = new Map(ACCOUNTS.map((name) => [name, [] as ListOperation[]]))
   const add = (name: string, operation: ListOperation): void => void lists.get(name)?.push(operation)
   for (const operation of history) {
@@ -151,15 +151,15 @@ function checkBooks(history: readonly Recorded[]): readonly Problem[] {
   }
   return [...lists].flatMap(([name, operations]) =>
     checkList(operations).wrong.map(
-      (text): Problem => ({ promise: promiseOf(text), text: `ChaosAccount/${name}: ${text}` }),
+      (text): BrokenGuarantee => ({ promise: promiseOf(text), text: `ChaosAccount/${name}: ${text}` }),
     ),
   )
 }
 
 /** {@link checkBooks} finds these, too, but cannot say what their clients were told. */
-function checkDeclined(history: readonly Recorded[], moves: readonly Moved[]): readonly Problem[] {
+function checkDeclined(history: readonly Recorded[], moves: readonly Moved[]): readonly BrokenGuarantee[] {
   const moved = new Set(moves.map(({ id }) => id))
-  return history.flatMap(({ id, outcome, code, result }): Problem[] => {
+  return history.flatMap(({ id, outcome, code, result }): BrokenGuarantee[] => {
     if (!moved.has(id) || outcome === 'unknown' || (result as { done: boolean } | undefined)?.done) return []
     return [
       {
@@ -173,9 +173,9 @@ function checkDeclined(history: readonly Recorded[], moves: readonly Moved[]): r
 const placeOf = ({ size }: Balance) => ({ life: 0, size })
 
 /** [balance-matches-book]. */
-function checkBalances(looks: readonly Look[], books: ReadonlyMap<string, Book>): readonly Problem[] {
+function checkBalances(looks: readonly Look[], books: ReadonlyMap<string, Book>): readonly BrokenGuarantee[] {
   const sums = new Map([...books].map(([account, { entries }]) => [account, runningSums(entries)]))
-  return looks.flatMap(({ account, who, size, balance }): Problem[] => {
+  return looks.flatMap(({ account, who, size, balance }): BrokenGuarantee[] => {
     const sum = sums.get(account)?.[size]
     const wrong = balance < 0 || (sum !== undefined && sum !== balance)
     if (!wrong) return []
@@ -191,11 +191,11 @@ function runningSums(entries: readonly BookEntry[]): readonly number[] {
 }
 
 /** [debit-before-credit], between any two answers. */
-function checkSent(looks: readonly Look[], moves: readonly Arrived[]): readonly Problem[] {
+function checkSent(looks: readonly Look[], moves: readonly Arrived[]): readonly BrokenGuarantee[] {
   const bounds = new Map(
     ACCOUNTS.map((name) => [name, boundsOf(looks.filter(({ account }) => account === name))]),
   )
-  return moves.flatMap(({ id, from, to, wentAt, cameAt }): Problem[] => {
+  return moves.flatMap(({ id, from, to, wentAt, cameAt }): BrokenGuarantee[] => {
     const seen = bounds.get(to)?.earliestWith(cameAt)
     const missed = bounds.get(from)?.latestWithout(wentAt)
     if (seen === undefined || missed === undefined || missed.start <= seen.end) return []
@@ -203,19 +203,19 @@ function checkSent(looks: readonly Look[], moves: readonly Arrived[]): readonly 
   })
 }
 
-const leaked = (id: string, seenBy: string, to: string, missedBy: string, from: string): Problem => ({
+const leaked = (id: string, seenBy: string, to: string, missedBy: string, from: string): BrokenGuarantee => ({
   promise: 'conserved',
   text: `${seenBy} saw the money of ${id} in ${to}, and ${missedBy}, later, that it had not left ${from}`,
 })
 
-interface Bounds {
+interface LookBounds {
   /** Of the reads that saw this entry, the one that ended first. */
   earliestWith(entry: number): Look | undefined
   /** Of those that did not see it, the one that began last. */
   latestWithout(entry: number): Look | undefined
 }
 
-function boundsOf(looks: readonly Look[]): Bounds {
+function boundsOf(looks: readonly Look[]): LookBounds {
   const bySize = looks.toSorted((a, b) => a.size - b.size)
   const latest: Look[] = []
   for (const look of bySize) {
@@ -245,7 +245,7 @@ function boundsOf(looks: readonly Look[]): Bounds {
 }
 
 /** [debit-before-credit], within an audit: it looks at one account after the other. */
-function checkAudits(history: readonly Recorded[], moves: readonly Arrived[]): readonly Problem[] {
+function checkAudits(history: readonly Recorded[], moves: readonly Arrived[]): readonly BrokenGuarantee[] {
   const byPair = Map.groupBy(moves, ({ from, to }) => `${from} ${to}`)
   const lastSent = new Map([...byPair].map(([pair, some]) => [pair, lastSentBySize(some)]))
   return history.flatMap((operation) => {
@@ -275,9 +275,9 @@ function lastSentBySize(moves: readonly Arrived[]): readonly (Arrived | undefine
 }
 
 /** [money-is-conserved]. Other checks report accounts that could not be read, and nothing is known about their books. */
-function checkEnd(books: ReadonlyMap<string, Book>, moves: readonly Moved[]): readonly Problem[] {
+function checkEnd(books: ReadonlyMap<string, Book>, moves: readonly Moved[]): readonly BrokenGuarantee[] {
   const known = ({ from, to }: Moved): boolean => books.has(from) && books.has(to)
-  const open = moves.filter(known).flatMap(({ id, from, to, wentAt, cameAt }): Problem[] => {
+  const open = moves.filter(known).flatMap(({ id, from, to, wentAt, cameAt }): BrokenGuarantee[] => {
     if (cameAt === undefined) return [{ promise: 'lost', text: `${id} left ${from} and never came to ${to}` }]
     if (wentAt === undefined)
       return [{ promise: 'conserved', text: `${id} came to ${to} and never left ${from}` }]

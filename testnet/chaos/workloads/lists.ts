@@ -2,7 +2,7 @@
 // it does, and each answer says how long the list was.
 
 import { checkList, type ListOperation } from '../../check/linearizability.ts'
-import type { Draw, Problem, Recorded } from '../workload.ts'
+import type { BrokenGuarantee, Draw, Recorded } from '../workload.ts'
 
 const VALUES_PER_READ = 300
 
@@ -22,13 +22,13 @@ export interface Says {
 }
 
 /** The value that an operation appends if it is executed; undefined if it changes nothing. */
-export type Intent = (operation: Recorded) => string | undefined
+export type AppendedValueOf = (operation: Recorded) => string | undefined
 
 export function checkLists(
   history: readonly Recorded[],
-  intent: Intent,
+  intent: AppendedValueOf,
   says: (operation: Recorded) => Says,
-): readonly Problem[] {
+): readonly BrokenGuarantee[] {
   const byActor = new Map<string, Recorded[]>()
   for (const operation of history) {
     const key = `${operation.type}/${operation.name}`
@@ -39,14 +39,14 @@ export function checkLists(
   return [...byActor].flatMap(([actor, operations]) => {
     const listed = operations.flatMap((operation) => listOperation(operation, intent, says))
     return checkList(listed).wrong.map(
-      (text): Problem => ({ promise: promiseOf(text), text: `${actor}: ${text}` }),
+      (text): BrokenGuarantee => ({ promise: promiseOf(text), text: `${actor}: ${text}` }),
     )
   })
 }
 
 function listOperation(
   operation: Recorded,
-  intent: Intent,
+  intent: AppendedValueOf,
   says: (operation: Recorded) => Says,
 ): ListOperation[] {
   const { id, start, end, outcome } = operation
@@ -62,7 +62,7 @@ function listOperation(
 }
 
 /** The wording of the checker's message shows which promise was broken. */
-export function promiseOf(text: string): Problem['promise'] {
+export function promiseOf(text: string): BrokenGuarantee['promise'] {
   if (text.includes('applied twice')) return 'twice'
   if (text.includes(' there is ') || text.includes('no append can have filled')) return 'lost'
   return 'order'

@@ -3,8 +3,8 @@
 //
 // test/porcupine/ reads these operations, too.
 
-import { type Operation as Transaction, violations } from '../../check/serializability.ts'
-import { type Draw, machineNow, type Operation, type Recorded, type Workload } from '../workload.ts'
+import { type ObservedTransaction, violations } from '../../check/serializability.ts'
+import { type Draw, machineNow, type Recorded, type Workload, type WorkloadCall } from '../workload.ts'
 import { type ListPlan, type ListStep, type ListsSeen, runSteps } from './actors.ts'
 
 const TYPE = 'ChaosSharedList'
@@ -46,7 +46,7 @@ export const transactions: Workload = {
   },
 }
 
-function next({ id, random }: Draw): Operation {
+function next({ id, random }: Draw): WorkloadCall {
   const oldest = Math.floor(machineNow() / NEW_LIST_MS)
   const lists = Array.from({ length: LISTS_AT_ONCE }, (_, n) => `shared-${oldest + n}`)
   const steps = Array.from({ length: 2 + Math.floor(random() * 2) }, (): ListStep => {
@@ -65,14 +65,14 @@ const ours = (history: readonly Recorded[]): readonly Recorded[] =>
   history.filter(({ type }) => type === TYPE)
 
 /** Undefined for a plain call. */
-const planOf = ({ args: [first] }: Operation): ListPlan | undefined =>
+const planOf = ({ args: [first] }: WorkloadCall): ListPlan | undefined =>
   typeof first === 'object' ? (first as ListPlan) : undefined
 
-const stepsOf = (operation: Operation): readonly ListStep[] =>
+const stepsOf = (operation: WorkloadCall): readonly ListStep[] =>
   planOf(operation)?.steps ?? [[operation.method === 'append' ? 'append' : 'read', operation.name]]
 
 /** Without the lists that did not answer in the end. The run reports those, and nothing is known about their order. */
-function transactionOf(operation: Recorded, isKnown: (list: string) => boolean): Transaction {
+function transactionOf(operation: Recorded, isKnown: (list: string) => boolean): ObservedTransaction {
   const { id, name, start, end, outcome, result } = operation
   const plan = planOf(operation)
   const listsTo = (wanted: ListStep[0]): readonly string[] =>

@@ -10,7 +10,7 @@
 //   segment has a record of its name.
 
 import { NO_PATCH } from '../../../../checkpoint/records/codec.ts'
-import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
+import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
 import {
   type EncodedRecord,
   encodeDelta,
@@ -26,7 +26,7 @@ import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
 import { isExpired } from '../read/passive.ts'
 import { deltasAfter, hasRecords } from '../read/restore.ts'
 import { Forgetting } from './forgetting.ts'
-import type { CompactionParts, Rewritten, StoredName } from './parts.ts'
+import type { CompactionParts, RewrittenActor, StoredName } from './parts.ts'
 
 /** Compaction goes on without an actor whose copy takes longer. That copy keeps running. */
 const PATIENCE_MS = 5000
@@ -77,7 +77,7 @@ export class CompactionWriter {
     if (last === undefined) return
     // If an erasure covers answers, copy an awake actor in any case. Or its next snapshot would write those in memory again.
     const erases = activation !== undefined && registryOf(mesh).erasure.answers === true
-    const mustGo = ({ journal, epoch }: Link): boolean =>
+    const mustGo = ({ journal, epoch }: ChainLink): boolean =>
       // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
       (journal !== to || epoch < shard.epoch) && journal === from
     const oldest = linksOf(written).find(mustGo) // [copy-before-drop]
@@ -93,7 +93,7 @@ export class CompactionWriter {
     this.#copied(resident)
   }
 
-  async #write(resident: StoredName, mustGo: (link: Link) => boolean): Promise<void> {
+  async #write(resident: StoredName, mustGo: (link: ChainLink) => boolean): Promise<void> {
     if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
     const activation = this.#init.residents.activationOf(resident)
     const wasLoaded = activation.log.now !== undefined
@@ -113,8 +113,8 @@ export class CompactionWriter {
 async function restateSleeper(
   parts: CompactionParts,
   name: StoredName,
-  kept: Link,
-): Promise<Rewritten | undefined> {
+  kept: ChainLink,
+): Promise<RewrittenActor | undefined> {
   const { journals, mesh } = parts
   const { key: actor, shard } = name
   const { incarnation } = must(name.last, 'the last record of a sleeper')

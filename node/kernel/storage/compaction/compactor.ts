@@ -34,7 +34,7 @@ import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
 import { isDoomed } from '../../../../mesh/registry/erasure.ts'
-import type { JournalEntry, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
+import type { JournalEntry, ShardEntry, ShardTally } from '../../../../mesh/registry/types.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
 import { type Extent, FIRST_DUE } from '../inventory/cold-segment-inventory.ts'
@@ -43,7 +43,7 @@ import { EXPIRY_LOOK_MS } from '../read/passive.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
 import { estimateLiveBytes } from './live-bytes.ts'
 import type { CompactionParts } from './parts.ts'
-import { type Listing, segmentsIn, type Use, type Uses } from './uses.ts'
+import { type JournalListing, type JournalUse, segmentsIn, type Uses } from './uses.ts'
 
 /** Names that are copied at a time: enough to fill a block and share a sync, few enough to leave room for calls. */
 const NAMES_AT_A_TIME = 128
@@ -86,18 +86,18 @@ const RETRY_FIRST_MS = 100
 const RETRY_MOST_MS = 5000
 
 /** A journal that shards here have as a segment. */
-interface Listed {
+interface ListedJournal {
   readonly journal: JournalEntry
-  readonly listing: Listing
+  readonly listing: JournalListing
 }
 
 interface KnownColdSegment {
-  verdict: Verdict | undefined
+  verdict: CompactionVerdict | undefined
   /** `Compactor.#changes` at the last weighing. It starts negative and arbitrary, so that boots weigh in different orders. */
   weighedAt: number
 }
 
-type Verdict = 'compact' | 'sparse' | 'keep'
+type CompactionVerdict = 'compact' | 'sparse' | 'keep'
 
 const coldBytesOf = ({ coldSegment }: JournalEntry): number => must(coldSegment, 'the cold segment').bytes
 
@@ -107,7 +107,7 @@ export class Compactor {
   readonly #uses: Uses
   /** Journals that are being worked on, or wait for a retry. */
   readonly #busy = new Set<LogKey>()
-  /** By open journal: the {@link Listing.arrivals} up to which shards leave their records in it [move-rewrites-nothing]. */
+  /** By open journal: the {@link JournalListing.arrivals} up to which shards leave their records in it [move-rewrites-nothing]. */
   readonly #staying = new Map<LogKey, number>()
   /** The bytes of the journals that are not cold segments yet, for the backlog. */
   readonly #sizes = new Map<LogKey, number>()
@@ -194,7 +194,7 @@ export class Compactor {
   }
 
   /** Reports the bytes that await compaction [background-keeps-up]. Erasures are left out, because calls do not add to them. */
-  #noteBacklog(all: readonly Listed[]): void {
+  #noteBacklog(all: readonly ListedJournal[]): void {
     let bytes = 0
     for (const { journal } of all)
       if (this.#coldSegments.get(journal.key)?.verdict === 'compact') bytes += coldBytesOf(journal)
@@ -211,7 +211,10 @@ export class Compactor {
     this.#sweep.stop()
   }
 
-  async #work({ journal: { key, coldSegment } }: Listed, work: (use: Use) => Promise<void>): Promise<void> {
+  async #work(
+    { journal: { key, coldSegment } }: ListedJournal,
+    work: (use: JournalUse) => Promise<void>,
+  ): Promise<void> {
     invariant(!this.#busy.has(key), 'a journal has one piece of work at a time', this.#init.mesh)
     invariant(!coldSegment || !this.#isOnColdSegment, 'cold segments take turns', this.#init.mesh)
     this.#busy.add(key)
@@ -232,7 +235,7 @@ export class Compactor {
     this.look()
   }
 
-  async #settle(use: Use, listed: Listed): Promise<void> {
+  async #settle(use: JournalUse, listed: ListedJournal): Promise<void> {
     const { arrivals } = listed.listing
     const { mesh, reader } = this.#init
     const { key: journal, status } = use.journal
@@ -251,7 +254,7 @@ export class Compactor {
     else await mesh.command({ kind: 'markCold', journal, bytes })
   }
 
-  #isUnsettled(listed: Listed): boolean {
+  #isUnsettled(listed: ListedJournal): boolean {
     const { key, status, boot } = listed.journal
     if (status.kind !== 'open' || this.#mustCompact(listed)) return true
     // The journal of a leaving peer ends in a moment, and is judged then.
@@ -259,12 +262,12 @@ export class Compactor {
     return this.#staying.get(key) !== listed.listing.arrivals
   }
 
-  async #surveyOpen(use: Use, arrivals: number): Promise<void> {
+  async #surveyOpen(use: JournalUse, arrivals: number): Promise<void> {
     await this.#countAndTrim(use, [...use.shards.values()])
     this.#staying.set(use.journal.key, arrivals)
   }
 
-  #tend(coldSegments: readonly Listed[]): void {
+  #tend(coldSegments: readonly ListedJournal[]): void {
     const { isFull, isExhausted } = this.#init.mesh.quota
     const period = Math.floor(this.#init.clock.wall() / PERIOD_MS)
     if (period !== this.#period) this.#mayHaveGarbage(WEIGHINGS_PER_ROLL)
@@ -278,7 +281,8 @@ export class Compactor {
 
     const fresh = coldSegments.find(({ listing }) => listing.unsurveyed > 0)
     if (fresh) return void this.#work(fresh, (use) => this.#survey(use))
-    const isDue = (each: Listed): boolean => this.#mustCompact(each) || (isFull && sparse.includes(each))
+    const isDue = (each: ListedJournal): boolean =>
+      this.#mustCompact(each) || (isFull && sparse.includes(each))
     // Compact the oldest first, because the tombstones in newer segments can go once the older records are gone.
     const [due] = coldSegments
       .filter((use) => this.#weighingOf(use).verdict === 'compact' || (!isExhausted && isDue(use)))
@@ -296,7 +300,7 @@ export class Compactor {
     void this.#work(oldest, (use) => this.#weighAgain(use))
   }
 
-  #weighingOf({ journal: { key, ordinal } }: Listed | Use): KnownColdSegment {
+  #weighingOf({ journal: { key, ordinal } }: ListedJournal | JournalUse): KnownColdSegment {
     // A shared segment is freed only when all its hosts have left it. So on a full disk, all hosts weigh in the same order.
     const rank = () =>
       this.#init.mesh.quota.isFull ? Number.MAX_SAFE_INTEGER - 1 - ordinal : hash53(this.#init.boot + key)
@@ -306,7 +310,7 @@ export class Compactor {
   }
 
   /** Whether the journal must be compacted: for an erasure, or because a shard's journal class has changed. */
-  #mustCompact({ journal, listing: { classes } }: Listed): boolean {
+  #mustCompact({ journal, listing: { classes } }: ListedJournal): boolean {
     const registry = registryOf(this.#init.mesh)
     // A cold segment waits for its turn [one-segment-at-a-time].
     const isErased = journal.coldSegment
@@ -315,7 +319,7 @@ export class Compactor {
     return isErased || classes.size > 1 || !classes.has(classKey(journal.class))
   }
 
-  async #weighAgain(use: Use): Promise<void> {
+  async #weighAgain(use: JournalUse): Promise<void> {
     const weighedAt = this.#changes
     this.#lastWeighedAt = this.#init.clock.now()
     const verdict = await this.#weigh(use, coldBytesOf(use.journal))
@@ -327,7 +331,7 @@ export class Compactor {
     this.#lastWeighedAt -= WEIGH_MS // No rest before the next weighing, or a fast host would fill journals faster.
   }
 
-  async #weigh({ extent }: Use, bytes: number): Promise<Verdict> {
+  async #weigh({ extent }: JournalUse, bytes: number): Promise<CompactionVerdict> {
     if (bytes === 0) return 'compact'
     const { settings, quota } = this.#init.mesh
     const fullAt = (limit: number): number =>
@@ -343,14 +347,14 @@ export class Compactor {
   }
 
   /** Counts the journal's actors, and trims the shards that have none in it. Each shard lists all journals of its host. */
-  async #countAndTrim(use: Use, shards: readonly ShardEntry[]): Promise<void> {
+  async #countAndTrim(use: JournalUse, shards: readonly ShardEntry[]): Promise<void> {
     const present = await countActors(this.#init, use.extent, shards)
     const absent = shards.filter(({ key }) => !present.has(key))
     await this.#trim(use, absent)
   }
 
   /** Stores a cold segment's counts and first due time in the registry, so that later owners need not read it for them. */
-  async #survey(use: Use): Promise<void> {
+  async #survey(use: JournalUse): Promise<void> {
     const { mesh, reader } = this.#init
     const { journal, extent } = use
     const shards = [...use.shards.values()].filter((shard) =>
@@ -371,7 +375,7 @@ export class Compactor {
       })
   }
 
-  async #compact(use: Use, isCheap: boolean): Promise<void> {
+  async #compact(use: JournalUse, isCheap: boolean): Promise<void> {
     const { residents, mesh } = this.#init
     const { key: journal } = use.journal
     const left = new Map(use.shards)
@@ -425,7 +429,10 @@ export class Compactor {
     }
   }
 
-  async #trim({ journal: { key: journal }, extent }: Use, shards: readonly ShardEntry[]): Promise<void> {
+  async #trim(
+    { journal: { key: journal }, extent }: JournalUse,
+    shards: readonly ShardEntry[],
+  ): Promise<void> {
     const { mesh, boot } = this.#init
     for (let from = 0; from < shards.length && !this.#stopped; from += SHARDS_PER_COMMAND) {
       const some = shards.slice(from, from + SHARDS_PER_COMMAND).map((shard) => ({
@@ -470,7 +477,7 @@ export async function countActors(
   const summary = new Map(shards.length === 0 ? [] : await reader.summary(extent))
   const untold = shards.flatMap((shard) => {
     const epochs = segmentsIn(shard, extent).flatMap(({ epoch, survey }) => (survey ? [] : epoch))
-    const isTold = ([epoch, created, deleted]: Tally): boolean =>
+    const isTold = ([epoch, created, deleted]: ShardTally): boolean =>
       shard.census?.tallies.some((told) => told[0] === epoch && told[1] >= created && told[2] >= deleted) ===
       true
     const tallies = summary.get(shard.key)?.filter((tally) => epochs.includes(tally[0]) && !isTold(tally))

@@ -1,7 +1,7 @@
 // Collects the tombstones that compaction does not copy. The command that drops their segment says where those deletions were, so
 // that a reader of changes, such as the feed, can refuse a cursor from before them [cursor-expires].
 
-import type { Link } from '../../../../checkpoint/records/links.ts'
+import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { readHeader } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { Deletion } from '../../../../mesh/registry/types.ts'
@@ -11,7 +11,7 @@ import type { CompactionParts } from './parts.ts'
 
 type Parts = Pick<CompactionParts, 'mesh' | 'reader'>
 
-interface Block {
+interface BlockNames {
   readonly journal: LogKey
   readonly blockNumber: number
   /** By name, the sequence number of its tombstone. */
@@ -21,7 +21,7 @@ interface Block {
 export class Forgetting {
   readonly #parts: Parts
   /** Many tombstones share a block, which is read once for all of them. */
-  readonly #unread = new Map<string, Block>()
+  readonly #unread = new Map<string, BlockNames>()
   /** The last deletion of each type in each journal. */
   readonly #last = new Map<string, Deletion>()
 
@@ -29,7 +29,7 @@ export class Forgetting {
     this.#parts = parts
   }
 
-  add(actor: ActorKey, tombstone: Link): void {
+  add(actor: ActorKey, tombstone: ChainLink): void {
     const { journal, sequence } = tombstone
     const blockNumber = lastBlockOf(tombstone)
     const key = `${journal} ${blockNumber}`

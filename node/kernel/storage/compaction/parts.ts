@@ -2,7 +2,7 @@
 // either asks the activation to do it, or locks a name that has none.
 
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
-import type { Link } from '../../../../checkpoint/records/links.ts'
+import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
@@ -10,15 +10,15 @@ import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../../limits/runtime-limits.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { JournalReader } from '../read/journal-reader.ts'
-import type { Passive } from '../read/passive.ts'
-import type { Newest } from '../read/restore.ts'
+import type { PassiveActor } from '../read/passive.ts'
+import type { NewestRecords } from '../read/restore.ts'
 import type { JournalWriter } from '../write/journal-writer.ts'
 
 /** An activation, as compaction sees it. */
 interface RecordWriter {
   readonly log: { readonly now: ActorLog | undefined }
   readonly pending: { readonly usedAt: number }
-  vacate(goes: (link: Link) => boolean): Promise<unknown>
+  vacate(goes: (link: ChainLink) => boolean): Promise<unknown>
 }
 
 /** What a host knows of a name. Valid only until the next `await`. */
@@ -27,17 +27,19 @@ export interface StoredName<Writer = RecordWriter> {
   readonly shard: ShardEntry
   readonly activation: Writer | undefined
   /** The name's newest record. Undefined if it has none. */
-  readonly last: Pick<Passive, 'incarnation' | 'sequence' | 'absence' | 'endedAt' | 'isHalted'> | undefined
+  readonly last:
+    | Pick<PassiveActor, 'incarnation' | 'sequence' | 'absence' | 'endedAt' | 'isHalted'>
+    | undefined
   /** The journal of the newest acknowledged record, if that is known. */
   readonly journal: LogKey | undefined
   /** Defined if a lookup has found the name in a segment. */
-  readonly newest?: Newest | undefined
+  readonly newest?: NewestRecords | undefined
   /** The last link of the name's chain. For a loaded actor, that is {@link ActorLog.written}. */
-  readonly written?: Link | undefined
+  readonly written?: ChainLink | undefined
 }
 
 /** The new last record of a sleeping actor. */
-export type Rewritten = Passive & { readonly wakeAt: number }
+export type RewrittenActor = PassiveActor & { readonly wakeAt: number }
 
 /** Implemented and explained in host/residents.ts. */
 interface StoredNames {
@@ -48,7 +50,7 @@ interface StoredNames {
   isInMemory(segment: Segment, shard: ShardEntry): boolean
   with<Result>(key: ActorKey, work: (name: StoredName) => Result | Promise<Result>): Promise<Result>
   activationOf(name: StoredName): RecordWriter
-  rewrite(name: StoredName, write: () => Promise<Rewritten | undefined>): Promise<boolean>
+  rewrite(name: StoredName, write: () => Promise<RewrittenActor | undefined>): Promise<boolean>
 }
 
 export interface CompactionParts {

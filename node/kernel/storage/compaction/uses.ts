@@ -14,7 +14,7 @@ export const segmentsIn = (
 ): readonly Segment[] => segments.filter((segment) => segment.ordinal === ordinal)
 
 /** How the shards list one journal now. */
-export interface Listing {
+export interface JournalListing {
   /** The shards' segments in the journal, with reference counts. */
   readonly segments: Map<Segment, number>
   /** The keys of the journal classes that the shards ask for, with reference counts. */
@@ -28,13 +28,13 @@ export interface Listing {
 }
 
 /** A journal, and the shards that had it as a segment at one moment. */
-export interface Use {
+export interface JournalUse {
   readonly journal: JournalEntry
   readonly extent: Extent
   readonly shards: ReadonlyMap<ActorKey, ShardEntry>
 }
 
-export function useOf(journal: JournalEntry, among: readonly ShardEntry[]): Use | undefined {
+export function useOf(journal: JournalEntry, among: readonly ShardEntry[]): JournalUse | undefined {
   const shards = new Map<ActorKey, ShardEntry>()
   let extent: Extent | undefined
   for (const shard of among)
@@ -48,7 +48,7 @@ export function useOf(journal: JournalEntry, among: readonly ShardEntry[]): Use 
 export class Uses {
   readonly #mesh: { readonly registry: RegistryState | undefined }
   readonly #shardsNow: () => readonly ShardEntry[]
-  readonly #listings = new Map<LogKey, Listing>()
+  readonly #listings = new Map<LogKey, JournalListing>()
   #shards: ReadonlyMap<ActorKey, ShardEntry> = new Map()
   #updates = 0
 
@@ -58,7 +58,7 @@ export class Uses {
   }
 
   /** The listing of each journal. The result is updated in place, so it holds only until the next `await`. */
-  listings(): ReadonlyMap<LogKey, Listing> {
+  listings(): ReadonlyMap<LogKey, JournalListing> {
     const before = this.#shards
     this.#shards = new Map(this.#shardsNow().map((shard) => [shard.key, shard]))
     this.#updates++
@@ -68,7 +68,7 @@ export class Uses {
   }
 
   /** The journal with the shards that list it now. Undefined if none does. */
-  of(key: LogKey): Use | undefined {
+  of(key: LogKey): JournalUse | undefined {
     const journal = this.#mesh.registry?.journals.get(key)
     return journal && useOf(journal, this.#shardsNow())
   }
@@ -100,7 +100,7 @@ export class Uses {
     }
   }
 
-  #add(journal: LogKey): Listing {
+  #add(journal: LogKey): JournalListing {
     const listing = { segments: new Map(), classes: new Map(), unsurveyed: 0, inherited: 0, arrivals: 0 }
     this.#listings.set(journal, listing)
     return listing

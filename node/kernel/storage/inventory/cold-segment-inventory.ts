@@ -12,12 +12,16 @@
 //   the first of them, and deleted after the last, so the remains of a crash are found.
 
 import type { NameBlocks, NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
-import type { ActorKey, LogKey, Tally } from '../../../../checkpoint/mesh-types.ts'
+import type { ActorKey, LogKey, ShardTally } from '../../../../checkpoint/mesh-types.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
-import type { Contents, JournalInventory, Trace } from '../../../../checkpoint/records/journal-inventory.ts'
+import type {
+  InventoryTrace,
+  JournalInventory,
+  NameInJournal,
+} from '../../../../checkpoint/records/journal-inventory.ts'
 import { type Absence, type Base, NEVER } from '../../../../checkpoint/records/records.ts'
 import type { Throttle } from '../../../../checkpoint/records/slices.ts'
-import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+import type { SortedTable, TableChange } from '../../../../checkpoint/store/sorted-table.ts'
 import { must } from '../../../../mesh/invariant.ts'
 
 /** Names in one write. Preparing it takes some milliseconds. */
@@ -38,7 +42,7 @@ export interface Extent {
 }
 
 /** A trace in the journal with that ordinal. */
-export interface PlacedTrace extends Trace {
+export interface PlacedTrace extends InventoryTrace {
   readonly ordinal: number
 }
 
@@ -58,29 +62,29 @@ export interface NamePage extends NameSpan {
 }
 
 /** An actor that was awake has no `wakeAt`. Its last block's number is its time: long past, and in the order of the calls. */
-export type Due = readonly [at: number, actor: ActorKey]
+export type DueActor = readonly [at: number, actor: ActorKey]
 
 /** Sorts before every entry. */
-export const FIRST_DUE: Due = [0, '' as ActorKey]
+export const FIRST_DUE: DueActor = [0, '' as ActorKey]
 
 /** The number of the block with the newest record of a trace or link. */
-export const lastBlockOf = ({ blocks }: Pick<Trace, 'blocks'>): number =>
+export const lastBlockOf = ({ blocks }: Pick<InventoryTrace, 'blocks'>): number =>
   must(blocks.at(-1), 'the block of a record')
 
-export const dueOf = (trace: Trace): number => trace.wakeAt ?? lastBlockOf(trace)
+export const dueOf = (trace: InventoryTrace): number => trace.wakeAt ?? lastBlockOf(trace)
 
 /** The times under which an actor is listed. */
-export const timesOf = (trace: Trace): readonly number[] => [
+export const timesOf = (trace: InventoryTrace): readonly number[] => [
   ...(dueOf(trace) === NEVER ? [] : [dueOf(trace)]),
   ...(trace.hasWaitingWork ? [NEVER] : []),
 ]
 
 /** The shards that have records in a journal, each with its last tallies there. */
-export type Summary = readonly (readonly [shard: ActorKey, tallies: readonly Tally[]])[]
+export type SegmentSummary = readonly (readonly [shard: ActorKey, tallies: readonly ShardTally[]])[]
 
-export type NameContents = readonly [actor: ActorKey, contents: Contents]
+export type NameContents = readonly [actor: ActorKey, contents: NameInJournal]
 
-type NameLine = readonly [blocks: readonly number[], contents: Contents]
+type NameLine = readonly [blocks: readonly number[], contents: NameInJournal]
 
 type TraceLine = [
   ordinal: number,
@@ -118,12 +122,12 @@ export class ColdSegmentInventory {
   }
 
   /** `inventory` must have read all of the cold segment. Only one cold segment may be added or removed at a time. */
-  async add(extent: Extent, inventory: JournalInventory, summary: Summary): Promise<void> {
+  async add(extent: Extent, inventory: JournalInventory, summary: SegmentSummary): Promise<void> {
     const { ordinal, length } = extent
     const names = [...inventory.actors()]
     await this.#table.write([extentRow(extent, false)]) // [only-complete-inventory]
     for (let from = 0; from < names.length; from += NAMES_PER_WRITE) {
-      const changes: Change[] = []
+      const changes: TableChange[] = []
       for (const [actor, others] of await this.find(names.slice(from, from + NAMES_PER_WRITE))) {
         await this.#throttle(NAME_RECORDS)
         const traces = inventory.traces(actor, length)
@@ -148,7 +152,7 @@ export class ColdSegmentInventory {
       const names = page.map(([name]) => name)
       const last = names.at(-1)
       if (last === undefined) return this.#table.write([[`s${ordinal}`], [`a${ordinal}`]])
-      const changes: Change[] = []
+      const changes: TableChange[] = []
       for (const [actor, traces] of await this.find(names)) {
         await this.#throttle(NAME_RECORDS)
         const others = traces.filter((trace) => trace.ordinal !== ordinal)
@@ -184,7 +188,7 @@ export class ColdSegmentInventory {
     return rows.map(([key, value]) => [key.slice(start.length) as ActorKey, (decode(value) as NameLine)[0]])
   }
 
-  async due(ordinal: number, [at, actor]: Due, limit: number): Promise<readonly Due[]> {
+  async due(ordinal: number, [at, actor]: DueActor, limit: number): Promise<readonly DueActor[]> {
     const start = within('t', ordinal)
     const rows = await this.#table.range(`${start}${digits(at)}${actor}\0`, start + LAST, limit)
     const name = start.length + DIGITS
@@ -194,20 +198,20 @@ export class ColdSegmentInventory {
     ])
   }
 
-  async summary(ordinal: number): Promise<Summary> {
+  async summary(ordinal: number): Promise<SegmentSummary> {
     const [value] = await this.#table.get([`s${ordinal}`])
     // An empty summary would let every shard drop the cold segment.
     if (value === undefined) throw new Error(`cold segment ${ordinal} has no summary`)
-    return decode(value) as Summary
+    return decode(value) as SegmentSummary
   }
 }
 
-const extentRow = ({ journal, ordinal, length }: Extent, isComplete: boolean): Change => [
+const extentRow = ({ journal, ordinal, length }: Extent, isComplete: boolean): TableChange => [
   `a${ordinal}`,
   encode({ journal, ordinal, length, isComplete }),
 ]
 
-function nameRow(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
+function nameRow(actor: ActorKey, traces: readonly PlacedTrace[]): TableChange {
   const lines = traces.map(
     (trace): TraceLine => [
       trace.ordinal,

@@ -20,24 +20,24 @@ import { invariant, must } from '../../../../mesh/invariant.ts'
 import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import { sizeOf } from '../../../../mesh/registry/shard-table.ts'
-import type { JournalEntry, ShardEntry, Tally } from '../../../../mesh/registry/types.ts'
+import type { JournalEntry, ShardEntry, ShardTally } from '../../../../mesh/registry/types.ts'
 import { type MeshHandle, registryOf } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Debounce, Signal } from '../../../ports/timing.ts'
 import type { ActorTypes } from '../../type/known-types.ts'
 import {
   ColdSegmentInventory,
-  type Due,
+  type DueActor,
   type Extent,
   type NameContents,
   type NamePage,
   type NameRange,
   type NameRow,
-  type Summary,
+  type SegmentSummary,
   startOf,
   timesOf,
 } from './cold-segment-inventory.ts'
-import type { Rows } from './journal-requests.ts'
+import type { TraceRows } from './journal-requests.ts'
 
 const RETRY_MS = 5000
 const AHEAD_EVERY_MS = 1000
@@ -80,7 +80,10 @@ export class Inventories {
   readonly #ahead: Debounce
   #isReadingAhead = false
   /** The last list of due times that was made of each recent journal. */
-  readonly #dueLists = new WeakMap<JournalInventory, { length: number; lines: Promise<readonly Due[]> }>()
+  readonly #dueLists = new WeakMap<
+    JournalInventory,
+    { length: number; lines: Promise<readonly DueActor[]> }
+  >()
   /** The number of requests that wait for inventorying [awaited-inventory-does-not-rest]. */
   #awaited = 0
   /** The inventory that is on its way to the disk. */
@@ -197,7 +200,7 @@ export class Inventories {
    * The traces (positions of the newest records) of these names in that journal, and in any others that are read at no
    * extra cost. Names that may depend on an unreadable block are left out. Throws if none remains.
    */
-  async find(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
+  async find(extent: Extent, actors: readonly ActorKey[]): Promise<TraceRows | undefined> {
     try {
       return await this.#findAll(extent, actors)
     } catch (error) {
@@ -209,7 +212,7 @@ export class Inventories {
     }
   }
 
-  #findAll(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
+  #findAll(extent: Extent, actors: readonly ActorKey[]): Promise<TraceRows | undefined> {
     return this.#answer(
       extent,
       (disk, ordinals) => disk.find(actors).then((rows) => ({ ordinals, rows })),
@@ -222,7 +225,7 @@ export class Inventories {
    * Like {@link find}, for a range of names. The length 0 stands for all that this store has. The journal's writer passes the
    * `acknowledged` length instead, because a creation or deletion beyond it may still be lost [read-only-committed].
    */
-  async range(asked: Extent, range: NameRange, acknowledged?: number): Promise<Rows | undefined> {
+  async range(asked: Extent, range: NameRange, acknowledged?: number): Promise<TraceRows | undefined> {
     const length = asked.length || (acknowledged ?? (await this.#init.store.length(asked.journal)))
     const extent = { ...asked, length }
     // A retired journal would look empty, so give no answer.
@@ -265,7 +268,7 @@ export class Inventories {
   }
 
   /** The journal's shards and their tallies. `isUrgent` lifts the throttle for a peer's request, which would time out. */
-  async summary(extent: Extent, isUrgent = false): Promise<Summary | undefined> {
+  async summary(extent: Extent, isUrgent = false): Promise<SegmentSummary | undefined> {
     // Only compaction asks, which can wait for the background.
     if (!this.#onDisk.has(extent.journal) && this.#coldExtent(extent.journal)) await this.#add(extent.journal)
     return this.#answer(
@@ -279,7 +282,7 @@ export class Inventories {
   }
 
   /** The next `limit` entries of the journal's list of due times, after the entry `after`. */
-  due(extent: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
+  due(extent: Extent, after: DueActor, limit: number): Promise<readonly DueActor[] | undefined> {
     return this.#answer(
       extent,
       (disk) => disk.due(extent.ordinal, after, limit),
@@ -295,8 +298,8 @@ export class Inventories {
     )
   }
 
-  async #dueIn(inventory: JournalInventory, length: number): Promise<readonly Due[]> {
-    const lines: Due[] = []
+  async #dueIn(inventory: JournalInventory, length: number): Promise<readonly DueActor[]> {
+    const lines: DueActor[] = []
     for (const actor of inventory.mayBeDue()) {
       await this.#throttle(1)
       for (const at of new Set(inventory.traces(actor, length).flatMap(timesOf))) lines.push([at, actor])
@@ -444,13 +447,13 @@ export class Inventories {
     return { journal, ordinal: entry.ordinal, length: entry.status.length }
   }
 
-  async #summaryOf(inventory: JournalInventory, length: number): Promise<Summary> {
+  async #summaryOf(inventory: JournalInventory, length: number): Promise<SegmentSummary> {
     const { shards } = registryOf(this.#init.mesh)
-    const found = new Map<ActorKey, Map<number, Tally>>()
+    const found = new Map<ActorKey, Map<number, ShardTally>>()
     for (const actor of inventory.actors()) {
       await this.#throttle(1)
       const shard = shards.keyOf(actor)
-      const newest = found.get(shard) ?? new Map<number, Tally>()
+      const newest = found.get(shard) ?? new Map<number, ShardTally>()
       found.set(shard, newest)
       for (const [epoch, created, deleted] of inventory.tallies(actor, length)) {
         const before = newest.get(epoch) ?? [epoch, 0, 0]
@@ -461,9 +464,13 @@ export class Inventories {
   }
 }
 
-const compareDue = (a: Due, b: Due): number => a[0] - b[0] || compareIds(a[1], b[1])
+const compareDue = (a: DueActor, b: DueActor): number => a[0] - b[0] || compareIds(a[1], b[1])
 
-function rowsOf(inventory: JournalInventory, { ordinal, length }: Extent, actors: readonly ActorKey[]): Rows {
+function rowsOf(
+  inventory: JournalInventory,
+  { ordinal, length }: Extent,
+  actors: readonly ActorKey[],
+): TraceRows {
   const rowOf = (actor: ActorKey): NameRow => [
     actor,
     inventory.traces(actor, length).map((trace) => ({ ...trace, ordinal })),

@@ -16,18 +16,18 @@ import {
 import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
 import { requestType } from '../../../driver/mesh-handle.ts'
 import type {
-  Due,
+  DueActor,
   Extent,
   NameContents,
   NamePage,
   NameRange,
   NameRow,
   PlacedTrace,
-  Summary,
+  SegmentSummary,
 } from './cold-segment-inventory.ts'
 
 /** The traces of some names in the journals with these ordinals. Traces in others do not count. */
-export interface Rows {
+export interface TraceRows {
   readonly ordinals: readonly number[]
   readonly rows: readonly NameRow[]
 }
@@ -50,9 +50,9 @@ const trace = object<PlacedTrace>({
   endedAt: optional(count),
   base: optional(base),
 })
-const rows = object<Rows>({ ordinals: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
+const rows = object<TraceRows>({ ordinals: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
 const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
-const due = tuple<Due>(count, actor)
+const due = tuple<DueActor>(count, actor)
 
 // The requests to a peer's inventories, which storage/inventory/inventories.ts explains. Callers may know which actors exist.
 export const TRACES = requestType(
@@ -75,11 +75,11 @@ export const PLACES = requestType(
 export const SUMMARY = requestType(
   'summary',
   object<Extent>(extent),
-  list(tuple<Summary[number]>(actor, list(tuple(count, count, count)))),
+  list(tuple<SegmentSummary[number]>(actor, list(tuple(count, count, count)))),
 )
 export const DUE = requestType(
   'due',
-  object<Extent & { after: Due; limit: number }>({ ...extent, after: due, limit: count }),
+  object<Extent & { after: DueActor; limit: number }>({ ...extent, after: due, limit: count }),
   list(due),
 )
 

@@ -5,16 +5,16 @@
 import { SilentPeer } from '../../../driver/mesh-handle.ts'
 
 /** Resolves with what the peer has, perhaps not all that was requested. Rejects with the reason why there is nothing. */
-export type Ask<Key, Value> = (keys: readonly Key[]) => Promise<ReadonlyMap<Key, Value>>
+export type FetchBatch<Key, Value> = (keys: readonly Key[]) => Promise<ReadonlyMap<Key, Value>>
 
 export class CombinedFetch<Key, Value> {
-  readonly #ask: Ask<Key, Value>
+  readonly #ask: FetchBatch<Key, Value>
   readonly #atATime: number
   readonly #moment: () => Promise<void>
   readonly #wanted = new Map<Key, PromiseWithResolvers<Value>>()
   #asking = false
 
-  constructor(ask: Ask<Key, Value>, atATime: number, moment: () => Promise<void>) {
+  constructor(ask: FetchBatch<Key, Value>, atATime: number, moment: () => Promise<void>) {
     this.#ask = ask
     this.#atATime = atATime
     this.#moment = moment

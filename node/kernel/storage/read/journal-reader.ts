@@ -8,7 +8,7 @@
 
 import type { NameBlocks } from '../../../../checkpoint/archive/stored-log.ts'
 import { isError } from '../../../../checkpoint/realms.ts'
-import type { Link } from '../../../../checkpoint/records/links.ts'
+import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { DamagedCopyError } from '../../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
@@ -20,13 +20,13 @@ import { type MeshHandle, type RequestType, SilentPeer } from '../../../driver/m
 import type { Clock } from '../../../ports/ports.ts'
 import { Pace, sleep } from '../../../ports/timing.ts'
 import type {
-  Due,
+  DueActor,
   Extent,
   NameContents,
   NamePage,
   NameRange,
   PlacedTrace,
-  Summary,
+  SegmentSummary,
 } from '../inventory/cold-segment-inventory.ts'
 import { type Inventories, InventoryFailed } from '../inventory/inventories.ts'
 import {
@@ -35,9 +35,9 @@ import {
   NAMES,
   PLACES,
   RANGE,
-  type Rows,
   SUMMARY,
   TRACES,
+  type TraceRows,
 } from '../inventory/journal-requests.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
@@ -67,7 +67,7 @@ const isLocalFault = (error: unknown): error is Error =>
 const atOnce = async (): Promise<void> => {}
 
 /** The traces of one name in the journals with these ordinals. */
-export interface Traced {
+export interface NameTraces {
   readonly ordinals: ReadonlySet<number>
   readonly traces: readonly PlacedTrace[]
 }
@@ -93,7 +93,7 @@ export class JournalReader {
   /** Running fetches of blocks, by peer and journal. Reads of this peer's own store are batched too. */
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
   /** Running requests for the traces of actors, by peer, journal and length. Undefined: this peer's own store cannot say. */
-  readonly #traces: Fetches<ActorKey, Traced | undefined> = new Map()
+  readonly #traces: Fetches<ActorKey, NameTraces | undefined> = new Map()
   /** When each replica last answered anything. */
   readonly #heardAt = new Map<PeerId, number>()
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
@@ -117,7 +117,7 @@ export class JournalReader {
   }
 
   /** Resolves with the blocks of these links, in order. */
-  async read(links: readonly Pick<Link, 'journal' | 'blocks'>[]): Promise<readonly Uint8Array[]> {
+  async read(links: readonly Pick<ChainLink, 'journal' | 'blocks'>[]): Promise<readonly Uint8Array[]> {
     const blocks = (await Promise.all(links.map((link) => this.blocksAt(link.journal, link.blocks)))).flat()
     await this.#pace.wait()
     return blocks
@@ -130,7 +130,7 @@ export class JournalReader {
 
   // The next six ask the local `Inventories`, which explains them, and then other replicas. They throw SegmentUnreachable.
 
-  traces(extent: Extent, actor: ActorKey): Promise<Traced> {
+  traces(extent: Extent, actor: ActorKey): Promise<NameTraces> {
     return this.fromCopy(
       extent.journal,
       () => this.#tracesAt(this.#mesh.self, extent, actor),
@@ -138,7 +138,7 @@ export class JournalReader {
     )
   }
 
-  range(extent: Extent, range: NameRange): Promise<Rows> {
+  range(extent: Extent, range: NameRange): Promise<TraceRows> {
     const isKept = this.#mesh.registry?.journals
       .get(extent.journal)
       ?.replicas.some(({ peer }) => peer === this.#mesh.self)
@@ -152,11 +152,11 @@ export class JournalReader {
     )
   }
 
-  summary(extent: Extent): Promise<Summary> {
+  summary(extent: Extent): Promise<SegmentSummary> {
     return this.#fromInventory(SUMMARY, extentOf(extent), () => this.#inventories.summary(extent))
   }
 
-  due(extent: Extent, after: Due, limit: number): Promise<readonly Due[]> {
+  due(extent: Extent, after: DueActor, limit: number): Promise<readonly DueActor[]> {
     return this.#fromInventory(DUE, { ...extentOf(extent), after, limit }, () =>
       this.#inventories.due(extent, after, limit),
     )
@@ -184,9 +184,11 @@ export class JournalReader {
     return this.fromCopy(body.journal, own, (peer) => this.ask(peer, request, body))
   }
 
-  async #tracesAt(peer: PeerId, extent: Extent, actor: ActorKey): Promise<Traced | undefined> {
+  async #tracesAt(peer: PeerId, extent: Extent, actor: ActorKey): Promise<NameTraces | undefined> {
     const isOwn = peer === this.#mesh.self
-    const ask = async (actors: readonly ActorKey[]): Promise<ReadonlyMap<ActorKey, Traced | undefined>> => {
+    const ask = async (
+      actors: readonly ActorKey[],
+    ): Promise<ReadonlyMap<ActorKey, NameTraces | undefined>> => {
       const found = await (isOwn
         ? this.#inventories.find(extent, actors)
         : this.ask(peer, TRACES, { ...extentOf(extent), actors }))

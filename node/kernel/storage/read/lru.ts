@@ -1,18 +1,18 @@
 // Items with weights, in the order of their last use. It evicts nothing by itself, because an actor may refuse to leave.
 // Each operation takes constant time.
 
-interface Link<Item> {
+interface LruNode<Item> {
   readonly item: Item
   weight: number
   usedAt: number
-  older: Link<Item> | undefined
-  newer: Link<Item> | undefined
+  older: LruNode<Item> | undefined
+  newer: LruNode<Item> | undefined
 }
 
 export class Lru<Item> {
-  readonly #links = new Map<Item, Link<Item>>()
-  #oldest: Link<Item> | undefined
-  #newest: Link<Item> | undefined
+  readonly #links = new Map<Item, LruNode<Item>>()
+  #oldest: LruNode<Item> | undefined
+  #newest: LruNode<Item> | undefined
   #weight = 0
 
   get size(): number {
@@ -50,7 +50,7 @@ export class Lru<Item> {
     this.#unlink(link)
   }
 
-  #unlink({ older, newer, weight }: Link<Item>): void {
+  #unlink({ older, newer, weight }: LruNode<Item>): void {
     if (older === undefined) this.#oldest = newer
     else older.newer = newer
     if (newer === undefined) this.#newest = older

@@ -5,11 +5,13 @@
 //   callers have received them [cache-unwritten-answers].
 
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
-import type { Link } from '../../../../checkpoint/records/links.ts'
+import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import type { Tags } from '../../../../checkpoint/records/records.ts'
 import { must } from '../../../../mesh/invariant.ts'
 
-export interface Passive extends Link, Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWaitingWork'> {
+export interface PassiveActor
+  extends ChainLink,
+    Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWaitingWork'> {
   readonly incarnation: number
 }
 
@@ -22,7 +24,7 @@ export function passiveOf({
   isHalted,
   written,
   taskQueue,
-}: ActorLog): Passive {
+}: ActorLog): PassiveActor {
   const { journal, epoch, blocks, before } = must(written, 'the chain of a sleeping actor')
   return {
     incarnation,

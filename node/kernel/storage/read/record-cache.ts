@@ -13,9 +13,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import { kept } from '../../../../checkpoint/records/kept.ts'
-import type { Link } from '../../../../checkpoint/records/links.ts'
+import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'
-import type { Stored } from '../../../../checkpoint/records/replay.ts'
+import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
 import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
@@ -28,11 +28,11 @@ const MOST_RECORDS = 12
 /** The bytes that the objects around the cached data take. */
 const OVERHEAD = { actor: 250, block: 200, state: 400 }
 
-export interface EncodedState extends Omit<Stored, 'state'> {
+export interface EncodedState extends Omit<StateAndInit, 'state'> {
   readonly state: Uint8Array
 }
 
-interface Cached {
+interface CachedRecord {
   readonly journal: LogKey
   readonly block: number
   readonly incarnation: number
@@ -45,7 +45,7 @@ interface Cached {
 
 const bytesOf = (blocks: readonly Uint8Array[]): number => blocks.reduce((sum, { length }) => sum + length, 0)
 
-const weightOf = ({ blocks, state }: Cached): number =>
+const weightOf = ({ blocks, state }: CachedRecord): number =>
   OVERHEAD.actor +
   OVERHEAD.block * blocks.length +
   bytesOf(blocks) +
@@ -53,7 +53,7 @@ const weightOf = ({ blocks, state }: Cached): number =>
 
 export class RecordCache {
   readonly #maxBytes: number
-  readonly #actors = new Map<ActorKey, Cached>()
+  readonly #actors = new Map<ActorKey, CachedRecord>()
   readonly #lru = new Lru<ActorKey>()
   #fields: readonly string[] = []
 
@@ -62,16 +62,16 @@ export class RecordCache {
   }
 
   /** The blocks of the chain that ends with `last`. They are new views, because a decoded header lives as long as its block. */
-  get(actor: ActorKey, last: Link): readonly Uint8Array[] | undefined {
+  get(actor: ActorKey, last: ChainLink): readonly Uint8Array[] | undefined {
     return this.#use(actor, last)?.blocks.map((block) => block.subarray())
   }
 
-  stateOf(actor: ActorKey, last: Link): EncodedState | undefined {
+  stateOf(actor: ActorKey, last: ChainLink): EncodedState | undefined {
     return this.#use(actor, last)?.state
   }
 
   /** Also caches the state at the end of the chain, if the chain's records are cached. */
-  keepState(actor: ActorKey, last: Link, { state, version, fields, init }: Stored): void {
+  keepState(actor: ActorKey, last: ChainLink, { state, version, fields, init }: StateAndInit): void {
     const cached = this.#use(actor, last)
     if (cached === undefined || cached.state !== undefined) return
     const encoded = { state: kept(encode(state)), version, fields: this.#shared(fields), init }
@@ -81,7 +81,7 @@ export class RecordCache {
   /** Caches the actor's records out of `read`, the blocks from which its chain has just been replayed. */
   read(
     actor: ActorKey,
-    { journal, blocks, incarnation, epoch, sequence }: Link & Pick<Cached, 'incarnation'>,
+    { journal, blocks, incarnation, epoch, sequence }: ChainLink & Pick<CachedRecord, 'incarnation'>,
     read: readonly Uint8Array[],
   ): void {
     if (read.length > MOST_RECORDS) return
@@ -105,7 +105,7 @@ export class RecordCache {
   }
 
   /** The actor's entry, only if it ends with the same record as the link [cache-has-same-chain]. */
-  #use(actor: ActorKey, { journal, blocks, sequence }: Link): Cached | undefined {
+  #use(actor: ActorKey, { journal, blocks, sequence }: ChainLink): CachedRecord | undefined {
     const cached = this.#actors.get(actor)
     if (cached?.journal !== journal || cached.block !== blocks.at(-1) || cached.sequence !== sequence)
       return undefined
@@ -119,7 +119,7 @@ export class RecordCache {
     return this.#fields
   }
 
-  #set(actor: ActorKey, cached: Cached): void {
+  #set(actor: ActorKey, cached: CachedRecord): void {
     this.#actors.set(actor, cached)
     this.#lru.use(actor, weightOf(cached), 0)
     while (this.#lru.weight > this.#maxBytes) this.#delete(must(this.#lru.oldest, 'a cached actor').item)
@@ -135,7 +135,7 @@ export class RecordCache {
 function blocksBefore(
   { kind, incarnation, epoch, sequence, tags }: RecordPart,
   journal: LogKey,
-  cached: Cached | undefined,
+  cached: CachedRecord | undefined,
 ): readonly Uint8Array[] | undefined {
   // Compaction copies all sleeping actors of a journal. Caching those copies would push out the actors that are read.
   const isCopy = tags?.changedAt !== undefined && tags.absence !== 'provisional'

@@ -6,7 +6,7 @@ import { ActorLog, type LogContents } from '../../../../checkpoint/records/actor
 import { CallTable } from '../../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { JournalInventory } from '../../../../checkpoint/records/journal-inventory.ts'
-import type { Link } from '../../../../checkpoint/records/links.ts'
+import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { KEYS, PIECES } from '../../../../checkpoint/records/patches.ts'
 import { cut, encodeBlock } from '../../../../checkpoint/records/records.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
@@ -41,7 +41,7 @@ class Stage {
     slicing: { pause: async () => {} },
     reader: {
       records: new RecordCache(0),
-      read: async (links: readonly Link[]) =>
+      read: async (links: readonly ChainLink[]) =>
         links.flatMap(({ journal, blocks }) => blocks.map((at) => this.journals.get(journal)!.blocks[at]!)),
       traces: async ({ journal, ordinal, length }: Segment) => {
         const { blocks } = this.journals.get(journal)!
@@ -110,7 +110,7 @@ class Stage {
     const { log } = this
     old.underWay = []
     this.#isCompacting = true
-    const read = async (last: Link, kept: Link) => {
+    const read = async (last: ChainLink, kept: ChainLink) => {
       const found = await deltasAfter(this.services, identity, last, kept)
       await this.#reading.promise
       return found!.deltas

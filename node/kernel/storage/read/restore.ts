@@ -5,11 +5,11 @@
 // - [broken-chain-needs-loss] Records whose base is gone are passed over only if the shard has had an accepted loss. Then
 //   the actor has its newest complete state. Otherwise it is unreadable, and never silently older.
 
-import type { Trace } from '../../../../checkpoint/records/journal-inventory.ts'
-import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
+import type { InventoryTrace } from '../../../../checkpoint/records/journal-inventory.ts'
+import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { ActorIdentity } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
-import { type Replayed, replaying, restating } from '../../../../checkpoint/records/replay.ts'
+import { type ReplayedActor, replaying, restating } from '../../../../checkpoint/records/replay.ts'
 import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
@@ -17,12 +17,12 @@ import { must } from '../../../../mesh/invariant.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import type { RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { PlacedTrace } from '../inventory/cold-segment-inventory.ts'
-import type { JournalReader, Traced } from './journal-reader.ts'
+import type { JournalReader, NameTraces } from './journal-reader.ts'
 
 /** Restating this many bytes blocks the event loop for tens of milliseconds. Beyond it, a snapshot is made, in slices. */
 const MOST_RESTATED_BYTES = 16 * 1024 * 1024
 
-export interface RestoredFrom extends Replayed {
+export interface RestoredFrom extends ReplayedActor {
   readonly segment: Segment
 }
 
@@ -33,7 +33,7 @@ export interface RestoringServices {
 }
 
 /** The newest records of a name. */
-export interface Newest extends Trace, Link {
+export interface NewestRecords extends InventoryTrace, ChainLink {
   readonly segment: Segment
 }
 
@@ -54,13 +54,13 @@ export const openSegments = (
     .map(({ key: journal, ordinal }) => ({ journal, ordinal, epoch, length: Number.POSITIVE_INFINITY }))
 
 /** Blocks beyond a segment's length do not count [read-only-committed]. Nor does a trace without blocks, from a faulty peer. */
-const endsWithin = ({ blocks }: Trace, length: number): boolean => (blocks.at(-1) ?? length) < length
+const endsWithin = ({ blocks }: InventoryTrace, length: number): boolean => (blocks.at(-1) ?? length) < length
 
 /** The name's trace in that segment. The journal can also have records from other epochs in which its writer owned the shard. */
 export const traceIn = (
   traces: readonly PlacedTrace[],
   { ordinal, epoch, length }: Segment,
-): Trace | undefined =>
+): InventoryTrace | undefined =>
   traces.find((trace) => trace.ordinal === ordinal && trace.epoch >= epoch && endsWithin(trace, length))
 
 /** Returns undefined, without a promise, if an earlier answer shows that the segment lacks the name. Most of thousands do. */
@@ -68,7 +68,7 @@ type TracesIn = (segment: Segment) => Promise<readonly PlacedTrace[]> | undefine
 
 function tracesOf(reader: JournalReader, actor: ActorKey): TracesIn {
   // A replica answers for all its cold segments at once.
-  const answers: Traced[] = []
+  const answers: NameTraces[] = []
   const ask = async (segment: Segment): Promise<readonly PlacedTrace[]> => {
     const answer = await reader.traces(segment, actor)
     if (answer.ordinals.size > 1) answers.push(answer)
@@ -104,7 +104,7 @@ export async function newestOf(
   actor: ActorKey,
   segments: readonly Segment[],
   { losses }: Pick<ShardEntry, 'losses'>,
-): Promise<Newest | undefined> {
+): Promise<NewestRecords | undefined> {
   const tracesIn = tracesOf(reader, actor)
   for (const segment of newestFirst(segments)) {
     const traces = tracesIn(segment)
@@ -123,10 +123,10 @@ export const brokenChain = (actor: ActorKey, sequence: number): Error =>
 
 /** The link on which `next` builds, with all links before it. Undefined if a part of that chain is gone. */
 async function linkBefore(
-  next: Trace,
+  next: InventoryTrace,
   segments: readonly Segment[],
   tracesIn: TracesIn,
-): Promise<Link | undefined> {
+): Promise<ChainLink | undefined> {
   const [ordinal, epoch, sequence] = must(next.base, 'the base of a trace')
   const hasBase = (trace: PlacedTrace): boolean =>
     trace.ordinal === ordinal &&
@@ -148,9 +148,9 @@ async function linkBefore(
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   actor: ActorKey,
-  last: Link & Pick<ActorIdentity, 'incarnation'>,
+  last: ChainLink & Pick<ActorIdentity, 'incarnation'>,
   isScan = false,
-): Promise<Replayed> {
+): Promise<ReplayedActor> {
   const { journal, incarnation, epoch, sequence } = last
   const cached = reader.records.get(actor, last)
   const blocks = cached ?? (await reader.read(linksOf(last)))
@@ -165,8 +165,8 @@ export async function restore(
 export async function deltasAfter(
   { reader, slicing }: Omit<RestoringServices, 'makeRef'>,
   identity: ActorIdentity,
-  last: Link,
-  kept: Link,
+  last: ChainLink,
+  kept: ChainLink,
 ) {
   const blocks = await reader.read(linksOf(last, kept))
   const range = { after: kept.sequence, upTo: last.sequence }

@@ -2,11 +2,11 @@
 // while a peer takes over many actors.
 
 /** Numbers of blocks, from `from` up to but not including `to`. */
-export type Run = [from: number, to: number]
+export type BlockRun = [from: number, to: number]
 
 /** The fewest runs that contain exactly these blocks, ascending. */
-export function runsOf(blockNumbers: readonly number[]): readonly Run[] {
-  const runs: Run[] = []
+export function runsOf(blockNumbers: readonly number[]): readonly BlockRun[] {
+  const runs: BlockRun[] = []
   for (const blockNumber of blockNumbers.toSorted((a, b) => a - b)) {
     const last = runs.at(-1)
     if (last !== undefined && blockNumber <= last[1]) last[1] = blockNumber + 1

@@ -4,7 +4,7 @@
 //   would have the effect of a record at another host, and lack the record.
 
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
-import { type Link, linksOf } from '../../../../checkpoint/records/links.ts'
+import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
 import {
   type Base,
   type EncodedRecord,
@@ -53,7 +53,7 @@ export interface Watermark {
 
 type BlockListener = (journal: LogKey, blockNumber: number, parts: readonly RecordPart[]) => void
 
-type Placed = Pick<Link, 'journal' | 'blocks'>
+type WrittenBlocks = Pick<ChainLink, 'journal' | 'blocks'>
 
 /** The journal functions that the actors of one class share. */
 export interface JournalSide {
@@ -67,13 +67,13 @@ export interface JournalSide {
    * Writes the record that `make` returns when a block is formed. Resolves with its place, or with undefined if `make` returns
    * none, or the journal was closed without the record.
    */
-  readonly writeOnce: (make: () => EncodedRecord | undefined) => Promise<Placed | undefined>
+  readonly writeOnce: (make: () => EncodedRecord | undefined) => Promise<WrittenBlocks | undefined>
   /** The `base` of a delta that continues the chain. Undefined if a link is lost, is to be erased, or has another class. */
-  readonly baseOf: (actor: ActorKey, last: Link) => Base | undefined
+  readonly baseOf: (actor: ActorKey, last: ChainLink) => Base | undefined
 }
 
 /** An open journal, as its batcher appends to it. */
-interface Written extends BlockLog {
+interface AppendableJournal extends BlockLog {
   acknowledged: number
   bytes: number
   /** The stamps of the blocks that are formed and not yet acknowledged, oldest first. */
@@ -88,7 +88,7 @@ export class JournalWriter {
   readonly #sides = new Map<string, JournalSide>()
   readonly #confirming = new Map<string, Promise<void>>()
   readonly #rollWaiters = new Set<() => void>()
-  readonly #written = new Map<LogKey, Written>()
+  readonly #written = new Map<LogKey, AppendableJournal>()
   readonly #listeners: BlockListener[] = []
   #stopped = false
 
@@ -173,12 +173,12 @@ export class JournalWriter {
     this.#init.mesh.registry?.journals.get(journal)?.ordinal
 
   /** Whether an accepted loss has taken some of the link's blocks. */
-  readonly isLost = (link: Link): boolean => {
+  readonly isLost = (link: ChainLink): boolean => {
     const status = registryOf(this.#init.mesh).journals.get(link.journal)?.status
     return status === undefined || (status.kind !== 'open' && status.length <= lastBlockOf(link))
   }
 
-  #baseOf(wanted: JournalClass, actor: ActorKey, last: Link): Base | undefined {
+  #baseOf(wanted: JournalClass, actor: ActorKey, last: ChainLink): Base | undefined {
     const isToBeErased = erasesHistory(actor) ? isBeforeErasure : isDoomed
     const registry = registryOf(this.#init.mesh)
     for (const link of linksOf(last)) {
@@ -203,13 +203,13 @@ export class JournalWriter {
   }
 
   /** Always returns the same object for a journal, because the batcher compares them. */
-  #writtenOf(journal: OpenJournal): Written {
+  #writtenOf(journal: OpenJournal): AppendableJournal {
     const known = this.#written.get(journal.key)
     if (known !== undefined) return known
     const { journals } = this.#init.mesh.registry ?? {}
     for (const key of this.#written.keys())
       if (journals?.get(key)?.status.kind !== 'open') this.#written.delete(key)
-    const written: Written = {
+    const written: AppendableJournal = {
       key: journal.key,
       get rolled() {
         return journal.rolled
@@ -225,7 +225,7 @@ export class JournalWriter {
 
   async #append(
     journal: OpenJournal,
-    written: Written,
+    written: AppendableJournal,
     block: Uint8Array,
     recordBytes: number,
     parts: readonly RecordPart[],
@@ -313,9 +313,12 @@ export class JournalWriter {
     }
   }
 
-  async #writeOnce(batcher: Batcher, make: () => EncodedRecord | undefined): Promise<Placed | undefined> {
+  async #writeOnce(
+    batcher: Batcher,
+    make: () => EncodedRecord | undefined,
+  ): Promise<WrittenBlocks | undefined> {
     const { mesh, clock } = this.#init
-    const { promise, resolve } = Promise.withResolvers<Placed | undefined>()
+    const { promise, resolve } = Promise.withResolvers<WrittenBlocks | undefined>()
     let into: LogKey | undefined
     batcher.mark({
       take: (journal) => {

@@ -7,7 +7,12 @@ import { stat } from 'node:fs/promises'
 import { isDate } from 'node:util/types'
 import { checkAddress, openObjects } from '../../../../checkpoint/archive/address.ts'
 import { BackupFile, NoBackup } from '../../../../checkpoint/archive/backup-file.ts'
-import { type ArchivedLog, Catalog, type Cut, type Span } from '../../../../checkpoint/archive/catalog.ts'
+import {
+  type ArchiveCut,
+  type ArchivedLog,
+  Catalog,
+  type RestorableSpan,
+} from '../../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject, PartStore } from '../../../../checkpoint/archive/parts.ts'
@@ -23,7 +28,7 @@ import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { checkInstalled, S3_CLIENT } from '../../../api/optional-packages.ts'
 import { keyIn } from './archive-key.ts'
-import { lengthOf, type Moment, MomentGone, momentAt, type Past } from './moment.ts'
+import { lengthOf, type Moment, MomentGone, momentAt, type PastLogSource } from './moment.ts'
 
 /** The range of a Date. */
 const MOST_TIME = 8.64e15
@@ -204,7 +209,7 @@ export class ArchiveReader {
     return { ...moment, gap: gaps.find(({ from, to }) => from < at && at < to) }
   }
 
-  async momentIn({ from, to }: Span, stamp: number): Promise<Moment> {
+  async momentIn({ from, to }: RestorableSpan, stamp: number): Promise<Moment> {
     const moment = await momentAt(this.#pastUpTo(to!), stamp)
     if (moment.stamp < from)
       throw new Unrestorable('it has no consistent cut at that time', 'Choose a later one')
@@ -226,7 +231,7 @@ export class ArchiveReader {
       .map(({ key, ordinal }) => ({ ordinal, log: this.log(key) }))
   }
 
-  #pastUpTo(cut: Cut): Past {
+  #pastUpTo(cut: ArchiveCut): PastLogSource {
     return {
       terms: (stamp) =>
         [...this.catalog.logs.values()]
@@ -274,7 +279,7 @@ async function choiceOf(timelines: Timelines, all: readonly Timeline[]): Promise
 
 export function reachOf(
   { summary, logs }: Catalog,
-  spans: readonly Span[] = summary?.spans ?? [],
+  spans: readonly RestorableSpan[] = summary?.spans ?? [],
 ): ArchiveReach {
   const time = (stamp: number): number => timeOf(summary!.clockSteps, stamp)
   const whole = spans.flatMap(({ from, to, gap = '' }) =>

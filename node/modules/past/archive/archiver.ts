@@ -2,7 +2,7 @@
 // ID is the archiver. Every two seconds it takes a watermark, uploads up to that (timeline-writer.ts), and tells the others
 // how far it has got. Nothing that a call needs waits for any of this.
 
-import type { Catalog, Span } from '../../../../checkpoint/archive/catalog.ts'
+import type { Catalog, RestorableSpan } from '../../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../../checkpoint/archive/parts.ts'
@@ -76,7 +76,7 @@ const status = object<ArchiveStatus>({
 /** Tells a peer how far the archiver has got. The peer answers with its own `retentionMs`, or 0 if it has none. */
 const ARCHIVED = requestType('archived', status, count)
 
-interface Round {
+interface ArchiveRound {
   /** These logs are uploaded again. */
   readonly repair?: readonly LogKey[]
   /** Replaces the retention of the archive. */
@@ -85,7 +85,7 @@ interface Round {
 /** Asks the archiver for a round now. It answers when that round has ended. */
 const ARCHIVE_NOW = requestType(
   'archiveNow',
-  object<Round>({ repair: optional(list(text())), retentionMs: optional(count) }),
+  object<ArchiveRound>({ repair: optional(list(text())), retentionMs: optional(count) }),
   status,
 )
 
@@ -376,7 +376,7 @@ export class Archiver {
     return this.isSet && !closed() && mesh.admitted && archiverOf(mesh)?.boot === mesh.boot
   }
 
-  async #askForRound(request: Round, timeoutMs: number): Promise<void> {
+  async #askForRound(request: ArchiveRound, timeoutMs: number): Promise<void> {
     const { mesh } = this.#parts
     const archiver = archiverOf(mesh)
     if (archiver) this.#takeStatus(await mesh.ask(archiver.peer, ARCHIVE_NOW, request, timeoutMs))
@@ -509,7 +509,7 @@ export class Archiver {
   }
 }
 
-function figuresOf(catalog: Catalog, spans: readonly Span[]) {
+function figuresOf(catalog: Catalog, spans: readonly RestorableSpan[]) {
   const reach = reachOf(catalog, spans)
   const { retentionMs } = catalog.summary ?? {}
   return {

@@ -36,7 +36,7 @@ const ATTEMPTS = 4
 /** A deployment adds two former holders. A mesh that has dropped out of the list is still known by its timeline. */
 const FORMER_HOLDERS = 256
 
-interface Holding {
+interface LeaseRecord {
   /** The end of the ID of a mesh, or of a founder whose mesh does not exist yet. */
   readonly holder: string
   /** The former holders, oldest first. */
@@ -49,7 +49,12 @@ interface Holding {
 const HOLDER_LENGTH = 12
 /** Limited in length, because each renewal copies the IDs that it has read, which a forger could make huge. */
 const holderId = text(HOLDER_LENGTH)
-const holding = object<Holding>({ holder: holderId, formers: list(holderId), isFree: flag, isComplete: flag })
+const holding = object<LeaseRecord>({
+  holder: holderId,
+  formers: list(holderId),
+  isFree: flag,
+  isComplete: flag,
+})
 
 export const holderOf = (id: string): string => id.slice(-HOLDER_LENGTH)
 /** Names count down, so that the newest is listed first, also among thousands in a bucket that allows no deletions. */
@@ -60,9 +65,9 @@ const ENOUGH_LISTED = 100
 const nameOf = (number: number): string => `leases/${FIRST_NAME - number}`
 
 /** One process's view of the lease. Its methods reject with StoreUnavailable, and must not overlap. */
-export class Lease {
+export class ArchiveLease {
   /** The lease as of the last request. Undefined if there is no lease, or if it cannot be read. */
-  seen: Holding | undefined
+  seen: LeaseRecord | undefined
   readonly #store: PartStore
   readonly #clock: Clock
   #number = 0
@@ -114,7 +119,7 @@ export class Lease {
   }
 
   /** Tries to `write` while `mayWrite` accepts the lease in `seen`. Resolves with false once `mayWrite` refuses. */
-  async writeIf(mayWrite: () => boolean, ...what: Parameters<Lease['write']>): Promise<boolean> {
+  async writeIf(mayWrite: () => boolean, ...what: Parameters<ArchiveLease['write']>): Promise<boolean> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       if (!mayWrite()) return false
       if (await this.write(...what)) return true
@@ -123,7 +128,7 @@ export class Lease {
   }
 
   /** Waits until the lease is vacant, or is that of `id`, and takes it. Rejects with MESH_UNAVAILABLE if another holder lives. */
-  async acquire(id: string, { patienceMs = 0, onWait }: Waiting = {}): Promise<void> {
+  async acquire(id: string, { patienceMs = 0, onWait }: LeaseWaitOptions = {}): Promise<void> {
     const deadline = this.#clock.now() + patienceMs
     await this.look()
     for (;;) {
@@ -150,7 +155,7 @@ export class Lease {
     return numbers
   }
 
-  #read(number: number): Promise<Holding | undefined> {
+  #read(number: number): Promise<LeaseRecord | undefined> {
     return this.#store.getValue(nameOf(number), holding).then(
       ({ value }) => value,
       (error: unknown) => (error instanceof BadObject ? undefined : Promise.reject(error)),
@@ -158,7 +163,7 @@ export class Lease {
   }
 }
 
-export interface Waiting {
+export interface LeaseWaitOptions {
   /** How long to wait for a holder that renews its lease. If it does not renew, the wait lasts until the lease expires. */
   readonly patienceMs?: number
   /** Called twice a second during the wait. It can end the wait by throwing. */
@@ -172,7 +177,7 @@ const inUse = (address: string): MeshUnavailableError =>
   )
 
 /** The lease in the hands of a founder. */
-export interface Claim {
+export interface FounderLease {
   /** The last mesh has stopped in order, so the newest moment has all its changes. */
   readonly isComplete: boolean
   /** Renews the lease just before the mesh exists [founder-holds-lease]. Rejects with MESH_UNAVAILABLE if the lease is lost. */
@@ -181,12 +186,12 @@ export interface Claim {
 
 /** Holds the lease for the peer `self` while `found` runs, and frees it if `found` fails. Later the new archiver renews it. */
 export async function asFounder<Result>(
-  init: Waiting & { objects: ObjectStore; key: Cipher | undefined; clock: Clock; self: string },
-  found: (claim: Claim) => Promise<Result>,
+  init: LeaseWaitOptions & { objects: ObjectStore; key: Cipher | undefined; clock: Clock; self: string },
+  found: (claim: FounderLease) => Promise<Result>,
 ): Promise<Result> {
   const { objects, key, clock, self } = init
   await new Timelines(objects, key).all() // Fail for a wrong key before the lease is written with it [one-key-per-address].
-  const lease = new Lease(objects, key, clock)
+  const lease = new ArchiveLease(objects, key, clock)
   await lease.acquire(self, init)
   let { isComplete } = lease.seen!
   let writing: Promise<unknown> = Promise.resolve()

@@ -19,7 +19,7 @@ import type { JournalEntry, RegistryState } from '../../../../mesh/registry/type
 import type { Lack } from '../../../api/archive.ts'
 import { MeshUnavailableError } from '../../../api/errors.ts'
 import type { PastParts } from '../parts.ts'
-import { blocksOf, RegistryReplay, type Term } from './terms.ts'
+import { blocksOf, RegistryReplay, type RegistryTerm } from './terms.ts'
 import { copiesOf, liveReplicasOf, type MeshWatermark } from './watermark.ts'
 
 export interface Moment {
@@ -55,9 +55,9 @@ export function lacksIn(
 }
 
 /** A place that has the logs of the past: the mesh itself, an archive, or a backup file. */
-export interface Past {
+export interface PastLogSource {
   /** The registry's logs, newest first. Terms that began after `stamp` may be left out. */
-  terms(stamp: number): Iterable<Term>
+  terms(stamp: number): Iterable<RegistryTerm>
   /** How many of the journal's committed blocks have a stamp up to `stamp`. */
   lengthAt(journal: JournalEntry, stamp: number): Promise<number>
   /** Undefined if all the blocks that `lengthAt` counts can be read. */
@@ -78,7 +78,7 @@ export const endedWithLoss = ({ status }: JournalEntry): boolean =>
   status.kind === 'sealed' && status.loss !== undefined
 
 /** The moment at the stamp `wanted`, or shortly before it. `wanted` must not be beyond a watermark. Rejects with MomentGone. */
-export async function momentAt(past: Past, wanted: number): Promise<Moment> {
+export async function momentAt(past: PastLogSource, wanted: number): Promise<Moment> {
   for (let stamp = wanted; ; ) {
     const registry = await registryAt(past, stamp)
     const lengths = new Map<LogKey, number>()
@@ -105,8 +105,8 @@ export async function momentAt(past: Past, wanted: number): Promise<Moment> {
   }
 }
 
-async function registryAt(past: Past, stamp: number): Promise<RegistryTable> {
-  let gone: Term | undefined
+async function registryAt(past: PastLogSource, stamp: number): Promise<RegistryTable> {
+  let gone: RegistryTerm | undefined
   for (const term of past.terms(stamp)) {
     const replay = new RegistryReplay(stamp)
     for await (const blocks of term.blocks(0)) {
@@ -122,7 +122,7 @@ async function registryAt(past: Past, stamp: number): Promise<RegistryTable> {
 }
 
 /** The past that the peers have on their disks, in use or retained. It is final up to the watermark. */
-export function pastOfMesh(parts: PastParts, { terms, lengths, lacking }: MeshWatermark): Past {
+export function pastOfMesh(parts: PastParts, { terms, lengths, lacking }: MeshWatermark): PastLogSource {
   const { mesh } = parts
   const retired = new Map<LogKey, JournalEntry>()
   const unread = terms.newestFirst()[Symbol.iterator]()

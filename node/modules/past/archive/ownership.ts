@@ -15,7 +15,7 @@ import { lastKnownOf, mayFollow, Timelines } from '../../../../checkpoint/archiv
 import { outside } from '../../../api/running-call.ts'
 import { Signal, within } from '../../../ports/timing.ts'
 import type { PastParts } from '../parts.ts'
-import { holderOf, Lease, RENEW_MS } from './lease.ts'
+import { ArchiveLease, holderOf, RENEW_MS } from './lease.ts'
 
 export interface OwnershipInit extends Pick<PastParts, 'mesh' | 'clock' | 'closed'> {
   readonly objects: ObjectStore | undefined
@@ -33,7 +33,7 @@ export interface OwnershipInit extends Pick<PastParts, 'mesh' | 'clock' | 'close
 export class Ownership {
   readonly #init: OwnershipInit
   readonly #ended: Signal
-  #lease: Lease | undefined
+  #lease: ArchiveLease | undefined
   /** The result of this peer's last renewal. `foreign`: another mesh has the lease, and this mesh has never had it. */
   #standing: 'unknown' | 'owner' | 'foreign' | 'superseded' | 'released' = 'unknown'
   #queue: Promise<unknown> = Promise.resolve()
@@ -95,7 +95,7 @@ export class Ownership {
     })
   }
 
-  async #contend(lease: Lease, meshId: string): Promise<'owner' | 'foreign' | 'superseded'> {
+  async #contend(lease: ArchiveLease, meshId: string): Promise<'owner' | 'foreign' | 'superseded'> {
     const { mesh, objects, key, isArchiver } = this.#init
     // Read the lease first. Otherwise this peer could find it free, and miss the timeline that its holder has just begun.
     await lease.look()
@@ -119,11 +119,11 @@ export class Ownership {
     return [pointer!.meshId, self, ...(registry?.peers.keys() ?? [])].some((id) => holderOf(id) === holder)
   }
 
-  #serially<Result>(work: (lease: Lease, meshId: string) => Promise<Result>): Promise<Result> {
+  #serially<Result>(work: (lease: ArchiveLease, meshId: string) => Promise<Result>): Promise<Result> {
     const { mesh, objects, key, clock } = this.#init
     const done = this.#queue.then(() => {
       const cipher = key()
-      this.#lease ??= new Lease(objects!, cipher, clock)
+      this.#lease ??= new ArchiveLease(objects!, cipher, clock)
       return work(this.#lease, mesh.pointer!.meshId)
     })
     this.#queue = done.catch(() => {})
@@ -148,7 +148,7 @@ export class Ownership {
     const { mesh, objects, key, clock, closed } = this.#init
     const renewal = this.renew()
     if ((await within(clock, renewal, 2 * RENEW_MS, undefined)) !== undefined || closed()) return
-    const lease = new Lease(objects!, key(), clock)
+    const lease = new ArchiveLease(objects!, key(), clock)
     const isHeld = (): boolean => this.#standing === 'owner' && this.#isOwn(lease.seen?.holder)
     await Promise.allSettled([renewal, lease.look().then(() => lease.writeIf(isHeld, mesh.pointer!.meshId))])
   }

@@ -1,7 +1,7 @@
 // The past of the registry. Each term has a log that begins with a snapshot, and the pointer says how much of each earlier
 // log counts. Replaying one gives the table as it was at any stamp.
 
-import { Allowance, TOO_LARGE } from '../../../../checkpoint/archive/allowance.ts'
+import { MemoryAllowance, TOO_LARGE } from '../../../../checkpoint/archive/allowance.ts'
 import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../../checkpoint/archive/parts.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
@@ -19,14 +19,14 @@ import type { PastParts } from '../parts.ts'
 const CATCH_UP_MS = 3000
 
 /** Blocks in their order, some at a time. The iteration ends early if the rest is gone. */
-export type Blocks = AsyncIterable<readonly Uint8Array[]>
+export type BlockStream = AsyncIterable<readonly Uint8Array[]>
 
 /** The committed part of one log of the registry. */
-export interface Term {
+export interface RegistryTerm {
   /** The beginning of the log's key. A lineage stores no more of it. */
   readonly mark: LogKey
   readonly length: number
-  blocks(from: number): Blocks
+  blocks(from: number): BlockStream
 }
 
 type Sources = Pick<PastParts, 'mesh' | 'reader' | 'pastLogs'>
@@ -37,7 +37,7 @@ export async function* blocksOf(
   log: LogKey,
   from: number,
   to: number,
-): Blocks {
+): BlockStream {
   const isLive = (): boolean => mesh.registry?.journals.has(log) === true
   for (let next = from; next < to; ) {
     const live =
@@ -62,7 +62,7 @@ export class Terms {
   readonly generation: number
   readonly #sources: Sources
   readonly #ancestors: readonly Ancestor[]
-  readonly #newest: Term
+  readonly #newest: RegistryTerm
 
   constructor(sources: Sources) {
     const { pointer, ancestors, registryBlocks } = sources.mesh
@@ -82,13 +82,13 @@ export class Terms {
   }
 
   /** The term with `depth` ancestors. Undefined beyond the newest term. */
-  at(depth: number): Term | undefined {
+  at(depth: number): RegistryTerm | undefined {
     if (depth >= this.depth) return depth === this.depth ? this.#newest : undefined
     const [mark, length] = this.#ancestors[depth] as readonly [LogKey, number]
     return { mark, length, blocks: (from) => blocksOf(this.#sources, mark, from, length) }
   }
 
-  *newestFirst(): Iterable<Term> {
+  *newestFirst(): Iterable<RegistryTerm> {
     for (let depth = this.depth; depth >= 0; depth--) yield this.at(depth)!
   }
 }
@@ -100,13 +100,13 @@ export async function presentTerms(sources: Sources): Promise<Terms> {
 }
 
 /** What a block has done to journals. */
-interface Replayed {
+interface BlockEffects {
   /** The journals that the block has retired, with their last entries. */
   readonly retired: readonly JournalEntry[]
   /** The block has sealed a journal with an accepted loss. */
   readonly hasLoss: boolean
 }
-const NOTHING: Replayed = { retired: [], hasLoss: false }
+const NOTHING: BlockEffects = { retired: [], hasLoss: false }
 
 /** Replays one log of the registry, up to a stamp. */
 export class RegistryReplay {
@@ -120,7 +120,7 @@ export class RegistryReplay {
   isOver = false
   readonly #upTo: number
   /** The parts of the snapshot are kept until the last one has come. */
-  readonly #forSnapshot = new Allowance()
+  readonly #forSnapshot = new MemoryAllowance()
   readonly #reader = new BlockReader({ encode, decode: (bytes) => this.#decode(bytes) })
 
   constructor(upTo = Number.POSITIVE_INFINITY) {
@@ -129,11 +129,11 @@ export class RegistryReplay {
 
   /** Limits what it decodes, because anybody can forge the blocks of an archive without a key [bound-before-unpacking]. */
   #decode(bytes: Uint8Array): unknown {
-    if ((this.table ? new Allowance() : this.#forSnapshot).spend(bytes)) return decode(bytes)
+    if ((this.table ? new MemoryAllowance() : this.#forSnapshot).spend(bytes)) return decode(bytes)
     throw new BadObject('logs/', `has a block of the registry that ${TOO_LARGE}`)
   }
 
-  add(block: Uint8Array): Replayed {
+  add(block: Uint8Array): BlockEffects {
     if (this.isOver) return NOTHING
     const read = this.#reader.next(block)
     this.length++

@@ -31,11 +31,11 @@
 import {
   type ArchivedLog,
   Catalog,
+  type CatalogSummary,
   manifestsIn,
   newestSummaryIn,
-  type Position,
-  type Span,
-  type Summary,
+  type RegistryPosition,
+  type RestorableSpan,
 } from '../../../../checkpoint/archive/catalog.ts'
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import { BadObject } from '../../../../checkpoint/archive/parts.ts'
@@ -64,7 +64,14 @@ import { SegmentUnreachable } from '../../../kernel/storage/read/journal-reader.
 import type { PastParts } from '../parts.ts'
 import { isShort } from './archive-reader.ts'
 import { endedWithLoss, lacksIn, type Short } from './moment.ts'
-import { type Blocks, blocksOf, presentTerms, RegistryReplay, type Term, type Terms } from './terms.ts'
+import {
+  type BlockStream,
+  blocksOf,
+  presentTerms,
+  RegistryReplay,
+  type RegistryTerm,
+  type Terms,
+} from './terms.ts'
 import { liveReplicasOf, type MeshWatermark } from './watermark.ts'
 
 /** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each upload holds a chunk in memory. */
@@ -97,10 +104,10 @@ export class Overtaken extends Error {
 }
 
 /** What a round wants the archive to have of one log. */
-interface Wanted extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'begunAt'> {
+interface WantedLog extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'begunAt'> {
   readonly length: number
   readonly hasEnded: boolean
-  blocks(from: number, to: number): Blocks
+  blocks(from: number, to: number): BlockStream
   /** The stamp at which the registry retired the journal. Later moments do not need it. */
   readonly unneededAt?: number | undefined
   /** The journal's entry in the registry, or its last entry if it is retired. Undefined for a log of the registry. */
@@ -123,7 +130,7 @@ export class TimelineWriter {
   readonly timeline: Timeline
   readonly catalog: Catalog
   /** The spans as of the last complete round. While the mesh is idle, they grow without a new manifest. */
-  restorable: readonly Span[]
+  restorable: readonly RestorableSpan[]
   /** The number of a timeline that another mesh has begun since. If set, only a person can salvage what this writer adds. */
   readonly later: number | undefined
   /** The retention for the next manifest [retention-belongs-to-archive]. */
@@ -135,15 +142,15 @@ export class TimelineWriter {
   readonly #init: TimelineWriterInit
   readonly #boot: BootId
   /** The spans for the next manifest. */
-  #spans: readonly Span[]
-  #position: Position
+  #spans: readonly RestorableSpan[]
+  #position: RegistryPosition
   #replay = new RegistryReplay()
   #depth: number
   /** Set if the registry's past has a gap: the next span begins at the next complete snapshot, or where the replay ends. */
   #gapUpTo: 'snapshot' | 'end' | undefined
   #mayHaveStrays = false
   /** The retired journals and the terms that the replay has met since `#position`. They must be uploaded before it advances. */
-  readonly #replayedLogs = new Map<LogKey, Wanted>()
+  readonly #replayedLogs = new Map<LogKey, WantedLog>()
   /** Uploaded, but in no manifest yet. */
   readonly #uncommitted = new Map<LogKey, ArchivedLog>()
   readonly #uploads = new Map<LogKey, LogUpload>()
@@ -152,7 +159,7 @@ export class TimelineWriter {
   /** The next manifest repeats the whole catalog, because earlier manifests may be damaged. */
   #isRepairing = false
   /** The logs of the last round, for `progress`. */
-  #wanted: readonly Wanted[] = []
+  #wanted: readonly WantedLog[] = []
   #uncommittedBytes = 0
   #committing: Promise<unknown> = Promise.resolve()
   #checkedAt: number
@@ -310,7 +317,7 @@ export class TimelineWriter {
    * [span-needs-all-logs].
    */
   #markWhole(
-    { key, ordinal, length, hasEnded, journal, unneededAt }: Wanted,
+    { key, ordinal, length, hasEnded, journal, unneededAt }: WantedLog,
     { stamp = 0, lacking }: MeshWatermark,
   ): void {
     if (journal === undefined) return
@@ -352,7 +359,11 @@ export class TimelineWriter {
     }
   }
 
-  #addTerm({ mark: key, blocks }: Term, { table, begunAt, length }: RegistryReplay, isNewest: boolean): void {
+  #addTerm(
+    { mark: key, blocks }: RegistryTerm,
+    { table, begunAt, length }: RegistryReplay,
+    isNewest: boolean,
+  ): void {
     if (this.#gapUpTo) this.#beginSpan(this.#gapUpTo === 'end' ? table!.stamp : begunAt)
     this.#gapUpTo = undefined
     const known = this.#entryOf(key) ?? this.#replayedLogs.get(key)
@@ -373,7 +384,7 @@ export class TimelineWriter {
   }
 
   /** The blocks of a term from the mesh, and then from the archive if the mesh no longer has them all. */
-  async *#blocksOfTerm(term: Term, from: number): Blocks {
+  async *#blocksOfTerm(term: RegistryTerm, from: number): BlockStream {
     let next = from
     for await (const blocks of term.blocks(from)) {
       next += blocks.length
@@ -383,7 +394,7 @@ export class TimelineWriter {
     if (entry) yield* new StoredLog(this.catalog.store, entry).scan(next, Math.min(entry.length, term.length))
   }
 
-  #wantedOf(journal: JournalEntry, acknowledged = 0): Wanted {
+  #wantedOf(journal: JournalEntry, acknowledged = 0): WantedLog {
     const { key, ordinal, status } = journal
     const isOpen = status.kind === 'open'
     const mayBeShorter = isOpen || endedWithLoss(journal) || this.#entryOf(key)?.mayEndSooner
@@ -405,7 +416,7 @@ export class TimelineWriter {
     return this.#uncommitted.get(key) ?? this.catalog.logs.get(key)
   }
 
-  #isDue({ key, length, hasEnded }: Wanted): boolean {
+  #isDue({ key, length, hasEnded }: WantedLog): boolean {
     const entry = this.#entryOf(key)
     if (entry === undefined) return length > 0
     // A log that is marked as retired may be in use: `#adoptStrays` can take another archiver's new log for a stray.
@@ -417,7 +428,7 @@ export class TimelineWriter {
     )
   }
 
-  async #upload(log: Wanted, isFromReplicas: boolean): Promise<void> {
+  async #upload(log: WantedLog, isFromReplicas: boolean): Promise<void> {
     const { key, ordinal, begunAt, length, hasEnded } = log
     const { mesh, onProgress } = this.#init
     const known = this.#entryOf(key)
@@ -466,7 +477,7 @@ export class TimelineWriter {
   }
 
   /** Part of the log is gone, so the next span begins where no moment needs that log [span-needs-all-logs]. */
-  #endSpanFor({ key, unneededAt }: Wanted): void {
+  #endSpanFor({ key, unneededAt }: WantedLog): void {
     // The stamp of the retirement is not known yet. The next round's replay finds it.
     if (unneededAt === undefined && !this.#replayedLogs.has(key))
       throw new MeshUnavailableError(`journal ${key.slice(0, 8)} was retired meanwhile`)
@@ -526,7 +537,7 @@ export class TimelineWriter {
       const { catalog, retentionMs } = this
       const removed = [...this.#removed]
       const { meshId, clockSteps } = this.#replay.table!
-      const summary: Summary = {
+      const summary: CatalogSummary = {
         meshId,
         clockSteps,
         spans: this.#spans,
@@ -634,21 +645,21 @@ async function retentionIn(timelines: Timelines, all: readonly Timeline[]): Prom
   return undefined
 }
 
-const newestCut = (spans: readonly Span[]) => spans.findLast(({ to }) => to !== undefined)?.to
+const newestCut = (spans: readonly RestorableSpan[]) => spans.findLast(({ to }) => to !== undefined)?.to
 
-function spansFrom(spans: readonly Span[], horizon: number): readonly Span[] {
+function spansFrom(spans: readonly RestorableSpan[], horizon: number): readonly RestorableSpan[] {
   const [first, ...later] = spans.filter(({ to }) => to === undefined || to.stamp >= horizon)
   return [{ from: Math.max(first!.from, horizon), to: first!.to }, ...later]
 }
 
-function positionOf(terms: Terms): Position {
+function positionOf(terms: Terms): RegistryPosition {
   const { depth, generation } = terms
   const { mark, length: blocks } = terms.at(depth)!
   return { mark, depth, generation, blocks }
 }
 
 /** Whether the registry's past contains `position`, so that this mesh may continue the timeline [timeline-follows-lineage]. */
-function continues(terms: Terms, position: Position | undefined): boolean {
+function continues(terms: Terms, position: RegistryPosition | undefined): boolean {
   if (position === undefined) return true
   if (position.generation !== terms.generation) return false
   const term = terms.at(position.depth)

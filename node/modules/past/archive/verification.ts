@@ -5,7 +5,7 @@ import { Catalog } from '../../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
-import { BadObject, type Part, PartStore } from '../../../../checkpoint/archive/parts.ts'
+import { type ArchivePart, BadObject, PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { type Timeline, Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { anything } from '../../../../checkpoint/shapes.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
@@ -16,7 +16,7 @@ import { type Moment, MomentGone } from './moment.ts'
 const LOGS_AT_ONCE = 4
 const OBJECTS_AT_ONCE = 8
 
-export interface VerifyOptions {
+export interface VerificationOptions {
   readonly onProgress?: ((progress: Progress) => void) | undefined
   /** Given by a running mesh, with its newest manifest. Without them, the deletion of the last manifests would go unnoticed. */
   readonly timeline?: number | undefined
@@ -27,7 +27,7 @@ export interface VerifyOptions {
 export async function verifyObjects(
   objects: ObjectStore,
   key: Cipher | undefined,
-  wanted: VerifyOptions = {},
+  wanted: VerificationOptions = {},
 ): Promise<ArchiveVerified & { readonly spoiled: readonly LogKey[] }> {
   const verification = new Verification(wanted)
   const timelines = new Timelines(objects, key)
@@ -53,10 +53,10 @@ export async function verifyObjects(
 class Verification {
   readonly problems = new Map<string, string>()
   readonly spoiled = new Set<LogKey>()
-  readonly #options: VerifyOptions
+  readonly #options: VerificationOptions
   #progress: Progress = { doneBytes: 0, totalBytes: 0 }
 
-  constructor(options: VerifyOptions) {
+  constructor(options: VerificationOptions) {
     this.#options = options
   }
 
@@ -104,7 +104,7 @@ class Verification {
     }
   }
 
-  async #readObject(store: PartStore, parts: readonly Part[], log: LogKey): Promise<void> {
+  async #readObject(store: PartStore, parts: readonly ArchivePart[], log: LogKey): Promise<void> {
     const readAll = async (): Promise<void> => {
       for await (const _ of store.values(parts, anything));
     }

@@ -14,7 +14,7 @@ import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import { blockOf, isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
-import { type Replayed, replaying } from '../../../../checkpoint/records/replay.ts'
+import { type ReplayedActor, replaying } from '../../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { RegistryState, ShardEntry } from '../../../../mesh/registry/types.ts'
@@ -44,7 +44,7 @@ export interface Replayer {
   readonly pause: () => Promise<void>
 }
 
-export type PastActor = Replayed & { readonly entry: ActorEntry }
+export type PastActor = ReplayedActor & { readonly entry: ActorEntry }
 
 /** The newest moment of a backup. Rejects like ArchiveReader. */
 export async function momentIn(objects: ObjectStore, key: Cipher | undefined) {
@@ -106,7 +106,7 @@ export interface ActorsWanted extends Replayer {
 export async function* actorsIn(
   backup: ArchiveAddress,
   wanted: ActorsWanted,
-): AsyncGenerator<readonly [ActorKey, Replayed | Error]> {
+): AsyncGenerator<readonly [ActorKey, ReplayedActor | Error]> {
   const { isWanted, onHead = () => {}, spend, directory = dirname(backup.url) } = wanted
   const { registry, partitions } = await readSource(backup, 'checked', async (objects, key) => {
     const { reader, moment } = await momentIn(objects, key)

@@ -25,9 +25,9 @@ import { isExpired } from '../../../kernel/storage/read/passive.ts'
 import { DEAD_LETTERS } from '../../../kernel/task-queue/failed-work.ts'
 import type { PlacedBlock } from './backed-up-actors.ts'
 
-type Version = Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>
+type RecordVersion = Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>
 
-const compare = (a: Version, b: Version): number =>
+const compare = (a: RecordVersion, b: RecordVersion): number =>
   a.incarnation - b.incarnation || a.epoch - b.epoch || a.sequence - b.sequence
 
 /**
@@ -57,7 +57,7 @@ export class BackupFilter {
   readonly #wall: number
   readonly #incarnations = new Map<ActorKey, number>()
   /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters. */
-  readonly #firsts = new Map<ActorKey, Version>()
+  readonly #firsts = new Map<ActorKey, RecordVersion>()
   /** The parts of tombstones whose last part is still to come. */
   readonly #begun = new Map<ActorKey, readonly RecordPart[]>()
 

@@ -22,7 +22,7 @@ import { isCounted } from '../../../kernel/type/reserved.ts'
 import { keyIn } from '../archive/archive-key.ts'
 import { hostsAndKeepers } from '../archive/archiver.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
-import { type Blocks, blocksOf } from '../archive/terms.ts'
+import { type BlockStream, blocksOf } from '../archive/terms.ts'
 import type { PastParts } from '../parts.ts'
 import { BackupFilter } from './backup-filter.ts'
 import { patiently, presentMoment, serveFlushes } from './present.ts'
@@ -95,8 +95,8 @@ export class Backups {
       for await (const blocks of this.#scan(journal, lease))
         for (const block of blocks) filter.survey({ log: journal.key, blockNumber: blockNumber++, block })
     }
-    const scan = (journal: JournalEntry): Blocks => this.#scan(journal, lease)
-    async function* filtered(journal: JournalEntry): Blocks {
+    const scan = (journal: JournalEntry): BlockStream => this.#scan(journal, lease)
+    async function* filtered(journal: JournalEntry): BlockStream {
       for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
     }
     return writeMoment(file, moment, filtered, key)
@@ -106,7 +106,7 @@ export class Backups {
     return restoreActors(this.#init, type, options)
   }
 
-  async *#scan(journal: JournalEntry, lease: JournalLease): Blocks {
+  async *#scan(journal: JournalEntry, lease: JournalLease): BlockStream {
     const { mesh } = this.#init
     let length = 0
     for await (const blocks of blocksOf(this.#init, journal.key, 0, lengthOf(journal))) {
@@ -128,7 +128,7 @@ export class Backups {
 export function writeMoment(
   file: string,
   { stamp, registry: table, lacks }: Moment,
-  blocksIn: (journal: JournalEntry) => Blocks,
+  blocksIn: (journal: JournalEntry) => BlockStream,
   key: Cipher | undefined,
 ): Promise<number> {
   return BackupFile.write(file, async (objects) => {

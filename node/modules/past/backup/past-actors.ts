@@ -20,7 +20,7 @@ import { lacksText } from '../../../api/archive.ts'
 import { newestFirst } from '../../../kernel/storage/read/restore.ts'
 import { iso, Unrestorable } from '../archive/archive-reader.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
-import type { JournalCopy } from '../history/journal-copies.ts'
+import type { ReadableJournal } from '../history/journal-copies.ts'
 import type { PastParts } from '../parts.ts'
 import { lastIn, type PastActor, type PlacedBlock } from './backed-up-actors.ts'
 
@@ -29,15 +29,15 @@ const AT_ONCE = 8
 /** How many frames of a stored log one read fetches, or how many blocks of a live journal. That is a few megabytes. */
 const READ_UNITS = 32
 
-export type Copy = Pick<JournalCopy, 'names' | 'read'> & Partial<Pick<StoredLog, 'frames'>>
+export type PastJournalCopy = Pick<ReadableJournal, 'names' | 'read'> & Partial<Pick<StoredLog, 'frames'>>
 /** Finds a copy of the journal with all blocks of the moment. Rejects if there is none [missing-log-is-no-absence]. */
-export type FindCopy = (journal: JournalEntry) => Promise<Copy>
+export type FindCopy = (journal: JournalEntry) => Promise<PastJournalCopy>
 
 /** A journal of a moment. It may be retired while it is read, so after a failure `#use` looks for another copy, once. */
 class PastJournal {
   readonly #entry: JournalEntry
   readonly #find: FindCopy
-  #copy: Promise<Copy> | undefined
+  #copy: Promise<PastJournalCopy> | undefined
 
   constructor(entry: JournalEntry, find: FindCopy) {
     this.#entry = entry
@@ -47,8 +47,10 @@ class PastJournal {
   /** Returns a function that fetches the next page of names in `span`. An empty page is the end. */
   pages(span: NameSpan): () => Promise<NameBlocks[]> {
     let { from } = span
-    let open: { readonly of: Copy; readonly pages: AsyncIterator<readonly NameBlocks[]> } | undefined
-    const next = async (copy: Copy): Promise<NameBlocks[]> => {
+    let open:
+      | { readonly of: PastJournalCopy; readonly pages: AsyncIterator<readonly NameBlocks[]> }
+      | undefined
+    const next = async (copy: PastJournalCopy): Promise<NameBlocks[]> => {
       const pages = open?.of === copy ? open.pages : copy.names({ from, to: span.to })
       open = undefined
       let page = await pages.next()
@@ -80,7 +82,7 @@ class PastJournal {
     }
   }
 
-  #use<Result>(work: (copy: Copy) => Promise<Result>): Promise<Result> {
+  #use<Result>(work: (copy: PastJournalCopy) => Promise<Result>): Promise<Result> {
     this.#copy ??= this.#find(this.#entry)
     const first = this.#copy
     return first.then(work).catch(() => {
@@ -91,13 +93,13 @@ class PastJournal {
 }
 
 /** An actor, and its blocks in each journal. */
-export type Named = readonly [actor: ActorKey, blocks: ReadonlyMap<PastJournal, readonly number[]>]
+export type ActorBlocks = readonly [actor: ActorKey, blocks: ReadonlyMap<PastJournal, readonly number[]>]
 
 /** The names in a span that any of the journals has, in order. */
 export async function* namesIn(
   journals: readonly PastJournal[],
   span: NameSpan,
-): AsyncGenerator<Named, void> {
+): AsyncGenerator<ActorBlocks, void> {
   let cursors = journals.map((journal) => ({ journal, next: journal.pages(span), rows: [] as NameBlocks[] }))
   for (;;) {
     const empty = cursors.filter(({ rows }) => rows.length === 0)
@@ -117,10 +119,10 @@ export async function* namesIn(
 const spanOf = (actor: ActorKey): NameSpan => ({ from: actor, to: `${actor}\0` })
 
 /** Undefined if the name has no records, and an error if its records cannot be replayed. */
-export type Found = PastActor | Error | undefined
+export type PastActorLookup = PastActor | Error | undefined
 
 /** One actor, while its blocks are read. */
-interface Reading {
+interface ActorBeingRead {
   readonly actor: ActorKey
   readonly shard: ShardEntry
   /** The blocks still to fetch, oldest first. `depth` counts the segments from the newest (1) to that of the block. */
@@ -128,7 +130,7 @@ interface Reading {
   /** The blocks fetched so far, reduced to the records of this actor. */
   readonly blocks: Map<string, PlacedBlock>
   depth: number
-  found: Found
+  found: PastActorLookup
 }
 
 export class PastActors {
@@ -162,7 +164,7 @@ export class PastActors {
   }
 
   /** Reads the actors, and applies their prepared changes that were committed. Rejects if a journal cannot be read. */
-  async read(named: readonly Named[]): Promise<ReadonlyMap<ActorKey, Found>> {
+  async read(named: readonly ActorBlocks[]): Promise<ReadonlyMap<ActorKey, PastActorLookup>> {
     const found = await this.#replay(named)
     const inDoubt = [...found].flatMap(([actor, its]) =>
       its instanceof Error || !its?.taskQueue.prepared ? [] : { actor, its, ...its.taskQueue.prepared },
@@ -179,8 +181,8 @@ export class PastActors {
   }
 
   /** Finds the blocks of `actors`, which may be of any types. */
-  async locate(actors: readonly ActorKey[]): Promise<readonly Named[]> {
-    const locate = async (actor: ActorKey): Promise<readonly Named[]> => {
+  async locate(actors: readonly ActorKey[]): Promise<readonly ActorBlocks[]> {
+    const locate = async (actor: ActorKey): Promise<readonly ActorBlocks[]> => {
       const { value } = await namesIn(this.journalsOf(typeOfActor(actor), actor), spanOf(actor)).next()
       return value ? [value] : []
     }
@@ -193,18 +195,18 @@ export class PastActors {
     return this.#journals.get(key)!
   }
 
-  async #replay(named: readonly Named[]): Promise<Map<ActorKey, Found>> {
+  async #replay(named: readonly ActorBlocks[]): Promise<Map<ActorKey, PastActorLookup>> {
     const all = named.flatMap((each) => this.#readingOf(each) ?? [])
     for (let [left, some] = [all, 4]; left.length > 0; some *= 2) {
       await this.#fetch(left, some)
-      const unfinished: Reading[] = []
+      const unfinished: ActorBeingRead[] = []
       for (const reading of left) if (!(await this.#isReplayed(reading))) unfinished.push(reading)
       left = unfinished
     }
     return new Map(all.map(({ actor, found }) => [actor, found]))
   }
 
-  #readingOf([actor, blocks]: Named): Reading | undefined {
+  #readingOf([actor, blocks]: ActorBlocks): ActorBeingRead | undefined {
     const { shards, journals } = this.moment.registry
     const shard = shards.of(actor)
     if (shard === undefined) return undefined
@@ -222,7 +224,7 @@ export class PastActors {
   }
 
   /** Fetches the newest `some` unread blocks of each actor. */
-  async #fetch(readings: readonly Reading[], some: number): Promise<void> {
+  async #fetch(readings: readonly ActorBeingRead[], some: number): Promise<void> {
     const wanted = readings.flatMap((reading) => {
       const next = reading.unread.splice(-some)
       reading.depth = next[0]?.depth ?? 0
@@ -245,7 +247,7 @@ export class PastActors {
   }
 
   /** False if the replay needs older blocks. A broken chain means a loss or an error only when all blocks are read. */
-  async #isReplayed(reading: Reading): Promise<boolean> {
+  async #isReplayed(reading: ActorBeingRead): Promise<boolean> {
     const { actor, shard, unread, depth } = reading
     const isAll = unread.length === 0
     const reached = isAll ? shard : { ...shard, segments: shard.segments.slice(0, depth), losses: 0 }

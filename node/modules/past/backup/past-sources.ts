@@ -10,7 +10,7 @@ import type { Directory } from '../../../kernel/admin/directory.ts'
 import { type ArchiveReader, iso, reachOf, Unrestorable } from '../archive/archive-reader.ts'
 import { lengthOf, type Moment, MomentGone } from '../archive/moment.ts'
 import type { PastParts } from '../parts.ts'
-import { type Copy, PastActors } from './past-actors.ts'
+import { PastActors, type PastJournalCopy } from './past-actors.ts'
 import { momentOnDisks, patiently, presentMoment } from './present.ts'
 
 /** The clock of the person who names a time may be this far ahead of the mesh's. */
@@ -19,7 +19,7 @@ const AHEAD_MS = 10_000
 const PATIENCE_MS = 30_000
 
 /** Where a restore reads the earlier states. */
-export interface Past extends Pick<PastActors, 'bytes' | 'journalsOf' | 'locate' | 'read'> {
+export interface RestoreSource extends Pick<PastActors, 'bytes' | 'journalsOf' | 'locate' | 'read'> {
   readonly moment: { readonly at: number }
 }
 
@@ -65,7 +65,7 @@ export class PastSources {
   }
 
   /** One actor after one of its records. The state is read here, so there are no journals to search. */
-  atRecord(directory: Directory, actor: ActorKey, record: number): Promise<Past> {
+  atRecord(directory: Directory, actor: ActorKey, record: number): Promise<RestoreSource> {
     const { history, makeRef } = this.#parts
     return patiently(this.#parts, PATIENCE_MS, async () => {
       const entry = await directory.entryOf(actor)
@@ -85,7 +85,7 @@ export class PastSources {
     return this.#archives.get(time)!
   }
 
-  async #find(journal: JournalEntry, time?: number): Promise<Copy> {
+  async #find(journal: JournalEntry, time?: number): Promise<PastJournalCopy> {
     const { mesh, journalCopies, pastLogs } = this.#parts
     const { key, ordinal } = journal
     const length = lengthOf(journal)

@@ -22,7 +22,7 @@ import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { isKept } from '../../../../checkpoint/records/records.ts'
-import type { Stored } from '../../../../checkpoint/records/replay.ts'
+import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { SendEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
@@ -61,14 +61,14 @@ import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../arch
 import { lengthOf } from '../archive/moment.ts'
 import type { PastParts } from '../parts.ts'
 import type { PastActor } from './backed-up-actors.ts'
-import { type Found, type Named, namesIn, PastActors } from './past-actors.ts'
-import { type Past, PastSources, wholeMomentIn } from './past-sources.ts'
+import { type ActorBlocks, namesIn, type PastActorLookup, PastActors } from './past-actors.ts'
+import { PastSources, type RestoreSource, wholeMomentIn } from './past-sources.ts'
 
 /** A batch of actors has about `bytes` of records. The sizes of the actors are not known before, so the first batch is small. */
 const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
 /** A plan up to this size stays in memory. For a larger plan, the moments are compared a second time during the writes. */
 const PLAN_BYTES = 32 * 1024 * 1024
-/** The memory of a `Step` without its state, roughly. */
+/** The memory of a `RestoreStep` without its state, roughly. */
 const STEP_BYTES = 300
 /** Enough admin calls to fill the blocks of their journals. */
 const AT_ONCE = 128
@@ -132,7 +132,7 @@ export async function restoreActors(
   if (record !== undefined && name === undefined)
     throw new BadInputError('each actor numbers its own records: with `record`, give the `name` of one actor')
   const sources = new PastSources(parts, parts.openArchive)
-  const restore = (past: Past, present: PastActors): Promise<RestoredActors> =>
+  const restore = (past: RestoreSource, present: PastActors): Promise<RestoredActors> =>
     new Restore({ parts, type, span, options, past, present }).run()
   try {
     if (record !== undefined)
@@ -169,24 +169,24 @@ function spanOfNames(type: string, { name, prefix, gt, gte, lt, lte }: RestoreAc
 }
 
 /** What the restore does with one name. */
-type Step =
+type RestoreStep =
   | { readonly kind: 'changed' | 'broughtBack'; readonly name: string; readonly sent: SentState }
   | { readonly kind: 'createdSince'; readonly name: string; readonly keepName: boolean }
   | { readonly kind: 'unchanged'; readonly name: string }
   | { readonly kind: 'failed'; readonly name: string; readonly error: unknown }
-type Write = Extract<Step, { readonly kind: 'changed' | 'broughtBack' | 'createdSince' }>
+type RestoreWrite = Extract<RestoreStep, { readonly kind: 'changed' | 'broughtBack' | 'createdSince' }>
 
-interface Batch {
-  readonly steps: readonly Step[]
-  readonly past: ReadonlyMap<ActorKey, Found>
-  readonly present: ReadonlyMap<ActorKey, Found>
+interface RestoreBatch {
+  readonly steps: readonly RestoreStep[]
+  readonly past: ReadonlyMap<ActorKey, PastActorLookup>
+  readonly present: ReadonlyMap<ActorKey, PastActorLookup>
 }
 
-interface Pending extends SendEntry {
+interface PendingSend extends SendEntry {
   readonly sender: PastActor
 }
 
-class Tally<Item = string> {
+class NameCounter<Item = string> {
   count = 0
   readonly first: Item[] = []
   add(item: Item): void {
@@ -199,27 +199,27 @@ interface RestoreInit {
   readonly type: string
   readonly span: NameSpan
   readonly options: RestoreActorsOptions
-  readonly past: Past
+  readonly past: RestoreSource
   readonly present: PastActors
 }
 
 class Restore {
   readonly #init: RestoreInit
   readonly #tallies = {
-    changed: new Tally(),
-    broughtBack: new Tally(),
-    createdSince: new Tally(),
-    unchanged: new Tally(),
-    failed: new Tally<RestoreFailure>(),
-    sentAgain: new Tally<SendBetween>(),
-    stillUnderWay: new Tally<SendBetween>(),
+    changed: new NameCounter(),
+    broughtBack: new NameCounter(),
+    createdSince: new NameCounter(),
+    unchanged: new NameCounter(),
+    failed: new NameCounter<RestoreFailure>(),
+    sentAgain: new NameCounter<SendBetween>(),
+    stillUnderWay: new NameCounter<SendBetween>(),
   }
   readonly #progress = { compared: 0, toWrite: 0, written: 0 }
   readonly #examples = new Map<string, readonly RestoredField[]>()
   readonly #sends: (SendEntry & SendBetween)[] = []
   readonly #failed = new Set<string>()
   /** The writes that were refused because another actor holds one of their unique values. */
-  #conflicts = new Map<Write, TakenError>()
+  #conflicts = new Map<RestoreWrite, TakenError>()
   #unanswered = 0
   /** The newest version of the class at any host. */
   readonly #version: number
@@ -252,9 +252,9 @@ class Restore {
   // Comparing
 
   /** Compares all actors. Resolves with the writes, or with undefined if they exceed `PLAN_BYTES`. */
-  async #compareAll(): Promise<readonly Write[] | undefined> {
+  async #compareAll(): Promise<readonly RestoreWrite[] | undefined> {
     const { dryRun } = this.#init.options
-    const plan: Write[] = []
+    const plan: RestoreWrite[] = []
     let bytes = 0
     for await (const batch of this.#batches()) {
       await this.#findSends(batch)
@@ -271,10 +271,10 @@ class Restore {
     return bytes <= PLAN_BYTES ? plan : undefined
   }
 
-  async *#batches(): AsyncGenerator<Batch> {
+  async *#batches(): AsyncGenerator<RestoreBatch> {
     const { type, span, options, past, present } = this.#init
     const one = options.name === undefined ? undefined : this.#target(options.name).key
-    let [named, size] = [[] as Named[], BATCH.first]
+    let [named, size] = [[] as ActorBlocks[], BATCH.first]
     for await (const each of namesIn(
       [...past.journalsOf(type, one), ...present.journalsOf(type, one)],
       span,
@@ -288,14 +288,14 @@ class Restore {
     yield await this.#batchOf(named)
   }
 
-  async #batchOf(named: readonly Named[]): Promise<Batch> {
+  async #batchOf(named: readonly ActorBlocks[]): Promise<RestoreBatch> {
     this.#init.parts.checkOpen()
     const [past, present] = await Promise.all([this.#init.past.read(named), this.#init.present.read(named)])
-    const steps: Step[] = []
+    const steps: RestoreStep[] = []
     for (const [actor] of named) {
       const name = nameOfActor(actor)
       const step = await this.#compare(name, past.get(actor), present.get(actor)).catch(
-        (error: unknown): Step => ({ kind: 'failed', name, error }),
+        (error: unknown): RestoreStep => ({ kind: 'failed', name, error }),
       )
       if (step !== undefined) steps.push(step)
     }
@@ -303,7 +303,11 @@ class Restore {
   }
 
   /** Undefined if the name has an actor at neither moment. A present state that cannot be read counts as changed. */
-  async #compare(name: string, then: Found, now: Found): Promise<Step | undefined> {
+  async #compare(
+    name: string,
+    then: PastActorLookup,
+    now: PastActorLookup,
+  ): Promise<RestoreStep | undefined> {
     if (then instanceof Error)
       throw new BadInputError(`its state of that time cannot be read: ${then.message}`)
     if (!exists(then)) {
@@ -318,7 +322,7 @@ class Restore {
     const sent = { ...toSend(then), alarms, record: this.#init.options.record }
     if (now instanceof Error) return { kind: 'changed', name, sent }
     if (!exists(now)) return { kind: 'broughtBack', name, sent }
-    const isAlike = (stored: Stored): boolean =>
+    const isAlike = (stored: StateAndInit): boolean =>
       stored.version === now.version && areEqual(stored.state, now.state)
     const needsRestart = now.taskQueue.health.haltedBy !== '' && then.taskQueue.health.haltedBy === ''
     if ((isAlike(then) || isAlike(wanted)) && alarms.length === 0 && !needsRestart)
@@ -329,7 +333,7 @@ class Restore {
   }
 
   /** The old state as the owner will migrate it, as far as this peer can tell. Throws BadInputError if it will be refused. */
-  async #inPresentShape(then: PastActor): Promise<Stored> {
+  async #inPresentShape(then: PastActor): Promise<StateAndInit> {
     const { parts, type } = this.#init
     if (then.version > this.#version)
       throw new BadInputError(
@@ -341,12 +345,12 @@ class Restore {
       : then
   }
 
-  #isWrite(step: Step): step is Write {
+  #isWrite(step: RestoreStep): step is RestoreWrite {
     return 'sent' in step || (step.kind === 'createdSince' && this.#init.options.deleteCreated === true)
   }
 
   /** Collects the sends that were under way at the earlier moment, and must be repeated [sends-in-flight-arrive]. */
-  async #findSends(batch: Batch): Promise<void> {
+  async #findSends(batch: RestoreBatch): Promise<void> {
     const { options, past, present } = this.#init
     const [earlier, later] = [this.#pendingIn(batch.past), this.#pendingIn(batch.present)]
     const targets = [...earlier, ...later].map(({ target }) => target)
@@ -356,10 +360,10 @@ class Restore {
     ]
     const isKept = (actor: ActorKey): boolean =>
       !exists(then.get(actor)) && exists(now.get(actor)) && !options.deleteCreated
-    const lackedIn = (moment: Batch['past']) => (send: Pending) =>
+    const lackedIn = (moment: RestoreBatch['past']) => (send: PendingSend) =>
       !isKept(send.target) && isAwaited(send, moment.get(send.target))
-    const idOf = ({ sender, n }: Pending): string => `${callerOf(sender)} ${n}`
-    const named = ({ sender, ...send }: Pending) => ({
+    const idOf = ({ sender, n }: PendingSend): string => `${callerOf(sender)} ${n}`
+    const named = ({ sender, ...send }: PendingSend) => ({
       ...send,
       from: nameOfActor(sender.entry.key),
       to: nameOfActor(send.target),
@@ -373,7 +377,7 @@ class Restore {
   }
 
   /** The waiting sends of `actors` to other actors of the range. An actor whose creation is provisional holds its sends back. */
-  #pendingIn(actors: Batch['past']): readonly Pending[] {
+  #pendingIn(actors: RestoreBatch['past']): readonly PendingSend[] {
     const { from, to } = this.#init.span
     return [...actors.values()].flatMap((sender) =>
       sender === undefined || sender instanceof Error || sender.absence === 'provisional'
@@ -392,7 +396,7 @@ class Restore {
 
   // Writing
 
-  async #carryOut(plan: readonly Write[] | undefined): Promise<void> {
+  async #carryOut(plan: readonly RestoreWrite[] | undefined): Promise<void> {
     if (plan !== undefined) await this.#writeAll(plan)
     else
       for await (const { steps } of this.#batches())
@@ -416,7 +420,7 @@ class Restore {
     )
   }
 
-  async #writeAll(writes: readonly Write[], partners?: readonly string[]): Promise<void> {
+  async #writeAll(writes: readonly RestoreWrite[], partners?: readonly string[]): Promise<void> {
     const { parts } = this.#init
     await inParallel(writes, AT_ONCE, async (write) => {
       parts.checkOpen()
@@ -432,7 +436,7 @@ class Restore {
   }
 
   /** Resolves with the call's error, or with undefined if the call has succeeded. */
-  async #adminCall(write: Write, how: Pick<SentState, 'partners' | 'isTrial'>): Promise<unknown> {
+  async #adminCall(write: RestoreWrite, how: Pick<SentState, 'partners' | 'isTrial'>): Promise<unknown> {
     const { client, remove } = this.#init.parts
     const target = this.#target(write.name)
     try {
@@ -472,7 +476,7 @@ class Restore {
 
   // Reporting
 
-  #count(step: Step): void {
+  #count(step: RestoreStep): void {
     if (step.kind !== 'failed') this.#tallies[step.kind].add(step.name)
     else this.#fail(step.name, step.error)
   }
@@ -512,7 +516,7 @@ function versionOfHosts({ parts, type, options }: RestoreInit): number {
   )
 }
 
-const exists = (found: Found): found is PastActor & { readonly absence: undefined } =>
+const exists = (found: PastActorLookup): found is PastActor & { readonly absence: undefined } =>
   found !== undefined && !(found instanceof Error) && found.absence === undefined
 
 const areEqual = (a: unknown, b: unknown): boolean => Buffer.compare(encode(a), encode(b)) === 0
@@ -522,7 +526,7 @@ const callerOf = ({ entry }: PastActor) => actorCaller(entry.key, entry.incarnat
 const between = ({ from, to, method }: SendBetween): SendBetween => ({ from, to, method })
 
 /** Whether `target` has not executed the send yet, and is the incarnation for which the send is meant. */
-function isAwaited({ sender, n, incarnation }: Pending, target: Found): boolean {
+function isAwaited({ sender, n, incarnation }: PendingSend, target: PastActorLookup): boolean {
   if (target instanceof Error) return false
   if (incarnation !== 0 && !(exists(target) && target.entry.incarnation === incarnation)) return false
   return (target?.calls.lookup({ caller: callerOf(sender), n, path: '' }).kind ?? 'new') === 'new'

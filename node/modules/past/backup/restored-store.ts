@@ -14,17 +14,17 @@ import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { RestoreOutcome } from '../../../api/node.ts'
 import { isCounted } from '../../../kernel/type/reserved.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
-import type { Blocks } from '../archive/terms.ts'
+import type { BlockStream } from '../archive/terms.ts'
 import { countActors } from './backup-filter.ts'
 
 /** Enough to keep the downloads, the threads that decompress, and the disk busy. Each import holds some megabytes. */
 const IMPORTS_AT_ONCE = 4
 
-export interface Restored {
+export interface RestoredStoreInit {
   readonly self: PeerId
   /** The founding changes `moment.registry` in place, so the moment cannot be used again. */
   readonly moment: Moment
-  blocksOf(journal: JournalEntry): Blocks
+  blocksOf(journal: JournalEntry): BlockStream
   /** The timeline that the new mesh may follow: `RegistryState.succeeds`. */
   readonly succeeds?: string | undefined
   /** Whether the former mesh has stopped in order, so that `moment` has all its changes. */
@@ -36,11 +36,11 @@ export interface Restored {
 
 export async function foundRestoredMesh(
   store: LogStore,
-  { self, moment, blocksOf, succeeds, isComplete, randomId, beforeFounding }: Restored,
+  { self, moment, blocksOf, succeeds, isComplete, randomId, beforeFounding }: RestoredStoreInit,
 ): Promise<RestoreOutcome> {
   const { at, registry: table, lacks } = moment
   // Counts the actors in the blocks that pass. Not for a cold segment, whose actors its owners have counted already.
-  async function* counted(journal: JournalEntry): Blocks {
+  async function* counted(journal: JournalEntry): BlockStream {
     let blockNumber = 0
     for await (const blocks of blocksOf(journal)) {
       if (!journal.coldSegment)

@@ -13,7 +13,7 @@ import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import { linksOf } from '../../../../checkpoint/records/links.ts'
 import type { Base } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
-import { type Replayed, replaying } from '../../../../checkpoint/records/replay.ts'
+import { type ReplayedActor, replaying } from '../../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
@@ -39,8 +39,8 @@ import {
   type RecordId,
   type RecordLink,
 } from './history-scan.ts'
-import { type Found, HistorySearch, type Lines, linesIn, pageOf } from './history-search.ts'
-import type { Copies, JournalCopies, JournalCopy } from './journal-copies.ts'
+import { type FoundHistoryLine, HistorySearch, type Lines, linesIn, pageOf } from './history-search.ts'
+import type { FoundCopies, JournalCopies, ReadableJournal } from './journal-copies.ts'
 
 /** A page that fits a screen or two. */
 const DEFAULT_LIMIT = 50
@@ -63,13 +63,13 @@ export interface HistoryReaderInit {
   readonly pause: () => Promise<void>
 }
 
-export interface RecordedState extends Replayed {
+export interface RecordedState extends ReplayedActor {
   readonly record: number
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
 }
 
-interface LiveLines extends Lines {
+interface LiveHistoryLines extends Lines {
   /** The ordinals of the journals that could be read. */
   readonly ordinals: readonly number[]
 }
@@ -104,7 +104,7 @@ export class HistoryReader {
   /** The state as of one record. Throws BAD_INPUT if the record is gone, and MESH_UNAVAILABLE if it cannot be read now. */
   async stateAt(entry: ActorEntry, record: number, makeRef: MakeRef): Promise<RecordedState> {
     wholeNumber('record', record, NO_BOUND)
-    const stateIn = ([line]: readonly Found[], search?: HistorySearch) =>
+    const stateIn = ([line]: readonly FoundHistoryLine[], search?: HistorySearch) =>
       line?.sequence === record ? this.#stateOf(entry, line, makeRef, search) : undefined
     const known = await stateIn((await this.#readLive(entry, record + 1, 1)).found)
     if (known !== undefined) return known
@@ -178,7 +178,7 @@ export class HistoryReader {
 
   async #stateOf(
     entry: ActorEntry,
-    line: Found,
+    line: FoundHistoryLine,
     makeRef: MakeRef,
     search = this.#search(entry),
   ): Promise<RecordedState | undefined> {
@@ -200,12 +200,12 @@ export class HistoryReader {
   /** For each record number of `page`: whether its state can be rebuilt. A delta can outlast the journal with its snapshot. */
   async #restorable(
     entry: ActorEntry,
-    page: readonly Found[],
+    page: readonly FoundHistoryLine[],
     search: HistorySearch,
   ): Promise<ReadonlyMap<number, boolean>> {
     const known = new Map<number, boolean>()
     // A record whose journals are only out of reach counts as restorable.
-    const isKept = (line: Found): Promise<boolean> =>
+    const isKept = (line: FoundHistoryLine): Promise<boolean> =>
       this.#chainUpTo(entry, line, search).then(Boolean, () => true)
     for (const line of page.toReversed()) {
       const { kind, sequence, base } = line
@@ -217,7 +217,7 @@ export class HistoryReader {
   /** The blocks with the state as of a record, oldest first. Undefined if some are gone. Throws if a source cannot be asked. */
   async #chainUpTo(
     { key: actor, incarnation }: ActorEntry,
-    line: Found,
+    line: FoundHistoryLine,
     search: HistorySearch,
   ): Promise<readonly Uint8Array[] | undefined> {
     const links: RecordLink[] = []
@@ -242,7 +242,7 @@ export class HistoryReader {
     ordinal: number,
     record: RecordId,
     search: HistorySearch,
-    known: JournalCopy | undefined,
+    known: ReadableJournal | undefined,
   ): Promise<RecordLink | undefined> {
     const live = () =>
       this.#init.mesh.registry?.journals.values().find((journal) => journal.ordinal === ordinal)
@@ -293,7 +293,7 @@ export class HistoryReader {
   #search(entry: ActorEntry): HistorySearch {
     const [here, ...further] = this.#init.copies.retired()
     const others = this.#journalsOf(entry).others
-    const nearest = async (): Promise<Copies> => {
+    const nearest = async (): Promise<FoundCopies> => {
       const { copies, unreadable } = await here()
       const cold = others.flatMap((each) =>
         each.status.kind === 'open' ? [] : this.#copyOf(each, each.status.length),
@@ -304,7 +304,12 @@ export class HistoryReader {
   }
 
   /** `isLoose`: if a journal's writer does not answer, reads this peer's whole replica, with blocks that may be uncommitted. */
-  async #readLive(entry: ActorEntry, before: number, limit: number, isLoose = false): Promise<LiveLines> {
+  async #readLive(
+    entry: ActorEntry,
+    before: number,
+    limit: number,
+    isLoose = false,
+  ): Promise<LiveHistoryLines> {
     for (let tries = 1; ; tries++) {
       const journals = this.#journalsOf(entry).own
       const lines = await this.#readIn(journals, requestOf(entry, before, limit), isLoose)
@@ -335,11 +340,11 @@ export class HistoryReader {
     journals: readonly JournalEntry[],
     request: HistoryRequest,
     isLoose: boolean,
-  ): Promise<LiveLines> {
+  ): Promise<LiveHistoryLines> {
     const unreadable: string[] = []
     const ordinals: number[] = []
     const found = await Promise.all(
-      journals.map(async (journal): Promise<readonly Found[]> => {
+      journals.map(async (journal): Promise<readonly FoundHistoryLine[]> => {
         try {
           const length = await (isLoose ? this.#looseLengthOf(journal, unreadable) : this.#lengthOf(journal))
           const lines = await linesIn(this.#copyOf(journal, length), request)
@@ -356,7 +361,7 @@ export class HistoryReader {
     return { found: pageOf(found.flat(), request.limit), unreadable, ordinals }
   }
 
-  #copyOf({ key: journal, ordinal }: JournalEntry, length: number): JournalCopy {
+  #copyOf({ key: journal, ordinal }: JournalEntry, length: number): ReadableJournal {
     return this.#init.copies.live({ journal, ordinal, length })
   }
 

@@ -11,7 +11,7 @@ import {
   type RecordHead,
   type RecordKind,
 } from '../../../../checkpoint/records/records.ts'
-import type { JournalCopy } from './journal-copies.ts'
+import type { ReadableJournal } from './journal-copies.ts'
 
 /** Asks for the records of one incarnation, through all its owners. */
 export interface HistoryRequest {
@@ -54,7 +54,10 @@ export interface RecordLink {
 /** Each read has twice as many blocks as the one before, up to this number. */
 const READ_BLOCKS = 32
 
-export async function historyOf(copy: JournalCopy, request: HistoryRequest): Promise<readonly HistoryLine[]> {
+export async function historyOf(
+  copy: ReadableJournal,
+  request: HistoryRequest,
+): Promise<readonly HistoryLine[]> {
   const lines: HistoryLine[] = []
   const parts = new Map<string, { readonly seen: number; readonly bytes: number }>()
   for await (const [block, entries] of newestFirst(copy, request))
@@ -71,7 +74,7 @@ export async function historyOf(copy: JournalCopy, request: HistoryRequest): Pro
 }
 
 /** Undefined if the journal does not have the record, or lacks an earlier one of its link. */
-export async function linkUpTo(copy: JournalCopy, record: RecordId): Promise<RecordLink | undefined> {
+export async function linkUpTo(copy: ReadableJournal, record: RecordId): Promise<RecordLink | undefined> {
   const { epoch, sequence } = record
   const blocks: Uint8Array[] = []
   for await (const [block, entries] of newestFirst(copy, { ...record, before: sequence + 1 })) {
@@ -87,7 +90,7 @@ export async function linkUpTo(copy: JournalCopy, record: RecordId): Promise<Rec
 
 /** The blocks that have records of the actor below `before`, each with the entries of those records. */
 async function* newestFirst(
-  copy: JournalCopy,
+  copy: ReadableJournal,
   { actor, incarnation, before }: Omit<HistoryRequest, 'limit'>,
 ): AsyncGenerator<readonly [Uint8Array, readonly BlockEntry[]]> {
   const ownIn = (block: Uint8Array) =>

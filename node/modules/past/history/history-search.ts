@@ -18,34 +18,36 @@ import {
   type RecordId,
   type RecordLink,
 } from './history-scan.ts'
-import type { CopySource, JournalCopy } from './journal-copies.ts'
+import type { CopySource, ReadableJournal } from './journal-copies.ts'
 
 /** The search begins with one journal, and then reads more and more at once, to hide the latency of a bucket. */
 const MOST_AT_ONCE = 16
 
-export interface Found extends HistoryLine {
-  readonly copy: JournalCopy
+export interface FoundHistoryLine extends HistoryLine {
+  readonly copy: ReadableJournal
 }
 
 export interface Lines {
   /** The newest first. */
-  readonly found: readonly Found[]
+  readonly found: readonly FoundHistoryLine[]
   readonly unreadable: readonly string[]
 }
 
 /** The lowest and the highest ordinal of the journals that may have missing records. */
-type Gap = readonly [least: number, most: number]
-const ANYWHERE: Gap = [0, Number.POSITIVE_INFINITY]
+type JournalGap = readonly [least: number, most: number]
+const ANYWHERE: JournalGap = [0, Number.POSITIVE_INFINITY]
 
-export const linesIn = async (copy: JournalCopy, request: HistoryRequest): Promise<readonly Found[]> =>
-  (await historyOf(copy, request)).map((line) => ({ ...line, copy }))
+export const linesIn = async (
+  copy: ReadableJournal,
+  request: HistoryRequest,
+): Promise<readonly FoundHistoryLine[]> => (await historyOf(copy, request)).map((line) => ({ ...line, copy }))
 
 /**
  * The newest `limit` lines. After an accepted loss, a later epoch uses the numbers of the lost records again, and its records
  * win.
  */
-export function pageOf(lines: readonly Found[], limit: number): readonly Found[] {
-  const page: Found[] = []
+export function pageOf(lines: readonly FoundHistoryLine[], limit: number): readonly FoundHistoryLine[] {
+  const page: FoundHistoryLine[] = []
   for (const line of lines.toSorted((a, b) => a.sequence - b.sequence || b.epoch - a.epoch)) {
     const { sequence = 0, epoch = 0 } = page.at(-1) ?? {}
     if (line.sequence > sequence && line.epoch >= epoch) page.push(line)
@@ -53,9 +55,9 @@ export function pageOf(lines: readonly Found[], limit: number): readonly Found[]
   return page.reverse().slice(0, limit)
 }
 
-function gapsIn(page: readonly Found[], { before, limit }: HistoryRequest): readonly Gap[] {
-  const gaps: Gap[] = []
-  let [lowest, above]: [number, Found?] = [before]
+function gapsIn(page: readonly FoundHistoryLine[], { before, limit }: HistoryRequest): readonly JournalGap[] {
+  const gaps: JournalGap[] = []
+  let [lowest, above]: [number, FoundHistoryLine?] = [before]
   for (const line of page) {
     if (line.sequence < lowest - 1)
       gaps.push(above?.epoch === line.epoch ? [line.copy.ordinal, above.copy.ordinal] : ANYWHERE)
@@ -76,19 +78,19 @@ export class HistorySearch {
 
   /** Fills the gaps in the page `begun`. `skipped`: the ordinals of the journals that were read for it already. */
   async complete(
-    begun: readonly Found[],
+    begun: readonly FoundHistoryLine[],
     skipped: readonly number[],
     request: HistoryRequest,
   ): Promise<Lines> {
     let found = begun
     /** The longest copy that was read of each journal, by ordinal. A copy may lack its end, so a longer copy is read too. */
     const lengths = new Map(skipped.map((ordinal) => [ordinal, Number.POSITIVE_INFINITY]))
-    const failures: (readonly [JournalCopy, string])[] = []
+    const failures: (readonly [ReadableJournal, string])[] = []
     const unreadable: string[] = []
-    const isWanted = ({ ordinal, length }: JournalCopy): boolean =>
+    const isWanted = ({ ordinal, length }: ReadableJournal): boolean =>
       length > (lengths.get(ordinal) ?? 0) &&
       gapsIn(found, request).some(([least, most]) => least <= ordinal && ordinal <= most)
-    const read = async (copies: readonly JournalCopy[]): Promise<void> => {
+    const read = async (copies: readonly ReadableJournal[]): Promise<void> => {
       for (const copy of copies.toSorted((a, b) => b.length - a.length))
         try {
           if (!isWanted(copy)) return
@@ -131,7 +133,7 @@ export class HistorySearch {
     return undefined
   }
 
-  async #from<Result>({ source }: JournalCopy, read: () => Promise<Result>): Promise<Result> {
+  async #from<Result>({ source }: ReadableJournal, read: () => Promise<Result>): Promise<Result> {
     if (this.#unreachable.has(source)) throw this.#unreachable.get(source)
     try {
       return await read()

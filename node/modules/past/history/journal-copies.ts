@@ -16,22 +16,22 @@ const PAGE_NAMES = 500
 const ARCHIVE_MS = 5000
 
 /** The committed blocks of a journal, perhaps without the last ones. The methods are those of a {@link StoredLog}. */
-export interface JournalCopy extends Pick<StoredLog, 'names' | 'read'> {
+export interface ReadableJournal extends Pick<StoredLog, 'names' | 'read'> {
   readonly ordinal: number
   readonly length: number
   /** Where the copy is. If one copy cannot be reached, a search skips the others from the same source. */
   readonly source: string
 }
 
-export interface Copies {
+export interface FoundCopies {
   /** In no order. A journal may have several copies. */
-  readonly copies: readonly JournalCopy[]
+  readonly copies: readonly ReadableJournal[]
   /** A sentence for each place that could not be asked, and may have further copies. */
   readonly unreadable: readonly string[]
 }
 
 /** Lists its copies at the first call, and remembers them. Never rejects. */
-export type CopySource = () => Promise<Copies>
+export type CopySource = () => Promise<FoundCopies>
 
 /** May reject with StoreUnavailable. */
 export type ArchivedJournals = () => Promise<readonly { readonly ordinal: number; readonly log: StoredLog }[]>
@@ -51,7 +51,7 @@ export class JournalCopies {
   }
 
   /** A journal of the registry, up to a committed length [read-only-committed]. Its methods reject with SegmentUnreachable. */
-  live(extent: Extent): JournalCopy {
+  live(extent: Extent): ReadableJournal {
     const { reader } = this.#init
     const { journal, ordinal, length } = extent
     return {
@@ -86,7 +86,7 @@ export class JournalCopies {
     ]
   }
 
-  async #archived(): Promise<Copies> {
+  async #archived(): Promise<FoundCopies> {
     const { archivedJournals, clock } = this.#init
     const inTime = async <Result>(work: Promise<Result>): Promise<Result> => {
       const done = await within(
@@ -110,7 +110,7 @@ export class JournalCopies {
   }
 }
 
-const retainedCopies = ({ copies, unreadable }: RetainedJournals): Copies => ({
+const retainedCopies = ({ copies, unreadable }: RetainedJournals): FoundCopies => ({
   copies: copies.map(({ ordinal, log, host }) => copyOf(ordinal, log, host)),
   unreadable,
 })
@@ -120,7 +120,7 @@ function copyOf(
   log: StoredLog,
   source: string,
   inTime = <Result>(work: Promise<Result>) => work,
-): JournalCopy {
+): ReadableJournal {
   return {
     ordinal,
     length: log.entry.length,
@@ -135,7 +135,7 @@ function copyOf(
 }
 
 function once(ask: CopySource): CopySource {
-  let asked: Promise<Copies> | undefined
+  let asked: Promise<FoundCopies> | undefined
   return () => {
     asked ??= ask()
     return asked

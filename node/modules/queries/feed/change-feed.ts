@@ -25,7 +25,7 @@
 // - [feed-never-goes-back] Each state is the newest that its shard had in an epoch which was current during the pass.
 // - [copies-are-no-changes] A record that only repeats a state is left out, if a complete pass has covered that change.
 
-import type { Place } from '../../../../checkpoint/records/records.ts'
+import type { BlockPosition } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { JournalEntry, RegistryState } from '../../../../mesh/registry/types.ts'
 import { SilentPeer } from '../../../driver/mesh-handle.ts'
@@ -33,7 +33,8 @@ import { openSegments } from '../../../kernel/storage/read/restore.ts'
 import { Backoff, Signal, sleep } from '../../../ports/timing.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
 import {
-  type Cut,
+  type JournalCut,
+  type JournalTail,
   type Mention,
   NAMES_PER_BATCH,
   SCAN,
@@ -43,16 +44,15 @@ import {
   type StatesRequest,
   TAIL,
   TAIL_WAIT_MS,
-  type Tail,
-  type Wanted,
+  type WantedState,
 } from '../query-requests.ts'
 import {
   advanced,
   blockAt,
-  type Cursor,
   checkCursor,
   covers,
   eraOf,
+  type FeedCursor,
   NOTHING,
   offsetOf,
   reachOf,
@@ -72,16 +72,16 @@ export interface FeedItem {
   readonly actor: ActorKey
   readonly latest: Latest
   /** The cursor after this item. */
-  readonly cursor: () => Cursor
+  readonly cursor: () => FeedCursor
 }
 
 export interface FeedBatch {
   readonly items: readonly FeedItem[]
-  readonly cursor: Cursor
+  readonly cursor: FeedCursor
 }
 
 export interface PassOptions {
-  readonly want: Wanted
+  readonly want: WantedState
   /** Also reads changes that a relaxed checkpoint has answered, but not written. */
   readonly flush?: boolean
   /** Makes the pass finite: after a failure, the next call of `pass` reads to the same cut [finite-pass-keeps-cut]. */
@@ -90,13 +90,13 @@ export interface PassOptions {
 
 /** What a pass has to read. */
 export interface PassEnd {
-  readonly cut: Cut
+  readonly cut: JournalCut
   /** By ascending ordinal. From block `end` on, a journal has nothing of the type. `bytes` is about its size up to there. */
   readonly journals: readonly (readonly [key: LogKey, ordinal: number, end: number, bytes: number])[]
 }
 
-interface Goal extends PassEnd {
-  readonly tails: ReadonlyMap<LogKey, Tail>
+interface PassGoal extends PassEnd {
+  readonly tails: ReadonlyMap<LogKey, JournalTail>
   /** Identifies the journals that the pass reads, so that `changed` notices when there are others. */
   readonly id: string
 }
@@ -109,13 +109,13 @@ const isHeld = ([, , , , held]: Latest): boolean => held !== undefined
 
 export class ChangeFeed {
   /** The position after the last batch that the reader has finished, which it shows by asking for the next one. */
-  cursor: Cursor | undefined
+  cursor: FeedCursor | undefined
   /** About how much of the logs is read, from 0 to 1. */
   progress = 0
   /** Where a finite pass ends, once it has begun [finite-pass-keeps-cut]. */
   end: PassEnd | undefined
   /** The cursor of a finite pass when it had to give up its cut. */
-  #lastInCut: Cursor | undefined
+  #lastInCut: FeedCursor | undefined
   readonly #parts: QueryParts
   readonly #type: string
   /** Actors whose state the reader got from a later record than the one mentioned. Records up to that one are skipped. */
@@ -130,7 +130,7 @@ export class ChangeFeed {
   readonly #written: Signal
   #statesMs = ANSWER_MS
 
-  constructor(parts: QueryParts, type: string, cursor: Cursor | undefined) {
+  constructor(parts: QueryParts, type: string, cursor: FeedCursor | undefined) {
     this.#parts = parts
     this.#type = type
     this.cursor = cursor
@@ -185,7 +185,7 @@ export class ChangeFeed {
     throw new Error('a journal was retired, and no host has retained it')
   }
 
-  async #sameGoal(end: PassEnd): Promise<Goal> {
+  async #sameGoal(end: PassEnd): Promise<PassGoal> {
     const { mesh } = this.#parts
     await mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
     checkCursor(this.cursor!, mesh.registry!, this.#type, end.cut)
@@ -291,7 +291,7 @@ export class ChangeFeed {
   }
 
   /** Takes a cut that has every change acknowledged so far, and lists the journals to read up to it [feed-misses-nothing]. */
-  async #goal(how: PassOptions): Promise<Goal> {
+  async #goal(how: PassOptions): Promise<PassGoal> {
     const { mesh } = this.#parts
     // The sources rarely change, so save a round trip: ask their writers while `catchUp` confirms the registry.
     const guess = mesh.registry && this.#sourcesNow()
@@ -311,7 +311,7 @@ export class ChangeFeed {
       const written = offsetOf((status.kind === 'open' && status.written) || 0)
       return Math.max(written, Math.min(reachOf(read, ordinal), Number.MAX_SAFE_INTEGER))
     }
-    const cut: Cut = [nextOrdinal, open.map((journal) => [journal.ordinal, reach(journal)])]
+    const cut: JournalCut = [nextOrdinal, open.map((journal) => [journal.ordinal, reach(journal)])]
     if (this.cursor !== undefined) checkCursor(this.cursor, mesh.registry!, this.#type, cut)
     this.cursor ??= { era, known: NOTHING, read, first: cut }
     const toRead = journals.map(({ key, ordinal, coldSegment }) => {
@@ -324,9 +324,14 @@ export class ChangeFeed {
   async #tails(
     journals: readonly JournalEntry[],
     { want, flush = false, keepsCut }: PassOptions,
-  ): Promise<ReadonlyMap<LogKey, Tail>> {
+  ): Promise<ReadonlyMap<LogKey, JournalTail>> {
     const { read, known } = this.cursor ?? {}
-    const tailOf = ({ key: journal, boot, status, ordinal }: JournalEntry): Tail | Promise<Tail> => {
+    const tailOf = ({
+      key: journal,
+      boot,
+      status,
+      ordinal,
+    }: JournalEntry): JournalTail | Promise<JournalTail> => {
       if (status.kind !== 'open') return { length: status.length, ofType: status.length }
       // Ask for no states in a finite pass: one that comes with a tail may be older than the cut, and no newer one may follow.
       const from =
@@ -339,7 +344,7 @@ export class ChangeFeed {
   }
 
   /** The states in `tails` whose shards are still in the same epoch after the catch-up [feed-never-goes-back]. */
-  #statesIn(tails: ReadonlyMap<LogKey, Tail>): Early {
+  #statesIn(tails: ReadonlyMap<LogKey, JournalTail>): Early {
     const { shards } = this.#parts.mesh.registry!
     const early: Early = new Map()
     for (const { states: [actors, answer] = [] } of tails.values())
@@ -377,14 +382,14 @@ export class ChangeFeed {
 
   async *#batches(
     mentions: readonly Mention[],
-    unless: { readonly cut: Cut; readonly at: Place },
-    want: Wanted,
+    unless: { readonly cut: JournalCut; readonly at: BlockPosition },
+    want: WantedState,
     early: Early,
   ): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
     const [ordinal] = unless.at
     const before = this.cursor!
-    const after = ([, , , , block, entry]: Mention): Cursor => ({
+    const after = ([, , , , block, entry]: Mention): FeedCursor => ({
       ...before,
       read: advanced(before.read, unless.cut, ordinal, offsetOf(block, entry + 1)),
     })
@@ -429,7 +434,7 @@ function take(early: Early, mentions: readonly Mention[]): Map<ActorKey, Latest 
   return taken
 }
 
-function progressOf(read: Cut, { journals }: Goal): number {
+function progressOf(read: JournalCut, { journals }: PassGoal): number {
   let [done, all] = [0, 0]
   for (const [, ordinal, end, bytes] of journals) {
     if (end > 0) done += bytes * Math.min(1, blockAt(reachOf(read, ordinal)) / end)

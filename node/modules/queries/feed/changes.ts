@@ -18,9 +18,9 @@ import { argumentsIn } from '../../../kernel/call/target.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
-import { NAMES_PER_BATCH, type Wanted } from '../query-requests.ts'
+import { NAMES_PER_BATCH, type WantedState } from '../query-requests.ts'
 import { ChangeFeed, type FeedItem, type PassEnd } from './change-feed.ts'
-import { type Cursor, cursorOf, textOfCursor } from './cursor.ts'
+import { cursorOf, type FeedCursor, textOfCursor } from './cursor.ts'
 import { feedLoops, onceEach } from './feed-loops.ts'
 import { decodeState, whyStranded } from './feed-service.ts'
 
@@ -42,7 +42,7 @@ export interface SizedChange {
   readonly bytes: number
 }
 
-interface Reading {
+interface ChangePassOptions {
   readonly follow: boolean
   readonly flush: boolean
   readonly signal: AbortSignal
@@ -54,7 +54,7 @@ export interface ChangeReader {
   /** The cursor after the last complete pass. */
   readonly cursor: string
   /** Yields all changes from before the pass began, each with the cursor after it. */
-  pass(how: Reading): AsyncGenerator<SizedChange & Pick<Change, 'cursor'>>
+  pass(how: ChangePassOptions): AsyncGenerator<SizedChange & Pick<Change, 'cursor'>>
   /** The present states of these actors, changed or not, except those that cannot be converted. Does not retry. */
   present(actors: readonly ActorKey[]): AsyncGenerator<SizedChange>
   /** Resolves when another pass may bring something. */
@@ -103,14 +103,14 @@ export function changesOf(
 export function readerOf(
   parts: QueryParts,
   { type, info, isUntyped }: Followed,
-  start: Cursor | undefined,
+  start: FeedCursor | undefined,
 ): ChangeReader {
   const feed = new ChangeFeed(parts, type, start)
 
   const own = isUntyped ? undefined : info
-  const want: Wanted = { kind: 'states', version: own?.version }
+  const want: WantedState = { kind: 'states', version: own?.version }
 
-  async function* usableItems({ flush, follow }: Reading): AsyncGenerator<readonly FeedItem[]> {
+  async function* usableItems({ flush, follow }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
     for await (const { items } of feed.pass({ want, flush, keepsCut: !follow })) {
       const usable: FeedItem[] = []
       for (const item of items) if (await isUsable(parts, own, item)) usable.push(item)
@@ -226,7 +226,7 @@ export function isUsable(
 async function* wholePass(
   parts: QueryParts,
   type: string,
-  { follow, signal }: Reading,
+  { follow, signal }: ChangePassOptions,
   pass: () => AsyncIterable<readonly FeedItem[]>,
 ): AsyncGenerator<FeedItem> {
   const { clock, logger } = parts

@@ -6,11 +6,11 @@
 
 import { hash } from 'node:crypto'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
-import type { Place } from '../../../../checkpoint/records/records.ts'
+import type { BlockPosition } from '../../../../checkpoint/records/records.ts'
 import { optional, text, tuple } from '../../../../checkpoint/shapes.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import { BadInputError, CursorExpiredError } from '../../../api/errors.ts'
-import { type Cut, cut } from '../query-requests.ts'
+import { cut, type JournalCut } from '../query-requests.ts'
 
 /** More entries than a block can have. */
 const PER_BLOCK = 2 ** 20
@@ -19,17 +19,17 @@ export const offsetOf = (block: number, entry = 0): number => block * PER_BLOCK 
 export const blockAt = (offset: number): number => Math.floor(offset / PER_BLOCK)
 
 /** No journal has the ordinal 0. */
-export const NOTHING: Cut = [1, []]
+export const NOTHING: JournalCut = [1, []]
 
 /** The offset up to which the cut includes the journal `ordinal`: 0 for none of it, and Infinity for all. */
-export const reachOf = ([next, partial]: Cut, ordinal: number): number =>
+export const reachOf = ([next, partial]: JournalCut, ordinal: number): number =>
   ordinal >= next ? 0 : (partial.find(([each]) => each === ordinal)?.[1] ?? Number.POSITIVE_INFINITY)
 
-export const covers = (whole: Cut, [ordinal, block]: Place): boolean =>
+export const covers = (whole: JournalCut, [ordinal, block]: BlockPosition): boolean =>
   block < blockAt(reachOf(whole, ordinal))
 
 /** The cut of a pass from `read` to `goal` that has reached `offset` in the journal `ordinal`, and finished the earlier ones. */
-export const advanced = (read: Cut, goal: Cut, ordinal: number, offset: number): Cut => [
+export const advanced = (read: JournalCut, goal: JournalCut, ordinal: number, offset: number): JournalCut => [
   Math.max(read[0], ordinal + 1),
   [
     ...goal[1].filter(([each]) => each < ordinal),
@@ -38,14 +38,14 @@ export const advanced = (read: Cut, goal: Cut, ordinal: number, offset: number):
   ],
 ]
 
-export interface Cursor {
+export interface FeedCursor {
   readonly era: string
   /** For each record within this cut, the reader has a state that is at least as new. */
-  readonly known: Cut
+  readonly known: JournalCut
   /** What needs no more reading. Unlike `known`, this cut may pass over retired journals whose copies are still to be read. */
-  readonly read: Cut
+  readonly read: JournalCut
   /** Until the first pass is complete: the cut when the reader began. The reader need not see deletions before it. */
-  readonly first?: Cut | undefined
+  readonly first?: JournalCut | undefined
 }
 
 /** Changes whenever actors of the type may have vanished or gone back without a record. */
@@ -56,10 +56,10 @@ export function eraOf({ meshId, lostOrdinals, shards }: RegistryState, type: str
 
 /** Throws CursorExpiredError if the cursor cannot be continued [cursor-expires]. `logs` is all that the mesh has written. */
 export function checkCursor(
-  { era, known, read, first = known }: Cursor,
+  { era, known, read, first = known }: FeedCursor,
   registry: RegistryState,
   type: string,
-  logs: Cut,
+  logs: JournalCut,
 ): void {
   const advice = 'Discard what was made of the feed, and begin anew without "after"'
   const isAhead = read[0] > logs[0] || logs[1].some(([ordinal, end]) => reachOf(read, ordinal) > end)
@@ -75,13 +75,13 @@ export function checkCursor(
     )
 }
 
-export const textOfCursor = ({ era, known, read, first }: Cursor): string =>
+export const textOfCursor = ({ era, known, read, first }: FeedCursor): string =>
   Buffer.from(encode([era, known, read, first])).toString('base64url')
 
-const fields = tuple<[string, Cut, Cut, Cut?]>(text(), cut, cut, optional(cut))
+const fields = tuple<[string, JournalCut, JournalCut, JournalCut?]>(text(), cut, cut, optional(cut))
 
 /** Throws BadInputError. */
-export function cursorOf(given: string): Cursor {
+export function cursorOf(given: string): FeedCursor {
   try {
     const [era, known, read, first] = fields(decode(Buffer.from(given, 'base64url')))
     return { era, known, read, first }

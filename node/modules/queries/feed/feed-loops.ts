@@ -14,9 +14,9 @@ import { anySignal, unlessAborted } from '../../../kernel/call/cancellation.ts'
 import { currentScope } from '../../../kernel/call/scope.ts'
 
 /** Begins a reader, which lasts until the signal. Returns the function that gives its next change, or undefined at the end. */
-export type OpenFeed = (signal: AbortSignal) => NextChange
+export type OpenFeed = (signal: AbortSignal) => ReadNextChange
 
-type NextChange = () => Promise<Change | undefined>
+type ReadNextChange = () => Promise<Change | undefined>
 
 const OVER = { done: true, value: undefined } as const
 
@@ -27,7 +27,7 @@ export function feedLoops(type: string, options: ChangesOptions, open: OpenFeed)
 }
 
 /** Drops repeated names [finite-pass-names-once]. Reads one ahead, so the last change gets the cursor of the repeats after it. */
-export function onceEach(next: NextChange): NextChange {
+export function onceEach(next: ReadNextChange): ReadNextChange {
   const seen = new Set<string>()
   let held: Change | undefined
   return async () => {

@@ -7,7 +7,7 @@
 
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
-import type { Replayed, Stored } from '../../../../checkpoint/records/replay.ts'
+import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import {
   bytes,
   count,
@@ -16,7 +16,7 @@ import {
   nullable,
   object,
   optional,
-  type Reader,
+  type ShapeReader,
   text,
   tuple,
 } from '../../../../checkpoint/shapes.ts'
@@ -36,6 +36,7 @@ import { within } from '../../../ports/timing.ts'
 import { ByteSemaphore } from '../../../scheduling/byte-semaphore.ts'
 import type { QueryParts } from '../parts.ts'
 import {
+  type JournalTail,
   type Mention,
   NAMES_PER_BATCH,
   type RowMoves,
@@ -47,7 +48,6 @@ import {
   type StatesRequest,
   TAIL,
   TAIL_WAIT_MS,
-  type Tail,
   type TailRequest,
 } from '../query-requests.ts'
 import { PREPARED_WAIT_MS } from '../rows/held-rows.ts'
@@ -104,7 +104,7 @@ export type Latest = readonly [
   held?: RowMoves | undefined,
 ]
 
-const entries: Reader<ActorRows[1]> = (value) => (typeof value === 'string' ? value : bytes(value))
+const entries: ShapeReader<ActorRows[1]> = (value) => (typeof value === 'string' ? value : bytes(value))
 const content = object<Content>({
   version: count,
   state: optional(tuple<NonNullable<Content['state']>>(bytes, list(text()), optional(bytes))),
@@ -127,7 +127,11 @@ const sizeOf = ({ state, rows }: Content): number =>
 export const decodeStates = (answer: Uint8Array) => answers(decode(answer))
 
 /** `content` must have a state. Throws TooLargeError if the state was too large to be sent. */
-export function decodeState({ makeRef, limits }: QueryParts, actor: ActorKey, content: Content): Stored {
+export function decodeState(
+  { makeRef, limits }: QueryParts,
+  actor: ActorKey,
+  content: Content,
+): StateAndInit {
   const [state, fields, init] = content.state!
   if (state.length > 0)
     return { state: decodeUser(state, makeRef) as object, version: content.version, fields, init }
@@ -162,7 +166,7 @@ export function scannedIn(
   return { to: from + blocks.length, mentions }
 }
 
-type Sized = Stored & { readonly bytes: number }
+type Sized = StateAndInit & { readonly bytes: number }
 
 /** The actors of a request whose states are loaded at the same time. */
 interface Wave extends StatesRequest {
@@ -219,7 +223,7 @@ export class FeedService {
     )
   }
 
-  async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<Tail> {
+  async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<JournalTail> {
     const { journals, host } = this.#parts.hosting()
     const tails = this.tails ?? refuse('hosts no actors yet')
     const info = this.#parts.types.find(type)
@@ -229,7 +233,8 @@ export class FeedService {
       // The changes may have gone into a journal that the reader does not know.
       if (journals.isRolled(journal)) refuse('has begun another journal')
     }
-    const tail = (): Tail => tails.tail(journal, type) ?? refuse('does not write that journal at present')
+    const tail = (): JournalTail =>
+      tails.tail(journal, type) ?? refuse('does not write that journal at present')
     if (after !== undefined && tail().ofType <= after) await tails.nextRecord(type, TAIL_WAIT_MS)
     const found = tail()
     const mentions = changes && tails.recent(journal, type, changes.from)
@@ -241,7 +246,7 @@ export class FeedService {
   async #statesWith(
     mentions: readonly Mention[],
     { known, want }: NonNullable<TailRequest['changes']>,
-  ): Promise<Tail['states']> {
+  ): Promise<JournalTail['states']> {
     const { mesh, clock } = this.#parts
     const actors = mentions
       .values()
@@ -306,7 +311,7 @@ export class FeedService {
     if (shard.owner !== null) return this.#withResident(key, asked, (resident) => this.#read(resident, asked))
     const newest = await newestOf(reader, key, shard.segments, shard)
     const isRead = asked.want.kind === 'read'
-    let resolved: Replayed | undefined
+    let resolved: ReplayedActor | undefined
     if ((isRead || this.#showsRows(key, asked)) && newest !== undefined && newest.wakeAt === undefined) {
       const services = { reader, makeRef, slicing: this.#parts }
       const stored = await restore(services, key, newest)
@@ -420,7 +425,7 @@ export class FeedService {
   }
 
   /** Whether to convert and store the state before showing it [converted-once]. In a downgrade, only the migration converts. */
-  #needsConversion({ key, shard, activation }: Resident, stored: Stored, { want }: Wave): boolean {
+  #needsConversion({ key, shard, activation }: Resident, stored: StateAndInit, { want }: Wave): boolean {
     const { types, shapes, mesh } = this.#parts
     if (want.kind === 'stored' || shard.owner === null || activation?.live) return false
     const info = types.find(typeOfActor(key))!
@@ -514,7 +519,7 @@ export class FeedService {
   #describe(
     { key }: Resident,
     info: TypeInfo | undefined,
-    stored: Stored,
+    stored: StateAndInit,
     wave: Wave,
     unfit: string | undefined,
   ): Content {

@@ -6,15 +6,15 @@ import { type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { HostModule } from '../../../kernel/host/host-module.ts'
 import type { HostParts } from '../../../kernel/host/residents.ts'
 import { Signal } from '../../../ports/timing.ts'
-import type { Mention, Tail } from '../query-requests.ts'
+import type { JournalTail, Mention } from '../query-requests.ts'
 
 /** The mentions that a tail keeps at least, about 200 kB. Enough for an idle index, which reads twice a second. */
 const LEAST_MENTIONS = 2048
 
-type Entry = Pick<RecordPart, 'actor' | 'epoch' | 'incarnation' | 'sequence' | 'part' | 'parts' | 'tags'>
+type TailEntry = Pick<RecordPart, 'actor' | 'epoch' | 'incarnation' | 'sequence' | 'part' | 'parts' | 'tags'>
 
 /** The records of that type that end among the entries of one block. */
-export function mentionsIn(type: string, block: number, entries: readonly Entry[]): readonly Mention[] {
+export function mentionsIn(type: string, block: number, entries: readonly TailEntry[]): readonly Mention[] {
   const prefix = `${type}/`
   const mentions: Mention[] = []
   for (const [entry, { actor, epoch, incarnation, sequence, part, parts, tags }] of entries.entries()) {
@@ -85,7 +85,7 @@ export class JournalTails implements HostModule {
   }
 
   /** Undefined if this boot does not write the journal. */
-  tail(journal: LogKey, type: string): Tail | undefined {
+  tail(journal: LogKey, type: string): JournalTail | undefined {
     const length = this.#parts.journals.acknowledged(journal)
     if (length === undefined) return undefined
     return { length, ofType: this.#byJournal.get(journal)?.get(type)?.length ?? 0 }

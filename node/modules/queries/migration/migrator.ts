@@ -49,7 +49,7 @@ import { checkNames } from '../../../api/option-names.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { isReserved } from '../../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
-import { Backoff, Debounce, Sweep, sleep } from '../../../ports/timing.ts'
+import { Backoff, Debounce, PacedDebounce, sleep } from '../../../ports/timing.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
 import { checkKnown } from '../feed/changes.ts'
 import { cursorOf, eraOf, textOfCursor } from '../feed/cursor.ts'
@@ -72,14 +72,14 @@ const PATIENCE_MS = 30_000
 /** Actors whose constructors are tried for the fields of a class. One is enough, unless its state is unfit. */
 const WITNESSES = 4
 
-type Goal = Pick<Migration, 'goal' | 'version' | 'hosts'>
+type MigrationGoal = Pick<Migration, 'goal' | 'version' | 'hosts'>
 
 const digest = (text: string): string => hash('sha256', text, 'base64url').slice(0, 16)
 
 export class Migrator {
   readonly #parts: QueryParts
   readonly #types: readonly TypeInfo[]
-  readonly #reviews: Sweep
+  readonly #reviews: PacedDebounce
   readonly #retry: Debounce
   /** By boot and type: the digest of the class's fields, which never changes during a boot. */
   readonly #shapes = new Map<BootId, Map<string, string>>()
@@ -92,7 +92,7 @@ export class Migrator {
   constructor(parts: QueryParts) {
     this.#parts = parts
     this.#types = parts.types.all.filter(({ name }) => !isReserved(name))
-    this.#reviews = new Sweep(parts.clock, REVIEW_MS, () => this.#review())
+    this.#reviews = new PacedDebounce(parts.clock, REVIEW_MS, () => this.#review())
     this.#retry = new Debounce(parts.clock, QUARANTINE_MS, () => void this.#retryQuarantined())
     parts.mesh.answer(SHAPE, ({ type }) => this.#shapeAt(parts.mesh.boot, type))
   }
@@ -266,7 +266,7 @@ export class Migrator {
   }
 
   /** The goal of the next pass [pass-has-one-goal]. Undefined if none can or has to run. Rejects if an owner does not answer. */
-  async #goalOf(type: string): Promise<Goal | undefined> {
+  async #goalOf(type: string): Promise<MigrationGoal | undefined> {
     const registry = this.#parts.mesh.registry!
     const owners = ownersOf(registry, type)
     const waiting = shardsOfType(registry, type).filter(
@@ -314,7 +314,7 @@ export class Migrator {
     return shapes.digestOf(info) ?? mesh.boot
   }
 
-  #needsPass(type: string, { goal, hosts }: Goal): boolean {
+  #needsPass(type: string, { goal, hosts }: MigrationGoal): boolean {
     const registry = this.#parts.mesh.registry!
     const last = migrationIn(registry, type)
     if (last?.goal !== goal || !hasEnded(last)) return true
@@ -332,7 +332,7 @@ export class Migrator {
   }
 
   /** Runs or resumes a pass, and saves its progress. Returns early if the goal changes, or another owner takes over. */
-  async #pass(type: string, goal: Goal, progressed: () => void): Promise<void> {
+  async #pass(type: string, goal: MigrationGoal, progressed: () => void): Promise<void> {
     const { mesh, clock, logger } = this.#parts
     const last = migrationIn(mesh.registry!, type)
     const goesOn = last?.goal === goal.goal && last.cursor !== undefined

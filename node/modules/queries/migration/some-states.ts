@@ -1,7 +1,7 @@
 // Reads a few stored states of a type as they are, for a class that has not met any yet.
 
 import type { ActorKey } from '../../../../mesh/ids.ts'
-import type { Stored } from '../../../kernel/execute/migration.ts'
+import type { StateAndInit } from '../../../kernel/execute/migration.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
 import { decodeState } from '../feed/feed-service.ts'
 import type { QueryParts } from '../parts.ts'
@@ -11,7 +11,7 @@ export async function* someStates(
   parts: QueryParts,
   type: string,
   limit: number,
-): AsyncGenerator<readonly [ActorKey, Stored]> {
+): AsyncGenerator<readonly [ActorKey, StateAndInit]> {
   yield* statesOf(parts, type, await parts.firstActors(type, limit))
 }
 
@@ -20,7 +20,7 @@ export async function* statesOf(
   parts: QueryParts,
   type: string,
   actors: readonly ActorKey[],
-): AsyncGenerator<readonly [ActorKey, Stored]> {
+): AsyncGenerator<readonly [ActorKey, StateAndInit]> {
   const feed = new ChangeFeed(parts, type, undefined)
   for (const actor of actors)
     for await (const [latest] of feed.latest([actor], { want: { kind: 'stored' }, isBackground: false })) {

@@ -7,7 +7,7 @@
 
 import { type ActorKey, actorKey } from '../../../../mesh/ids.ts'
 import { failsBroadly, liveHostsOf, migrationOf } from '../../../../mesh/registry/migrations.ts'
-import type { Stored } from '../../../kernel/execute/migration.ts'
+import type { StateAndInit } from '../../../kernel/execute/migration.ts'
 import { isReserved } from '../../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import type { QueryParts } from '../parts.ts'
@@ -22,13 +22,13 @@ const FIRST_STATES = 200
 const AGAIN_MS = 5000
 
 /** A type for which this host is not ready. */
-export interface Verdict {
+export interface UnreadyType {
   readonly type: string
   /** Empty while the trial runs. Otherwise how many states have failed, and the first reason. */
   readonly why: string
 }
 
-interface Trial {
+interface MigrationTrial {
   /** Why the class fails. Empty if it does not, and undefined until there is a verdict. */
   why: string | undefined
   /** The class has passed on the first states, so they need not be tried again. */
@@ -40,7 +40,7 @@ interface Trial {
 export class Trials {
   readonly #parts: QueryParts
   readonly #indexes: IndexService
-  readonly #trials: ReadonlyMap<TypeInfo, Trial>
+  readonly #trials: ReadonlyMap<TypeInfo, MigrationTrial>
 
   constructor(parts: QueryParts, indexes: IndexService) {
     this.#parts = parts
@@ -55,16 +55,16 @@ export class Trials {
   }
 
   /** The types whose trials have failed or are still running. Also begins the trials that are due. */
-  verdicts(): readonly Verdict[] {
+  verdicts(): readonly UnreadyType[] {
     return this.#verdictsOf([...this.#trials])
   }
 
   /** The types whose trials have failed. Also renews those trials, but begins no first one. */
-  failures(): readonly Verdict[] {
+  failures(): readonly UnreadyType[] {
     return this.#verdictsOf([...this.#trials].filter(([, { why }]) => why))
   }
 
-  #verdictsOf(trials: readonly (readonly [TypeInfo, Trial])[]): readonly Verdict[] {
+  #verdictsOf(trials: readonly (readonly [TypeInfo, MigrationTrial])[]): readonly UnreadyType[] {
     const { mesh, clock } = this.#parts
     if (!mesh.admitted || !mesh.registry!.peers.get(mesh.self)?.canHost) return []
     return trials.flatMap(([info, trial]) => {
@@ -91,7 +91,7 @@ export class Trials {
     return isBroken || this.#indexes.statuses.some((index) => index.type === name && index.failsBroadly)
   }
 
-  async #renew(info: TypeInfo, trial: Trial): Promise<void> {
+  async #renew(info: TypeInfo, trial: MigrationTrial): Promise<void> {
     trial.isRunning = true
     try {
       const first = trial.hasPassed
@@ -123,7 +123,7 @@ export class Trials {
 
   async #judge(
     info: TypeInfo,
-    states: AsyncIterable<readonly [ActorKey, Stored]>,
+    states: AsyncIterable<readonly [ActorKey, StateAndInit]>,
     which = 'that were tried',
   ): Promise<string> {
     const reasons: string[] = []
@@ -138,7 +138,7 @@ export class Trials {
     return `its class ${info.name} fails for ${reasons.length} of ${tried} stored states ${which}, such as ${reasons[0]}. "mesh check" names them all`
   }
 
-  async #whyUnfit(info: TypeInfo, actor: ActorKey, stored: Stored): Promise<string | undefined> {
+  async #whyUnfit(info: TypeInfo, actor: ActorKey, stored: StateAndInit): Promise<string | undefined> {
     const { shapes } = this.#parts
     const present = shapes.fits(info, stored)
       ? stored

@@ -14,13 +14,13 @@ import { type QueryParts, RETRY_MS } from '../parts.ts'
 type Parts = Pick<QueryParts, 'clock' | 'turns'>
 
 /** Resolves with a result, or with the reason for another attempt. Rejects only if no later attempt can succeed. */
-type Attempt<Result> = () => Promise<Result | string>
+type ReadAttempt<Result> = () => Promise<Result | string>
 
 interface Read<Result> {
   /** What is read, for errors. */
   readonly title: string
   readonly options: QueryOptions
-  readonly attempt: Attempt<Result>
+  readonly attempt: ReadAttempt<Result>
   /** Returns false if a result may still get better, which causes another attempt. It may throw to give up. */
   readonly isFinal?: (result: Result, waitedMs: number) => boolean
 }

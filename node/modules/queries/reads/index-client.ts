@@ -15,7 +15,7 @@ import { type InternalOptions, ON_COST } from '../../../kernel/call/internal-opt
 import { currentScope, type InTransaction } from '../../../kernel/call/scope.ts'
 import { ATTEMPT_MS } from '../../../kernel/transaction/limits.ts'
 import { Backoff, Debounce, Signal, sleep } from '../../../ports/timing.ts'
-import { type FollowedInput, Reader, type Relay } from '../../watches/reader.ts'
+import { type FollowedInput, WatchReader, type WatchRelay } from '../../watches/reader.ts'
 import { currentReading } from '../../watches/reading.ts'
 import { NO_COMMITS, NOT_BEGUN } from '../../watches/subscription.ts'
 import { followingValue } from '../../watches/values.ts'
@@ -46,9 +46,9 @@ const REST_MS = 20
 const REST_PER_COST = 4
 
 /** `by` is the boot of the replica, which has caught up with the registry for this answer. */
-type Answer = QueryAnswer & { readonly by?: BootId }
+type ReplicaAnswer = QueryAnswer & { readonly by?: BootId }
 /** The answer of the replica that is furthest ahead, or why none has answered. */
-type Attempt = Answer | string
+type ReplicaAnswerOrReason = ReplicaAnswer | string
 
 type IndexClientParts = QueryParts & { readonly ranges: RangeReads }
 
@@ -114,7 +114,7 @@ export class IndexClient implements InvokeIndex {
   }
 
   watch(selection: Selection, options: QueryOptions): Watch<unknown> {
-    return new Reader({
+    return new WatchReader({
       target: { key: parseActorKey(this.#title) },
       method: 'watch',
       options,
@@ -127,7 +127,7 @@ export class IndexClient implements InvokeIndex {
     selection: Selection | undefined,
     options: InternalOptions,
     transaction?: OfTransaction,
-  ): Promise<Answer> {
+  ): Promise<ReplicaAnswer> {
     // A transaction has to learn the reason before its attempt expires.
     const { timeoutMs: patienceMs = transaction ? ATTEMPT_MS / 2 : BUILDING_MS } = options
     const isFinal = (answer: QueryAnswer, waitedMs: number): boolean => {
@@ -169,8 +169,8 @@ export class IndexClient implements InvokeIndex {
   /** Rejects only if no later attempt can succeed. */
   async #attempt(
     asked: Pick<QueryRequest, 'selection' | 'transaction' | 'watch' | 'cut'>,
-    onCost?: Relay['onCost'],
-  ): Promise<Attempt> {
+    onCost?: WatchRelay['onCost'],
+  ): Promise<ReplicaAnswerOrReason> {
     const { requests, checkOpen, mesh } = this.#parts
     const { type, index } = this.name
     checkOpen()
@@ -220,7 +220,7 @@ export class IndexClient implements InvokeIndex {
   follow(
     selection: Selection,
     listener: (state: WatchState<unknown>) => void,
-    relay?: Relay,
+    relay?: WatchRelay,
     cut?: number,
   ): FollowedInput {
     const { clock, readers } = this.#parts
@@ -229,7 +229,7 @@ export class IndexClient implements InvokeIndex {
     const pause = new Backoff(...RETRY_MS)
     const awaitingFresh: (() => void)[] = []
     let state: WatchState<unknown> = NOT_BEGUN
-    let failed: Attempt = ''
+    let failed: ReplicaAnswerOrReason = ''
     let isStopped = false
     let commits = NO_COMMITS
     const tell = (changes: Partial<WatchState<unknown>>): void => {

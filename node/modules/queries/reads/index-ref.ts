@@ -20,7 +20,7 @@ import { checkType, makeTarget } from '../../../kernel/call/target.ts'
 import type { ActorTypes } from '../../../kernel/type/known-types.ts'
 import { refuseReserved } from '../../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
-import type { Position, Selection } from '../query-requests.ts'
+import type { RowPosition, Selection } from '../query-requests.ts'
 import { MOST_PREFIXES, MOST_ROWS, orderNames, position } from '../query-requests.ts'
 import { BEYOND, type PartType, partsOf, sortable, spanOf, typeOfPart } from '../rows/index-keys.ts'
 import { indexesOf } from '../rows/indexes.ts'
@@ -114,13 +114,13 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
   }
 }
 
-type Range = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>
+type SelectionRange = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>
 
 /** Checks the range of a gateway's list. `where` names the list in the BadInputError. */
 export const checkRange = (range: IndexRange, where: string): void =>
   void rangeOf(range, { ...RANGE, reverse: true }, where)
 
-function rangeOf(range: IndexRange, known: object, where = 'query'): Range {
+function rangeOf(range: IndexRange, known: object, where = 'query'): SelectionRange {
   // A promise that the app forgot to await has no bounds, so it would select all rows.
   if (Object.prototype.toString.call(range) !== '[object Object]')
     throw new BadInputError("a query is a plain object, such as { prefix: ['ada'] }")
@@ -162,7 +162,10 @@ function prefixesIn({ prefix, prefixes }: IndexRange): readonly string[] {
   return prefixes.map((parts) => sortable(parts, 'a prefix'))
 }
 
-const withoutRepeats = (range: Range): Range => ({ ...range, prefixes: [...new Set(range.prefixes)] })
+const withoutRepeats = (range: SelectionRange): SelectionRange => ({
+  ...range,
+  prefixes: [...new Set(range.prefixes)],
+})
 
 /** The types that the bounds demand of the parts after the prefix. */
 function typesOf(bounds: Readonly<Record<string, unknown>>): readonly PartType[] {
@@ -218,13 +221,15 @@ function pagingOf(query: IndexQuery): Pick<Selection, 'reverse' | 'limit' | 'aft
 }
 
 /** The `next` of a page, made of the position of its last row and the IDs of the replica's order of rows. */
-export const pageCursor = (last: Position, orders: readonly number[]): string =>
+export const pageCursor = (last: RowPosition, orders: readonly number[]): string =>
   Buffer.from(encode([last, orders])).toString('base64url')
 
-const cursorFields = tuple<[Position, readonly number[]]>(position, orderNames)
+const cursorFields = tuple<[RowPosition, readonly number[]]>(position, orderNames)
 
 /** Decodes a {@link pageCursor}. Undefined if `after` is none. */
-export function lastRowOf(after: unknown): readonly [last: Position, orders: readonly number[]] | undefined {
+export function lastRowOf(
+  after: unknown,
+): readonly [last: RowPosition, orders: readonly number[]] | undefined {
   try {
     if (typeof after !== 'string' || after.length > AFTER_CHARACTERS) return undefined
     return cursorFields(decode(Buffer.from(after, 'base64url')))

@@ -22,7 +22,7 @@ import type { ReadState } from './state-reads.ts'
 const MOST_READS = 3
 
 /** With the text by which it sorts in its page. */
-type Placed<Row = IndexRow> = readonly [place: string, row: Row]
+type SortedRow<Row = IndexRow> = readonly [place: string, row: Row]
 
 export interface PageSource {
   readonly type: string
@@ -38,7 +38,7 @@ export async function pageWithStates(selection: Selection, source: PageSource): 
   for (let reads = 1; ; reads++) {
     const [page, states] = await source.read()
     const placed = placing(selection, page)
-    const rows: Placed<IndexRow & { readonly state: object }>[] = []
+    const rows: SortedRow<IndexRow & { readonly state: object }>[] = []
     let isShort = false
     for (const [name, stored] of Map.groupBy(page.rows, (row) => row.name)) {
       const { state, unfit, record } = states.get(name)!
@@ -66,7 +66,7 @@ function rowsOf(
 }
 
 /** Returns `made`, cut to the length of `stored` so that the page keeps its limit. Rows at a stored place are preferred. */
-function inPlaceOf(stored: readonly Placed[], made: readonly Placed[]): readonly Placed[] {
+function inPlaceOf(stored: readonly SortedRow[], made: readonly SortedRow[]): readonly SortedRow[] {
   if (made.length <= stored.length) return made
   const places = new Set(stored.map(([place]) => place))
   return made.toSorted(([a], [b]) => Number(places.has(b)) - Number(places.has(a))).slice(0, stored.length)

@@ -28,17 +28,21 @@ import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../.
 import { liveHostsOf } from '../../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import { IndexNotReadyError } from '../../../api/errors.ts'
-import { type Attempt, compareAges, nameOfAttempt } from '../../../kernel/messages/transaction-frames.ts'
+import {
+  compareAges,
+  nameOfAttempt,
+  type TransactionAttempt,
+} from '../../../kernel/messages/transaction-frames.ts'
 import { LEASE_MS } from '../../../kernel/transaction/limits.ts'
-import type { Ranges, TentativeState } from '../../../kernel/transaction/ranges.ts'
+import type { RangeValidator, TentativeState } from '../../../kernel/transaction/ranges.ts'
 import { eraOf } from '../feed/cursor.ts'
 import { ANSWER_MS, type QueryParts } from '../parts.ts'
 import type { IndexMoves } from '../query-requests.ts'
 import {
   indexOfRange,
+  type LogPositions,
   MARK,
   type MarkRequest,
-  type Marks,
   type RowMoves,
   rangeRead,
   rowMoves,
@@ -59,7 +63,9 @@ interface LoggedMove {
   readonly name: string
   readonly moves: RowMoves
   /** Set if a transaction's attempt has only prepared the change, and may still abort. */
-  readonly prepared: { readonly attempt: Attempt; readonly isAborted: Promise<boolean> } | undefined
+  readonly prepared:
+    | { readonly attempt: TransactionAttempt; readonly isAborted: Promise<boolean> }
+    | undefined
   readonly bytes: number
   /** On the monotonic clock. */
   readonly loggedAt: number
@@ -91,7 +97,7 @@ const hostsOf = (registry: RegistryState, type: string): readonly BootId[] =>
     .map(({ boot }) => boot)
     .sort()
 
-export class RangeReads implements Ranges {
+export class RangeReads implements RangeValidator {
   readonly #parts: QueryParts
   /** By type, while transactions read its indexes. Changes of other types cost nothing. */
   readonly #logs = new Map<string, MoveLog>()
@@ -107,14 +113,18 @@ export class RangeReads implements Ranges {
   // In a transaction
 
   /** Call it before the read [mark-before-read]. Rejects if a host does not answer. */
-  async marks(type: string): Promise<Marks> {
+  async marks(type: string): Promise<LogPositions> {
     const { mesh, requests } = this.#parts
     const membership = membershipOf(mesh.registry!, type)
     const ask = (boot: BootId) => requests.ask(boot, MARK, { boot, type, membership }, ANSWER_MS)
     return { membership, positions: await Promise.all(hostsOf(mesh.registry!, type).map(ask)) }
   }
 
-  async validate(attempt: Attempt, encoded: readonly Uint8Array[], timeoutMs: number): Promise<boolean> {
+  async validate(
+    attempt: TransactionAttempt,
+    encoded: readonly Uint8Array[],
+    timeoutMs: number,
+  ): Promise<boolean> {
     const ranges = encoded.map((each) => rangeRead(decode(each)))
     const { mesh, requests } = this.#parts
     const hasSameHosts = (): boolean =>
@@ -166,7 +176,12 @@ export class RangeReads implements Ranges {
     return moves && encode(moves)
   }
 
-  prepared(actor: ActorKey, moves: Uint8Array, attempt: Attempt, isAborted: Promise<boolean>): void {
+  prepared(
+    actor: ActorKey,
+    moves: Uint8Array,
+    attempt: TransactionAttempt,
+    isAborted: Promise<boolean>,
+  ): void {
     this.#add(actor, rowMoves(decode(moves)), { attempt, isAborted })
   }
 

@@ -14,7 +14,7 @@ import { checkNames } from '../../../api/option-names.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { type InternalOptions, ON_COST } from '../../../kernel/call/internal-options.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
-import { currentReading, type Reading } from '../../watches/reading.ts'
+import { currentReading, type WatchReading } from '../../watches/reading.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
 import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction } from '../feed/changes.ts'
 import { type Content, decodeState, type Latest } from '../feed/feed-service.ts'
@@ -65,7 +65,7 @@ export async function readStates(
 /** In a live query, each state is an input (state-watch.ts). It stays the same during a run, so it needs no `record`. */
 export function watchedStates(
   { makeRef, stateInput }: QueryParts,
-  reading: Reading,
+  reading: WatchReading,
   { info, isUntyped }: Followed,
   actors: readonly ActorKey[],
 ): Promise<readonly ReadState[]> {

@@ -8,7 +8,7 @@ import { ActorUnavailableError } from '../../../api/errors.ts'
 import type { WatchState } from '../../../api/watch.ts'
 import { ON_COST } from '../../../kernel/call/internal-options.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
-import type { FollowedInput, Relay } from '../../watches/reader.ts'
+import type { FollowedInput, WatchRelay } from '../../watches/reader.ts'
 import { NO_COMMITS, NOT_BEGUN } from '../../watches/subscription.ts'
 import type { Followed } from '../feed/changes.ts'
 import { type QueryParts, RETRY_MS, STALE_MS } from '../parts.ts'
@@ -33,7 +33,7 @@ export function followState(
   parts: QueryParts,
   { followed, actor, cut, followChanges }: WatchedState,
   listener: Listener,
-  { onCost }: Relay,
+  { onCost }: WatchRelay,
 ): FollowedInput {
   const { clock, readers } = parts
   const awaitingFresh: (() => void)[] = []

@@ -1,8 +1,8 @@
 // The rows of one index, as one query reads them. The reads add up to the cost that is charged for the query.
 
-import type { Row, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+import type { SortedTable, TableRow } from '../../../../checkpoint/store/sorted-table.ts'
 import { BEYOND } from '../rows/index-keys.ts'
-import type { Span } from '../rows/selection.ts'
+import type { KeyInterval } from '../rows/selection.ts'
 
 /** Estimates, because a clock would count all that a busy peer does while the query waits for the table. */
 const COST_MS = { range: 0.05, row: 0.001 }
@@ -37,22 +37,27 @@ export class IndexRows {
   }
 
   /** How many rows the overlay adds under that prefix. */
-  growthUnder(prefix: string, span: Span = { from: '', to: BEYOND }): number {
+  growthUnder(prefix: string, span: KeyInterval = { from: '', to: BEYOND }): number {
     return this.#overlaid(prefix, span).reduce((sum, { growth }) => sum + growth, 0)
   }
 
-  #overlaid(prefix: string, { from, to }: Span): readonly OverlaidRow[] {
+  #overlaid(prefix: string, { from, to }: KeyInterval): readonly OverlaidRow[] {
     return this.#overlay.filter(({ row }) => prefix + from <= row && row < prefix + to)
   }
 
   /** The first rows of a span under `prefix`. Their keys are returned without that prefix. */
-  async read(prefix: string, { from, to }: Span, limit: number, reverse = false): Promise<readonly Row[]> {
+  async read(
+    prefix: string,
+    { from, to }: KeyInterval,
+    limit: number,
+    reverse = false,
+  ): Promise<readonly TableRow[]> {
     if (from >= to) return []
     const start = this.#start + prefix
     const overlaid = this.#overlaid(prefix, { from, to })
     const rows = await this.#table.range(start + from, start + to, limit + overlaid.length, reverse)
     this.costMs += COST_MS.range + rows.length * COST_MS.row
-    const stored = rows.map(([key, value]): Row => [key.slice(start.length), value])
+    const stored = rows.map(([key, value]): TableRow => [key.slice(start.length), value])
     if (overlaid.length === 0) return stored
     const merged = new Map(stored)
     for (const { row, bytes } of overlaid)
@@ -62,7 +67,7 @@ export class IndexRows {
   }
 
   /** Counts the rows of a span under `prefix`. May stop counting the stored rows at `enough`. */
-  async count(prefix: string, { from, to }: Span, enough?: number): Promise<number> {
+  async count(prefix: string, { from, to }: KeyInterval, enough?: number): Promise<number> {
     if (from >= to) return 0
     const start = this.#start + prefix
     const count = await this.#table.count(start + from, start + to, enough)

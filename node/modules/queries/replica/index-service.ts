@@ -54,7 +54,7 @@ import {
   type StoredPage,
   UNKNOWN,
 } from './index-table.ts'
-import { type Asked, Indexer, type IndexReplica } from './indexer.ts'
+import { Indexer, type IndexerQuery, type IndexReplica } from './indexer.ts'
 import { RangeWaiters } from './range-waiters.ts'
 import { rowsAtOnce } from './selected-rows.ts'
 
@@ -436,7 +436,12 @@ export class IndexService {
   }
 
   /** Answers a selection. `isFresh`: a pass has just ended, so the first try needs no other. */
-  async #read(replica: IndexReplica, asked: Asked, from: PeerId, isFresh = false): Promise<QueryAnswer> {
+  async #read(
+    replica: IndexReplica,
+    asked: IndexerQuery,
+    from: PeerId,
+    isFresh = false,
+  ): Promise<QueryAnswer> {
     const { stored, info } = replica
     const { selection, transaction } = asked
     const definition = transaction && (transaction.definition ?? info.definition)

@@ -5,7 +5,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { MemoryTable, type SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
 import type { IndexQuery, IndexRange, IndexRef, KeyPart } from '../../../api/indexes.ts'
-import type { Cursor } from '../feed/cursor.ts'
+import type { FeedCursor } from '../feed/cursor.ts'
 import type { Selection } from '../query-requests.ts'
 import { makeIndexRef, pageCursor } from '../reads/index-ref.ts'
 import type { IndexInfo } from '../rows/indexes.ts'
@@ -37,7 +37,7 @@ async function open(sorted: SortedTable = new MemoryTable()) {
         name,
         keys && [{ maker: '0', shape: 0, entries: encode(keys.map((key) => [key, undefined])) }],
       ]),
-      () => [] as unknown as Cursor,
+      () => [] as unknown as FeedCursor,
       false,
     )
   const index = makeIndexRef({ select, watch: unused, status: unused })

@@ -18,22 +18,22 @@
 
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
-import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+import type { SortedTable, TableChange } from '../../../../checkpoint/store/sorted-table.ts'
 import type { IndexKey, IndexRow, PrefixCount } from '../../../api/indexes.ts'
-import type { Cursor } from '../feed/cursor.ts'
-import type { Position, RowMoves, Selection } from '../query-requests.ts'
+import type { FeedCursor } from '../feed/cursor.ts'
+import type { RowMoves, RowPosition, Selection } from '../query-requests.ts'
 import { type KeptRows, MOST_ORDERS } from '../query-requests.ts'
 import { type HeldRows, heldAfter } from '../rows/held-rows.ts'
 import { BEYOND, END, partsIn, sortable } from '../rows/index-keys.ts'
 import { type IndexInfo, isUniqueDefinition } from '../rows/indexes.ts'
 import { textOfRow } from '../rows/selection.ts'
 import { forEachRange, IndexRows, type OverlaidRow } from './index-rows.ts'
-import { type ChangedRow, type Counted, PrefixCounts, positionAfter } from './prefix-counts.ts'
+import { type ChangedRow, type CountedPrefix, PrefixCounts, positionAfter } from './prefix-counts.ts'
 import { ReadWriteLock } from './read-write-lock.ts'
 import { countSelected, selectedRows } from './selected-rows.ts'
 import {
   changesFor,
-  type Header,
+  type EntriesHeader,
   hasPieces,
   headerKey,
   headerOf,
@@ -52,7 +52,7 @@ export interface StoredIndex {
   readonly n: number
   /** Empty once the replica is dropped. */
   title: string
-  cursor: Cursor | undefined
+  cursor: FeedCursor | undefined
   rows: number
   /** The bytes of the largest row that the replica has ever had. */
   largestRow?: number
@@ -97,13 +97,13 @@ export const bytesIn = ([, made = []]: ActorUpdate): number =>
 /** `next`: the position of the last row, unless that is the last of the selection. */
 export interface StoredPage<Row = IndexRow | PrefixCount> {
   readonly rows: readonly Row[]
-  readonly next: Position | undefined
+  readonly next: RowPosition | undefined
 }
 
 /** `following`: the position of the first row after a page, if there is one. */
-interface Selected {
+interface TableSelection {
   readonly found: StoredPage | number
-  readonly following?: Position | undefined
+  readonly following?: RowPosition | undefined
 }
 
 /** What the table keeps in memory for an index. A query that takes several reads holds the lock [merge-sees-one-moment]. */
@@ -187,8 +187,8 @@ export class IndexTable {
     await this.#opened(index).lock.write(async () => {}) // Wait for a count that is being stored [count-keeps-no-key].
     for (let from = `${index.n} `; ; ) {
       const rows = await this.#use((table) => table.range(from, `${index.n} ${BEYOND}`, SWEEP_ROWS))
-      const own: Change = rows.length === 0 ? [`!${index.n}`] : [`!${index.n}`, encode(index)]
-      await this.#use((table) => table.write([own, ...rows.map(([key]): Change => [key])]))
+      const own: TableChange = rows.length === 0 ? [`!${index.n}`] : [`!${index.n}`, encode(index)]
+      await this.#use((table) => table.write([own, ...rows.map(([key]): TableChange => [key])]))
       if (rows.length === 0) return
       from = rows.at(-1)![0]
       await rest(rows.length)
@@ -202,10 +202,10 @@ export class IndexTable {
   async apply(
     indexes: readonly StoredIndex[],
     all: readonly ActorUpdate[],
-    cursorAfter: (taken: number) => Cursor,
+    cursorAfter: (taken: number) => FeedCursor,
     isByCode: boolean,
   ): Promise<{ readonly taken: number; readonly applied: readonly (readonly ChangedRow[])[] }> {
-    const changes: Change[] = []
+    const changes: TableChange[] = []
     const before = await this.#firstEntries(indexes, all)
     const updates = all.slice(0, before.length)
     const cursor = cursorAfter(updates.length) // [rows-with-cursor]
@@ -279,7 +279,7 @@ export class IndexTable {
     index: StoredIndex,
     selection: Selection,
     instead: readonly ActorUpdate[] = [],
-  ): Promise<Selected & { readonly costMs: number }> {
+  ): Promise<TableSelection & { readonly costMs: number }> {
     return this.#use(async (table) => {
       const overlay = instead.length === 0 ? [] : await this.#overlayOf(index, instead)
       const rows = new IndexRows(table, `${index.n} r`, overlay)
@@ -360,7 +360,7 @@ export class IndexTable {
   #write(
     indexes: readonly StoredIndex[],
     applied: readonly (readonly ChangedRow[])[],
-    changes: readonly Change[],
+    changes: readonly TableChange[],
     from = 0,
   ): Promise<void> {
     const at = applied.findIndex((rows, i) => i >= from && rows.length > 0)
@@ -372,7 +372,7 @@ export class IndexTable {
   }
 
   async #overlayOf(index: StoredIndex, updates: readonly ActorUpdate[]): Promise<readonly OverlaidRow[]> {
-    const [scratch, changes, applied] = [{ ...index }, [] as Change[], [] as ChangedRow[]]
+    const [scratch, changes, applied] = [{ ...index }, [] as TableChange[], [] as ChangedRow[]]
     for (let at = 0; at < updates.length; )
       for (const [old] of await this.#firstEntries([index], updates.slice(at))) {
         const [name, made] = updates[at++]!
@@ -385,7 +385,7 @@ export class IndexTable {
     })
   }
 
-  async #page(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<Selected> {
+  async #page(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<TableSelection> {
     const { limit, prefixes } = selection
     const read = () => selectedRows(rows, selection, limit + 1)
     const found = await (prefixes.length > 1 ? this.#opened(index).lock.read(read) : read())
@@ -408,7 +408,7 @@ export class IndexTable {
     return this.#opened(index).counts.of(rows, prefixes)
   }
 
-  async #select(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<Selected> {
+  async #select(index: StoredIndex, rows: IndexRows, selection: Selection): Promise<TableSelection> {
     const { kind, prefixes, limit } = selection
     if (kind === 'page') return this.#page(index, rows, selection)
     if (kind === 'groups') {
@@ -424,7 +424,7 @@ export class IndexTable {
     return { found: { rows: prefixes.map((prefix, at) => shown([prefix, counts[at]!])), next: undefined } }
   }
 
-  async #headers(keys: readonly string[]): Promise<readonly (Header | undefined)[]> {
+  async #headers(keys: readonly string[]): Promise<readonly (EntriesHeader | undefined)[]> {
     const found = keys.length === 0 ? [] : await this.#use((table) => table.get(keys))
     return found.map((bytes) => bytes && headerOf(bytes))
   }
@@ -438,7 +438,7 @@ export class IndexTable {
       const headers = all.slice(u * indexes.length, (u + 1) * indexes.length)
       bytes += headers.reduce((sum, header) => sum + (header?.bytes ?? 0), bytesIn(update))
       if (bytes > WRITE_BYTES && u > 0) break
-      const whole = (header: Header | undefined, i: number) =>
+      const whole = (header: EntriesHeader | undefined, i: number) =>
         hasPieces(header) ? this.#use((table) => readWhole(table, indexes[i]!.n, update[0], header)) : header
       found.push(headers.some(hasPieces) ? await Promise.all(headers.map(whole)) : headers)
     }
@@ -450,7 +450,7 @@ export class IndexTable {
     name: string,
     before: Made | undefined,
     after: Made | undefined,
-    changes: Change[],
+    changes: TableChange[],
     applied: ChangedRow[],
   ): void {
     const { n } = index
@@ -483,8 +483,8 @@ export class IndexTable {
     }
   }
 
-  #entriesIn(made: Made | undefined): readonly Entry[] {
-    return made?.entries ? (decodeUser(made.entries, this.#makeRef) as readonly Entry[]) : []
+  #entriesIn(made: Made | undefined): readonly IndexTableEntry[] {
+    return made?.entries ? (decodeUser(made.entries, this.#makeRef) as readonly IndexTableEntry[]) : []
   }
 
   async #use<Result>(work: (table: SortedTable) => Promise<Result>): Promise<Result> {
@@ -500,16 +500,16 @@ export class IndexTable {
   }
 }
 
-type Entry = readonly [key: IndexKey, value: unknown]
+type IndexTableEntry = readonly [key: IndexKey, value: unknown]
 
-const rowsOf = (entries: readonly Entry[], name: string): Map<string, Entry> =>
+const rowsOf = (entries: readonly IndexTableEntry[], name: string): Map<string, IndexTableEntry> =>
   new Map(entries.map((entry) => [textOfRow({ key: entry[0], name }), entry]))
 
 /** Drops the entries at both ends that are equal in `a` and `b`. Most changes of a long list leave those, and rows cost more. */
 function withoutEqualEnds(
-  a: readonly Entry[],
-  b: readonly Entry[],
-): readonly [readonly Entry[], readonly Entry[]] {
+  a: readonly IndexTableEntry[],
+  b: readonly IndexTableEntry[],
+): readonly [readonly IndexTableEntry[], readonly IndexTableEntry[]] {
   const shorter = Math.min(a.length, b.length)
   let [first, last] = [0, 0]
   while (first < shorter && isSameEntry(a[first]!, b[first]!)) first++
@@ -525,9 +525,10 @@ const isSameKey = (a: IndexKey, b: IndexKey): boolean =>
     ? a.length === b.length && a.every((part, at) => isSameValue(part, b[at]))
     : isSameValue(a, b)
 
-const isSameEntry = (a: Entry, b: Entry): boolean => isSameKey(a[0], b[0]) && isSameValue(a[1], b[1])
+const isSameEntry = (a: IndexTableEntry, b: IndexTableEntry): boolean =>
+  isSameKey(a[0], b[0]) && isSameValue(a[1], b[1])
 
-const shown = ([prefix, count]: Counted): PrefixCount => ({ prefix: partsIn(prefix), count })
+const shown = ([prefix, count]: CountedPrefix): PrefixCount => ({ prefix: partsIn(prefix), count })
 
 const isAlike = (a: Made | undefined, b: Made | undefined): boolean =>
   a?.maker === b?.maker &&
@@ -564,7 +565,7 @@ async function countDoubles(
   table: SortedTable,
   { n, countsAllKeys }: StoredIndex,
   rows: readonly ChangedRow[],
-  changes: Change[],
+  changes: TableChange[],
 ): Promise<number> {
   const byKey = [...Map.groupBy(rows, ([, key]) => sortable(key, 'a key'))]
   const known = byKey.length === 0 ? [] : await table.get(byKey.map(([key]) => `${n} k${key}`))

@@ -12,11 +12,17 @@ import { QUARANTINED } from '../../../kernel/execute/shapes.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
-import type { Cursor } from '../feed/cursor.ts'
+import type { FeedCursor } from '../feed/cursor.ts'
 import { type Content, decodeState, type Latest } from '../feed/feed-service.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
 import type { Selection } from '../query-requests.ts'
-import { type KeptRows, NAMES_PER_BATCH, QUERY, type QueryRequest, type Wanted } from '../query-requests.ts'
+import {
+  type KeptRows,
+  NAMES_PER_BATCH,
+  QUERY,
+  type QueryRequest,
+  type WantedState,
+} from '../query-requests.ts'
 import { rowsOf } from '../rows/index-entries.ts'
 import { isLive, rankedHosts } from '../rows/index-hosts.ts'
 import type { IndexInfo } from '../rows/indexes.ts'
@@ -62,10 +68,10 @@ export interface IndexReplica extends Verified {
   failure?: readonly [name: string, why: string] | undefined
 }
 
-export type Asked = Pick<QueryRequest, 'cut' | 'transaction'> & { readonly selection: Selection }
+export type IndexerQuery = Pick<QueryRequest, 'cut' | 'transaction'> & { readonly selection: Selection }
 
 /** `committed` tells which transactions the result has. Undefined if that is not known. */
-type Selected = Awaited<ReturnType<IndexTable['select']>> & { readonly committed: number | undefined }
+type IndexerSelection = Awaited<ReturnType<IndexTable['select']>> & { readonly committed: number | undefined }
 
 /** The entries as of `cut`, for the actors that have changed since. Undefined if some are not known [missing-image-shows]. */
 type RowsAt = (cut: number) => Promise<readonly ActorUpdate[] | undefined>
@@ -152,7 +158,10 @@ export class Indexer {
   }
 
   /** Reads a selection. With `cut`, leaves out the transactions from that stamp on, if possible [busy-query-reads-cut]. */
-  async select(replica: IndexReplica, { selection, cut, transaction }: Asked): Promise<Selected> {
+  async select(
+    replica: IndexReplica,
+    { selection, cut, transaction }: IndexerQuery,
+  ): Promise<IndexerSelection> {
     if (cut !== undefined) return this.#selectAt(replica, selection, cut)
     const rows = this.#committed
     if (rows.writing) await rows.writing // A watch is woken just before the write ends.
@@ -165,9 +174,9 @@ export class Indexer {
   }
 
   /** Reads in a turn, so that the table does not change while the owners send the before-images of later transactions. */
-  #selectAt(replica: IndexReplica, selection: Selection, cut: number): Promise<Selected> {
-    const { promise, resolve, reject } = Promise.withResolvers<Selected>()
-    const select = async (rowsAt: RowsAt): Promise<Selected> => {
+  #selectAt(replica: IndexReplica, selection: Selection, cut: number): Promise<IndexerSelection> {
+    const { promise, resolve, reject } = Promise.withResolvers<IndexerSelection>()
+    const select = async (rowsAt: RowsAt): Promise<IndexerSelection> => {
       const at = this.#replicas.indexOf(replica)
       const updates = at < 0 ? undefined : await rowsAt(cut)
       const instead = updates?.map(([name, made]): ActorUpdate => [name, made && [made[at]!]])
@@ -328,7 +337,7 @@ export class Indexer {
     if (this.#stopped) throw new Error('does not keep that index any more')
   }
 
-  get #wanted(): Wanted & { readonly kind: 'rows' } {
+  get #wanted(): WantedState & { readonly kind: 'rows' } {
     const indexes = this.#replicas.map(({ info }) => [info.name, info.definition] as const)
     return { kind: 'rows', version: this.#init.type.version, indexes }
   }
@@ -449,7 +458,7 @@ export class Indexer {
   }
 
   /** Stores `cursor` only with the last of the `updates`, so that the feed brings them again after a crash [rows-with-cursor]. */
-  async #apply(updates: readonly ActorUpdate[], cursor?: Cursor, isByCode = false): Promise<void> {
+  async #apply(updates: readonly ActorUpdate[], cursor?: FeedCursor, isByCode = false): Promise<void> {
     let done = 0
     do done += await this.#applyFirst(updates.slice(done), cursor, isByCode)
     while (done < updates.length)
@@ -458,14 +467,14 @@ export class Indexer {
   /** Makes one write, and resolves with the number of updates that it has taken. */
   async #applyFirst(
     all: readonly ActorUpdate[],
-    last: Cursor | undefined,
+    last: FeedCursor | undefined,
     isByCode: boolean,
   ): Promise<number> {
     const { table, clock, logger } = this.#init
     const stored = this.#replicas.map((replica) => replica.stored)
     const failed = stored.map(failedIn)
     this.#check()
-    const cursorAfter = (taken: number): Cursor => (taken === all.length && last) || this.#feed.cursor!
+    const cursorAfter = (taken: number): FeedCursor => (taken === all.length && last) || this.#feed.cursor!
     const { taken, applied } = await table.apply(stored, all, cursorAfter, isByCode)
     const updates = all.slice(0, taken)
     for (const [name] of updates) this.#changedMeanwhile?.add(name)

@@ -10,12 +10,12 @@
 // - [count-keeps-no-key] A stored count is deleted before the last of its rows, so it keeps no key that was erased.
 
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
-import type { Change, Row, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+import type { SortedTable, TableChange, TableRow } from '../../../../checkpoint/store/sorted-table.ts'
 import { invariant } from '../../../../mesh/invariant.ts'
 import type { IndexKey } from '../../../api/indexes.ts'
-import type { Position, Selection } from '../query-requests.ts'
+import type { RowPosition, Selection } from '../query-requests.ts'
 import { BEYOND, END, firstPartOf, prefixesOf, spanOf } from '../rows/index-keys.ts'
-import { earlier, later, type Span, spanUnder } from '../rows/selection.ts'
+import { earlier, type KeyInterval, later, spanUnder } from '../rows/selection.ts'
 import { forEachRange, type IndexRows } from './index-rows.ts'
 import type { ReadWriteLock } from './read-write-lock.ts'
 
@@ -26,15 +26,15 @@ const FEW_ROWS = MANY_ROWS / 2
 /** The rows in one step of a first count. Writes wait for a step, which takes about a millisecond. */
 export const STEP_ROWS = 256
 
-const ALL: Span = { from: '', to: BEYOND }
+const ALL: KeyInterval = { from: '', to: BEYOND }
 
 /** The sortable text of a row that was added, changed or removed, its key, and what that adds to the number of rows. */
 export type ChangedRow = readonly [row: string, key: IndexKey, growth: -1 | 0 | 1]
 
 /** A sortable prefix with the number of its rows. */
-export type Counted = readonly [prefix: string, count: number]
+export type CountedPrefix = readonly [prefix: string, count: number]
 
-interface Tally {
+interface PrefixTally {
   count: number
   /** During the first count: the rest from which the rows have yet to be read. */
   unread: string | undefined
@@ -46,7 +46,7 @@ export class PrefixCounts {
   readonly #table: SortedTable
   readonly #start: string
   readonly #lock: ReadWriteLock
-  readonly #tallies = new Map<string, Tally>()
+  readonly #tallies = new Map<string, PrefixTally>()
   readonly #isOver: () => boolean
 
   /**
@@ -67,9 +67,9 @@ export class PrefixCounts {
   }
 
   /** Call it with the write lock, before writing `rows`. Returns the changes of counts for the same write [count-with-rows]. */
-  follow(rows: readonly ChangedRow[]): readonly Change[] {
+  follow(rows: readonly ChangedRow[]): readonly TableChange[] {
     if (this.#tallies.size === 0) return []
-    const changed = new Map<string, Tally>()
+    const changed = new Map<string, PrefixTally>()
     for (const [row, key, growth] of rows)
       for (const prefix of growth === 0 ? [] : prefixesOf(key)) {
         const tally = this.#tallies.get(prefix)
@@ -103,18 +103,18 @@ export class PrefixCounts {
    * The first `limit` prefixes that are one part longer than the selection's, with their counts. Small groups are counted as they
    * come, many in one read. A large group has a stored count, so its rows are skipped.
    */
-  async groups(rows: IndexRows, selection: Selection, limit: number): Promise<readonly Counted[]> {
+  async groups(rows: IndexRows, selection: Selection, limit: number): Promise<readonly CountedPrefix[]> {
     const { prefixes, reverse } = selection
     const [prefix = ''] = prefixes
     const selected = spanUnder(selection, prefix)
     // A key that ends with the prefix has no next part.
     let span = { ...selected, from: later(selected.from, spanOf('null').from) }
-    const groups: Counted[] = []
+    const groups: CountedPrefix[] = []
     for (let size = MANY_ROWS; groups.length < limit; ) {
       const found = await rows.read(prefix, span, size, reverse)
-      const parts = [...Map.groupBy(found, ([rest]: Row) => firstPartOf(rest))]
+      const parts = [...Map.groupBy(found, ([rest]: TableRow) => firstPartOf(rest))]
       const [open] = found.length < size ? [] : parts.pop()!
-      groups.push(...parts.map(([part, its]): Counted => [prefix + part, its.length]))
+      groups.push(...parts.map(([part, its]): CountedPrefix => [prefix + part, its.length]))
       if (open === undefined || groups.length >= limit) break
       const [count = 0] = await this.of(rows, [prefix + open])
       if (count > 0) groups.push([prefix + open, count])
@@ -128,7 +128,7 @@ export class PrefixCounts {
   /** Counts a large prefix for the first time, and stores the count. Concurrent queries share that work. */
   async #store(rows: IndexRows, prefix: string): Promise<void> {
     if (!this.#tallies.has(prefix)) {
-      const tally: Tally = { count: 0, unread: '' }
+      const tally: PrefixTally = { count: 0, unread: '' }
       this.#tallies.set(prefix, tally)
       tally.counted = this.#countFirst(rows, prefix, tally)
     }
@@ -136,7 +136,7 @@ export class PrefixCounts {
   }
 
   /** Counts in steps, and lets writes in between them [count-between-writes]. */
-  async #countFirst(rows: IndexRows, prefix: string, tally: Tally): Promise<void> {
+  async #countFirst(rows: IndexRows, prefix: string, tally: PrefixTally): Promise<void> {
     const step = async (): Promise<void> => {
       const found = await rows.read(prefix, { from: tally.unread!, to: BEYOND }, STEP_ROWS)
       tally.count += found.length
@@ -148,7 +148,7 @@ export class PrefixCounts {
     while (tally.unread !== undefined) await this.#lock.read(step)
   }
 
-  #settle(prefix: string, { count }: Tally): Change {
+  #settle(prefix: string, { count }: PrefixTally): TableChange {
     invariant(count >= 0, '[count-with-rows]')
     if (count >= FEW_ROWS) return [this.#start + prefix, encode(count)]
     this.#tallies.delete(prefix) // [count-keeps-no-key]
@@ -159,5 +159,5 @@ export class PrefixCounts {
 /** Where the page after this group begins. */
 export const positionAfter = (
   { prefixes: [prefix = ''], reverse }: Selection,
-  [group]: Counted,
-): Position => [group.slice(prefix.length) + (reverse ? '' : BEYOND), prefix]
+  [group]: CountedPrefix,
+): RowPosition => [group.slice(prefix.length) + (reverse ? '' : BEYOND), prefix]

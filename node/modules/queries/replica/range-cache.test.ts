@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { type Change, MemoryTable } from '../../../../checkpoint/store/sorted-table.ts'
+import { MemoryTable, type TableChange } from '../../../../checkpoint/store/sorted-table.ts'
 import { RangeCache } from './range-cache.ts'
 
 const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '\0'), maxLength: 2 })
 const change = fc
   .tuple(key, fc.option(fc.nat(255)))
-  .map(([key, n]): Change => (n === null ? [key] : [key, Uint8Array.of(n)]))
+  .map(([key, n]): TableChange => (n === null ? [key] : [key, Uint8Array.of(n)]))
 const range = fc.tuple(key, key, fc.nat(4), fc.boolean())
 const step = fc.record({ changes: fc.array(change, { maxLength: 2 }), during: range, after: fc.array(range) })
 
@@ -23,7 +23,7 @@ test('[cached-range-is-current]: gives what its table gives, however reads and w
       }
       const slow = Object.create(null, {
         range: { value: (...asked: Parameters<MemoryTable['range']>) => later(() => table.range(...asked)) },
-        write: { value: (changes: readonly Change[]) => later(() => table.write(changes)) },
+        write: { value: (changes: readonly TableChange[]) => later(() => table.write(changes)) },
       })
       const cache = new RangeCache(slow, bytes)
       for (const [n, { changes, during, after }] of steps.entries()) {

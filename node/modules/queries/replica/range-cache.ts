@@ -6,10 +6,10 @@
 // - [cached-range-is-current] A range is dropped when a write to it begins, and is not kept if one was under way during its read.
 
 import {
-  type Change,
   placeOf,
-  type Row,
   type SortedTable,
+  type TableChange,
+  type TableRow,
 } from '../../../../checkpoint/store/sorted-table.ts'
 import { Lru } from '../../../kernel/storage/read/lru.ts'
 
@@ -19,10 +19,10 @@ const ROW_OVERHEAD = 250
 const LARGEST_SHARE = 1 / 16
 
 /** All rows with `from` ≤ key < `to`, ascending. */
-interface Span {
+interface CachedRange {
   readonly from: string
   readonly to: string
-  readonly rows: readonly Row[]
+  readonly rows: readonly TableRow[]
   readonly bytes: number
 }
 
@@ -30,25 +30,25 @@ export class RangeCache implements SortedTable {
   readonly #table: SortedTable
   readonly #maxBytes: number
   /** Ascending, and without overlaps. */
-  #spans: Span[] = []
+  #spans: CachedRange[] = []
   /** The `from` of each span, for the binary search. */
   #starts: string[] = []
-  #lru = new Lru<Span>()
-  readonly #writing = new Set<readonly Change[]>()
+  #lru = new Lru<CachedRange>()
+  readonly #writing = new Set<readonly TableChange[]>()
   /** For each running read: the writes that have been under way since it began. */
-  readonly #reading = new Set<(readonly Change[])[]>()
+  readonly #reading = new Set<(readonly TableChange[])[]>()
 
   constructor(table: SortedTable, maxBytes: number) {
     this.#table = table
     this.#maxBytes = maxBytes
   }
 
-  async range(from: string, to: string, limit: number, reverse = false): Promise<readonly Row[]> {
+  async range(from: string, to: string, limit: number, reverse = false): Promise<readonly TableRow[]> {
     const cached = this.#cached(from, to, limit, reverse)
     if (cached !== undefined) return cached
     const writes = [...this.#writing]
     this.#reading.add(writes)
-    let rows: readonly Row[]
+    let rows: readonly TableRow[]
     try {
       rows = await this.#table.range(from, to, limit, reverse)
     } finally {
@@ -62,7 +62,7 @@ export class RangeCache implements SortedTable {
     return rows
   }
 
-  async write(changes: readonly Change[]): Promise<void> {
+  async write(changes: readonly TableChange[]): Promise<void> {
     for (const [key] of this.#spans.length > 0 ? changes : []) {
       const at = placeOf(this.#starts, `${key}\0`) - 1
       if (at >= 0 && key < this.#spans[at]!.to) this.#remove(at) // [cached-range-is-current]
@@ -91,7 +91,7 @@ export class RangeCache implements SortedTable {
   }
 
   /** The rows from the cache. Undefined unless a single span covers the read, up to its `limit` or its other end. */
-  #cached(from: string, to: string, limit: number, reverse: boolean): readonly Row[] | undefined {
+  #cached(from: string, to: string, limit: number, reverse: boolean): readonly TableRow[] | undefined {
     const span = this.#spans[placeOf(this.#starts, reverse ? to : `${from}\0`) - 1]
     if (span === undefined || (reverse ? span.to < to : span.to <= from)) return undefined
     const rows = span.rows.filter(([key]) => from <= key && key < to)
@@ -100,7 +100,7 @@ export class RangeCache implements SortedTable {
     return (reverse ? rows.reverse() : rows).slice(0, limit)
   }
 
-  #add(from: string, to: string, rows: readonly Row[]): void {
+  #add(from: string, to: string, rows: readonly TableRow[]): void {
     const texts = from.length + to.length + ROW_OVERHEAD
     const bytes = rows.reduce(
       (sum, [key, value]) => sum + 2 * key.length + value.length + ROW_OVERHEAD,

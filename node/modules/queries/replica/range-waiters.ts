@@ -5,20 +5,20 @@ import { prefixesOf } from '../rows/index-keys.ts'
 import { hasRest } from '../rows/selection.ts'
 import type { ChangedRow } from './prefix-counts.ts'
 
-interface Waiter {
+interface RangeWaiter {
   readonly selection: Selection
   readonly wake: () => void
 }
 
 export class RangeWaiters {
-  readonly #byPrefix = new Map<string, Set<Waiter>>()
+  readonly #byPrefix = new Map<string, Set<RangeWaiter>>()
 
   get isEmpty(): boolean {
     return this.#byPrefix.size === 0
   }
 
   /** Returns the function that removes the waiter. */
-  add(waiter: Waiter): () => void {
+  add(waiter: RangeWaiter): () => void {
     const { prefixes } = waiter.selection
     for (const prefix of prefixes)
       this.#byPrefix.set(prefix, (this.#byPrefix.get(prefix) ?? new Set()).add(waiter))

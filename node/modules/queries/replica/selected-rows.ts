@@ -7,9 +7,9 @@
 // A bound with several parts selects less than its range. Below ['bob', 5] lie also the rows ['ada', null] and ['ada', 'x'],
 // whose second parts are no numbers. Those are passed over.
 
-import type { Position, Selection } from '../query-requests.ts'
+import type { RowPosition, Selection } from '../query-requests.ts'
 import { patternOf } from '../rows/index-keys.ts'
-import { above, below, type Span, spanUnder, textOfPosition } from '../rows/selection.ts'
+import { above, below, type KeyInterval, spanUnder, textOfPosition } from '../rows/selection.ts'
 import { type IndexRows, RANGES_AT_ONCE } from './index-rows.ts'
 
 /** Rows that are read in one step, unless a page has more. */
@@ -18,14 +18,14 @@ const BATCH_ROWS = 256
 const GROWTH = 4
 
 export interface SelectedRow {
-  readonly position: Position
+  readonly position: RowPosition
   readonly bytes: Uint8Array
 }
 
 /** What is left to read under a prefix, and how many rows the next read takes. */
 interface Unread {
   readonly prefix: string
-  readonly span: Span
+  readonly span: KeyInterval
   readonly size: number
 }
 

@@ -7,7 +7,7 @@
 //   all. So a limit on the values that one read takes from the table is also a limit in bytes.
 
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
-import type { Change, SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
+import type { SortedTable, TableChange } from '../../../../checkpoint/store/sorted-table.ts'
 
 const PIECE_BYTES = 8 * 1024
 
@@ -26,11 +26,11 @@ export interface Made {
 }
 
 /** A `Made` whose `entries` are only the first piece. `bytes` is the size of all pieces. */
-export interface Header extends Made {
+export interface EntriesHeader extends Made {
   readonly bytes: number
 }
 
-type Line = readonly [
+type EntriesHeaderLine = readonly [
   maker: string,
   shape: number,
   first: Uint8Array | undefined,
@@ -41,12 +41,13 @@ type Line = readonly [
 
 export const headerKey = (n: number, name: string): string => `${n} a${name}`
 
-export function headerOf(value: Uint8Array): Header {
-  const [maker, shape, entries, why, bytes, keptBy] = decode(value) as Line
+export function headerOf(value: Uint8Array): EntriesHeader {
+  const [maker, shape, entries, why, bytes, keptBy] = decode(value) as EntriesHeaderLine
   return { maker, shape, entries, why, bytes, keptBy }
 }
 
-export const hasPieces = (header: Header | undefined): header is Header => (header?.bytes ?? 0) > PIECE_BYTES
+export const hasPieces = (header: EntriesHeader | undefined): header is EntriesHeader =>
+  (header?.bytes ?? 0) > PIECE_BYTES
 
 /** The table's keys for the pieces after the first. */
 function pieceKeys(n: number, name: string, bytes = 0): readonly string[] {
@@ -60,7 +61,7 @@ export async function readWhole(
   table: SortedTable,
   n: number,
   name: string,
-  { bytes }: Header,
+  { bytes }: EntriesHeader,
 ): Promise<Made | undefined> {
   const [value, ...pieces] = await table.get([headerKey(n, name), ...pieceKeys(n, name, bytes)])
   const header = value && headerOf(value)
@@ -70,13 +71,22 @@ export async function readWhole(
 }
 
 /** The changes of the table that replace the entries `before` of an actor by `after`. */
-export function changesFor(n: number, name: string, before?: Made, after?: Made): readonly Change[] {
+export function changesFor(n: number, name: string, before?: Made, after?: Made): readonly TableChange[] {
   const bytes = after?.entries?.length ?? 0
   const piece = (at: number) => after?.entries?.subarray(at * PIECE_BYTES, (at + 1) * PIECE_BYTES)
-  const line: Line | undefined = after && [after.maker, after.shape, piece(0), after.why, bytes, after.keptBy]
-  const pieces = pieceKeys(n, name, Math.max(bytes, before?.entries?.length ?? 0)).map((key, at): Change => {
-    const value = piece(at + 1)
-    return value?.length ? [key, value] : [key]
-  })
+  const line: EntriesHeaderLine | undefined = after && [
+    after.maker,
+    after.shape,
+    piece(0),
+    after.why,
+    bytes,
+    after.keptBy,
+  ]
+  const pieces = pieceKeys(n, name, Math.max(bytes, before?.entries?.length ?? 0)).map(
+    (key, at): TableChange => {
+      const value = piece(at + 1)
+      return value?.length ? [key, value] : [key]
+    },
+  )
   return [line ? [headerKey(n, name), encode(line)] : [headerKey(n, name)], ...pieces]
 }

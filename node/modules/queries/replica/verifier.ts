@@ -55,7 +55,7 @@ export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
 }
 
 /** One scan through the entries of a replica. */
-interface Search {
+interface VerificationPass {
   readonly of: Verified
   /** The value of `#tenures` when the scan began. */
   readonly tenures: string
@@ -80,8 +80,8 @@ export class Verifier {
     | undefined
   /** While new replicas get their first rows: the value of `#placing` when that began. */
   #filling: string | undefined
-  #search: Search | undefined
-  #retry: Search | undefined
+  #search: VerificationPass | undefined
+  #retry: VerificationPass | undefined
 
   constructor(init: VerifierInit) {
     this.#init = init

@@ -10,11 +10,11 @@
 // One actor can have the same rest under two prefixes, as an article has under two tags. Then the prefixes decide.
 
 import type { IndexRow } from '../../../api/indexes.ts'
-import type { Position, ReadRange, RowMoves, Selection } from '../query-requests.ts'
+import type { ReadRange, RowMoves, RowPosition, Selection } from '../query-requests.ts'
 import { END, patternOf, sortable } from './index-keys.ts'
 
 /** The rests with `from` ≤ rest < `to`. */
-export interface Span {
+export interface KeyInterval {
   readonly from: string
   readonly to: string
 }
@@ -26,19 +26,19 @@ export const textOfRow = ({ key, name }: Pick<IndexRow, 'key' | 'name'>): string
   sortable(key, 'a key') + END + name
 
 /** The part of a span under `prefix` that sorts above the position. */
-export const above = ({ from, to }: Span, prefix: string, [rest, its]: Position): Span => ({
+export const above = ({ from, to }: KeyInterval, prefix: string, [rest, its]: RowPosition): KeyInterval => ({
   from: later(from, prefix > its ? rest : rest + END),
   to,
 })
 
 /** The part of a span under `prefix` that sorts below the position. */
-export const below = ({ from, to }: Span, prefix: string, [rest, its]: Position): Span => ({
+export const below = ({ from, to }: KeyInterval, prefix: string, [rest, its]: RowPosition): KeyInterval => ({
   from,
   to: earlier(to, prefix < its ? rest + END : rest),
 })
 
 /** What is selected under one of the prefixes. `after` only takes away, so it never leads out of the bounds. */
-export const spanUnder = ({ from, to, after, reverse }: Selection, prefix: string): Span =>
+export const spanUnder = ({ from, to, after, reverse }: Selection, prefix: string): KeyInterval =>
   after ? (reverse ? below : above)({ from, to }, prefix, after) : { from, to }
 
 /** Whether the row with that rest, under one of the prefixes, is selected. */
@@ -48,7 +48,7 @@ export function hasRest(selection: Selection, prefix: string, rest: string): boo
 }
 
 /** A text that sorts like the position. A name may contain END, so that is escaped. */
-export const textOfPosition = ([rest, prefix]: Position): string =>
+export const textOfPosition = ([rest, prefix]: RowPosition): string =>
   rest.replaceAll(END, `${END}\x01`) + END + END + prefix
 
 /** The text by which the row sorts in the selection, in ascending order. Undefined if the row is not selected. */
@@ -61,7 +61,7 @@ export function placeIn(selection: Selection, row: Pick<IndexRow, 'key' | 'name'
 }
 
 /** The part of a selection on which its result depends. That includes the row `following` the page, which decides its `next`. */
-export function coveredBy(selection: Selection, following: Position | undefined): Selection {
+export function coveredBy(selection: Selection, following: RowPosition | undefined): Selection {
   if (following === undefined) return selection
   const { from, to, reverse } = selection
   return reverse

@@ -51,7 +51,7 @@ export interface ArbitratedRows {
   holders(claim: ClaimRequest): Promise<NamesByKey | string>
 }
 
-interface Round {
+interface ArbiterRound {
   readonly ballot: Ballot
   readonly placement: string
   readonly owners: readonly Able[]
@@ -73,7 +73,7 @@ export class Arbiter {
   #claimed = 0
   /** The highest ballot of which this arbiter knows. */
   #ballot: Ballot | undefined
-  #last: Round | undefined
+  #last: ArbiterRound | undefined
 
   constructor(parts: QueryParts, type: string, index: string, rows: ArbitratedRows) {
     this.#parts = parts
@@ -110,7 +110,7 @@ export class Arbiter {
     if (this.#ballot === undefined || compareBallots(ballot, this.#ballot) > 0) this.#ballot = ballot
   }
 
-  async #ruling({ owners, intents }: Round, claim: ClaimRequest): Promise<Ruling> {
+  async #ruling({ owners, intents }: ArbiterRound, claim: ClaimRequest): Promise<Ruling> {
     const { keys, definition } = claim
     // An owner with an earlier definition could take the same value under another key [one-function-per-claim].
     const isEarlier = (host: Able): boolean =>
@@ -131,7 +131,7 @@ export class Arbiter {
   }
 
   /** Reads the intents of all owners under a ballot, and only then lets the rows catch up [intents-before-rows]. */
-  async #round(): Promise<Round> {
+  async #round(): Promise<ArbiterRound> {
     const { mesh, requests } = this.#parts
     const number = ++this.#begun
     this.#claimed = 0

@@ -5,7 +5,7 @@
 // - [claim-added-keys] A change claims exactly the unique keys that its actor did not have. A new actor had none.
 
 import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
-import type { Claimant, EndClaim, Guard, ProposedChange } from '../../../kernel/activation/guards.ts'
+import type { ChangeGuard, Claimant, EndClaim, ProposedChange } from '../../../kernel/activation/guards.ts'
 import { Footprint } from '../../../kernel/draft/footprint.ts'
 import { encodeEntries, entriesIn } from '../rows/index-entries.ts'
 import type { Entries, IndexInfo } from '../rows/indexes.ts'
@@ -26,7 +26,7 @@ export interface AddedKeys {
 type ClaimKeys = (actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant) => Promise<EndClaim>
 
 /** The guard for a type with these indexes. Its `check` throws BadInputError if an index function fails. */
-export const indexGuard = (indexes: readonly IndexInfo[], claim: ClaimKeys): Guard => ({
+export const indexGuard = (indexes: readonly IndexInfo[], claim: ClaimKeys): ChangeGuard => ({
   check(change) {
     const { actor, before, next } = change
     const kept: KeptEntries | undefined = next && (before ? sparedBy(next.log, next.patch) : new Map())

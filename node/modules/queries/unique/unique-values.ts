@@ -46,23 +46,23 @@ import type { AddedKeys } from './index-guard.ts'
 /** How soon a claim that waits for an answer notices that nobody wants it any more. */
 const LOOK_MS = 250
 
-interface Intent {
+interface ValueIntent {
   readonly name: string
 }
 
-interface Obstacle {
+interface ClaimObstacle {
   readonly kind: 'lower rival' | 'higher rival' | 'not ready' | 'outage'
   readonly why: string
 }
 
 /** The open claims on one index. They are kept by its name and not its definition, so two releases see each other's intents. */
 interface Claims {
-  readonly intents: Map<string, Set<Intent>>
+  readonly intents: Map<string, Set<ValueIntent>>
   /** The highest ballot that an arbiter has shown. Each claim names it [arbiter-sees-all-claims]. */
   promised: Ballot | undefined
 }
 
-const notInTime = (actor: ActorKey, last: Obstacle | undefined): Error =>
+const notInTime = (actor: ActorKey, last: ClaimObstacle | undefined): Error =>
   new MeshUnavailableError(
     `${actor} could not find out in time whether a unique value is free${last ? `, because ${last.why}` : ''}. Nothing was changed: try it again`,
     { executed: 'no' },
@@ -95,7 +95,7 @@ export class UniqueValues {
     const { clock, logger, limits } = this.#parts
     const since = clock.now()
     let withdraw: (() => void) | undefined
-    let obstacle: Obstacle | undefined
+    let obstacle: ClaimObstacle | undefined
     let hasWarned = false
     const bytes = bytesOf(added)
     while (bytes >= LARGE_PAYLOAD_BYTES && this.#bytes >= limits.pendingBytes / 2) {
@@ -138,7 +138,7 @@ export class UniqueValues {
     work: Promise<Found>,
     { isWanted }: Claimant,
     actor: ActorKey,
-    last: Obstacle | undefined,
+    last: ClaimObstacle | undefined,
   ): Promise<Found> {
     for (;;) {
       const found = await within(this.#parts.clock, work, LOOK_MS, undefined)
@@ -173,7 +173,8 @@ export class UniqueValues {
     if (boot !== this.#parts.mesh.boot) throw new Error('has started anew') // [intent-outlasts-write]
     const claims = this.#claimsOf(type, index)
     if (claims.promised === undefined || compareBallots(ballot, claims.promised) > 0) claims.promised = ballot
-    const lowest = (its: Set<Intent>) => [...new Set(Array.from(its, ({ name }) => name))].sort().slice(0, 2)
+    const lowest = (its: Set<ValueIntent>) =>
+      [...new Set(Array.from(its, ({ name }) => name))].sort().slice(0, 2)
     return {
       promised: claims.promised,
       intents: Array.from(claims.intents, ([key, its]) => [key, lowest(its)]),
@@ -181,7 +182,11 @@ export class UniqueValues {
   }
 
   /** Undefined if the keys were free at some moment after this call. Rejects with TakenError. */
-  async #findObstacle(actor: ActorKey, added: AddedKeys, claimant: Claimant): Promise<Obstacle | undefined> {
+  async #findObstacle(
+    actor: ActorKey,
+    added: AddedKeys,
+    claimant: Claimant,
+  ): Promise<ClaimObstacle | undefined> {
     const { index, keys } = added
     const name = nameOfActor(actor)
     const asked: Promise<Ruling>[] = []

@@ -10,7 +10,7 @@ import { Fifo } from '../../../scheduling/fifo.ts'
 import { HEADER_BYTES, LANES, Lane, writeHeader } from '../chunks.ts'
 import { CHUNK_BYTES, COPIED_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
 
-interface Chunk {
+interface FrameChunk {
   readonly lane: Lane
   readonly bytes: Uint8Array
   /** Of its frame. */
@@ -18,7 +18,7 @@ interface Chunk {
 }
 
 export class FrameQueue {
-  readonly #lanes = LANES.map(() => new Fifo<Chunk>())
+  readonly #lanes = LANES.map(() => new Fifo<FrameChunk>())
   readonly #waited: number[] = LANES.map(() => 0)
   #bytes = 0
   /** A large chunk whose header was the end of the last batch. */
@@ -55,7 +55,7 @@ export class FrameQueue {
   }
 
   #batch(maxBytes: number): Uint8Array | undefined {
-    const chunks: Chunk[] = []
+    const chunks: FrameChunk[] = []
     let size = 0
     while (size < maxBytes && this.#large === undefined) {
       const lane = this.#next()

@@ -14,7 +14,7 @@ import {
   UNAUTHENTICATED_BYTES,
   UNAUTHENTICATED_MS,
 } from '../limits.ts'
-import { Gate } from './gate.ts'
+import { SocketGate } from './gate.ts'
 import { distrust, trust } from './strangers.ts'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }))
@@ -26,7 +26,7 @@ function start(lists: AddressLists = {}) {
   const accepted: PassThrough[] = []
   const server = Object.assign(new EventEmitter(), { listening: true })
   server.on('connection', (socket) => accepted.push(socket))
-  const gate = new Gate({ isAllowed: new AddressFilter(lists).allows, warn: () => {} })
+  const gate = new SocketGate({ isAllowed: new AddressFilter(lists).allows, warn: () => {} })
   gate.guard(server as unknown as Server)
   async function connect(remoteAddress: string, count = 1, greeting = 'hello'): Promise<PassThrough[]> {
     const sockets = Array.from({ length: count }, () =>

@@ -32,13 +32,13 @@ const DEPOSIT = CONNECTION_COST + UNAUTHENTICATED_BYTES
 /** Budgets refill with time, so waiting sockets are looked at again after this. */
 const LOOK_MS = 100
 
-export interface GateInit {
+export interface SocketGateInit {
   isAllowed(host: string): boolean
   warn(code: 'DENIED' | 'STRANGERS', text: string): void
 }
 
 /** A token bucket, in bytes that libp2p reads. */
-class Budget {
+class ReadBudget {
   readonly #most: number
   readonly #perMs: number
   #left: number
@@ -64,9 +64,9 @@ class Budget {
   }
 }
 
-interface Address {
+interface RemoteHost {
   readonly host: string
-  readonly budget: Budget
+  readonly budget: ReadBudget
   /** The oldest first. */
   readonly waiting: Visitor[]
   /** The number of its unauthenticated sockets, waiting or not. */
@@ -84,29 +84,29 @@ interface Entrance {
 interface Visitor {
   readonly socket: Socket
   readonly entrance: Entrance
-  readonly address: Address
+  readonly address: RemoteHost
   readonly greeting: Buffer[]
   /** Gives the socket to libp2p. */
   readonly accept: () => void
   readonly unwatch: () => void
   /** The budgets that hold its deposit. Empty while it waits. */
-  paidBy: readonly Budget[]
+  paidBy: readonly ReadBudget[]
   cost: number
 }
 
 const hasGreeted = ({ greeting }: Visitor): boolean => greeting.length > 0
 
-export class Gate {
-  readonly #init: GateInit
-  readonly #all = new Budget(ALL_UNAUTHENTICATED_BUDGET)
+export class SocketGate {
+  readonly #init: SocketGateInit
+  readonly #all = new ReadBudget(ALL_UNAUTHENTICATED_BUDGET)
   /** Addresses with visitors, or with a budget that is not full. */
-  readonly #addresses = new Map<string, Address>()
+  readonly #addresses = new Map<string, RemoteHost>()
   readonly #memberHosts = new Set<string>()
   readonly #visitors = new Set<Visitor>()
   #waiting = 0
   #timer: NodeJS.Timeout | undefined
 
-  constructor(init: GateInit) {
+  constructor(init: SocketGateInit) {
     this.#init = init
   }
 
@@ -152,7 +152,7 @@ export class Gate {
     if (!this.allows(host)) return void socket.destroy() // [close-excluded-addresses]
     const address = this.#addresses.get(host) ?? {
       host,
-      budget: new Budget(ADDRESS_BUDGET),
+      budget: new ReadBudget(ADDRESS_BUDGET),
       waiting: [],
       visitors: 0,
     }
@@ -180,7 +180,7 @@ export class Gate {
   }
 
   /** [bounded-waiting-sockets] */
-  #makeRoom(newest: Address): void {
+  #makeRoom(newest: RemoteHost): void {
     if (
       newest.waiting.length <= ADDRESS_BUDGET.waiting &&
       this.#waiting <= ALL_UNAUTHENTICATED_BUDGET.waiting
@@ -210,12 +210,12 @@ export class Gate {
     this.#close(visitor)
   }
 
-  #budgetsOf({ host, budget }: Address): readonly Budget[] {
+  #budgetsOf({ host, budget }: RemoteHost): readonly ReadBudget[] {
     return this.#memberHosts.has(host) ? [budget] : [budget, this.#all] // [members-have-own-budget]
   }
 
   /** The last deposit is reserved for the socket that `#look` chooses. Otherwise the most frequent dialler would win it. */
-  #canPay(address: Address, isChosen = false): boolean {
+  #canPay(address: RemoteHost, isChosen = false): boolean {
     const needed = isChosen ? DEPOSIT : 2 * DEPOSIT
     return this.#budgetsOf(address).every(({ left }) => left >= needed) // [handshake-needs-budget]
   }
@@ -255,7 +255,7 @@ export class Gate {
     this.#lookSoon()
   }
 
-  #forgetIfIdle({ host, visitors, budget }: Address): void {
+  #forgetIfIdle({ host, visitors, budget }: RemoteHost): void {
     if (visitors === 0 && budget.isFull) this.#addresses.delete(host)
   }
 

@@ -7,7 +7,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { AddressFilter } from '../address-lists.ts'
 import { hostOf, isPlainTcp, tcpTarget } from '../addresses.ts'
 import { GREETING_COST, HTTP_GREETING_COST } from '../limits.ts'
-import type { Gate } from './gate.ts'
+import type { SocketGate } from './gate.ts'
 import { noteLocalAddress } from './local-addresses.ts'
 import { distrust, type RawConnection } from './strangers.ts'
 
@@ -42,7 +42,7 @@ function tendWebSocket(connection: RawConnection, socket: Socket | undefined): v
 }
 
 export interface Guards {
-  readonly gate: Gate
+  readonly gate: SocketGate
   readonly filter: AddressFilter
   /** A listener begins at that address. `actual` gives its addresses without wildcards. */
   listens(address: Multiaddr, actual: () => readonly Multiaddr[]): void

@@ -17,14 +17,14 @@ import {
 } from '../limits.ts'
 import { WarningThrottle } from '../warnings.ts'
 import { Losses } from './losses.ts'
-import type { Attempt } from './meeting.ts'
+import type { DialOutcome } from './meeting.ts'
 import { probe } from './probe.ts'
 import { pauseBefore, Redialer } from './redial.ts'
 
 const [low, high] = [peerId('12D3KooWA'), peerId('12D3KooWB')]
 const boot = bootId(high, 'f'.repeat(32))
-const linked: Attempt = { kind: 'linked', peer: high }
-const failed = (late: boolean): Attempt => ({
+const linked: DialOutcome = { kind: 'linked', peer: high }
+const failed = (late: boolean): DialOutcome => ({
   kind: 'failed',
   error: new TransportError('UNREACHABLE', 'no answer'),
   late,

@@ -9,13 +9,13 @@ import type { ProbeResult } from '../../../../mesh/input.ts'
 import type { TcpTarget } from '../addresses.ts'
 import { PROBE_DELAYS_MS } from '../limits.ts'
 
-interface Loss {
+interface LostLink {
   readonly boot: BootId
   readonly targets: readonly TcpTarget[]
 }
 
 export class Losses {
-  readonly #lost = new Map<PeerId, Loss>()
+  readonly #lost = new Map<PeerId, LostLink>()
   readonly #report: (peer: PeerId, boot: BootId) => void
   readonly #probe: (targets: readonly TcpTarget[]) => Promise<ProbeResult>
 
@@ -29,7 +29,7 @@ export class Losses {
 
   /** A link has ended. Checks a few times in quick succession, because a dying process closes its listener last. */
   async begin(peer: PeerId, boot: BootId, targets: readonly TcpTarget[]): Promise<void> {
-    const loss: Loss = { boot, targets }
+    const loss: LostLink = { boot, targets }
     this.#lost.set(peer, loss)
     for (const delay of PROBE_DELAYS_MS) {
       if (delay > 0) await new Promise<void>((resolve) => setTimeout(resolve, delay).unref())
@@ -57,7 +57,7 @@ export class Losses {
     this.#lost.clear()
   }
 
-  async #look(peer: PeerId, loss: Loss): Promise<ProbeResult> {
+  async #look(peer: PeerId, loss: LostLink): Promise<ProbeResult> {
     if (this.#lost.get(peer) !== loss) return 'unknown'
     const result = await this.#probe(loss.targets)
     if (this.#lost.get(peer) !== loss) return 'unknown' // [report-refusal-once]

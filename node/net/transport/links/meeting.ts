@@ -18,7 +18,7 @@ import {
   refusalText,
   TransportError,
 } from '../errors.ts'
-import type { Introduction, Verdict } from '../handshake.ts'
+import type { HandshakeVerdict, Introduction } from '../handshake.ts'
 import {
   CLOSE_TIMEOUT_MS,
   CONNECTION_GRACE_MS,
@@ -55,7 +55,7 @@ export interface MeetingInit {
 }
 
 /** One dial. */
-export type Attempt =
+export type DialOutcome =
   | { readonly kind: 'linked'; readonly peer: PeerId }
   /** `late`: the peer did not answer in time, but might with more time. */
   | {
@@ -95,7 +95,7 @@ export class Meeting {
    * Makes one attempt at a direct link to a known peer. The result is `linked` if there is a link afterwards, or a handshake
    * with the peer is running. `patience` multiplies the time-outs.
    */
-  async dial(peer: PeerId, addresses: readonly string[], patience = 1): Promise<Attempt> {
+  async dial(peer: PeerId, addresses: readonly string[], patience = 1): Promise<DialOutcome> {
     if (this.#busyWith(peer, false)) return { kind: 'linked', peer }
     const targets = dialable(peer, addresses)
     if (targets.length === 0) {
@@ -150,7 +150,7 @@ export class Meeting {
   }
 
   /** Links to any peer at the first of these addresses that answers. `isGiven`: they are configured seeds. */
-  async attempt(targets: readonly Multiaddr[], patience: number, isGiven = false): Promise<Attempt> {
+  async attempt(targets: readonly Multiaddr[], patience: number, isGiven = false): Promise<DialOutcome> {
     const where = targets.map(inWords).join(', ')
     if (this.#stopped) return failed(where, 'STOPPED', 'this peer is stopping')
     let connection: Connection
@@ -174,7 +174,7 @@ export class Meeting {
     timeoutMs: number,
     where = inWords(connection.remoteAddr),
     isGiven = false,
-  ): Promise<Attempt> {
+  ): Promise<DialOutcome> {
     const peer = peerOf(connection)
     let stream: Stream
     try {
@@ -215,7 +215,7 @@ export class Meeting {
     role: 'dial' | 'listen',
     timeoutMs: number,
     isGiven = false,
-  ): Promise<Verdict> {
+  ): Promise<HandshakeVerdict> {
     const { links, self } = this.#init
     const peer = peerOf(connection)
     const framed = new FramedStream(stream)
@@ -272,7 +272,7 @@ export class Meeting {
   }
 
   /** [reason-before-close]: the refusing side waits until the other one has read the reason and closes the connection. */
-  async #farewell(framed: FramedStream, connection: Connection, verdict: Verdict): Promise<void> {
+  async #farewell(framed: FramedStream, connection: Connection, verdict: HandshakeVerdict): Promise<void> {
     const { self } = this.#init
     const ours =
       (verdict.kind === 'refused' && verdict.by === 'us') ||
@@ -305,7 +305,7 @@ export class Meeting {
 const peerOf = ({ remotePeer }: Connection): PeerId => peerId(remotePeer.toString())
 const isCircuit = (address: Multiaddr): boolean => relayOf(address) !== undefined
 
-const failed = (where: string, code: TransportError['code'], why: string): Attempt => ({
+const failed = (where: string, code: TransportError['code'], why: string): DialOutcome => ({
   kind: 'failed',
   error: new TransportError(code, `${where}: ${why}`),
   late: why.includes(NO_ANSWER),
@@ -313,7 +313,7 @@ const failed = (where: string, code: TransportError['code'], why: string): Attem
 
 const ITSELF =
   'that is this peer itself (to found a mesh, start it without an address to join, or with "expect")'
-export const metItself = (attempt: Attempt): boolean =>
+export const metItself = (attempt: DialOutcome): boolean =>
   attempt.kind === 'failed' && attempt.error.message.includes(ITSELF)
 
 const SOMETHING_ELSE = 'something else than actor-mesh listens there'

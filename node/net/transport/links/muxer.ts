@@ -12,7 +12,7 @@ import { yamux } from '@libp2p/yamux'
 import { UNAUTHENTICATED_STREAMS } from '../limits.ts'
 
 /** All frames of yamux 8 leave through this method. It is not part of the interface, so its presence is checked. */
-interface Sending {
+interface YamuxSender {
   send?: (frame: unknown) => boolean
 }
 
@@ -22,7 +22,7 @@ export function calmYamux(): StreamMuxerFactory {
   factory.createStreamMuxer = (connection) => {
     const muxer = createStreamMuxer.call(factory, connection)
     limitStreams(muxer as object)
-    const sending = muxer as Sending
+    const sending = muxer as YamuxSender
     const { send } = sending
     if (send === undefined) return muxer
     sending.send = (frame) => {
@@ -39,7 +39,7 @@ export function calmYamux(): StreamMuxerFactory {
 }
 
 /** The method of yamux 8 that opens a stream for the other side. If it throws, the connection ends. It is private, too. */
-interface Opening {
+interface YamuxStreamOpener {
   incomingStream?: (id: number) => void
 }
 
@@ -51,7 +51,7 @@ export function allowStreams(connection: object): void {
   if (muxer !== undefined) trusted.add(muxer)
 }
 
-function limitStreams(muxer: Opening): void {
+function limitStreams(muxer: YamuxStreamOpener): void {
   const { incomingStream } = muxer
   if (incomingStream === undefined) return
   let opened = 0

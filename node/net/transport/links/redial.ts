@@ -18,7 +18,7 @@ import {
   REDIAL_PATIENT_CAP_MS,
   REDIAL_RELAYED_CAP_MS,
 } from '../limits.ts'
-import type { Attempt } from './meeting.ts'
+import type { DialOutcome } from './meeting.ts'
 
 /** The pause before the next attempt, without its random part. `sinceMs`: how long the peer has been missing. */
 export const pauseBefore = (attempt: number, sinceMs: number): number =>
@@ -38,14 +38,14 @@ const relayedPause = (sinceMs: number): number =>
 export const nextPatience = (patience: number, late: boolean): number =>
   late ? Math.min(patience * 2, MAX_DIAL_PATIENCE) : 1
 
-interface Target {
+interface RedialTarget {
   addresses: readonly string[]
   attempt: number
   since: number
   timer: NodeJS.Timeout | undefined
   dialling: boolean
   patience: number
-  last?: Attempt
+  last?: DialOutcome
 }
 
 export interface RedialerInit {
@@ -53,12 +53,12 @@ export interface RedialerInit {
   isConnected(peer: PeerId): boolean
   isDirect(peer: PeerId): boolean
   /** Resolves when the dial has ended, with or without success. Must not reject. */
-  dial(peer: PeerId, addresses: readonly string[], patience: number): Promise<Attempt>
+  dial(peer: PeerId, addresses: readonly string[], patience: number): Promise<DialOutcome>
 }
 
 export class Redialer {
   readonly #init: RedialerInit
-  readonly #targets = new Map<PeerId, Target>()
+  readonly #targets = new Map<PeerId, RedialTarget>()
 
   constructor(init: RedialerInit) {
     this.#init = init
@@ -81,7 +81,7 @@ export class Redialer {
   }
 
   /** Wanted peers without a connection, with the result of the last dial; undefined before the first one has ended. */
-  missing(): ReadonlyMap<PeerId, Attempt | undefined> {
+  missing(): ReadonlyMap<PeerId, DialOutcome | undefined> {
     const missing = [...this.#targets].filter(([peer]) => !this.#init.isConnected(peer))
     return new Map(missing.map(([peer, { last }]) => [peer, last]))
   }
@@ -139,13 +139,13 @@ export class Redialer {
     this.#schedule(peer, target, delayMs)
   }
 
-  #schedule(peer: PeerId, target: Target, delayMs: number): void {
+  #schedule(peer: PeerId, target: RedialTarget, delayMs: number): void {
     clearTimeout(target.timer)
     target.timer = setTimeout(() => void this.#attempt(peer, target), delayMs)
     target.timer.unref()
   }
 
-  async #attempt(peer: PeerId, target: Target): Promise<void> {
+  async #attempt(peer: PeerId, target: RedialTarget): Promise<void> {
     if (target.dialling || this.#targets.get(peer) !== target || this.#init.isDirect(peer)) return // [one-dial-per-peer]
     target.dialling = true
     const began = performance.now()

@@ -10,7 +10,7 @@ import {
   Handshake,
   type HandshakeMessage,
   type HandshakeSide,
-  type Verdict,
+  type HandshakeVerdict,
 } from '../handshake.ts'
 import type { FramedStream } from './framed-stream.ts'
 
@@ -48,7 +48,7 @@ export const shake = async (
   role: 'dial' | 'listen',
   side: HandshakeSide,
   timeoutMs: number,
-): Promise<Verdict> => {
+): Promise<HandshakeVerdict> => {
   const handshake = new Handshake(side)
   const timer = setTimeout(
     () => stream.close({ kind: 'local', detail: `${NO_ANSWER}: no handshake within ${timeoutMs} ms` }),

@@ -24,7 +24,7 @@ export interface RawConnection extends MultiaddrConnection {
 }
 
 /** The data of one connection that libp2p has not read yet. */
-interface Backlog {
+interface UnreadData {
   readonly slices: Uint8Array[]
   readonly read: (slice: Uint8Array) => void
 }
@@ -33,7 +33,7 @@ interface Backlog {
 const limited = new WeakMap<object, () => void>()
 const watchers = new WeakMap<Socket, () => void>()
 /** In the order of their turns. All peers of a process share them, as they share the event loop. */
-const backlogs = new Set<Backlog>()
+const backlogs = new Set<UnreadData>()
 let readInTurn = 0
 
 /** Calls back when the peer at this socket has proven the secret. */
@@ -55,7 +55,7 @@ export function distrust(given: MultiaddrConnection, socket?: Socket): Multiaddr
   const read = (slice: Uint8Array): void => {
     if (connection.status === 'open') onData.call(connection, slice)
   }
-  const backlog: Backlog = { slices: [], read }
+  const backlog: UnreadData = { slices: [], read }
   let left = UNAUTHENTICATED_BYTES
   connection.onData = (parts) => {
     const data = parts.subarray()

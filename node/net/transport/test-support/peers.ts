@@ -6,7 +6,7 @@ import { type BootId, bootId, logKey, type PeerId, storeId } from '../../../../m
 import type { Fact } from '../../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../../mesh/messages.ts'
 import type { ServiceFrame } from '../../../ports/ports.ts'
-import { createIdentity, type Identity, peerIdOf } from '../identity.ts'
+import { createIdentity, type PeerPrivateKey, peerIdOf } from '../identity.ts'
 import { type LibP2pNetwork, type NetworkOptions, startNetwork } from '../network.ts'
 import { isProof, SigningKey } from '../secret.ts'
 import type { Trust } from '../trust.ts'
@@ -67,7 +67,7 @@ export class Peers {
   readonly #peers: TestPeer[] = []
 
   async start(options: PeerOptions = {}): Promise<TestPeer> {
-    const identity: Identity = options.identity ?? (await createIdentity())
+    const identity: PeerPrivateKey = options.identity ?? (await createIdentity())
     const heard: Heard[] = []
     const own: { peer: TestPeer | undefined } = { peer: undefined }
     const first = bootId(peerIdOf(identity), randomBytes(16).toString('hex'))
