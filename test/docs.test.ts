@@ -61,9 +61,11 @@ test.each(documents)('%s links to headings that exist', (path) => {
   expect(missing.map(([link]) => link)).toEqual([])
 })
 
-test.each(documents)('%s names files that exist', (path) => {
+test.each(documents)('%s names files and folders that exist', (path) => {
   const named = [
-    ...read(path).matchAll(/`((?:mesh|checkpoint|node|testnet|sim|cli|examples|bench|test)\/[\w./-]+\.ts)`/g),
+    ...read(path).matchAll(
+      /`((?:mesh|checkpoint|node|testnet|sim|cli|examples|bench|test)\/[\w./-]+(?:\.ts|\/))`/g,
+    ),
   ]
   expect(named.map((match) => match[1]!).filter((file) => !existsSync(join(ROOT, file)))).toEqual([])
 })

@@ -2,7 +2,7 @@
 // is a module in node/modules/, and node/runtime.ts lists them.
 //
 // The key-value store is the smallest example. It brings the class of its shards (`actors`), calls them through the kernel's
-// client, and gives every actor its `this.context.kv` (`provides`). The kernel never names it.
+// client, and gives every actor its `this.context.kv` (`provides`). The kernel imports nothing of the store.
 //
 // A module imports what it needs of the kernel. The kernel reaches a module only through these hooks, which are internal:
 //
@@ -20,7 +20,7 @@
 //     read a static member of actor classes         `Declaration`        type/known-types.ts
 //
 // `Module` inherits `host` from host/host.ts, and `guardOf`, `companion` and `systemMethods` from activation/actor-module.ts.
-// Observers are added to the `observers` of the parts that `host` gets. Declarations are an argument of the `Kernel` constructor.
+// Observers are added to the `observers` of the parts that `host` gets. docs/internals/map.md says what else each hook needs.
 
 import type { SectionType } from '../../checkpoint/records/sections.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
@@ -40,7 +40,7 @@ import type { TypeInfo } from './type/type-info.ts'
 
 /** A module lasts as long as its peer runs. The kernel calls the hooks of all modules in the order of their list. */
 export interface Module extends HostedModule {
-  /** Built-in actor classes, which every peer can host. */
+  /** Built-in actor classes, which every peer can host. Each has the mark `BUILT_IN`, and a row in mesh/grants.ts. */
   readonly actors?: readonly ActorClass[]
   /**
    * What the module stores in an actor's records, as durably as the state. Workflows keep their steps in such a section. A call

@@ -1,7 +1,7 @@
-// How a module hears what happens to actors at this host. An observer belongs to an actor's name, so it outlasts the actor's
-// objects and its sleep. The watches of an actor are the example: they run their methods again after each change.
+// How a module hears what happens to actors at this host. An observer belongs to one actor's name, so it outlasts the actor's
+// objects and its sleep, but not the boot. The watches of an actor are the example: they run their methods again after each change.
 //
-//     services.observers.add('Room/lobby', { changed: () => runAgainSoon() })
+//     parts.observers.add(actorKey('Room', 'lobby'), { changed: () => runAgainSoon() })   // `parts` of `Module.host`
 //
 // The kernel calls an observer in the middle of its own work. So an observer only takes note, and never throws.
 
@@ -11,7 +11,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 export interface ActorObserver {
   /** The next record applies these encoded patches to `state`. */
   patching?(state: object, patches: Uint8Array): void
-  /** A record has changed the state or the task queue, but may not be durable yet. Or a write may have set a `volatile` field. */
+  /** A record, maybe not yet durable, has changed the state, an alarm, or a section visibly. Or a `volatile` field may be new. */
   changed?(): void
   /** Any read may give another result now, whatever `patching` has said: after a start, a restore or an alarm, for example. */
   invalidated?(): void

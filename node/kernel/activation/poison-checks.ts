@@ -63,7 +63,7 @@ function itemOf(
   return { item: { actor, epoch, method, args }, name: `${epoch} ${args} ${method.length} ${method}${actor}` }
 }
 
-/** From 0.25 to 1. `name` includes the epoch, so two pieces of work that ran together at one crash are apart at the next. */
+/** Scales the wait of blamed work, by 0.25 to 1. `name` includes the epoch, so work that met at one crash is apart at the next. */
 const jitterOf = (name: string): number =>
   0.25 + (0.75 * hash('sha256', name, 'buffer').readUInt16BE()) / 2 ** 16
 
@@ -100,7 +100,7 @@ export class PoisonChecks {
   /** Open poison checks whose work has ended. Until they are deregistered, equal work can use them again. */
   readonly #lingering = new Map<string, OpenPoisonCheck>()
   readonly #linger: Debounce
-  /** For each batch of registrations: resolves with false when it is committed, or with true after {@link PATIENCE_MS}. */
+  /** The results of `#isLate`, by the `recorded` promise of a batch, so that all work in one batch shares one timer. */
   readonly #patience = new WeakMap<Promise<void>, Promise<boolean>>()
   /** Deregistrations in flight. */
   readonly #ending = new Set<Promise<void>>()

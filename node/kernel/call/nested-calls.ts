@@ -105,7 +105,7 @@ export class NestedCalls {
     this.#last = this.#unknown = undefined
   }
 
-  /** Whether an aborted run may still make this call: a new method of an actor that it has written to [last-run-cleans-up]. */
+  /** An aborted run may only call an actor that it has written to, and a `method` not called there before [last-run-cleans-up]. */
   mayCleanUp({ key }: Target, method: string): boolean {
     const may = this.#made?.methods.get(key)?.has(method) === false && this.init.isLast?.() === true
     this.hasCleanedUp ||= may

@@ -645,7 +645,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     this.look()
   }
 
-  /** The call is a computation, or waits for one (long-calls.ts). Renews its lease, and tells the method that made the call. */
+  /** The call may outlast its time-out (long-calls.ts), so moves `#deadline` on, and tells the method that made the call. */
   #noteLong(): void {
     if (this.#isAbandoned) return
     const isFirst = !this.isLong

@@ -114,7 +114,7 @@ export class Outbox {
     return this.#queues.size
   }
 
-  /** Defined if every line only waits, for a retry or for a stalled target. The actor may then fall asleep. */
+  /** Defined if each of the `#queues` only waits, for a retry or for a stalled target. The actor may then fall asleep. */
   get waiting(): Omit<SleepNote, 'claims'> | undefined {
     if (this.#answered.length > 0) return undefined
     const stalledAt = this.#init.services.clock.now() - STALLED_MS

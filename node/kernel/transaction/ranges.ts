@@ -1,5 +1,5 @@
 // How a transaction reads something that is no actor. "All bookings of room 7" has nothing that could be locked, so the commit
-// checks instead that no row has moved in that *range* since the read. One module provides this (`ProvidedApi` in ../module.ts).
+// checks instead that the *range* has had no *move* since the read: no index row came, went or changed. A module provides `ranges`.
 //
 // The kernel tells the module when states change, and carries the module's data between peers. That data is always bytes, which
 // only the module can read: the ranges that were read, the moves of a change, and the rows of a changed actor.
@@ -12,7 +12,7 @@ import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 export interface RangeValidator {
   /** True if no other call has moved a row in these ranges since they were read. Rejects if that cannot be known. */
   validate(attempt: TransactionAttempt, ranges: readonly Uint8Array[], timeoutMs: number): Promise<boolean>
-  /** Answers `changedRows` of a transaction at one of its actors. Undefined if the actor keeps its stored rows. May throw. */
+  /** The actor's rows in the index `table` as the transaction sees them. Undefined if its stored rows still hold. May throw. */
   rowsOf(actor: ActorKey, table: Uint8Array, tentative: TentativeState): Uint8Array | undefined
   /** The moves between two states of the actor, if there are any. A state is undefined if the actor does not exist. */
   movesBetween(actor: ActorKey, before: object | undefined, after: object | undefined): Uint8Array | undefined

@@ -31,7 +31,10 @@ const PORTION_BYTES = 1024 * 1024
 /** Few tries are enough: after a roll, only one actor is copied at a time, and a journal makes room for one state. */
 const MOST_TRIES = 8
 
-/** Skips the shards whose key or labels this peer lacks, because its own disk gets a copy. Rejects if it was interrupted. */
+/**
+ * Copies the shards without an owner out of the journal `from`. This peer's disk gets a copy, so shards are skipped if this peer
+ * lacks their key or labels. Rejects if the copying was interrupted.
+ */
 export async function evacuate(init: HostInit, from: LogKey): Promise<void> {
   const { shards, journals, peers } = init.mesh.registry!
   const [self, journal] = [peers.get(init.mesh.self)!, journals.get(from)]

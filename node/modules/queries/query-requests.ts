@@ -219,7 +219,7 @@ export interface OfTransaction {
 export interface QueryRequest {
   readonly type: string
   readonly index: string
-  /** Asks for the last entries of these actors, because the asking replica cannot make any for them. */
+  /** Names of actors for which the asking replica has failed to make entries. It wants their last ones [unfit-keeps-rows]. */
   readonly kept?: readonly string[] | undefined
   /** Without `selection` and `kept`, only the index's status is wanted. */
   readonly selection?: Selection | undefined

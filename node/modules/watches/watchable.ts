@@ -104,7 +104,7 @@ export class Watchable {
     return this.#parts.host.confirmExistence(this.#entry.key, this.#entry)
   }
 
-  /** See `UpdateFrame.losses`. */
+  /** A number that changes whenever an operator accepts that records of the actor may be lost. */
   losses(): number {
     const { mesh, residents } = this.#parts
     return (mesh.registry?.lostOrdinals.length ?? 0) + (residents.shardOf(this.#entry.key)?.losses ?? 0)
