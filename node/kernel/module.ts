@@ -13,6 +13,7 @@
 //     hear of all transactions at a host            `CommitObserver`     activation/observers.ts
 //     refuse a change                               `ChangeGuard`        activation/guards.ts
 //     work for an actor between its calls           `Companion`          activation/actor-module.ts
+//     run a method without a caller                 `OwnRun`             activation/own-runs.ts
 //     give every actor a method                     `SystemMethod`       activation/actor-module.ts
 //     run the app's code for a companion            `Extension`          execute/executor.ts
 //     see the calls that such code makes            `Supervisor`         call/scope.ts

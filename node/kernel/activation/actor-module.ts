@@ -10,6 +10,7 @@ import type { TaskCompanion, TaskQueueRunner } from '../task-queue/task-queue-ru
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ChangeGuard } from './guards.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
+import type { OwnRun } from './own-runs.ts'
 
 export interface ActorModule {
   /** Gives a companion to each live actor for which `isNeeded` is true. */
@@ -85,6 +86,8 @@ export interface CompanionParts extends LiveActorInit {
    * the companion has been stopped meanwhile, and must not commit then.
    */
   readonly takeTurn: (work: () => Promise<void>) => void
+  /** Queues a method as a write without a caller (own-runs.ts). If the actor is free, the run ends before this returns. */
+  readonly run: (run: OwnRun) => void
   /** Makes one record, in a turn. The history shows the record with `label`. */
   readonly commit: (
     patches: Uint8Array | undefined,

@@ -37,6 +37,7 @@ import { BadInputError } from '../../api/errors.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
+import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { GRACE_MS } from '../call/nested-calls.ts'
 import { isStoredFirst, ruleFor } from '../call/repeat-rules.ts'
 import type { CallScopeInit } from '../call/scope.ts'
@@ -51,7 +52,7 @@ import {
   versionOf,
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
-import type { Answer } from '../messages/frames.ts'
+import type { Answer, AnswerGate } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, textOf, toFrame } from '../messages/remote-error.ts'
 import { isWanted } from '../task-queue/alarms.ts'
 import { checkOrder } from '../task-queue/failed-work.ts'
@@ -70,7 +71,8 @@ import { FreedSpace, FullDiskWrite } from './full-disk.ts'
 import { checkCall } from './guarded-changes.ts'
 import type { ChangeGuard } from './guards.ts'
 import { RunMeter } from './measured.ts'
-import { type AnswerGate, once } from './output-gate.ts'
+import { once } from './output-gate.ts'
+import { seedOfRun } from './own-runs.ts'
 import { hasCaller, isComputation, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
 import { allowCheckpoints, type ProgressParts } from './progress.ts'
@@ -86,6 +88,8 @@ import {
 
 /** Replaces the result of a send, which nobody reads. A target remembers a call of each sender, so results would add up. */
 const NOTHING = new Uint8Array()
+
+const SKIPPED: Answer = { kind: 'retry', why: 'its companion has skipped it' }
 
 type Changes = readonly TaskQueueChange[]
 
@@ -267,6 +271,7 @@ export class Execution {
   }
 
   #begin(call: PendingCall): MaybePending {
+    if (call.own) return this.#write(call)
     const { info, log, pending, transact } = this.#init
     // Finish a half-done call with its stored arguments, because its repeat may come from another release.
     const begun = this.#entryOf(call)
@@ -373,7 +378,7 @@ export class Execution {
   #write(call: PendingCall): MaybePending {
     const { info, log, taskQueue, gate, services, transact } = this.#init
     if (services.mesh.quota.isFull) {
-      const mustFinish = this.#hasEntered(call) || !hasCaller(call)
+      const mustFinish = this.#hasEntered(call) || !(hasCaller(call) || call.own)
       call.fullDisk = new FullDiskWrite(call.frame, services.mesh.quota, mustFinish)
       if (!call.fullDisk.mayBegin) return void this.#refuse(call, call.fullDisk.refusal)
     }
@@ -384,6 +389,12 @@ export class Execution {
     }
     const base = log.sequence
     const draft = taskQueue.draft(call.alarm, undefined, this.#entryOf(call)?.progress)
+    if (call.own) {
+      const args = call.own.begin(draft)
+      if (args === undefined) return void this.#init.pending.answer(call, SKIPPED)
+      call.frame = { ...call.frame, args }
+      call.deadline = call.awaitedUntil = services.clock.now() + DEFAULT_TIMEOUT_MS
+    }
     const outcome = this.#execute('write', call, versionOf(log), () => gate.confirmed(base), draft)
     return after(outcome, (done) => this.#hasWritten(call, base, done, draft.changes))
   }
@@ -396,7 +407,7 @@ export class Execution {
       return this.#refuse(call, call.fullDisk.refusal)
     }
     if ('error' in outcome) {
-      this.#threw(call, outcome.error, base, once(gate.unchanged(call.frame, base)))
+      this.#threw(call, outcome.error, base, this.#unchanged(call, base))
       // Tell the executor now, or the next call could go to a thread that is still busy with the cancelled method.
       if (call.cancellation.isCancelled) this.#init.executor.dropped?.()
       return
@@ -413,16 +424,21 @@ export class Execution {
       log.absence === 'provisional'
     )
       return this.#commit(call, outcome, tasks, label)
-    const passed = hasCalledOut ? gate.confirmed(base) : gate.unchanged(call.frame, base)
-    this.#answerUnrecorded(call, { kind: 'result', result }, base, once(passed))
+    const passed = hasCalledOut ? gate.whenConfirmed(base) : this.#unchanged(call, base)
+    this.#answerUnrecorded(call, { kind: 'result', result }, base, passed)
+  }
+
+  #unchanged({ own, frame }: PendingCall, base: number): AnswerGate {
+    const { gate } = this.#init
+    return own ? gate.ofUnchangedRun(frame, base) : once(gate.unchanged(frame, base))
   }
 
   #hasEntered(call: PendingCall): boolean {
     return this.#entryOf(call) !== undefined
   }
 
-  #entryOf({ frame }: PendingCall): CallEntry | undefined {
-    return this.#init.log.taskQueue.callCount === 0 ? undefined : this.#init.entered().entryOf(frame)
+  #entryOf({ frame, own }: PendingCall): CallEntry | undefined {
+    return own || this.#init.log.taskQueue.callCount === 0 ? undefined : this.#init.entered().entryOf(frame)
   }
 
   recordCheckpoint(call: PendingCall, patches: Uint8Array | undefined, added: Changes): void {
@@ -474,10 +490,10 @@ export class Execution {
     joined?: JoinedTransaction,
   ): MethodOutcome | Promise<MethodOutcome> {
     const { isOver, services, executor, info, log } = this.#init
-    const { deadline, cancellation } = call
+    const { deadline, cancellation, own } = call
     const { lowWaterMarks, method, args, chain: callers, actor, resumes } = call.frame
     const callKind = kindOfCall(this.#init, call)
-    const calls = joined || isStoredFirst(callKind) ? undefined : nestedCallsFor(call.frame, callKind)
+    const calls = joined || own || isStoredFirst(callKind) ? undefined : nestedCallsFor(call.frame, callKind)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && call.runsSince !== undefined
     const waits = joined?.calls.waits ?? services.waits(actor)
@@ -488,7 +504,7 @@ export class Execution {
     const lists = kind === 'read' ? listsOf(stored, info, services.taskQueue) : undefined
     const scope: CallScopeInit = {
       calls,
-      seed: calls?.init.seed,
+      seed: own ? () => seedOfRun(call.frame, call.checkpoints) : calls?.init.seed,
       lowWaterMarks: resumes ? { own: 0, all: 0 } : lowWaterMarks, // A resumed frame has another caller's marks.
       chain,
       deadline,
@@ -504,7 +520,7 @@ export class Execution {
       span,
       lists,
     }
-    if (calls === undefined)
+    if (calls === undefined && !own)
       Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(call, goesOn, isOver))
     call.nested = scope.calls
     if (draft && !joined)
@@ -515,7 +531,17 @@ export class Execution {
     const run = (): MethodOutcome | Promise<MethodOutcome> => {
       mark()
       const blamed = blamedFor(call.frame)
-      const ran = executor.run({ kind, method, args, blamed, overtakes: call.overtakes, base, scope })
+      const { overtakes } = call
+      const ran = executor.run({
+        kind,
+        method,
+        args,
+        blamed,
+        overtakes,
+        extension: own?.extension,
+        base,
+        scope,
+      })
       const returned = call.frame.dropsResult ? withoutResult(ran) : ran
       mark(actor, method)
       call.costMs = services.clock.now() - since
@@ -592,7 +618,11 @@ export class Execution {
     call: PendingCall,
     { result, patches, hasCalledOut }: MethodSuccess,
     added: Changes,
-    label = call.alarm === undefined ? call.frame.method : `#alarm ${call.frame.method}`,
+    label = call.own
+      ? `#hook ${call.frame.method}`
+      : call.alarm
+        ? `#alarm ${call.frame.method}`
+        : call.frame.method,
   ): void {
     const { log, taskQueue, executor, gate, isOver } = this.#init
     invariant(!isOver(), '[dropped-object-is-silent]')
@@ -610,7 +640,7 @@ export class Execution {
     log.keys?.forget(this.#init.services.taskQueue.clock.wall())
     this.#createIfProvisional()
     const isKnown =
-      hasCalledOut || call.checkpoints || added.length > 0 || !hasCaller(call) || call.endClaim !== undefined
+      hasCalledOut || call.checkpoints || added.length > 0 || !(hasCaller(call) || call.own) || call.endClaim
     // Only a call of which no other actor knows may be answered before its record is durable [relaxed-only-to-caller].
     const relaxed = isKnown ? undefined : gate.relaxed(call.frame)
     const deferred = relaxed !== undefined
@@ -622,7 +652,7 @@ export class Execution {
     if (call.alarm !== undefined) this.#init.services.observers.tell(this.#init.entry.key, 'invalidated')
     executor.notify(false)
     const record = log.sequence
-    const opening = deferred ? gate.defer(relaxed) : gate.written(record)
+    const opening = deferred ? gate.defer(relaxed, call.own !== undefined) : gate.written(record)
     this.#freed?.reclaim(log)
     this.#answer(call, { kind: 'result', result }, opening)
     if (key === undefined) return
@@ -706,6 +736,10 @@ export class Execution {
 
   #answer(call: PendingCall, answer: Answer, gate: AnswerGate): void {
     const { pending, services } = this.#init
+    if (call.own) {
+      call.gate = gate // No answer has to leave, so the run ends at once, and its companion uses the gate if it needs to.
+      return pending.answer(call, answer)
+    }
     const bytes = payloadOf(answer)
     if (bytes >= LARGE_PAYLOAD_BYTES) {
       pending.addBytes(call, bytes)

@@ -20,7 +20,7 @@ export interface LiveActorInit {
   readonly executor: Executor
   readonly restored: boolean
   readonly log: ActorLog
-  readonly journal: Pick<JournalSide, 'congested' | 'confirm'>
+  readonly journal: Pick<JournalSide, 'congested' | 'confirm' | 'confirmLately'>
   /** The activation's calls, which outlive this object. */
   readonly pending: PendingCalls
   readonly delegate: {

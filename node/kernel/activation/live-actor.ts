@@ -43,7 +43,15 @@ import { answerByKey } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { mayOvertake, Overtaking } from './mailbox.ts'
 import { OutputGate } from './output-gate.ts'
-import { MOVING, type PendingCall, type PendingCalls, type StartedCall, TOO_LATE } from './pending-calls.ts'
+import { frameOfRun, type OwnRun } from './own-runs.ts'
+import {
+  hasCaller,
+  MOVING,
+  type PendingCall,
+  type PendingCalls,
+  type StartedCall,
+  TOO_LATE,
+} from './pending-calls.ts'
 import { answersRepeat } from './reruns.ts'
 import { isSuspect, registerSuspect } from './suspects.ts'
 import { deletionOf, isAdminCall } from './system-calls.ts'
@@ -98,6 +106,8 @@ export class LiveActor {
   #lastTurn: 'call' | 'between' = 'call'
   /** The call that continues from a checkpoint, until it has had its turn. */
   #resumed: PendingCall | undefined
+  /** After a crash of the shard's host: the methods that companions have run since. */
+  #tried: Set<string> | undefined
 
   constructor(init: LiveActorInit, modules: readonly ActorModule[]) {
     this.#init = init
@@ -182,6 +192,7 @@ export class LiveActor {
       mayRead: () => this.isReadable,
       spoil: () => this.#execution.spoil(),
       takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
+      run: (run) => this.#runOwn(run),
       commit: (...change) => {
         this.#execution.recordOwn(...change)
         this.#pending.owner.used?.()
@@ -355,11 +366,10 @@ export class LiveActor {
     this.pump()
   }
 
-  /** Stops taking calls. Queued runs of the task queue are dropped, because the next object schedules them again. */
+  /** Stops taking calls. Queued runs without a caller are dropped: the next object has its own [own-run-ends-with-object]. */
   pause(): void {
     this.#advance(this.#stage === 'starting' ? 'stopped' : 'paused')
-    for (const call of [...this.#pending.waiting])
-      if (call.alarm !== undefined || isFromTaskQueue(call.frame.id)) this.#pending.answer(call, MOVING)
+    for (const call of [...this.#pending.waiting]) if (!hasCaller(call)) this.#pending.answer(call, MOVING)
   }
 
   /** Ends an object in which nothing runs any more. */
@@ -467,6 +477,20 @@ export class LiveActor {
       // The alarm is pending already if the actor has resumed it from a checkpoint.
       else if (!this.#pending.attach(frame, reply)) this.#accept(this.#pending.insert(frame, reply, alarm))
     })
+  }
+
+  /** The first run of each method after a crash gets a poison check, because that method may have caused the crash. */
+  #runOwn(run: OwnRun): void {
+    if (!this.#isServing) return run.ended(MOVING)
+    if (this.#init.entry.crashes) this.#tried ??= new Set()
+    const lost = this.#tried?.has(run.method) === false ? 1 : 0
+    this.#tried?.add(run.method)
+    const frame = frameOfRun(this.#init, run, ++this.#pending.ownRuns, lost)
+    const call: PendingCall = this.#pending.insert(frame, (answer) => run.ended(answer, call.gate))
+    call.own = run
+    call.deadline = Number.POSITIVE_INFINITY // The time limit begins with the run's turn.
+    this.#pending.queue(call)
+    outside(() => this.pump())
   }
 
   /** Starts a read, or queues any other call. `call` is undefined if the mailbox had no room. */
@@ -607,7 +631,7 @@ export class LiveActor {
     // Skip calls whose callers have given up, so that a backlog clears quickly.
     // An alarm is not in the call table, where its ID could be taken for that of an expired send of the actor to itself.
     const isExpired =
-      call.alarm === undefined && !call.resumedBy && this.#parts.answeredCalls.isExpired(call.frame.id)
+      !call.alarm && !call.own && !call.resumedBy && this.#parts.answeredCalls.isExpired(call.frame.id)
     if (isExpired || this.#init.services.clock.now() > call.deadline) {
       this.#pending.answer(call, TOO_LATE)
       return undefined
@@ -637,7 +661,7 @@ export class LiveActor {
     if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(call)
     // A transaction sees its own creation of the actor.
     const isProvisional = this.log.absence === 'provisional' && !this.branch?.has(frame)
-    const absent = isProvisional && refusalWhileProvisional(this.#init, frame)
+    const absent = isProvisional && !call.own && refusalWhileProvisional(this.#init, frame)
     if (absent) return void this.#gate.answerConfirmed(refusal(absent), reply)
     if (this.#parts.answeredCalls.isInTurn(call.frame))
       return isSuspect(this.#init, call) ? this.#runSuspect(call) : this.#execution.run(call)

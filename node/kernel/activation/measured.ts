@@ -60,7 +60,7 @@ export class RunMeter {
   }
 
   #publish(
-    { frame, alarm, arrivedAt }: PendingCall,
+    { frame, alarm, own, arrivedAt }: PendingCall,
     since: number,
     span?: RunSpan,
     error?: MethodFailure,
@@ -72,7 +72,7 @@ export class RunMeter {
       type,
       name,
       method: frame.method,
-      by: alarm === undefined ? 'call' : 'alarm',
+      by: own?.by ?? (alarm === undefined ? 'call' : 'alarm'),
       waitedMs: since - arrivedAt,
       durationMs: this.#clock.now() - since,
     }

@@ -9,18 +9,17 @@
 //   unsaved call, or `everyMs` after the first unsaved call.
 // - [bounded-unsaved-calls] Answers wait if otherwise more than twice `everyCalls` calls would be unsaved, or if the oldest
 //   unsaved call is older than twice `everyMs`. So a lost host never loses more calls, however long it was cut off.
+// - [relaxed-output-needs-owner] The relaxed output of a run without a caller also needs a confirmation from the last second.
+//   Otherwise a deposed host could go on for ever, with runs that change nothing, or under the policy `manual`.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
-import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
+import type { Answer, AnswerGate, CallFrame, Reply } from '../messages/frames.ts'
 import type { RelaxedLimits } from '../type/checkpoint-policy.ts'
 import { COMMIT } from '../type/reserved.ts'
 import { isSend } from './callers.ts'
 import type { ActorParts } from './live-actor-init.ts'
-
-/** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: that answers the call. */
-export type AnswerGate = (open: () => void) => void
 
 export function once(passed: Promise<void>): AnswerGate {
   passed.catch(() => {}) // The gate may never be used, and its rejection must not go unhandled.
@@ -70,11 +69,25 @@ export class OutputGate {
     return (open) => log.onceDurable(record, open, () => {})
   }
 
-  /** Opens when the relaxed policy allows an answer ahead of the newest record. */
-  defer(relaxed: RelaxedLimits): AnswerGate {
+  /** {@link unchanged} for a run without a caller (own-runs.ts). Asks the replicas nothing until the gate is used. */
+  ofUnchangedRun(frame: CallFrame, base: number): AnswerGate {
+    const relaxed = this.relaxed(frame)
+    if (relaxed === undefined) return (open) => once(this.unchanged(frame, base))(open)
+    return (open) => this.#asOwner(this.#checkpoints?.allows(relaxed, base))(open)
+  }
+
+  /** [relaxed-output-needs-owner] */
+  #asOwner(allowed: Promise<void> = Promise.resolve()): AnswerGate {
+    const gate = once(allowed)
+    return (open) => gate(() => this.#init.journal.confirmLately()?.then(open, () => {}) ?? open())
+  }
+
+  /** Opens when the relaxed policy allows an answer ahead of the newest record. `isOwn`: the run has no caller. */
+  defer(relaxed: RelaxedLimits, isOwn: boolean): AnswerGate {
     const { log, services } = this.#init
     this.#checkpoints ??= new Checkpoints(log, services.clock)
-    return once(this.#checkpoints.answer(relaxed))
+    const allowed = this.#checkpoints.answer(relaxed)
+    return isOwn ? this.#asOwner(allowed) : once(allowed)
   }
 
   /** The relaxed policy that applies to the call. Undefined if the call's record must be acknowledged before the answer. */
@@ -124,13 +137,18 @@ class Checkpoints {
   }
 
   /** Resolves when the call with the log's newest record may be answered. Rejects if the actor has ended here. */
-  async answer(policy: RelaxedLimits): Promise<void> {
+  answer(policy: RelaxedLimits): Promise<void> {
     const { sequence } = this.#log
     this.#add(policy, sequence)
     this.#saveIfDue()
+    return this.allows(policy, sequence)
+  }
+
+  /** Resolves when record `sequence` is durable, or the unsaved calls are within the policy's bounds. */
+  async allows(policy: RelaxedLimits, sequence: number): Promise<void> {
     while (this.#log.durable < sequence && this.#isTooMuch(policy)) {
-      if (this.#saving === undefined) throw new Error('nothing is saved here any more')
-      await this.#saving.done
+      if (this.#stopped && this.#saving === undefined) throw new Error('nothing is saved here any more')
+      await (this.#saving?.done ?? this.#log.whenDurable(sequence))
     }
   }
 

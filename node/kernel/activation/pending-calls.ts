@@ -27,7 +27,7 @@ import { DEFAULT_TIMEOUT_MS, POLL_MS } from '../call/long-calls.ts'
 import { GRACE_MS, type NestedCalls } from '../call/nested-calls.ts'
 import type { Waits } from '../call/waits.ts'
 import { QueuePatience } from '../call/window.ts'
-import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
+import type { Answer, AnswerGate, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { compareAges, type TransactionAttempt } from '../messages/transaction-frames.ts'
 import { overloadedAnswer } from './backlog.ts'
@@ -35,6 +35,7 @@ import { isFromTaskQueue, isSend } from './callers.ts'
 import type { FullDiskWrite } from './full-disk.ts'
 import type { EndClaim } from './guards.ts'
 import { Mailbox } from './mailbox.ts'
+import type { OwnRun } from './own-runs.ts'
 import type { EndPoisonCheck } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
 
@@ -67,6 +68,9 @@ export interface PendingCall {
   timer?: { cancel(): void } | undefined
   /** Set if this is the run of an alarm, which has no caller. */
   readonly alarm: AlarmEntry | undefined
+  /** Set if a companion has asked for this run, which has no caller either. Its `gate` is set when the method has ended. */
+  own?: OwnRun
+  gate?: AnswerGate
   isQueued: boolean
   /** When the method began. Undefined before the method begins, and again after it has ended. */
   runsSince: number | undefined
@@ -120,9 +124,9 @@ export type StartedCall = PendingCall & { readonly runsSince: number }
 export const attemptIn = ({ frame }: PendingCall): TransactionAttempt =>
   must(frame.transaction, 'the transaction of a call')
 
-/** False for an alarm, and for a call that the actor finishes by itself from its task queue. */
-export const hasCaller = ({ alarm, frame }: PendingCall): boolean =>
-  alarm === undefined && !isFromTaskQueue(frame.id)
+/** False for an alarm, for the run of a companion, and for a call that the actor finishes by itself from its task queue. */
+export const hasCaller = ({ alarm, own, frame }: PendingCall): boolean =>
+  alarm === undefined && own === undefined && !isFromTaskQueue(frame.id)
 
 /** Sends the answer to every waiting attempt. */
 export function tell({ replies, resumedBy }: PendingCall, answer: Answer): void {
@@ -208,6 +212,8 @@ export class PendingCalls {
   #problem = ''
   /** The nested calls of the latest hook or of a deletion. Queued calls wait behind them, which can close a deadlock. */
   hook: Waits | undefined
+  /** Counts the runs of companions, over all objects of the activation. */
+  ownRuns = 0
 
   constructor(services: PendingCallServices, owner: PendingCallsOwner) {
     this.#services = services
@@ -554,7 +560,8 @@ export class PendingCalls {
     }
     call.timer = this.clock.setTimer(pauseMs(), look)
     // Say `running` at once. If each level of nested calls waited for its caller's next poll, the first lease could expire.
-    if (call.waits && !call.alarm) call.waits.onLong = () => this.#computes(call) && tell(call, RUNNING)
+    if (call.waits && !call.alarm && !call.own)
+      call.waits.onLong = () => this.#computes(call) && tell(call, RUNNING)
     call.cancellation.listen(() => {
       if (call.timer === undefined) return
       call.timer.cancel()
@@ -583,7 +590,7 @@ export class PendingCalls {
     if (key !== undefined) this.#setWithKey(key, this.withKey(key).filter(isOther))
     this.dequeue(call)
     if (this.#turn === call) this.#turn = undefined
-    this.touch()
+    if (call.own?.isUse !== false) this.touch()
     return true
   }
 

@@ -49,9 +49,12 @@ type CheckedCall = Pick<CallFrame, 'method' | 'args'> & Partial<Pick<CallFrame, 
 const isJob = ({ id }: CheckedCall): boolean =>
   id?.path === '' && id.caller.endsWith(JOBS) && actorOfCaller(id.caller)?.actor === JOBS
 
-/** What a crash is blamed on. A job's runs count as one, or each run, with another time as its argument, would end a host. */
+/**
+ * What a crash is blamed on. The runs of a job count as one, and so do those of a companion, whose numbers are negative
+ * (own-runs.ts). Otherwise each run, with another time as its argument, would end a host.
+ */
 export const blamedFor = (call: CheckedCall): Omit<CodeOrigin, 'actor'> =>
-  isJob(call) ? { method: call.method } : call
+  isJob(call) || (call.id?.n ?? 0) < 0 ? { method: call.method } : call
 
 /** Identifies work by method and arguments. */
 export const workOf = (call: CheckedCall): HostWork => workIn(blamedFor(call))

@@ -82,10 +82,14 @@ export function allowCheckpoints(
   entry?: CallEntry,
 ): void {
   const [{ call }, { gate }] = [run, scope]
-  const nested = nestedOf(call)
+  const { nested } = call
   if (entry?.progress) resume(parts, call, entry, entry.progress)
   const save: CallScopeInit['save'] = (checkpoint) => saveProgress(parts, run, checkpoint)
-  Object.assign(scope, { save, seed: () => nested.seed, gate: () => call.checkpointed ?? gate() })
+  Object.assign(scope, {
+    save,
+    seed: nested ? () => nested.seed : scope.seed,
+    gate: () => call.checkpointed ?? gate(),
+  })
 }
 
 /** For a run that begins from a checkpoint. If an earlier run has failed, the call enters the task queue again. */
@@ -158,8 +162,8 @@ async function saveProgress(parts: ProgressParts, run: WriteRun, checkpoint: Che
   if (call.cancellation.isCancelled) throw call.cancellation.signal.reason
   if (Iterator.from(pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
     throw endedByAdmin(call)
-  if (goesOn() && (!parts.isMoving() || now - must(call.runsSince, 'the start of a run') < LONG_CALL_MS))
-    return
+  const mayStay = call.own !== undefined || !parts.isMoving() // No owner would resume the run of a companion.
+  if (goesOn() && (mayStay || now - must(call.runsSince, 'the start of a run') < LONG_CALL_MS)) return
   Object.assign(call, { isParked: true, awaitsMove: true }) // [call-moves-at-checkpoint]
   parts.parked()
   await new Promise(() => {})
@@ -183,14 +187,18 @@ async function store(
     throw new StateError(
       `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
     )
-  const { seed } = nestedOf(call)
-  const stored = continuing(parts, call, {
-    count: (before?.progress?.count ?? 0) + 1,
-    at: Math.floor(clock.wall()),
-    n: taskQueue.numberOf(hasUsedIds ? undefined : before?.progress).n, // [checkpoint-renumbers-calls]
-    seedId: (hasUsedIds ? afterCheckpoint(seed) : seed).id,
-    ofAlarm,
-  })
+  const seed = call.nested?.seed // Undefined for the run of a companion [own-run-is-never-repeated].
+  const stored =
+    seed === undefined
+      ? []
+      : continuing(parts, call, {
+          count: (before?.progress?.count ?? 0) + 1,
+          at: Math.floor(clock.wall()),
+          n: taskQueue.numberOf(hasUsedIds ? undefined : before?.progress).n, // [checkpoint-renumbers-calls]
+          seedId: (hasUsedIds ? afterCheckpoint(seed) : seed).id,
+          ofAlarm,
+        })
+  if (call.own) call.checkpoints = (call.checkpoints ?? 0) + 1
   while (mesh.quota.isFull && run.goesOn()) await sleep(clock, FULL_DISK_MS) // [promised-work-awaits-room]
   await record(parts, run, patches, [...changes, ...stored])
   call.fullDisk = undefined // From now on a full disk must not refuse the call, which would leave it half done.

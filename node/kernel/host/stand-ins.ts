@@ -41,8 +41,9 @@ const MOST_LOST = 2
 const CREATED = 'it was created while a stand-in answered for it'
 
 /** A stand-in writes no record, so its journal does nothing [stand-in-only-reads]. */
-const NO_JOURNAL: Pick<JournalSide, 'congested' | 'mark'> = {
+const NO_JOURNAL: Pick<JournalSide, 'congested' | 'confirmLately' | 'mark'> = {
   congested: () => false,
+  confirmLately: () => undefined,
   mark: () => {},
 }
 

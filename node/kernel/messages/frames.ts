@@ -141,6 +141,9 @@ export type Answer =
 
 export type ErrorAnswer = Extract<Answer, { readonly kind: 'error' }>
 
+/** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: that answers the call. */
+export type AnswerGate = (open: () => void) => void
+
 export interface AnswerFrame {
   readonly kind: 'answer'
   readonly token: string

@@ -31,6 +31,9 @@ const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 /** A block that is unacknowledged for this long has lost its majority. Its journal then no longer holds back the watermark. */
 const STALLED_MS = 5000
 
+/** How long `confirmLately` is content with a confirmation. After half of that time, it begins the next. */
+const LATELY_MS = 1000
+
 /** How often `#writeOnce` checks whether a rolled journal is closed. Closing takes a tick and a command. */
 const CLOSE_LOOK_MS = 50
 
@@ -61,6 +64,8 @@ export interface JournalSide {
   readonly congested: () => boolean
   /** Resolves when a quorum has confirmed, after this call, that this boot's journal is not sealed. */
   readonly confirm: () => Promise<void>
+  /** Like `confirm`, but undefined if a round that began within the last second has succeeded. */
+  readonly confirmLately: () => Promise<void> | undefined
   /** Tells the batcher that `source` has records to write. */
   readonly mark: (source: RecordSource) => void
   /**
@@ -135,6 +140,7 @@ export class JournalWriter {
       side = {
         congested: () => batcher.backlogBytes > MAX_BACKLOG_BYTES,
         confirm: () => this.confirm(wanted),
+        confirmLately: this.#confirmerOf(wanted),
         mark: (source) => batcher.mark(source),
         writeOnce: (make) => this.#writeOnce(batcher, make),
         baseOf: (actor, last) => this.#baseOf(wanted, actor, last),
@@ -292,6 +298,22 @@ export class JournalWriter {
       this.#confirming.set(key, round)
     }
     return round
+  }
+
+  #confirmerOf(wanted: JournalClass): JournalSide['confirmLately'] {
+    let confirmedAt = Number.NEGATIVE_INFINITY
+    let round: Promise<void> | undefined
+    return () => {
+      const now = this.#init.clock.now()
+      if (round === undefined && now - confirmedAt >= LATELY_MS / 2) {
+        round = this.confirm(wanted).then(() => {
+          confirmedAt = now
+          round = undefined
+        })
+        round.catch(() => {}) // It rejects only if this boot is over.
+      }
+      return now - confirmedAt < LATELY_MS ? undefined : round
+    }
   }
 
   /** A journal was rolled. Confirmations start again with the next journal, because a recovery does not seal closed journals. */
