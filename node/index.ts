@@ -248,7 +248,7 @@ export type {
   TransactionWork,
 } from './api/transactions.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
-export type { Presence, PresenceIdentity, Watch, WatchState } from './api/watch.ts'
+export type { Watch, WatchState } from './api/watch.ts'
 export type {
   OpenWorkflow,
   RaceOptions,

@@ -140,10 +140,10 @@ test('each field of a failed send that is handed in', async () => {
   expect(letters.filter(({ attempts, cause }) => attempts > 5 || cause.length > 2000).length).toBe(0)
 })
 
-test('each field of a watch, a presence, a cancellation and a request', async () => {
+test('each field of a watch, a cancellation and a request', async () => {
   const { at, a, attack, call, survive } = await stage()
   const { epoch } = at.entry('a')!
-  const asking = { ask: 1, again: true, present: { id: 'p', attempt: 0, value: encode(1) } }
+  const asking = { ask: 1, again: true }
   const watch = {
     kind: 'watch',
     actor: a,
@@ -153,7 +153,7 @@ test('each field of a watch, a presence, a cancellation and a request', async ()
     digest: 'd',
     isSuspect: true,
   }
-  for (const method of ['all', '#presence'])
+  for (const method of ['all', '#changes'])
     await attack('watch', a, (n) => ({ ...watch, ...asking, token: `${n}`, method }))
   await attack('watch', a, (n) => ({ kind: 'got', token: '1', n: 1, ...asking, ask: n }))
   await attack('call', a, () => ({ kind: 'cancel', token: 't', id: call(a, 'add', []).id, actor: a }))

@@ -164,7 +164,7 @@ export function nestedClasses(options: ActorOptions, pause: () => Promise<void>)
   }
 
   class Nested extends Actor<NestedState> {
-    static readonly options: ActorOptions = { ...options, readOnly: ['read', 'readSlowly', 'present'] }
+    static readonly options: ActorOptions = { ...options, readOnly: ['read', 'readSlowly'] }
     override state = firstState()
 
     change(step: number, throws: boolean): Found {
@@ -180,9 +180,6 @@ export function nestedClasses(options: ActorOptions, pause: () => Promise<void>)
     }
     read(): Found {
       return { steps: [...this.state.steps], lines: [...linesOf(this.state)] }
-    }
-    present(): string {
-      return [...this.context.present.values()].sort().join()
     }
     /** Waits for its turn, and sees the state as a write does. */
     readInTurn(): Found {

@@ -6,7 +6,7 @@ import { z } from 'zod'
 type User = { id: string; nickname: string }
 type Message = { n: number; from: string; text: string; at: Date }
 
-export class Room extends Actor<{ messages: Message[] }, { user: User; value: { typing: boolean } }> {
+export class Room extends Actor<{ messages: Message[] }> {
   static readonly options = { readOnly: ['view'] } as const
   override state = { messages: [] as Message[] }
 
@@ -16,8 +16,7 @@ export class Room extends Actor<{ messages: Message[] }, { user: User; value: { 
   }
 
   view() {
-    const here = [...this.context.present.values()].map(({ user, value }) => ({ ...user, ...value }))
-    return { messages: this.state.messages.slice(-200), here }
+    return { messages: this.state.messages.slice(-200) }
   }
 }
 
@@ -34,7 +33,6 @@ export const gateway = defineGateway({
     Room: expose(Room, {
       allow: (_user, { name }) => /^[\w-]{1,30}$/.test(name),
       methods: { say: [USER, z.string().trim().min(1).max(2000)], view: [] },
-      presence: z.object({ typing: z.boolean() }),
     }),
   }),
 })

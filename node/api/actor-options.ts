@@ -92,7 +92,7 @@ export interface ActorOptions {
    */
   readonly readOnly?: readonly string[]
   /**
-   * The methods in `readOnly` whose results depend on more than the state, the presences and their arguments: on a field
+   * The methods in `readOnly` whose results depend on more than the state and their arguments: on a field
    * of the object, say. Their watches run after each write. Other watches run only when something that they have read
    * changes. Default: none.
    */

@@ -17,7 +17,7 @@ import { scheduleOf, workflowsOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { Services } from './services.ts'
 import type { ActorStatus } from './status.ts'
-import type { Presence, PresenceIdentity, Watch } from './watch.ts'
+import type { Watch } from './watch.ts'
 import type { Watcher } from './watcher.ts'
 import type { Workflows } from './workflow-types.ts'
 
@@ -47,13 +47,13 @@ export function construct<A>(context: ActorContext, make: () => A): A {
  *
  * Only `state` is stored: plain data (objects, arrays, Map, Set, Date, BigInt, typed arrays). A method's changes are
  * durable before its caller gets the answer, unless the type has a relaxed `checkpoint`. A method that throws changes
- * nothing. `Present` is the type of the values in `this.context.present`.
+ * nothing.
  */
 // biome-ignore lint/complexity/noBannedTypes: an actor without state has nothing in it
-export abstract class Actor<State extends object = {}, Present = unknown> {
+export abstract class Actor<State extends object = {}> {
   /** Inside a method: this call's view of the state. To keep a part of it after the call, copy it with `snapshot`. */
   declare state: State
-  readonly context: ActorContext<Present>
+  readonly context: ActorContext
 
   constructor() {
     if (constructing === undefined) {
@@ -61,7 +61,7 @@ export abstract class Actor<State extends object = {}, Present = unknown> {
         `${new.target.name} is an actor, so new can't make one. Get it with node.actor(${new.target.name}, 'a name')`,
       )
     }
-    this.context = constructing as ActorContext<Present>
+    this.context = constructing
   }
 
   /**
@@ -125,7 +125,7 @@ Object.defineProperty(Actor, COPY, { value: fileURLToPath(PACKAGE_ROOT) })
 export type DeactivateReason = 'passivated' | 'moving' | 'restarting' | 'stopping' | 'leaving' | 'closing'
 
 /** The identity and services that an actor has in `this.context`. */
-export interface ActorContext<Present = unknown> {
+export interface ActorContext {
   /** `<type>/<name>`. */
   readonly key: string
   readonly type: string
@@ -172,11 +172,6 @@ export interface ActorContext<Present = unknown> {
    */
   actor<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
-  /**
-   * The current presences: the value of each `ref.presence(value)`, by an ID that it keeps until its end. It is not
-   * stored, and takes a moment to fill again after a move or a failover.
-   */
-  readonly present: ReadonlyMap<string, Present>
   /** The `services` of this peer, such as a mail client. They are never stored. Throws StateError if it has none. */
   readonly services: Services
   /** The key-value store of the mesh, like `node.kv`, but as a part of the running call and its transaction. */
@@ -292,10 +287,7 @@ export type MethodName<A, K extends keyof A> = K extends
  */
 export type ActorRef<A extends AnyActor, Reads = string> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
-} & RefMembers<
-  ActorRef<A, Reads>,
-  A['context']['present'] extends ReadonlyMap<string, infer Present> ? Present : never
-> &
+} & RefMembers<ActorRef<A, Reads>> &
   WithSend<SendRef<A>> &
   WithWatch<WatchRef<A, Reads>>
 
@@ -358,14 +350,9 @@ export type AnyRef = {
   WithWatch<AnyWatchRef>
 
 /** What every reference has besides the actor's methods. `Ref` is its type. */
-export interface RefMembers<Ref, Present = unknown> {
+export interface RefMembers<Ref> {
   /** The same actor with other call options. */
   readonly with: (options: CallOptions) => Ref
-  /**
-   * Puts a value into the actor's `this.context.present`, until it is ended or this peer is gone. It does not create the
-   * actor. Throws BAD_INPUT unless the value is plain data of at most 1 KiB, and inside a method.
-   */
-  presence(value: Present, identity?: PresenceIdentity): Presence<Present>
   /**
    * Where the actor lives or would live, at once from this peer's copy of the registry; undefined if its name has no
    * place yet. `hasActor` says whether it exists.

@@ -59,7 +59,7 @@ export interface PeerRecovered {
 export interface GatewayAnswered extends Measured {
   readonly transport: 'http' | 'websocket'
   /** `other`: it is about a connection, or was refused before it named something that is exposed. */
-  readonly kind: 'call' | 'watch' | 'presence' | 'other'
+  readonly kind: 'call' | 'watch' | 'other'
   readonly type: string | undefined
   readonly method: string | undefined
   /** As in HTTP: 200, or that of the problem. */

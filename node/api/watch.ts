@@ -1,4 +1,4 @@
-// A read that stays fresh, and a presence, as an app sees them.
+// A read that stays fresh, as an app sees it.
 
 /** What a watch knows at one moment. */
 export interface WatchState<T> {
@@ -44,32 +44,6 @@ export interface Watch<T> extends AsyncIterable<T>, Disposable {
   fresh(): Promise<void>
   /** Ends it for good, and all loops over it. */
   close(): void
-}
-
-/**
- * A client's presence at an actor: `const me = room.presence({ name: 'Ada' })`. Its methods find the value in
- * `this.context.present`, and its watches run again when that changes. Nothing is stored: the value goes with this peer,
- * and follows the actor through moves and failovers.
- */
-export interface Presence<Value = unknown> extends Disposable {
-  /**
-   * Replaces the value. The newest always arrives; those between may be skipped. Throws BAD_INPUT unless it is plain data
-   * of at most 1 KiB. Has no effect after the end.
-   */
-  set(value: Value): void
-  /** Resolves when reads see the newest value. Rejects like {@link Watch.fresh}. */
-  seen(): Promise<void>
-  end(): void
-  /** Resolves with undefined after `end`, or with the error that has ended it as it ends a watch. */
-  readonly ended: Promise<Error | undefined>
-}
-
-/** For a server that is present on behalf of a client, which may come back through another connection or peer. */
-export interface PresenceIdentity {
-  /** Presences with the same key are one entry of `this.context.present`. Its ID is a hash of the key. */
-  readonly key: string
-  /** A whole number from 0. A presence replaces those with its key and a lower attempt, even if they have not ended. */
-  readonly attempt: number
 }
 
 /** Can be watched on every actor, and gives the number of its newest record. It reveals no state, so every caller may. */

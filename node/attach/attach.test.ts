@@ -225,7 +225,6 @@ test('[step-down-loses-nothing]: a new release takes over, and all that the old 
   const feed = (async () => {
     for await (const { name, state } of old.changes(Purse)) if (name === 'ada') seen.fed = state?.coins
   })().catch((error) => error.code)
-  const presence = purse.presence('first')
   const check = load(old)
   const long = old.actor(Purse, 'long').addTo('longer', 1000)
 
@@ -233,10 +232,8 @@ test('[step-down-loses-nothing]: a new release takes over, and all that the old 
   expect(await next.actor(Next, 'ada').double()).toBe(2_000_000)
   await watch.fresh()
   expect([seen.coins, await long, holds(old), holds(next)]).toEqual([2_000_000, 1, false, true])
-  presence.set('second')
   await old.actor(Purse, 'fresh').add()
   await soon(() => seen).toEqual({ coins: 2_000_000, rich: 1, fed: 2_000_000, activations: 1 })
-  await soon(() => purse.here()).toEqual(['second'])
 
   await next.leave()
   await purse.add(-2_000_000)

@@ -105,8 +105,8 @@ export class Attachment {
         this.#watches.set(body.id, watch)
         return watch.run().finally(() => this.#watches.delete(body.id))
       },
-      fresh: async ({ id, present }) => {
-        await this.#watches.get(id)?.fresh(present)
+      fresh: async ({ id }) => {
+        await this.#watches.get(id)?.fresh()
         if (peer.isClosing) await init.channel.closed // The end of a subscription also ends that wait.
       },
       events: (event, _, asked) => this.#events(event, asked),

@@ -4,7 +4,6 @@
 // While this process is the holder, a request goes straight to its peer. So does every request of an actor's code, which ends
 // with that peer. All others go to forwarder.ts.
 
-import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
@@ -41,7 +40,6 @@ import { cursorOf } from '../modules/queries/feed/cursor.ts'
 import { feedLoops, type OpenFeed, onceEach } from '../modules/queries/feed/feed-loops.ts'
 import type { Selection } from '../modules/queries/query-requests.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
-import { beginPresence, checkedIdentity } from '../modules/watches/presence.ts'
 import { WatchReader } from '../modules/watches/reader.ts'
 import { serveMetrics } from '../ops/metrics/server.ts'
 import { isView, OPERATION_NAMES, OPERATIONS, type OperationName, type ViewName } from '../ops/operations.ts'
@@ -279,19 +277,6 @@ class ProcessNode {
       call: (method, args, options) => this.#call(target, method, args, options),
       send: (method, args, options) => this.#send(target, method, args, options),
       watch: (method, args, options) => this.#watch(target, method, args, options),
-      presence: (value, options, given) => {
-        if (this.#forwarder.isClosed) throw nodeClosed('no')
-        const source = {
-          target: referentOf(target),
-          identity: checkedIdentity(given) ?? { key: randomUUID(), attempt: 0 },
-        }
-        return beginPresence(value, {
-          target,
-          options,
-          clock: realClock,
-          follow: (listener, present) => new LastingWatch(this.#holders, () => source, { listener, present }),
-        })
-      },
       status: () => this.#statusOf(target),
       history: (given) =>
         this.#either(

@@ -6,7 +6,7 @@ import type { ActorClass } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import type { Change, ChangesOptions } from '../api/indexes.ts'
 import type { MeshNode, NodeEvents } from '../api/node.ts'
-import type { PresenceIdentity, WatchState } from '../api/watch.ts'
+import type { WatchState } from '../api/watch.ts'
 import type { HandedOnCall } from '../kernel/call/forwarded.ts'
 import type { CallSession } from '../kernel/call/internal-options.ts'
 import type { Target } from '../kernel/call/target.ts'
@@ -66,10 +66,7 @@ export interface Indexed {
 }
 
 /** What a watch follows. */
-export type WatchSource =
-  | ForwardedCall
-  | (Indexed & { readonly selection: Selection })
-  | { readonly target: Referent; readonly identity: PresenceIdentity }
+export type WatchSource = ForwardedCall | (Indexed & { readonly selection: Selection })
 
 /** The next state of a watch, with a patch in place of its value; or what it has cost. */
 export type WatchNews =
@@ -116,11 +113,10 @@ export interface AttachRequests {
       readonly id: number
       readonly source: WatchSource
       readonly isRelay: boolean
-      readonly present: Uint8Array | undefined
     },
     WatchNews,
   ]
-  readonly fresh: [{ readonly id: number; readonly present: Uint8Array | undefined }, never]
+  readonly fresh: [{ readonly id: number }, never]
   readonly events: [keyof NodeEvents, readonly [detail: object, error?: ErrorFrame]]
   readonly batch: [{ readonly peer: string; readonly batch: MessageBatch }, never]
   readonly page: [string, never]

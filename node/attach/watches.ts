@@ -1,4 +1,4 @@
-// Watches and presences that go on from one holder to the next. Each holder begins them anew. Its first value is as fresh as
+// Watches that go on from one holder to the next. Each holder begins them anew. Its first value is as fresh as
 // a read [first-value-is-fresh], so values never go back.
 //
 // Between two processes, only one state is under way at a time, as a patch. So a slow process skips values, and the holder
@@ -26,8 +26,6 @@ type Listener = (state: State) => void
 export interface AttachedWatcher {
   readonly listener: Listener
   readonly relay?: WatchRelay | undefined
-  /** For a presence: its newest value. */
-  readonly present?: () => Uint8Array | undefined
 }
 
 /** The holder's own class for that of another process, with the version of that. Without states, the name will do. */
@@ -43,7 +41,7 @@ export function typeAt(
 }
 
 /** Follows the source in the holder's own process. Throws if it is invalid. The listener hears nothing of the peer's end. */
-function followAt(peer: Node, source: WatchSource, { listener, relay, present }: AttachedWatcher): Following {
+function followAt(peer: Node, source: WatchSource, { listener, relay }: AttachedWatcher): Following {
   const { runtime } = peer
   const hear: Listener = (state) => (state.isOver && peer.isClosing) || listener(state)
   if ('index' in source) {
@@ -51,14 +49,12 @@ function followAt(peer: Node, source: WatchSource, { listener, relay, present }:
     return outside(() => index.follow(source.selection, hear, relay))
   }
   const target = runtime.targetOf(source.target)
-  return 'identity' in source
-    ? runtime.watches.subscriptions.announce(target, source.identity, hear, () => present!()!)
-    : runtime.watches.subscriptions.follow(
-        target,
-        runtime.watches.queryOf(target, source.method, source.args),
-        hear,
-        relay,
-      )
+  return runtime.watches.subscriptions.follow(
+    target,
+    runtime.watches.queryOf(target, source.method, source.args),
+    hear,
+    relay,
+  )
 }
 
 /** The holder's side of another process's watch. */
@@ -66,20 +62,17 @@ export class ServedWatch {
   readonly #ended = Promise.withResolvers<void>()
   readonly #back: IncomingRequest<WatchNews>['back']
   readonly #following: Following
-  #present: Uint8Array | undefined
   #newest: State = NOT_BEGUN
   #sent: State = NOT_BEGUN
   #unconfirmed = 0
 
   constructor(
     peer: Node,
-    { source, isRelay, present }: AttachRequests['watch'][0],
+    { source, isRelay }: AttachRequests['watch'][0],
     { signal, back }: IncomingRequest<WatchNews>,
   ) {
     this.#back = (news) => back(news).catch(() => {})
-    this.#present = present
     this.#following = followAt(peer, source, {
-      present: () => this.#present,
       relay: isRelay ? { onCost: (ms, inputBytes) => this.#back({ ms, inputBytes }) } : undefined,
       listener: (state) => {
         if (!state.isOver) this.#newest = state
@@ -96,8 +89,7 @@ export class ServedWatch {
     return this.#ended.promise.finally(() => this.#following.stop())
   }
 
-  async fresh(present: Uint8Array | undefined): Promise<void> {
-    this.#present = present
+  async fresh(): Promise<void> {
     await this.#following.fresh()
     this.#send()
   }
@@ -190,7 +182,7 @@ export class LastingWatch implements Following {
   }
 
   #followOver(channel: Channel, source: WatchSource, listener: Listener): Following {
-    const { relay, present } = this.#watcher
+    const { relay } = this.#watcher
     const [id, stopped] = [++watches, new AbortController()]
     const back = (news: WatchNews): void => {
       if ('ms' in news) return relay?.onCost?.(news.ms, news.inputBytes)
@@ -204,12 +196,10 @@ export class LastingWatch implements Following {
       id,
       source,
       isRelay: relay !== undefined,
-      present: present?.(),
     }
     channel.ask('watch', { body, options: {} }, { signal: stopped.signal, back }).then(end, end)
     return {
-      fresh: async () =>
-        void (await channel.ask('fresh', { body: { id, present: present?.() }, options: {} })),
+      fresh: async () => void (await channel.ask('fresh', { body: { id }, options: {} })),
       why: () => '',
       stop: () => stopped.abort(),
     }

@@ -425,7 +425,6 @@ export class Kernel {
         await this.client.send(target, method, args, options)
       },
       watch: (method, args, options) => this.provided.watch(target, method, args, options),
-      presence: (value, options, identity) => this.provided.presence(target, value, options, identity),
       status: () => this.#init.statusOf?.(target.key),
       history: (options) => this.provided.history(target, options),
     }

@@ -30,7 +30,7 @@ import type { ActorClass } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { StateError } from '../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../api/history.ts'
-import type { Presence, PresenceIdentity, Watch } from '../api/watch.ts'
+import type { Watch } from '../api/watch.ts'
 import type { Target } from './call/target.ts'
 import type { ContextServices } from './execute/context.ts'
 import type { Executor, ExecutorInit } from './execute/executor.ts'
@@ -75,7 +75,6 @@ export interface ProvidedApi extends Omit<ContextServices, 'actor' | 'services'>
     args: readonly unknown[] | Uint8Array,
     options: CallOptions,
   ): Watch<unknown>
-  presence(target: Target, value: unknown, options: CallOptions, identity?: PresenceIdentity): Presence
   history(target: Target, options: HistoryOptions | undefined): Promise<ActorHistory>
   /** What a transaction needs to read an index. */
   readonly ranges?: RangeValidator
@@ -99,8 +98,6 @@ export const NOT_PROVIDED: ProvidedApi = {
   states: needs('queries'),
   changes: needs('queries'),
   watch: needs('watches'),
-  presence: needs('watches'),
-  present: needs('watches'),
   history: needs('past'),
   workflows: { draft: needs('workflows'), listing: () => needs('workflows') },
   openIsolated: needs('workers'),

@@ -2,11 +2,11 @@
 // answer is compared with a plain object that has made the same steps. So a wrong replay, a change that a throw has left
 // behind, and a reader that sees two states are violations. linearizability.ts checks the steps themselves.
 //
-// Each client also watches the actor, and is present there with the number of its rounds.
+// Each client also watches the actor.
 
 import { actorKey } from '../../mesh/ids.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
-import type { Presence, Watch } from '../../node/api/watch.ts'
+import type { Watch } from '../../node/api/watch.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
@@ -51,9 +51,6 @@ interface Client {
 
 interface Watcher extends Client {
   readonly watch: Watch<unknown>
-  readonly presence: Presence
-  readonly name: string
-  rounds: number
   shown: Found | undefined
   isOver: boolean
 }
@@ -95,7 +92,6 @@ export class NestedWork {
         if (!client.alive() || !this.running) return
         this.#under.add(peer)
         if (watcher?.isOver !== false) watcher = this.#watch(client)
-        watcher.presence.set(`${watcher.name} ${++watcher.rounds}`)
         const reading = sleep(peer.clock, this.#random() * PAUSE_MS)
         await Promise.all([this.#write(client), reading.then(() => this.#read(client, this.#pick(READS)))])
         if (client.alive() && this.#random() < 0.3) await this.#refresh(watcher)
@@ -114,27 +110,25 @@ export class NestedWork {
       while (!(await this.#read(client, 'readInTurn'))) await sleep(peer.clock, 1000)
     }
     await mesh.await(last(), ms)
-    await this.#finishWatches(mesh, client, ms)
+    await this.#finishWatches(mesh, ms)
     for (const text of checkList(this.#operations).wrong) this.wrong.push(`${this.actor.key}: ${text}`)
   }
 
   #watch(client: Client): Watcher {
     const ref = client.runtime.ref(this.actor.type, this.actor.name)
     const name = `watcher ${this.#watchers.length}`
-    const [watch, presence] = [ref.watch['read']!(), ref.presence(`${name} 0`)]
-    const watcher: Watcher = { ...client, watch, presence, name, rounds: 0, shown: undefined, isOver: false }
+    const watch = ref.watch['read']!()
+    const watcher: Watcher = { ...client, watch, shown: undefined, isOver: false }
     const start = client.now()
     const end = (error: Error | undefined): void => {
       watcher.isOver = true
       watch.close()
-      presence.end()
       // A watch fails only if hosts are lost before they answer it: it is then suspected of crashing them.
       const isExpected =
         error instanceof MeshError &&
         ['QUARANTINED', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'].includes(error.code)
       if (error !== undefined && !isExpected && client.alive()) this.wrong.push(`${name}: ${error.stack}`)
     }
-    void presence.ended.then(end)
     watch.subscribe(({ value, isOver, error }) => {
       if (isOver) return end(error)
       if (value === watcher.shown || !client.alive()) return
@@ -155,25 +149,12 @@ export class NestedWork {
     if (found !== undefined) this.#noteRead('fresh', start, watcher, found)
   }
 
-  /** Every watch reaches the last state by itself, and exactly the living watchers are present, with their last values. */
-  async #finishWatches(mesh: SimMesh, client: Client, ms: number): Promise<void> {
+  /** Every watch reaches the last state by itself. */
+  async #finishWatches(mesh: SimMesh, ms: number): Promise<void> {
     const open = (): readonly Watcher[] => this.#watchers.filter(({ alive, isOver }) => alive() && !isOver)
     const { steps } = this.#model
     const hasAll = ({ shown, watch }: Watcher): boolean => watch.live && shown!.steps.length >= steps
     await mesh.until('every watch has the last state', () => open().every(hasAll), ms)
-    let present: unknown
-    const stop = client.runtime.ref(this.actor.type, this.actor.name).watch['present']!().subscribe(
-      ({ value }) => {
-        present = value
-      },
-    )
-    const expected = (): string =>
-      open()
-        .map(({ name, rounds }) => `${name} ${rounds}`)
-        .sort()
-        .join()
-    await mesh.until('the living watchers are present, and no others', () => present === expected(), ms)
-    stop()
     for (const { watch } of open()) watch.close()
   }
 

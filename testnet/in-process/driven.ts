@@ -2,7 +2,7 @@
 
 import { types } from 'node:util'
 import { runningCall } from '../../node/api/running-call.ts'
-import type { Presence, Watch } from '../../node/api/watch.ts'
+import type { Watch } from '../../node/api/watch.ts'
 import type { Need } from './time.ts'
 
 /** Lets time pass until the work is done. */
@@ -47,20 +47,6 @@ export function drivenWatch<T>(wait: RunUntilDone, watch: Watch<T>): Watch<T> {
   return new Proxy(waiting, {
     get: (target, name) => (name === 'subscribe' ? subscribe : Reflect.get(target, name)),
   })
-}
-
-/** Time passes until each value has arrived. */
-export function drivenPresence(wait: RunUntilDone, presence: Presence): Presence {
-  const deliver = (): void => void wait('watch', presence.seen()).catch(() => {}) // `ended` has the error
-  deliver()
-  return {
-    ...presence,
-    seen: () => wait('call', presence.seen()) as Promise<void>,
-    set: (value) => {
-      presence.set(value)
-      deliver()
-    },
-  }
 }
 
 const isAsyncIterable = (value: unknown): boolean =>

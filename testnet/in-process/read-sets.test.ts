@@ -8,12 +8,12 @@ import { createTestMesh } from './index.ts'
 let ran: string[] = []
 const now = (): number => Date.now()
 
-class Board extends Actor<{ items: { owner: number; text: string }[]; clicks: number; zero: number }> {
+class Board extends Actor<{ items: { owner: number; text: string }[]; clicks: number; people: number }> {
   static readonly options = { readOnly: ['mine', 'people'] }
   override state = {
     items: Array.from({ length: 1000 }, (_, n) => ({ owner: n % 10, text: '' })),
     clicks: 0,
-    zero: 0,
+    people: 0,
   }
   click() {
     this.state.clicks++
@@ -27,10 +27,13 @@ class Board extends Actor<{ items: { owner: number; text: string }[]; clicks: nu
   }
   people() {
     ran.push('people')
-    return this.#present().size
+    return this.#people()
   }
-  #present() {
-    return this.context.present
+  #people() {
+    return this.state.people
+  }
+  enter() {
+    this.state.people++
   }
   _items() {
     const { state } = this
@@ -62,7 +65,7 @@ test('[unread-change-runs-nothing]: only the watches run that have read what has
   for (const at of [500, 501, 502, 503, 500, 511, 503, 502])
     expect(await runsAfter(() => board.edit(at, { text: `${now()}` }))).toBe(`${at % 10}`)
   expect(await runsAfter(() => board.edit(999, { owner: 1 }))).toBe('0,1,2,3')
-  expect(await runsAfter(() => board.presence('Ada').seen())).toBe('people')
+  expect(await runsAfter(() => board.enter())).toBe('people')
   expect(await runsAfter(() => restoreOne(mesh.node, 'Board', 'a', { record }))).toBe('0,1,2,3,people')
 })
 
@@ -90,7 +93,7 @@ class Mixed extends Board {
   }
   passedOn() {
     ran.push('passedOn')
-    return (({ state, context }) => new Date(state.zero + context.present.size))(this)
+    return (({ state }) => new Date(state.people))(this)
   }
 }
 
@@ -113,7 +116,7 @@ test('[watch-contract]: a volatile method runs after each write, and others by w
   expect(await changedBy(() => actor.bump())).toBe('declared')
   expect(await changedBy(() => actor.click())).toBe('')
   expect(ran).toEqual([])
-  expect(await changedBy(() => actor.presence('Ada').seen())).toBe('passedOn')
+  expect(await changedBy(() => actor.enter())).toBe('passedOn')
   expect(await changedBy(() => actor.arm())).toBe('alarms')
   expect(await changedBy(() => mesh.advance(10_000))).toBe('alarms,declared,undeclared')
 })

@@ -1,7 +1,7 @@
 // One room. It has no code for lost connections or peers: the client sends again, and the watch continues.
 
 import type { Client } from 'actor-mesh/client'
-import { usePresence, useWatch } from 'actor-mesh/react'
+import { useWatch } from 'actor-mesh/react'
 import { type SubmitEvent, useState } from 'react'
 import type { Api } from '../server.ts'
 
@@ -12,7 +12,6 @@ export function Room({ client, name, user }: { client: Client<Api>; name: string
 
   const room = client.actor('Room', name)
   const { value, live, error } = useWatch(room.watch.view())
-  usePresence(room, { typing: draft !== '' })
 
   async function send(event: SubmitEvent) {
     event.preventDefault()
@@ -23,21 +22,11 @@ export function Room({ client, name, user }: { client: Client<Api>; name: string
     setSending((count) => count - 1)
   }
 
-  // One user can have several tabs.
-  const here = [...new Set(value?.here.map(({ nickname }) => nickname))].sort()
-  const typing = here.filter(
-    (who) => who !== user && value?.here.some((tab) => tab.nickname === who && tab.typing),
-  )
-  const news = sending > 0 ? 'Sending…' : typing.map((who) => `${who} is typing…`).join(' ')
-
   return (
     <main>
       <header>
         <h2># {name}</h2>
         <span className={live ? 'status live' : 'status'}>{live ? 'live' : 'connecting'}</span>
-        {here.map((who) => (
-          <Avatar key={who} user={who} />
-        ))}
       </header>
       <div className="history" role="log">
         {value?.messages.length === 0 && <p className="empty">Nobody has said anything yet.</p>}
@@ -55,7 +44,7 @@ export function Room({ client, name, user }: { client: Client<Api>; name: string
           ))}
         </ol>
       </div>
-      <output>{(error ?? failure)?.message ?? news}</output>
+      <output>{(error ?? failure)?.message ?? (sending > 0 && 'Sending…')}</output>
       <form onSubmit={send}>
         <input
           aria-label="Message"

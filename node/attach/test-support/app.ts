@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Actor, index, PublicError } from '../../index.ts'
 
 export class Purse extends Actor {
-  static readonly options = { readOnly: ['coins', 'tokens', 'here', 'friend'] }
+  static readonly options = { readOnly: ['coins', 'tokens', 'friend'] }
   static readonly indexes = { byCoins: index((state: { coins: number }) => ({ key: state.coins })) }
   override state = { coins: 0, tokens: [] as number[] }
 
@@ -31,9 +31,6 @@ export class Purse extends Actor {
   }
   tokens() {
     return this.state.tokens
-  }
-  here() {
-    return [...this.context.present.values()]
   }
   friend(name: string): unknown {
     return this.context.actor(Purse, name)

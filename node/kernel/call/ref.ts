@@ -9,7 +9,7 @@ import { BadInputError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
-import type { Presence, PresenceIdentity, Watch } from '../../api/watch.ts'
+import type { Watch } from '../../api/watch.ts'
 import { refuseKey } from './keys.ts'
 import type { OwnerScope } from './through.ts'
 
@@ -18,7 +18,6 @@ export interface Invoke {
   call(method: string, args: readonly unknown[], options: CallOptions): Promise<unknown>
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
   watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
-  presence(value: unknown, options: CallOptions, identity?: PresenceIdentity): Presence
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
 }
@@ -51,7 +50,6 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
   const key = actorKey(referent.type, referent.name)
   const methods = new Map<string, unknown>([
     ['with', (more?: CallOptions) => makeRef(referent, invoke, { ...options, ...checkedOptions(more) })],
-    ['presence', (value: unknown, identity?: PresenceIdentity) => invoke.presence(value, options, identity)],
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
     ['toString', () => `[actor ${key}]`],

@@ -66,7 +66,6 @@ const nobody = {
   status: () => undefined,
   history: never,
   watch: never,
-  presence: never,
 }
 
 describe('references are values', () => {

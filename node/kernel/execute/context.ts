@@ -28,7 +28,6 @@ export interface ContextData {
 export interface ContextServices extends Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states'> {
   readonly changes: (type: string | ActorClass, options: ChangesOptions) => AsyncIterable<Change>
   readonly services: Services | undefined
-  readonly present: (actor: ActorKey) => ActorContext['present']
 }
 
 /** A class, not an object of closures, to save memory: a host may have very many contexts. */
@@ -108,11 +107,6 @@ export class Context implements ActorContext, ContextData {
 
   get services(): Services {
     return needed(this.#reachable.services)
-  }
-
-  get present(): ActorContext['present'] {
-    namedCall(this)?.draft?.reads?.addPart('present')
-    return this.#reachable.present(this.key)
   }
 
   deleteSelf(): void {

@@ -30,7 +30,7 @@ export interface TypeInfo extends TypeEntry {
   /** The {@link HOOKS} that the class has. */
   readonly hooks: ReadonlySet<string>
   readonly readOnly: ReadonlySet<string>
-  /** The reads that depend on more than the state, the presences and their arguments. */
+  /** The reads that depend on more than the state and their arguments. */
   readonly volatile: ReadonlySet<string>
   readonly transactions: ReadonlySet<string>
   /** The methods that create an actor. */

@@ -61,7 +61,6 @@ const NOWHERE: Invoke = {
   send: never,
   history: never,
   watch: refuse,
-  presence: refuse,
   status: () => undefined,
 }
 
@@ -97,7 +96,6 @@ export class Release {
       index: (() => makeIndexRef({ select: never, status: never, watch: refuse })) as ActorContext['index'],
       states: never,
       changes: refuse,
-      present: () => new Map(),
       get services() {
         return services()
       },

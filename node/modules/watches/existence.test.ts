@@ -1,4 +1,4 @@
-// No watch and no presence learns of a creation or a deletion that is lost with its host.
+// No watch learns of a creation or a deletion that is lost with its host.
 
 import { describe, expect, test, vi } from 'vitest'
 import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
@@ -7,21 +7,21 @@ import { rooms } from '../../kernel/test-support/rooms.ts'
 describe.each([{}, { checkpoint: 'manual' }, { transactions: ['post', 'close'] }] as const)(
   '%j',
   (options) => {
-    test('a presence outlasts a lost creation', async () => {
+    test('a watch outlasts a lost creation', async () => {
       const { mesh, room, own, unsaved, acrossCrash } = await rooms(runtimeMesh(), options)
-      const [ended, presence] = [vi.fn(), room.presence('ada')]
-      void presence.ended.then(ended)
+      const [ended, watch] = [vi.fn(), room.watch.count()]
+      watch.subscribe(({ isOver }) => isOver && ended())
       await unsaved(() => own.post())
-      await acrossCrash(presence.seen())
+      await acrossCrash(watch.fresh())
       await mesh.await(room.post())
-      await mesh.await(presence.seen())
+      await mesh.await(watch.fresh())
       expect(ended).not.toHaveBeenCalled()
     })
-    test('a presence and has outlast a lost deletion', async () => {
+    test('a watch and has outlast a lost deletion', async () => {
       const { mesh, app, room, own, unsaved, acrossCrash } = await rooms(runtimeMesh(), options)
       await mesh.await(room.post())
       const ended = vi.fn()
-      void room.presence('ada').ended.then(ended)
+      room.watch.count().subscribe(({ isOver }) => isOver && ended())
       await unsaved(() => own.close())
       expect(await acrossCrash(Promise.all([app.has('Room', 'x'), room.count()]))).toEqual([true, 1])
       expect(ended).not.toHaveBeenCalled()
@@ -29,13 +29,13 @@ describe.each([{}, { checkpoint: 'manual' }, { transactions: ['post', 'close'] }
   },
 )
 
-test('a presence outlasts a lost second creation', async () => {
+test('a watch outlasts a lost second creation', async () => {
   const { mesh, app, room, own, unsaved, acrossCrash } = await rooms(runtimeMesh())
   await mesh.await(room.post())
   await mesh.await(app.delete('Room', 'x'))
   await unsaved(() => own.post())
   const ended = vi.fn()
-  void room.presence('ada').ended.then(ended)
+  room.watch.count().subscribe(({ isOver }) => isOver && ended())
   expect(await acrossCrash(app.has('Room', 'x'))).toBe(false)
   expect(ended).not.toHaveBeenCalled()
 })

@@ -12,10 +12,9 @@ import type { ActorEntry } from '../../kernel/type/actor-entry.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { cutsOf } from './cuts.ts'
 import type { LiveQueryParts } from './live-query.ts'
-import { NOBODY } from './presence.ts'
 import { SharedStopwatch } from './reading.ts'
 import { RecentCommits } from './recent-commits.ts'
-import { type GotFrame, isPresence, type ToHost, type ToWatcher, type WatchFrame } from './watch-frames.ts'
+import type { GotFrame, ToHost, ToWatcher, WatchFrame } from './watch-frames.ts'
 import { WatchMemory } from './watch-memory.ts'
 import { admit, Watchable, type WatchableParts } from './watchable.ts'
 import { type OutgoingWatchStream, WatchedActor } from './watched-actor.ts'
@@ -82,10 +81,6 @@ export class HostedWatches implements HostModule {
     return this.#actors.values().some(({ isBehind }) => isBehind)
   }
 
-  presentAt(actor: ActorKey): ReadonlyMap<string, unknown> {
-    return this.#actors.get(actor)?.attendance.present ?? NOBODY
-  }
-
   receive(frame: ToHost, back: WatcherRoute): void {
     const stream = this.#streams.get(frame.token)
     this.#waiting.delete(frame.token)
@@ -127,8 +122,6 @@ export class HostedWatches implements HostModule {
       const actor = this.#watched(entry)
       const { watchLimit } = this.#parts.limits
       if (actor.size >= watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
-      if (isPresence(frame) && actor.attendance.size >= watchLimit)
-        throw crowded(entry.key, actor.attendance.size)
       const stream = actor.add(frame, { send, watcher })
       this.#actors.set(entry.key, actor)
       this.#parts.observers.add(entry.key, actor)
@@ -197,9 +190,4 @@ export class HostedWatches implements HostModule {
 const tooMany = (actor: ActorKey, watches: number): OverloadedError =>
   new OverloadedError(
     `${actor} has ${watches} different watches, which is its limit. Close those that nobody needs, or let watchers share one: equal method and arguments count once`,
-  )
-
-const crowded = (actor: ActorKey, presences: number): OverloadedError =>
-  new OverloadedError(
-    `${actor} has ${presences} presences, which is its limit. Spread them over several actors`,
   )

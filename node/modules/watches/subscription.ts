@@ -25,7 +25,7 @@ import { isStandIn } from '../../kernel/type/actor-entry.ts'
 import { Backoff, Debounce } from '../../ports/timing.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import { digestOfValue, nextValue } from './values.ts'
-import type { Announcement, ToHost, ToWatcher, UpdateFrame, WatchQuery } from './watch-frames.ts'
+import type { ToHost, ToWatcher, UpdateFrame, WatchQuery } from './watch-frames.ts'
 
 /** Silence is counted in ticks, because a pause of this process is not the host's fault. */
 export const TICK_MS = 500
@@ -67,8 +67,6 @@ export interface SubscriptionInit {
   readonly services: CallServices
   readonly target: Target
   readonly query: WatchQuery
-  /** For a presence: its newest value. */
-  readonly present: (() => Announcement) | undefined
   readonly trace: TraceHeaders | undefined
   /** False if the peer cannot be reached. `isLate`: the frame is a repeat. */
   readonly send: (to: PeerId, frame: ToHost, isLate: boolean) => boolean
@@ -254,7 +252,7 @@ export class Subscription {
   /** Opens the stream, or acknowledges its last update. At most one ask is in flight, to limit the host's load. */
   #send(isAgain: boolean): void {
     if (this.#stream === undefined) return
-    const { services, target, query, trace, send, present } = this.#init
+    const { services, target, query, trace, send } = this.#init
     const { token, owner, shard, got } = this.#stream
     if (this.#answered === this.#asked && this.#asks.has(this.#asked + 1)) this.#asked++
     const asking = {
@@ -262,7 +260,6 @@ export class Subscription {
       ask: this.#asked,
       ...(this.#mustRun > this.#answered && { run: true as const }),
       ...(isAgain && { again: true as const }),
-      ...(present && (got === 0 || this.#answered < this.#asked) && { present: present() }),
     }
     if (got === 0 && this.#state.hasValue) this.#digest ??= digestOfValue(this.#state.value)
     const frame: ToHost =

@@ -6,17 +6,15 @@ import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
-import type { PresenceIdentity } from '../../api/watch.ts'
 import { notAllowed, refusalAsCaller, tokenOf } from '../../driver/rights.ts'
 import type { CallServices } from '../../kernel/call/call-init.ts'
-import { hashOf } from '../../kernel/call/keys.ts'
 import { isForCallers } from '../../kernel/call/plain-calls.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { toFrame, typeOfError } from '../../kernel/messages/remote-error.ts'
 import { Debounce, PacedDebounce } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import type { HostedWatches } from './hosted-watches.ts'
-import type { FollowedInput, Following, WatchRelay } from './reader.ts'
+import type { FollowedInput, WatchRelay } from './reader.ts'
 import {
   NO_COMMITS,
   NOT_BEGUN,
@@ -27,7 +25,6 @@ import {
 } from './subscription.ts'
 import {
   keyOfQuery,
-  PRESENCE,
   readWatchFrame,
   type ToHost,
   type ToWatcher,
@@ -39,7 +36,7 @@ export class Subscriptions {
   readonly #services: CallServices
   /** The host's side of watches, for the current boot. */
   readonly #hosted: () => HostedWatches
-  readonly #all = new Map<unknown, Subscription>()
+  readonly #all = new Map<string, Subscription>()
   readonly #streams = new Map<string, Subscription>()
   readonly #ticks: Debounce
   readonly #sweep: PacedDebounce
@@ -74,25 +71,12 @@ export class Subscriptions {
     return this.#all.size
   }
 
-  /** Begins a presence. Its subscription is never shared, because it carries this client's value to the host. */
-  announce(
-    target: Target,
-    identity: PresenceIdentity | undefined,
-    hear: WatchFollower['hear'],
-    value: () => Uint8Array,
-  ): Following {
-    const { key, attempt } = identity ?? { key: this.#services.exchange.token(), attempt: 0 }
-    const id = hashOf(key) // Other clients may see the ID, so it must reveal no peer and no session.
-    return this.follow(target, PRESENCE, hear, undefined, () => ({ id, attempt, value: value() }))
-  }
-
   /** Calls `hear` with a value that is as fresh as a read, and with each state after that. Never calls it synchronously. */
   follow(
     target: Target,
     query: WatchQuery,
     hear: WatchFollower['hear'],
     relay: WatchRelay | undefined,
-    present?: SubscriptionInit['present'],
   ): FollowedInput {
     // The span lasts until the first value.
     let span = tracing.tracer?.call({ type: target.type, method: query.method })
@@ -103,7 +87,7 @@ export class Subscriptions {
     let subscription: Subscription | undefined
     const join = (): void => {
       const error = this.#services.closed() ? closed() : refusalAsCaller(this.#services.mesh, 'a watch')
-      subscription = error ? undefined : this.#subscription({ target, query, present, trace: span?.headers })
+      subscription = error ? undefined : this.#subscription({ target, query, trace: span?.headers })
       subscription?.add(follower)
       if (error) queueMicrotask(() => follower.hear({ ...NOT_BEGUN, isOver: true, error }))
     }
@@ -132,9 +116,9 @@ export class Subscriptions {
     for (const subscription of [...this.#all.values()]) subscription.end(closed())
   }
 
-  #subscription(wanted: Pick<SubscriptionInit, 'target' | 'query' | 'present' | 'trace'>): Subscription {
-    const { target, query, present } = wanted
-    const key = present ?? `${target.key.length}:${target.key}${keyOfQuery(query)}`
+  #subscription(wanted: Pick<SubscriptionInit, 'target' | 'query' | 'trace'>): Subscription {
+    const { target, query } = wanted
+    const key = `${target.key.length}:${target.key}${keyOfQuery(query)}`
     const known = this.#all.get(key)
     if (known !== undefined) return known
     const subscription = new Subscription({

@@ -1,17 +1,7 @@
 // The messages between a peer that watches an actor and its host. A stream is one watch between two peers, for one
 // incarnation and epoch. Decoding never throws, and returns undefined for any other frame.
 
-import {
-  bytes,
-  count,
-  object,
-  oneOf,
-  optional,
-  record,
-  text,
-  tryRead,
-  variants,
-} from '../../../checkpoint/shapes.ts'
+import { bytes, count, oneOf, optional, record, text, tryRead, variants } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { errorFrame, MAX_HEADER } from '../../kernel/messages/frames.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
@@ -34,22 +24,9 @@ export type InputValue =
   | { readonly value: unknown; readonly isAbsent?: boolean }
   | { readonly error: ErrorFrame }
 
-/** The query of a stream that carries a presence. No method runs for it. */
-export const PRESENCE: WatchQuery = { method: '#presence', args: new Uint8Array() }
-export const isPresence = ({ method }: WatchQuery): boolean => method === PRESENCE.method
-
 /** The query of a stream that gets a new value whenever the actor may have changed. It runs no method, and starts no actor. */
 export const CHANGES: WatchQuery = { method: '#changes', args: new Uint8Array(), depth: 1 }
-export const runsMethod = (query: WatchQuery): boolean =>
-  !isPresence(query) && query.method !== CHANGES.method
-
-/** A presence with its encoded value. */
-export interface Announcement {
-  readonly id: string
-  /** Of all announcements with this `id`, the one with the highest attempt counts. */
-  readonly attempt: number
-  readonly value: Uint8Array
-}
+export const runsMethod = (query: WatchQuery): boolean => query.method !== CHANGES.method
 
 /** The same text for equal queries. */
 export const keyOfQuery = ({ method, args, depth = 0, cut = 0 }: WatchQuery): string =>
@@ -64,8 +41,6 @@ interface WatcherFrameFields {
   readonly run?: true | undefined
   /** The watcher has heard nothing for a while, so the last update may be lost. */
   readonly again?: true | undefined
-  /** In a stream of {@link PRESENCE}, until the ask is answered. */
-  readonly present?: Announcement | undefined
 }
 
 /** Begins a stream. It is repeated until the first update arrives. */
@@ -154,7 +129,6 @@ const asking = {
   ask: count,
   run: yes,
   again: yes,
-  present: optional(object<Announcement>({ id: text(), attempt: count, value: bytes })),
 }
 
 const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {

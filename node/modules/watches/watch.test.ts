@@ -153,14 +153,14 @@ describe('what is shown', () => {
     },
   )
 
-  test('[watch-only-committed]: a presence outlasts a creation that is lost with its host', async () => {
+  test('[watch-only-committed]: a watch outlasts a creation that is lost with its host', async () => {
     const mesh = runtimeMesh(1)
     for (const name of ['a', 'b', 'c']) await mesh.add(name, [Room])
     await mesh.await(mesh.node('a').runtime.ref(Room, 'x').count())
     const host = mesh.hostOf(KEY)
     const room = mesh.node(host === 'a' ? 'b' : 'a').runtime.ref(Room, 'x')
     const ended = vi.fn()
-    void room.presence('ada').ended.then(ended)
+    room.watch.count().subscribe(({ isOver }) => isOver && ended())
     await mesh.clock.run(500)
     mesh.lose(['append'], host)
     const posted = room.post('first')
@@ -641,14 +641,15 @@ describe('a class with its own fields', () => {
   })
 })
 
-test('a host that has no registry yet survives the frames of a presence that were meant for its last boot', async () => {
+test('a host that has no registry yet survives the frames of a watch that were meant for its last boot', async () => {
   const { mesh, host, near, room, run } = await stage()
   const [{ peer: sender }, { self }] = [mesh.node(near), mesh.node(host).peer]
   const late: (() => void)[] = []
   mesh.network.traceService = (from, to, frame) => {
     if (from === near && to === host) late.push(() => mesh.node(host).peer.service(from, sender.boot, frame))
   }
-  await mesh.await(room.presence('ada').seen())
+  room.watch.count().subscribe(() => {})
+  await run(500)
   mesh.isolate(host)
   mesh.crash(host)
   await mesh.start(self)

@@ -3,12 +3,12 @@
 // these passes (live-query.ts).
 //
 // - [watch-only-committed] No result leaves before the record of its state is acknowledged. So no failover takes a
-//   value back. Even an update without a result, as that of a presence, names the incarnation, and waits for its creation.
+//   value back. An update also names the incarnation, and so waits for its creation.
 // - [one-pass-at-a-time] One pass runs at a time, on states that only move forward, and another follows if anything
 //   changed after it began. So values never go back, and the newest arrives.
 // - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
 //   watchers take the time of calls.
-// - [watch-contract] A watched method is a function of the state, the presences and its arguments, so the places that it
+// - [watch-contract] A watched method is a function of the state and its arguments, so the places that it
 //   has read say when its result can change. Nothing can observe a field of the object or the clock. A method that
 //   uses those is listed in `volatile`, gets no read set, and runs after each change.
 // - [unread-change-runs-nothing] A pass skips a method if its last run has read nothing that has changed since.
@@ -33,10 +33,8 @@ import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
 import { Edition, Feed, type FeedLimits } from './feed.ts'
 import { LiveQuery, type LiveQueryParts, PASS_MS, type QueryOwner, type WatchWork } from './live-query.ts'
-import { Attendance } from './presence.ts'
 import {
   type GotFrame,
-  isPresence,
   keyOfQuery,
   runsMethod,
   type ToWatcher,
@@ -90,9 +88,6 @@ export interface WatchedActorInit extends FeedLimits, LiveQueryParts {
   readonly ended: (stream: OutgoingWatchStream) => void
 }
 
-/** What the stream of a presence shows. */
-const NO_VALUE = new Edition('')
-
 const costOf = ({ costMs }: OutgoingWatchStream) => costMs > 0 && { costUs: Math.ceil(costMs * 1000) }
 
 const takesTooMuch = (title: string, bytes: number): Error =>
@@ -102,7 +97,6 @@ const takesTooMuch = (title: string, bytes: number): Error =>
 
 export class WatchedActor implements ActorObserver {
   readonly entry: ActorEntry
-  readonly attendance: Attendance
   readonly #init: WatchedActorInit
   /** The feeds that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
@@ -125,7 +119,6 @@ export class WatchedActor implements ActorObserver {
 
   constructor(init: WatchedActorInit) {
     this.entry = init.entry
-    this.attendance = new Attendance(init.makeRef)
     this.#init = init
     this.#owner = {
       ...init,
@@ -180,8 +173,7 @@ export class WatchedActor implements ActorObserver {
         this.#standInArgs ??= frame.init
         this.#queries.set(feed, new LiveQuery(feed, this.#owner))
       }
-      if (isPresence(feed)) feed.shown = { edition: NO_VALUE, record: 0 }
-      else this.#rerun(feed)
+      this.#rerun(feed)
     }
     const stream: OutgoingWatchStream = {
       token: frame.token,
@@ -189,7 +181,7 @@ export class WatchedActor implements ActorObserver {
       send,
       actor: this,
       feed,
-      base: isPresence(feed) ? NO_VALUE : frame.digest === undefined ? undefined : new Edition(frame.digest),
+      base: frame.digest === undefined ? undefined : new Edition(frame.digest),
       sent: 0,
       inFlight: undefined,
       asked: -1,
@@ -218,7 +210,6 @@ export class WatchedActor implements ActorObserver {
       this.#queries.delete(feed)
       feed.letGo()
     }
-    if (this.attendance.delete(stream)) this.#changing().addPart('present')
     this.#init.ended(stream)
   }
 
@@ -236,17 +227,9 @@ export class WatchedActor implements ActorObserver {
     this.#changing()
   }
 
-  ask(stream: OutgoingWatchStream, { ask, run, present }: WatchFrame | GotFrame): void {
+  ask(stream: OutgoingWatchStream, { ask, run }: WatchFrame | GotFrame): void {
     if (ask <= stream.asked) return
     stream.asked = ask
-    if (present !== undefined) {
-      try {
-        this.attendance.set(stream, ask, present)
-      } catch (error) {
-        return this.#end(stream, toFrame(error))
-      }
-      this.#changing().addPart('present')
-    }
     if (run) this.#rerun(stream.feed) // [first-value-is-fresh]
     if (this.#queryOf(stream.feed)) this.#passOn(stream, ask)
     else void this.#prove([stream])
@@ -454,7 +437,7 @@ export class WatchedActor implements ActorObserver {
     const [feeds, skipped, charged] = [[] as Feed[], [] as Feed[], new Set<Feed>()]
     for (const feed of changed ? this.#streams.keys() : this.#stale) {
       if (!runsMethod(feed)) {
-        if (!isPresence(feed)) this.#announceChange(feed)
+        this.#announceChange(feed)
         continue
       }
       const query = this.#queryOf(feed)

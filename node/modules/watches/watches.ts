@@ -1,6 +1,5 @@
-// Watches: reads that stay fresh, and presence. See README.md.
+// Watches: reads that stay fresh. See README.md.
 
-import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { Arguments, Target } from '../../kernel/call/target.ts'
 import type { Host } from '../../kernel/host/host.ts'
@@ -11,7 +10,6 @@ import type { Module } from '../../kernel/module.ts'
 import { CUT } from './cuts.ts'
 import { HostedWatches } from './hosted-watches.ts'
 import { WatchInputs } from './inputs.ts'
-import { beginPresence, checkedIdentity } from './presence.ts'
 import { queryOf } from './query.ts'
 import { WatchReader } from './reader.ts'
 import { Subscriptions } from './subscriptions.ts'
@@ -24,7 +22,7 @@ export class Watches implements Module {
   #hosted: HostedWatches | undefined
 
   constructor({ parts }: Kernel) {
-    const { mesh, clock, checkOpen } = parts
+    const { mesh, clock } = parts
     const subscriptions = new Subscriptions(parts, () => this.hosted)
     mesh.answer(CUT, (asked) => this.hosted.commits.cut(asked))
     this.#parts = parts
@@ -34,12 +32,6 @@ export class Watches implements Module {
         const follow = subscriptions.follow.bind(subscriptions, target, this.queryOf(target, method, args))
         return new WatchReader({ target, method, options, clock, follow })
       },
-      presence: (target, value, options, identity) => {
-        checkOpen()
-        const follow = subscriptions.announce.bind(subscriptions, target, checkedIdentity(identity))
-        return beginPresence(value, { target, options, clock, follow })
-      },
-      present: (actor: ActorKey) => this.hosted.presentAt(actor),
     }
   }
 

@@ -34,7 +34,6 @@ import { KeyValue } from '../kv/kv.ts'
 import { feedLoops } from '../queries/feed/feed-loops.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../queries/reads/index-ref.ts'
-import { NOBODY, refusePresence } from '../watches/presence.ts'
 import { WatchReader, type WatchReaderInit } from '../watches/reader.ts'
 import { FlowScope } from '../workflows/flow-requests.ts'
 import type { AnswerTo } from './messages.ts'
@@ -72,7 +71,6 @@ export class PeerProxy {
   readonly #runs = new WeakMap<readonly ActorKey[], number>()
   readonly kv: KeyValueStore
   #next = 1
-  #present: ReadonlyMap<string, unknown> = NOBODY
 
   constructor(init: PeerProxyInit) {
     this.#init = init
@@ -151,13 +149,6 @@ export class PeerProxy {
 
   readonly makeRef: MakeRef = (referent) => this.#refTo(referent)
 
-  readonly present = (): ReadonlyMap<string, unknown> => {
-    const changed = this.#ask('present')
-    if (changed !== undefined)
-      this.#present = decodeUser(changed, this.makeRef) as ReadonlyMap<string, unknown>
-    return this.#present
-  }
-
   /** The output gate: resolves when all changes before `run` are durable. */
   async pass(run: number): Promise<void> {
     await this.#request('pass', [run])
@@ -224,7 +215,6 @@ export class PeerProxy {
         await (scope === undefined ? send() : scope.sending(send))
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
-      presence: refusePresence,
       history: async (options) =>
         (await this.#call(target, 'history', [options], {}, 'history')) as ActorHistory,
       status: () => this.#ask('status', target),

@@ -32,7 +32,6 @@ export interface PeerCalls {
 
 export interface WorkerRequestsInit {
   readonly calls: PeerCalls
-  readonly present: () => ReadonlyMap<string, unknown>
   /** Undefined if the run is over. */
   readonly scope: (run: number) => CallScope | undefined
   readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
@@ -70,8 +69,6 @@ export class WorkerRequests {
   readonly #aborts = new Map<number, AbortController>()
   readonly #watches = new Map<number, RelayedWatch>()
   readonly #feeds = new Map<number, AsyncIterator<Change>>()
-  /** The presences that were last sent to the worker. */
-  #present: ReadonlyMap<string, unknown> | undefined
 
   constructor(init: WorkerRequestsInit) {
     this.#init = init
@@ -144,12 +141,6 @@ export class WorkerRequests {
   /** The worker blocks until it has the answer, because a method uses its task queue in the middle of a statement. */
   readonly syncHandlers = {
     status: (target: Referent) => this.#init.calls.status(target),
-    /** Undefined if the presences have not changed since the worker last asked. */
-    present: () => {
-      const known = this.#present
-      this.#present = this.#init.present()
-      return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
-    },
     alarms: (run: number) => own(encodeUser(this.#init.scope(run)?.alarms(), 'list')),
     setAlarm: (run: number, id: string | undefined, when: AlarmTime, method: string, args: Uint8Array) =>
       this.#taskQueue(run).set(id, when, method, decodeUser(args, asReference) as unknown[]),

@@ -137,7 +137,6 @@ class WorkerExecutor implements Executor {
     const { meshId, key, peer, boot, restarts, restored, epoch } = context
     this.#requests = new WorkerRequests({
       calls,
-      present: () => context.present,
       scope: (run) => this.#runs.get(run)?.scope,
       post: (message, buffers) => this.#post(message, buffers),
     })

@@ -66,7 +66,7 @@ export class WorkerSide {
     const info = findClass(types, start.type, module)
     this.#info = info
     this.#peer = new PeerProxy({ types, info, post, ask, clock })
-    const { actor, kv, index, states, changes, makeRef, present } = this.#peer
+    const { actor, kv, index, states, changes, makeRef } = this.#peer
     const needsObject = (): never => {
       const chain = currentScope()?.chain
       if (chain !== undefined) this.#declined.add(chain)
@@ -80,7 +80,6 @@ export class WorkerSide {
       index,
       states,
       changes,
-      present,
       get services() {
         return start.isReader ? needsObject() : services
       },

@@ -57,7 +57,6 @@ const callsAndWatches = (node: MeshNode) => [
   () => node.kv.put('k', 'forged'),
   () => first(ada(node).watch.read()),
   () => first(node.kv.watch('k')),
-  () => ada(node).presence('here').seen(),
 ]
 
 const readsOfHosts = (node: MeshNode) => [

@@ -18,15 +18,14 @@ import { balance } from './test-support/balancer.ts'
 const OFFLINE_MS = 1000 * Number(process.env['OFFLINE_SECONDS'] ?? 0)
 const SOON = { timeout: 60_000 }
 
-class Room extends Actor<{ lines: string[] }, { user: GatewayUser }> {
+class Room extends Actor<{ lines: string[] }> {
   static readonly options = { readOnly: ['view'] }
   override state = { lines: [] as string[] }
   say({ id }: GatewayUser, text: string) {
     this.state.lines.push(`${id}:${text}`)
   }
   view({ id }: GatewayUser) {
-    const here = new Set([...this.context.present.values()].map(({ user }) => user.id))
-    return `for ${id}, with ${[...here]}: ${this.state.lines.join(' ')}`
+    return `for ${id}: ${this.state.lines.join(' ')}`
   }
 }
 
@@ -39,7 +38,6 @@ const PAGE = `<!doctype html><output></output><script type="module">
   }
   const name = location.hash.slice(1)
   const room = createClient({ url: '/mesh', token: name.endsWith('token') ? token : undefined }).actor('Room', name)
-  room.presence(null)
   room.watch.view().subscribe(({ value, live, error }) => {
     document.querySelector('output').textContent = (error?.code ?? (live ? 'live' : 'stale')) + ' ' + (value ?? '-')
   })
@@ -68,7 +66,7 @@ test.skipIf(CHROMIUM === undefined)(
     }
     const methods = { say: [USER, z.string()], view: [USER] } as const
     const actors = (expose: Expose) => ({
-      Room: expose(Room, { allow: () => true, methods, presence: z.null() }),
+      Room: expose(Room, { allow: () => true, methods }),
     })
 
     const root = mkdtempSync(join(tmpdir(), 'pages-'))
@@ -111,7 +109,7 @@ test.skipIf(CHROMIUM === undefined)(
     const show = (text: string) =>
       expect.poll(() => all((page) => page.textContent('output')), SOON).toEqual(Array(pages.size).fill(text))
     const lines: string[] = []
-    const view = (id: string) => `for ${id}, with ${id}: ${lines.join(' ')}`
+    const view = (id: string) => `for ${id}: ${lines.join(' ')}`
     async function say(id: string, text: string): Promise<void> {
       lines.push(`${id}:${text}`)
       await all((page) => page.evaluate(`say('${text}')`))

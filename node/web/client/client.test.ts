@@ -112,42 +112,6 @@ describe.each(['websocket', 'http'] as const)('by %s', (transport) => {
     expect(asked()).toEqual(['call', 'watch', 'call'])
   })
 
-  test('a presence moves to the next gateway with its newest value', async () => {
-    const [first, second] = [await serve(), await serve()]
-    const room = roomOf({ url: [first.url, second.url], transport })
-    const shows = (text: string) => until(room.watch.here(), (here) => here.join() === text)
-    const me = room.presence('reads')
-    await shows('ada reads')
-    first.kill()
-    me.set('types')
-    await shows('ada types')
-    me.end()
-    await shows('')
-    const onError = vi.fn()
-    const refused = room.presence('far too long a text', onError)
-    await expect.poll(() => refused.error?.code, SOON).toBe('INVALID_ARGUMENTS')
-    refused.set('is back')
-    await shows('ada is back')
-    await expect.poll(() => refused.error, SOON).toBeUndefined()
-    expect(onError).toHaveBeenCalledTimes(2)
-  })
-
-  test('[presence-belongs-to-page]: others do not see that a page has connected again', async () => {
-    const [first, second, name] = [await serve(), await serve(), randomUUID()]
-    const me = clientOf({ url: [first.url, second.url], transport })
-      .actor('Room', name)
-      .presence('reads')
-    const room = clientOf({ url: second.url }).actor('Room', name)
-    const ids = await until(room.watch.ids(), ({ length }) => length === 1)
-    const seen = new Set<string>()
-    room.watch.ids().subscribe(({ value }) => value && seen.add(value.join()))
-    await expect.poll(() => seen.size, SOON).toBe(1)
-    first.kill()
-    me.set('types')
-    await until(room.watch.here(), (here) => here.join() === 'ada types')
-    expect([await room.ids(), [...seen]]).toEqual([ids, ids])
-  })
-
   test('a new watch of the time is as fresh as a read, although it is shared', async () => {
     const room = roomOf({ url: (await serve()).url, transport })
     await room.say('a')
@@ -209,19 +173,20 @@ test.each(['refuse', 'hang'] as const)(
     const gone = createServer((_, response) => response.writeHead(502).end())
     const { url, seen } = await balance([(await serve()).server, gone, (await serve()).server], webSockets)
     const room = roomOf({ url })
-    room.presence('reads')
     const watches = Array.from({ length: 20 }, (_, at) =>
       until(room.watch.last(at + 1), (said) => said.length > 0),
     )
     await room.say('a')
-    await Promise.all([...watches, until(room.watch.here(), (here) => here.length === 1)])
+    await Promise.all(watches)
     expect(seen.streams).toBe(1)
   },
 )
 
 test('a stream answers pings', async () => {
   const { url, seen } = await balance([(await serve({ readTimeoutMs: 1500 })).server], 'refuse')
-  roomOf({ url }).presence('reads')
+  roomOf({ url })
+    .watch.last(1)
+    .subscribe(() => {})
   await expect.poll(() => seen.emptyPosts, SOON).toBeGreaterThan(0)
 })
 

@@ -1,14 +1,13 @@
-// A client and its references, which turn what an app writes into the calls, watches and presences of a session.
+// A client and its references, which turn what an app writes into the calls and watches of a session.
 
 import type { HasApi } from '../http/api.ts'
 import { encodeBody, LISTS } from '../http/protocol.ts'
 import { either } from './connection.ts'
-import { ClientError, isSameError } from './error.ts'
-import { tell } from './listeners.ts'
+import { ClientError } from './error.ts'
 import { overSocket } from './over-socket.ts'
 import { overStream } from './over-stream.ts'
 import { ClientSession } from './session.ts'
-import type { Client, ClientCallOptions, ClientOptions, ClientPresence } from './types.ts'
+import type { Client, ClientCallOptions, ClientOptions } from './types.ts'
 import { ClientWatches } from './watches.ts'
 
 /**
@@ -40,13 +39,11 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
     // As in the mesh, `ref.watch(…)` calls a method of that name.
     const callWatch = (...args: unknown[]) => call('watch', args)
     return withMethods(call, {
-      '~key': `${session.id} ${type}/${name}`,
       watch: withMethods(
         (method, args) => watches.watch({ type, name, method }, encoded(args)),
         {},
         callWatch,
       ),
-      presence: (value: unknown, onError?: OnError) => presenceOf(session, type, name, value, onError),
       with(more: ClientCallOptions) {
         // It must fit into a header.
         if (!/^[!-~]{1,255}$/.test(more.idempotencyKey ?? 'none'))
@@ -93,43 +90,6 @@ const withMethods = (
         ? Reflect.get(members, name)
         : (...args: unknown[]) => invoke(name, args),
   })
-
-type OnError = (error: ClientError | undefined) => void
-
-function presenceOf(
-  session: ClientSession,
-  type: string,
-  name: string,
-  first: unknown,
-  onError: OnError = () => {},
-): ClientPresence<unknown> {
-  let error: ClientError | undefined
-  const report: OnError = (next) => {
-    if (isSameError(error, next)) return
-    error = next
-    tell(onError, error)
-  }
-  const presence = {
-    request: { kind: 'present' as const, type, name },
-    body: encoded(first),
-    joined: 0,
-    hear: () => report(undefined),
-    pause: (next?: ClientError) => report(next ?? error),
-  }
-  session.keep(presence)
-  return {
-    set(value) {
-      const body = encoded(value)
-      if (body === presence.body) return
-      presence.body = body
-      session.change(presence)
-    },
-    end: () => session.end(presence),
-    get error() {
-      return error
-    },
-  }
-}
 
 /** Encodes at once, so that each attempt sends the same, whatever the app does to the value later. */
 function encoded(value: unknown): string {

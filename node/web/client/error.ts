@@ -1,6 +1,6 @@
 import type { Problem } from '../http/protocol.ts'
 
-/** Why a call, watch or presence of a client has failed. */
+/** Why a call or watch of a client has failed. */
 export class ClientError extends Error {
   override readonly name = 'ClientError'
   /** The code of a PublicError, or one of the gateway or the client. */

@@ -14,7 +14,6 @@ export type {
   ClientList,
   ClientOptions,
   ClientPage,
-  ClientPresence,
   ClientRef,
   ClientWatch,
   ClientWatchState,

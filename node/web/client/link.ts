@@ -104,7 +104,7 @@ export class GatewayLink {
     return this.#line?.login.isSettled ? (this.#line as GatewayConnection & { welcome: Welcome }) : undefined
   }
 
-  /** For each new call, watch and presence. Never calls the listener at once. */
+  /** For each new call and watch. Never calls the listener at once. */
   login(reason: ClientLogin['reason'] = 'use'): ClientLogin {
     this.#asked ??= this.#ask()
     const known = this.#known

@@ -15,8 +15,7 @@ const CHARACTER_MS = 0.1
 export const overStream: Connect = ({ url, onMessage, onLost }) => {
   const closing = new AbortController()
   const { signal } = closing
-  /** A presence has its ID as the key, so that only its newest value waits. */
-  const waiting = new Map<unknown, string>()
+  const waiting: string[] = []
   let token: string | undefined
   let address: string | undefined
   let maxBytes: number | undefined
@@ -59,17 +58,17 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
     isPosting = true
     await undefined // for the other messages of this turn
     do await deliver(nextBatch())
-    while (waiting.size > 0)
+    while (waiting.length > 0)
     isPosting = false
   }
 
   function nextBatch(): string {
     let batch = ''
-    for (const [key, text] of waiting) {
+    for (const text of [...waiting]) {
       const longer = batch === '' ? text : batch + SEPARATOR + text
       if (batch !== '' && 3 * longer.length > maxBytes!) break // a character takes up to three bytes
       batch = longer
-      waiting.delete(key)
+      waiting.shift()
     }
     return batch
   }
@@ -95,7 +94,7 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
       const text = encodeMessage(message, body)
       if (message.kind === 'hello') token = message.token
       if (address === undefined) return void listen(text).catch(lose)
-      waiting.set(message.kind === 'present' ? message.id : message, text)
+      waiting.push(text)
       flush().catch(lose)
     },
     close: () => closing.abort(),

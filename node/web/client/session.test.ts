@@ -264,28 +264,3 @@ test('after an outage, the first transport is preferred again', async () => {
   await pass(5000)
   expect([all('watch').length, second.mock.calls.length]).toEqual([1, 0])
 })
-
-test('pointers that move stay far below the budget of requests, and their last places arrive', async () => {
-  const { session, all } = played()
-  const pointers = ['a', 'b'].map((name) => ({
-    request: { kind: 'present' as const, type: 'Room', name },
-    body: '',
-    joined: 0,
-    hear() {},
-    pause() {},
-  }))
-  for (const pointer of pointers) session.keep(pointer)
-  for (let n = 0; n < 250; n++) {
-    await pass(4)
-    for (const pointer of pointers) session.change(pointer)
-  }
-  const { length } = all('present')
-  expect(length).toBeLessThan(35)
-  await pass(1000)
-  expect(
-    all('present')
-      .slice(length)
-      .map(({ name }) => name)
-      .sort(),
-  ).toEqual(['a', 'b'])
-})

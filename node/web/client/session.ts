@@ -2,7 +2,7 @@
 // by which its actor knows a repeat (docs/adr/0059).
 //
 // - [call-keeps-its-user] A call is sent only as the user who made it. Values are dropped when their user is gone.
-// - [parts-retry-alone] Each watch, each presence and the calls of each actor pause and retry by themselves. The client
+// - [parts-retry-alone] Each watch and the calls of each actor pause and retry by themselves. The client
 //   leaves a gateway that answers only if that says it is cut off, or serves nothing.
 
 import {
@@ -27,8 +27,6 @@ const LONGEST_PAUSE_MS = 10_000
 const VAIN_BEATS = 8
 /** The wait doubles with each move that has not helped, up to this factor. */
 const MOST_RELUCTANCE = 16
-/** Between changes of presences. A pointer moves up to 240 times a second, which is beyond its user's budget of requests. */
-const PRESENCE_MS = 33
 
 const CLOSED: Failure = { code: 'CLIENT_CLOSED', detail: 'the client was closed' }
 const USER_CHANGED: Failure = {
@@ -63,9 +61,9 @@ interface SessionCall extends Retried {
   readonly fail: (failure: Failure) => void
 }
 
-/** A watch or a presence. */
+/** A watch, as the session sees it. */
 export interface Lasting {
-  readonly request: ({ kind: 'watch' } & ClientTarget) | { kind: 'present'; type: string; name: string }
+  readonly request: { kind: 'watch' } & ClientTarget
   readonly body: string
   /** Counts those who have joined it. Each needs an answer to a request that left after it came. */
   readonly joined: number
@@ -78,15 +76,13 @@ export interface Lasting {
   /** No gateway serves it for now. */
   pause(error?: ClientError): void
   /** Its user is gone. */
-  forget?(): void
-  end?(): void
+  forget(): void
+  end(): void
 }
 
 interface SessionSubscription extends Retried {
   readonly lasting: Lasting
   attempt?: SubscribeAttempt | undefined
-  /** The ID of its first attempt, by which gateways know a presence again [presence-belongs-to-page]. */
-  first?: number
 }
 
 interface SubscribeAttempt {
@@ -105,9 +101,6 @@ export class ClientSession {
   readonly #sent = new Set<number>()
   readonly #kept = new Map<Lasting, SessionSubscription>()
   readonly #attempts = new Map<number, SessionSubscription>()
-  /** Presences whose newest value waits for `#pace`. */
-  readonly #changed = new Set<Lasting>()
-  #pace: TimeoutHandle
   #numbers = 0
   /** Whose values the watches have. */
   #user: string | undefined
@@ -183,7 +176,7 @@ export class ClientSession {
 
   /** Begins it, or notes that somebody has joined it. */
   keep(lasting: Lasting): void {
-    if (this.#isClosed) return lasting.end?.()
+    if (this.#isClosed) return lasting.end()
     const login = this.#link.login()
     const kept = this.#kept.get(lasting) ?? { lasting, actor: actorOf(lasting.request), login, failures: 0 }
     kept.login = login
@@ -192,43 +185,14 @@ export class ClientSession {
     this.#link.need()
   }
 
-  /** Its body has changed. */
-  change(lasting: Lasting): void {
-    this.#changed.add(lasting)
-    if (this.#pace === undefined) this.#announceNext()
-  }
-
-  #announceNext(): void {
-    const [lasting] = this.#changed
-    this.#pace = lasting && setTimeout(() => this.#announceNext(), PRESENCE_MS)
-    if (lasting === undefined) return
-    this.#changed.delete(lasting)
-    this.#announce(lasting)
-  }
-
-  /** Sends its request with the body that it has now. */
-  #announce(lasting: Lasting): void {
-    const kept = this.#kept.get(lasting)
-    if (kept?.attempt === undefined) return
-    const { request, body } = lasting
-    const { id } = kept.attempt
-    kept.first ??= id
-    const failure = this.#send(
-      { ...request, id, ...(request.kind === 'present' && { first: kept.first }) },
-      body,
-    )
-    if (failure !== undefined) this.#retry(kept, failure)
-  }
-
   end(lasting: Lasting): void {
     const kept = this.#kept.get(lasting)
     if (kept === undefined) return
     this.#kept.delete(lasting)
-    this.#changed.delete(lasting)
     endPause(kept)
     this.#endAttempt(kept)
     if (this.#isIdle && this.#link.line === undefined) this.#link.rest()
-    lasting.end?.()
+    lasting.end()
   }
 
   loginChanged(): void {
@@ -258,7 +222,7 @@ export class ClientSession {
   #forgetUser(): void {
     for (const kept of this.#kept.values()) {
       endPause(kept)
-      kept.lasting.forget?.()
+      kept.lasting.forget()
     }
   }
 
@@ -272,12 +236,11 @@ export class ClientSession {
     if (this.#link.line === undefined || kept.pause !== undefined || !kept.login.isSettled) return
     const { lasting } = kept
     if (kept.attempt === undefined) {
-      // A presence gets no answer. After an error it asks for one, to know that the error is over.
-      const isAnswered = lasting.request.kind === 'present'
-      const asked = isAnswered && kept.error ? -1 : lasting.joined
-      kept.attempt = { id: this.#numbers++, asked, isAnswered, isLive: false }
-      this.#attempts.set(kept.attempt.id, kept)
-      this.#announce(lasting)
+      const id = this.#numbers++
+      kept.attempt = { id, asked: lasting.joined, isAnswered: false, isLive: false }
+      this.#attempts.set(id, kept)
+      const failure = this.#send({ ...lasting.request, id }, lasting.body)
+      if (failure !== undefined) this.#retry(kept, failure)
     }
     const { attempt } = kept
     if (!attempt?.isAnswered || attempt.asked === lasting.joined) return
@@ -395,8 +358,7 @@ export class ClientSession {
     const kept = [...this.#kept.values()].filter(isUnrefused)
     const waits = calls.length > 0 || kept.some(({ attempt }) => !attempt?.isLive)
     const mayServe =
-      [...this.#sent].some((n) => !this.#calls.get(n)?.error) ||
-      kept.some(({ attempt, lasting }) => attempt?.isLive || lasting.request.kind === 'present')
+      [...this.#sent].some((n) => !this.#calls.get(n)?.error) || kept.some(({ attempt }) => attempt?.isLive)
     if (!waits || (mayServe && !isCutOff)) {
       this.#vainBeats = 0
       this.#reluctance = 1
@@ -421,7 +383,7 @@ export class ClientSession {
     for (const call of this.#calls.values())
       if (call.login.isSettled) call.fail({ ...error, detail: error.message })
     for (const kept of this.#kept.values()) {
-      if (!kept.login.isSettled) kept.lasting.forget?.()
+      if (!kept.login.isSettled) kept.lasting.forget()
       else {
         kept.error = error
         kept.lasting.pause(error)

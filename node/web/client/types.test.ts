@@ -35,11 +35,6 @@ test('allow and range know the user, and a client knows the reads', () => {
         },
         methods: { say: [USER, z.string().refine((text) => text !== '')], view: [], slowly: [] },
       }),
-      Lobby: expose(Room, {
-        allow: (_user, { method }) => expectTypeOf(method).toEqualTypeOf<'view' | undefined>(),
-        methods: { view: [] },
-        presence: z.null(),
-      }),
     }),
     lists: (exposeIndex) => ({
       ours: exposeIndex(Room, 'byTeam', { range: (user) => ({ prefix: [user.team] }) }),

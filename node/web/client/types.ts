@@ -23,7 +23,7 @@ export interface Client<Gateway extends HasApi> {
   ): ClientList<ListsOf<Gateway>[Name]['row']>
   /** Call it after this page has signed in or out. Watches drop their values and begin anew. Later calls are the new user's. */
   loginChanged(): void
-  /** Ends all watches and presences, and rejects open and later calls with CLIENT_CLOSED. */
+  /** Ends all watches, and rejects open and later calls with CLIENT_CLOSED. */
   close(): void
 }
 
@@ -51,15 +51,8 @@ export type ClientRef<Api extends ActorApi> = {
       ClientWatch<Awaited<Api['methods'][K]['returns']>>
     >
   }
-  /** Shows the user to the actor's reads, with this value. `onError` is called at each change of its `error`. */
-  presence(
-    value: Api['presence'],
-    onError?: (error: ClientError | undefined) => void,
-  ): ClientPresence<Api['presence']>
   /** The same actor with other options for its calls. */
   with(options: ClientCallOptions): ClientRef<Api>
-  /** Equal for references of one client to one actor. No method has such a name. */
-  readonly '~key': string
 }
 
 /** Some rows of a list, each `{ name, key, value }`. */
@@ -103,12 +96,4 @@ export interface ClientWatch<T> extends AsyncIterable<T> {
   readonly state: ClientWatchState<T>
   /** `listener` is called at once, and at each change of `state`. Returns the function that unsubscribes. */
   subscribe(listener: (state: ClientWatchState<T>) => void): () => void
-}
-
-/** It lasts until `end()`: it is announced again on each new connection, and after each error. */
-export interface ClientPresence<Value> {
-  set(value: Value): void
-  end(): void
-  /** Why it is refused at present. */
-  readonly error: ClientError | undefined
 }

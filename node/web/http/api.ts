@@ -6,8 +6,6 @@ export interface ActorApi {
   readonly methods: Readonly<Record<string, { readonly args: unknown[]; readonly returns: unknown }>>
   /** The names in `readOnly`, or `string` if they are unknown. */
   readonly reads: unknown
-  /** The value that a client gives. `never` if presence is not open. */
-  readonly presence: unknown
 }
 
 /** What a client knows of one list. */

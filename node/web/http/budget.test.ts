@@ -7,7 +7,7 @@ import type { Budget } from './budget.ts'
 import { type GatewayOptions, settingsOf } from './options.ts'
 import { STREAM_HEADER } from './protocol.ts'
 import { Seats } from './seats.ts'
-import { connect, LOBBY, served } from './test-support/served.ts'
+import { connect, served } from './test-support/served.ts'
 
 const MIB = 2 ** 20
 const BOB = { authorization: 'Bearer bob' }
@@ -167,15 +167,14 @@ describe('a user', () => {
     await expect.poll(status, { timeout: 20_000 }).toBe(200)
   })
 
-  it('has only so many watches and presences over all sockets, and can call beside them', async () => {
+  it('has only so many watches over all sockets, and can call beside them', async () => {
     const { signIn } = await start({ heldBytes: 400 * 1024 })
     const [ada, again, bob] = [await signIn(), await signIn(), await signIn('bob')]
     const watched = async (client: typeof ada, id: number) => {
       client.watch(id, 'echo', id)
       return (await client.next()).body
     }
-    for (const id of [0, 1, 2]) ada.send({ kind: 'present', ...LOBBY, id }, '')
-    expect(await watched(ada, 3)).toBe(3)
+    for (const id of [0, 1, 2, 3]) expect(await watched(ada, id)).toBe(id)
     expect(await watched(again, 4)).toMatchObject(refusedFor('heldBytes'))
     expect(await watched(bob, 5)).toBe(5)
     again.call(0, 'echo', 7)

@@ -60,25 +60,6 @@ describe('a WebSocket of a gateway', () => {
     }
   })
 
-  it('is present until shortly after it closes, and not after a refused value', async () => {
-    const { signIn, lobby } = await served()
-    await lobby.clear()
-    const ada = await signIn()
-    for (const [id, value] of [
-      [0, 5],
-      [0, 'ghost'],
-      [1, 'x'.repeat(2000)],
-      [2, 'here'],
-      [2, 'typing'],
-    ] as const)
-      ada.send({ kind: 'present', ...LOBBY, id }, value)
-    expect(await ada.next()).toMatchObject(problem('ended', 'INVALID_ARGUMENTS'))
-    expect(await ada.next()).toMatchObject(problem('ended', 'TOO_LARGE'))
-    await expect.poll(() => lobby.who()).toEqual([{ user: ADA, value: 'typing' }])
-    ada.socket.terminate()
-    await expect.poll(() => lobby.who(), { timeout: 30_000 }).toEqual([])
-  })
-
   it('gets one patch for all changes while its connection was full', async () => {
     const { signIn, lobby, server } = await served()
     await lobby.clear()
@@ -108,7 +89,10 @@ describe('a WebSocket of a gateway', () => {
         problem('failed', 'FORBIDDEN'),
       ],
       [() => ada.watch(0, 'say', 'hi'), problem('ended', 'METHOD_NOT_ALLOWED')],
-      [() => ada.send({ kind: 'present', ...LOBBY, name: 'bob', id: 1 }, ''), problem('ended', 'FORBIDDEN')],
+      [
+        () => ada.send({ kind: 'watch', ...LOBBY, name: 'bob', method: 'view', id: 1 }, []),
+        problem('ended', 'FORBIDDEN'),
+      ],
       [() => ada.watch(9, 'echo', 'x'.repeat(70_000)), problem('ended', 'TOO_LARGE')],
       [() => ada.watch(2, 'view'), { kind: 'value' }],
     ]

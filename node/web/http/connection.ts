@@ -1,12 +1,11 @@
-// One client on a WebSocket or a stream: who it is, and its calls, watches and presences. protocol.ts has the messages.
+// One client on a WebSocket or a stream: who it is, and its calls and watches. protocol.ts has the messages.
 //
 // - [first-run-is-paid] A watch that its client ends goes on unseen until its first value, which brings its cost.
 //   Otherwise a client could run any read for free.
 
 import { hash } from 'node:crypto'
 import type { Writable } from 'node:stream'
-import { BadInputError } from '../../api/errors.ts'
-import type { Presence, PresenceIdentity, Watch, WatchState } from '../../api/watch.ts'
+import type { Watch, WatchState } from '../../api/watch.ts'
 import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
 import { ClientCopy } from './encode.ts'
@@ -28,7 +27,7 @@ interface ConnectedClient {
   readonly session: string
 }
 
-/** A watch or a presence. */
+/** A watch of the client. */
 interface ClientSubscription {
   readonly id: number
   readonly visit: GatewayVisit
@@ -40,7 +39,6 @@ interface ClientSubscription {
   readonly copy: ClientCopy
   /** The newest value has not been sent. It may have been dropped meanwhile [large-watch-rests]. */
   isBehind?: boolean
-  presence?: Presence
   isRefreshing?: boolean
   /** An equal watch, which runs only during a refresh: for a new watcher, the host runs the method again. */
   twin?: Watch<unknown> | undefined
@@ -50,9 +48,6 @@ interface ClientSubscription {
 const FRESH_MS = 1000
 /** Enough to keep a connection busy, and a small part of the default budget. */
 const MAX_CALLS = 64
-const KEPT_FAILURES = 512
-/** How long a presence outlasts its connection. A page tries four times to connect in that time. */
-const GRACE_MS = 2000
 
 export class ClientConnection {
   readonly #guard: GatewayGuard
@@ -66,8 +61,6 @@ export class ClientConnection {
   readonly #held = new Map<number, ClientSubscription>()
   /** The newest state of each watch that waits for room in the socket. So a slow client gets one patch for many changes. */
   readonly #unsent = new Map<ClientSubscription, WatchState<unknown>>()
-  /** The last IDs that have failed. A change that was on its way then must not begin its presence again. */
-  readonly #failed: number[] = []
   #client: ConnectedClient | undefined
   #dropLogin: (() => void) | undefined
   /** Until a hello is late. */
@@ -117,7 +110,7 @@ export class ClientConnection {
       if (!this.#socket.isOpen) return
       const decode = () => decodeClientMessage(text)
       const { message, body } = client ? client.budget.callMs.time(decode) : decode()
-      // Others may have filled the user's memory, which must not end a watch or presence that exists.
+      // Others may have filled the user's memory, which must not end a watch that exists.
       const isNew = message.kind === 'call' || ('id' in message && !this.#held.has(message.id))
       if (isNew) refusal ??= client?.budget.holdings.refusalOf('request')
       if (message.kind === 'hello') await this.#hello(message, visit)
@@ -136,16 +129,13 @@ export class ClientConnection {
   #close(error: unknown, visit = new GatewayVisit(this.#guard, this.#transport)): void {
     this.#socket.send({ kind: 'closing' }, visit.failed(error, encodeBody))
     this.#socket.close()
-    if (problemOf(error, 'no').status === 401) for (const id of this.#held.keys()) this.#end(id) // without grace
     this.#endAll()
   }
 
   #endAll(): void {
     clearTimeout(this.#timer)
     this.#dropLogin?.()
-    for (const { id, presence } of this.#held.values())
-      if (presence === undefined) this.#end(id)
-      else setTimeout(() => this.#end(id), GRACE_MS).unref() // [presence-belongs-to-page]
+    for (const id of this.#held.keys()) this.#end(id)
   }
 
   #expectHello(): void {
@@ -259,27 +249,18 @@ export class ClientConnection {
   }
 
   async #hold(
-    { login, budget, session }: ConnectedClient,
-    message: ClientMessageOf<'watch' | 'present'>,
+    { login, budget }: ConnectedClient,
+    message: ClientMessageOf<'watch'>,
     body: string,
     visit: GatewayVisit,
   ): Promise<void> {
     const guard = this.#guard
-    const { id, kind } = message
-    if (this.#failed.includes(id)) return
+    const { id } = message
     try {
-      const known = this.#held.get(id)
-      if (known !== undefined && (kind === 'watch' || known.watch !== undefined))
-        throw new RequestRefused('BAD_REQUEST', 'This ID is in use.')
-      const wish = known?.admitted.wish ?? guard.find(kind === 'watch' ? 'watch' : 'presence', message)
-      const asked = { login, budget, wish, encoding: 'devalue', visit } as const
-      if (known !== undefined) {
-        const { args } = await budget.inTurn('time', () => guard.argumentsOf(asked, body))
-        if (this.#held.has(id)) this.#present(known, { user: login.user, value: args[0] })
-        return
-      }
+      if (this.#held.has(id)) throw new RequestRefused('BAD_REQUEST', 'This ID is in use.')
+      const wish = guard.find('watch', message)
       visit.concerns(wish)
-      const admitted = await guard.admit(asked, () => body)
+      const admitted = await guard.admit({ login, budget, wish, encoding: 'devalue', visit }, () => body)
       if (!this.#socket.isOpen) return visit.answered()
       const leave = guard.keep(admitted, (error) => this.#lose(held, error))
       const held: ClientSubscription = {
@@ -291,26 +272,10 @@ export class ClientConnection {
         copy: new ClientCopy(),
       }
       this.#held.set(id, held)
-      if (kind === 'watch') return visit.reach(() => this.#watch(held))
-      // With the user in it, nobody can replace the presence of another.
-      const key = JSON.stringify([login.user.id, session, message.first ?? id])
-      this.#present(held, { user: login.user, value: admitted.args[0] }, { key, attempt: id })
+      visit.reach(() => this.#watch(held))
     } catch (error) {
       this.#fail({ id, visit }, error)
     }
-  }
-
-  #present(held: ClientSubscription, shown: object, identity?: PresenceIdentity): void {
-    try {
-      if (held.presence !== undefined) return held.presence.set(shown)
-      const { type, name } = held.admitted.wish
-      held.presence = this.#guard.node.actor(type, name).presence(shown, identity)
-    } catch (error) {
-      if (!(error instanceof BadInputError)) throw error
-      throw new RequestRefused('TOO_LARGE', 'A presence holds 1 KiB of plain data, with its user.')
-    }
-    held.visit.answered()
-    void held.presence.ended.then((error) => error && this.#socket.isOpen && this.#fail(held, error))
   }
 
   #watch(held: ClientSubscription): void {
@@ -336,7 +301,7 @@ export class ClientConnection {
     try {
       await this.#guard.allowAgain(held.admitted)
       do {
-        await (held.watch?.fresh(held.twin) ?? held.presence?.seen())
+        await held.watch?.fresh(held.twin)
         await this.#socket.room() // by then the value is sent, or dropped
       } while (held.isBehind && this.#socket.isOpen && this.#held.get(id) === held)
       if (this.#held.get(id) === held) this.#socket.send({ kind: 'fresh', id })
@@ -378,7 +343,6 @@ export class ClientConnection {
 
   #fail({ id, visit }: Pick<ClientSubscription, 'id' | 'visit'>, error: unknown): void {
     this.#socket.send({ kind: 'ended', id }, this.#explain(visit, error))
-    if (this.#failed.push(id) > KEPT_FAILURES) this.#failed.shift()
     this.#end(id)
   }
 
@@ -388,7 +352,6 @@ export class ClientConnection {
     this.#held.delete(id)
     this.#unsent.delete(held)
     held.twin?.close()
-    held.presence?.end()
     const free = (): void => {
       held.leave()
       held.visit.answered()

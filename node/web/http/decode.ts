@@ -175,7 +175,6 @@ const readMessage = variants<ClientMessage, 'kind'>('kind', {
     after: optional(count),
   },
   watch: { ...ofActor, id: count, method: text() },
-  present: { ...ofActor, id: count, first: optional(count) },
   refresh: { id: count },
   end: { id: count },
 })

@@ -15,11 +15,10 @@ export interface GatewayUser {
 }
 
 /** What a user asks for. */
-export interface Access<Method extends string | undefined = string | undefined> {
-  readonly kind: 'call' | 'watch' | 'presence'
+export interface Access<Method extends string = string> {
+  readonly kind: 'call' | 'watch'
   /** The name of the actor. */
   readonly name: string
-  /** Undefined for presence. */
   readonly method: Method
   /**
    * Whether the actor existed a moment ago. An `allow` that reads it is interrupted once and called again, and from then on
@@ -43,13 +42,11 @@ export type MethodSchemas<A extends AnyActor, User> = {
     : never]?: A[K] extends (...args: infer Args) => unknown ? Schemas<Args, User> : never
 }
 
-export interface ExposeOptions<User, Methods, Presence, Method extends string | undefined> {
-  /** Runs before each call, watch and presence, and again for those that last: at a `recheck`, and every ten minutes. Only `true` allows. */
+export interface ExposeOptions<User, Methods, Method extends string> {
+  /** Runs before each call and watch, and again for a watch that lasts: at a `recheck`, and every ten minutes. Only `true` allows. */
   readonly allow: (user: User, access: Access<Method>, node: MeshNode) => boolean | Promise<boolean>
   /** The methods that clients may call, each with a Standard Schema for each argument. Those in `readOnly` can be watched. */
   readonly methods: Methods
-  /** Opens presence. Reads see `{ user, value }` in `this.context.present`. */
-  readonly presence?: Presence
 }
 
 type Input<Schema> = Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : never
@@ -63,7 +60,7 @@ type Inputs<List> = List extends readonly [infer First, ...infer Rest]
       : [Input<First>, ...Inputs<Rest>]
   : []
 
-interface ApiFrom<A, Reads, Methods, Presence> {
+interface ApiFrom<A, Reads, Methods> {
   readonly methods: {
     readonly [K in keyof Methods & keyof A]: {
       readonly args: Inputs<Methods[K]>
@@ -71,7 +68,6 @@ interface ApiFrom<A, Reads, Methods, Presence> {
     }
   }
   readonly reads: Reads
-  readonly presence: Input<Presence>
 }
 
 /** A class with what clients may do with it. */
@@ -79,8 +75,7 @@ export interface Exposed<Api = ActorApi>
   extends ExposeOptions<
     never,
     Readonly<Record<string, readonly (StandardSchemaV1 | typeof USER)[]>>,
-    StandardSchemaV1 | undefined,
-    string | undefined
+    string
   > {
   readonly type: ActorClass
   /** Only a type. */
@@ -100,16 +95,14 @@ export interface Exposed<Api = ActorApi>
 export type Expose<User = GatewayUser> = <
   Class extends ActorClass,
   const Methods extends MethodSchemas<InstanceType<Class>, User>,
-  Presence extends StandardSchemaV1 | undefined = undefined,
 >(
   type: Class,
   options: ExposeOptions<
     User,
     Methods & Record<Exclude<keyof Methods, keyof MethodSchemas<InstanceType<Class>, User>>, never>,
-    Presence,
-    NoInfer<keyof Methods & string> | (Presence extends undefined ? never : undefined)
+    NoInfer<keyof Methods & string>
   >,
-) => NoInfer<Exposed<ApiFrom<InstanceType<Class>, ReadsOf<Class>, Methods, Presence>>>
+) => NoInfer<Exposed<ApiFrom<InstanceType<Class>, ReadsOf<Class>, Methods>>>
 
 export const expose: Expose = (type, options) => ({ ...options, type }) as never
 

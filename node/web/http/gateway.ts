@@ -24,7 +24,7 @@ export interface Gateway<
   attach(server: Server): void
   /**
    * Has all gateways of the mesh ask `user`, `allow` and `range` again: about the connections of the user with this ID, about
-   * the watches and presences of this actor and the lists with its name in their prefix, or about all watches of this list.
+   * the watches of this actor and the lists with its name in their prefix, or about all watches of this list.
    * Call it after you have stored the change. Resolves when this gateway has done it and the request is durable.
    * Rejects with BAD_INPUT, or like a call of an actor.
    */

@@ -214,7 +214,7 @@ export class GatewayGuard {
     }
   }
 
-  /** Counts a watch or a presence, and calls `end` if a recheck refuses it. Returns the function that stops both. */
+  /** Counts a watch, and calls `end` if a recheck refuses it. Returns the function that stops both. */
   keep(admitted: Admitted, end: (error: unknown) => void): () => void {
     const { login, budget, wish, bytes, version, query } = admitted
     const prefixes = query?.prefixes ?? [query?.prefix ?? []]
@@ -252,7 +252,7 @@ export class GatewayGuard {
   }
 
   /** What is private, unlisted or missing gets the same answer. */
-  find(kind: Access['kind'], { type, name, method }: { type: string; name: string; method?: string }): Wish {
+  find(kind: Access['kind'], { type, name, method }: { type: string; name: string; method: string }): Wish {
     const list = type === LISTS ? this.#lists.get(name) : undefined
     if (list !== undefined && (method === 'page' || method === 'count')) {
       const schemas = list.methods[method]
@@ -268,15 +268,16 @@ export class GatewayGuard {
       }
     }
     const found = this.#types.get(type)
-    const schemas = found && schemasOf(found.exposed, method)
+    const schemas =
+      found && Object.hasOwn(found.exposed.methods, method) ? found.exposed.methods[method] : undefined
     if (found === undefined || schemas === undefined)
       throw new RequestRefused('NOT_FOUND', 'The gateway does not offer this.')
     if (name === '' || name.length > MAX_NAME || !name.isWellFormed())
       throw new RequestRefused('BAD_REQUEST', `The name of an actor has 1 to ${MAX_NAME} whole characters.`)
     const { exposed, info } = found
-    const isRead = method !== undefined && info.readOnly.has(method)
+    const isRead = info.readOnly.has(method)
     if (kind === 'watch' && !isRead) throw onlyReads()
-    const mayCreate = method !== undefined && info.creates.has(method)
+    const mayCreate = info.creates.has(method)
     return { kind, type: info.name, name, method, isRead, mayCreate, exposed, schemas }
   }
 
@@ -327,7 +328,7 @@ export class GatewayGuard {
   #queryFor(user: GatewayUser, wish: Wish, args: readonly unknown[]): Promise<IndexQuery> | undefined {
     const { exposed, method } = wish
     if (!(exposed instanceof ServedList)) return undefined
-    return this.#runCallback('range', inputOf(user, wish), () => exposed.queryFor(user, method!, args))
+    return this.#runCallback('range', inputOf(user, wish), () => exposed.queryFor(user, method, args))
   }
 
   #methodOf({ type, method }: Wish): MethodEstimate {
@@ -336,7 +337,7 @@ export class GatewayGuard {
     return this.#methods.get(name)!
   }
 
-  /** For a watch or a presence that lasts. Rejects if it has to end. */
+  /** For a watch that lasts. Rejects if it has to end. */
   async allowAgain({ login: { user }, wish, args, query }: Admitted): Promise<void> {
     if (!(wish.exposed instanceof ServedList)) await this.#allow(user, wish)
     else if (!isDeepStrictEqual(query, await this.#queryFor(user, wish, args)))
@@ -383,17 +384,16 @@ export class GatewayGuard {
     return { verdict: await exposed.allow(user as never, { kind, name, method, exists }, this.node), exists }
   }
 
-  /** What the schemas make of a client's arguments, with the user in its places. The value of a presence is one argument. */
+  /** What the schemas make of a client's arguments, with the user in its places. */
   async argumentsOf(
     { login: { user }, budget, wish, encoding }: UserRequest,
     body: string,
   ): Promise<Pick<Admitted, 'args' | 'bytes'>> {
-    const { kind, schemas } = wish
-    const { value, bytes } = budget.callMs.time(() =>
+    const { schemas } = wish
+    const { value: given, bytes } = budget.callMs.time(() =>
       decodeValue(body, encoding, this.settings.limits.maxMessageBytes),
     )
     budget.bytes.pay(bytes - body.length) // The text was paid when it arrived.
-    const given = kind === 'presence' ? [value] : value
     if (!Array.isArray(given)) throw new RequestRefused('BAD_REQUEST', 'Send the arguments as a list.')
     const args: unknown[] = []
     let at = 0
@@ -436,7 +436,7 @@ export class GatewayGuard {
       [ON_COST]: budget.callMs.payHost,
     }
     try {
-      return await this.node.call(wish.type, wish.name, wish.method!, args, options)
+      return await this.node.call(wish.type, wish.name, wish.method, args, options)
     } catch (error) {
       if (!isUnpaid || !(error instanceof NotFoundError)) throw error
       if (error.executed === 'no') visit.changedNothing()
@@ -509,7 +509,7 @@ export class GatewayGuard {
   #watchOf({ wish: { type, name, method, exposed }, args, query }: Admitted): Watch<unknown> {
     if (exposed instanceof ServedList) return exposed.watch(query!)
     try {
-      return this.node.actor(type, name).watch[method!]!(...args)
+      return this.node.actor(type, name).watch[method]!(...args)
     } catch (error) {
       if (!(error instanceof TooLargeError)) throw error
       throw new RequestRefused('TOO_LARGE', 'The arguments of a watch may take 64 KiB.')
@@ -533,11 +533,6 @@ function timeOf(loginExpiresAt: unknown): number {
 export const onlyReads = (): RequestRefused =>
   new RequestRefused('METHOD_NOT_ALLOWED', 'This method is no read, so it can only be called, with POST.')
 
-function schemasOf({ methods, presence }: Exposed, method: string | undefined): Wish['schemas'] | undefined {
-  if (method === undefined) return presence && [presence]
-  return Object.hasOwn(methods, method) ? methods[method] : undefined
-}
-
 function invalid(at: number, issues: readonly StandardSchemaV1.Issue[]): RequestRefused {
   const data = issues.slice(0, MAX_ISSUES).map(({ path = [], message }) => {
     const keys = [...path].map((step) => (typeof step === 'object' ? step.key : step))
@@ -552,7 +547,7 @@ function invalid(at: number, issues: readonly StandardSchemaV1.Issue[]): Request
 function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
   if (typeof exposed?.type !== 'function' || typeof exposed.allow !== 'function' || !exposed.methods)
     throw new BadInputError(`actors.${name} must be expose(${name}, { allow, methods })`)
-  checkNames(exposed, { type: true, allow: true, methods: true, presence: true }, `actors.${name}`)
+  checkNames(exposed, { type: true, allow: true, methods: true }, `actors.${name}`)
   // A reference knows the name that the node has for the class.
   const { type } = Reflect.get(node.actor(exposed.type, 'any'), REFERENT)
   const info = describeType(exposed.type, type)
@@ -564,7 +559,5 @@ function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
         `${name}.${method} needs a list with USER or a Standard Schema for each argument`,
       )
   }
-  if (exposed.presence !== undefined && !isSchema(exposed.presence))
-    throw new BadInputError(`the presence of ${name} needs a Standard Schema`)
   return info
 }

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { expect, it } from 'vitest'
-import { LOBBY, served } from './test-support/served.ts'
+import { served } from './test-support/served.ts'
 
 const MIB = 2 ** 20
 const BOB = { id: 'bob' }
@@ -67,22 +67,22 @@ it('a watch goes on after a value that no host can send', async () => {
   expect(errors).toMatchObject([{ code: 'TOO_LARGE' }])
 })
 
-it('an unread value in one socket ends no watch or presence of another', async () => {
+it('an unread value in one socket ends no watch of another', async () => {
   const { signIn, server, lobby } = await served({ budget: { ...AMPLE, heldBytes: MIB } })
   const [[raw], stalled] = await Promise.all([once(server, 'connection'), signIn()])
   const ada = await signIn()
   stalled.watch(1, 'wall', 3 * MIB)
   await until(stalled, { body: '' })
-  ada.send({ kind: 'present', ...LOBBY, id: 1 }, 'before')
-  ada.watch(2, 'who')
+  ada.watch(2, 'view')
   await until(ada, { kind: 'value' })
   raw.cork()
   await lobby.say(BOB, 'one')
   await expect.poll(() => raw.writableLength, { timeout: 20_000 }).toBeGreaterThan(3 * MIB)
-  ada.send({ kind: 'present', ...LOBBY, id: 1 }, 'after')
+  ada.send({ kind: 'refresh', id: 2 })
+  await lobby.say(BOB, 'after')
   await until(ada, { kind: 'status', live: false })
   raw.uncork()
-  expect((await until(ada, { kind: 'value' })).body).toMatchObject([{ value: 'after' }])
+  expect(JSON.stringify((await until(ada, { kind: 'value' })).body)).toContain('after')
 })
 
 it('[values-go-first] when newcomers need the memory', async () => {

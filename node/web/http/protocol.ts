@@ -91,7 +91,7 @@ interface OfActor {
   readonly name: string
 }
 
-/** `n` and `id` are whole numbers from 0. Watches and presences share their IDs, and a connection uses each ID once. */
+/** `n` and `id` are whole numbers from 0. A connection uses each ID once. */
 export type ClientMessage =
   /**
    * The first message, and the answer to `renew`. The app's `user` sees the token as `Authorization: Bearer <token>`.
@@ -114,14 +114,9 @@ export type ClientMessage =
     })
   /** Body: the arguments. */
   | (OfActor & { readonly kind: 'watch'; readonly id: number; readonly method: string })
-  /**
-   * Body: the value. The first one with its ID begins a presence, and later ones change it. `first`: the ID that the presence
-   * had at first in this session, by default `id`. Of those with the same, the highest `id` counts, on whichever connection.
-   */
-  | (OfActor & { readonly kind: 'present'; readonly id: number; readonly first?: number | undefined })
-  /** Asks for a `fresh`, one at a time for each watch or presence. */
+  /** Asks for a `fresh`, one at a time for each watch. */
   | { readonly kind: 'refresh'; readonly id: number }
-  /** Ends a watch or a presence. It gets no answer. */
+  /** Ends a watch. It gets no answer. */
   | { readonly kind: 'end'; readonly id: number }
 
 export type GatewayMessage =
@@ -139,7 +134,7 @@ export type GatewayMessage =
   | { readonly kind: 'renew' }
   /** `isCutOff`: the gateway's peer has lost most of its mesh, so another gateway may reach more actors. */
   | { readonly kind: 'beat'; readonly isCutOff?: true }
-  /** The client has a value that is as fresh as a read at the time of its `refresh`; or reads see its presence. */
+  /** The client has a value that is as fresh as a read at the time of its `refresh`. */
   | { readonly kind: 'fresh'; readonly id: number }
   /** Body: the result. This connection's watches of the actor and of lists have been sent what the call changed, unless that took over a second. */
   | { readonly kind: 'result'; readonly n: number }
@@ -150,7 +145,7 @@ export type GatewayMessage =
   /** Body: a Patch for the value before. */
   | (WatchStatus & { readonly kind: 'patch'; readonly id: number })
   | (WatchStatus & { readonly kind: 'status'; readonly id: number })
-  /** Body: the Problem that has refused or ended a watch or a presence. */
+  /** Body: the Problem that has refused or ended a watch. */
   | { readonly kind: 'ended'; readonly id: number }
   /**
    * Body: the Problem for which the gateway now closes the connection. After a `welcome`, a new connection is worth a

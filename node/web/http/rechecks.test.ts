@@ -23,12 +23,13 @@ test("a recheck at another peer ends a user's sockets and streams, and asks abou
 })
 
 test.each([LOBBY, { user: 'ada' }])(
-  'a recheck of %o ends the watches and presences that are no longer allowed',
+  'a recheck of %o ends the watches that are no longer allowed',
   async (what) => {
     const allow = vi.fn(() => true)
     const { signIn, gateway } = await served({ allow })
     const ada = await signIn()
-    ada.send({ kind: 'present', ...LOBBY, id: 0 }, 'here')
+    ada.watch(0, 'echo', 0)
+    await ada.next()
     ada.watch(1, 'view')
     await ada.next()
     allow.mockReturnValue(false)

@@ -14,7 +14,7 @@ import { RequestRefused } from './problems.ts'
 export const subjectOf = (...names: string[]): string =>
   hash('sha256', JSON.stringify(names), 'base64').slice(0, 16)
 
-/** A login, a watch or a presence. */
+/** A login or a watch. */
 export interface Recheckable {
   readonly subjects: readonly string[]
   /** {@link Rechecks.version} from before its last check. */

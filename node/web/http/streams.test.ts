@@ -1,5 +1,5 @@
 import { EventSourceParserStream } from 'eventsource-parser/stream'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { type ClientMessage, encodeBody, encodeMessage, SEPARATOR, STREAM_HEADER } from './protocol.ts'
 import { LOBBY, SESSION, served } from './test-support/served.ts'
 
@@ -24,7 +24,7 @@ async function opened(...options: Parameters<typeof served>) {
     const headers = { [STREAM_HEADER]: `${address},${n}`, authorization: `Bearer ${user}` }
     return (await gateway.fetch(request('stream', batch, headers))).status
   }
-  return { next, post, events, lobby }
+  return { next, post, events, lobby, gateway }
 }
 
 describe('the stream of a client without WebSockets', () => {
@@ -43,12 +43,17 @@ describe('the stream of a client without WebSockets', () => {
   })
 
   it('ends with all that it holds when its client leaves', async () => {
-    const { post, events, lobby } = await opened()
-    await lobby.clear()
-    await post(1, [{ kind: 'present', ...LOBBY, id: 0 }], 'here')
-    await expect.poll(() => lobby.who(), { timeout: 30_000 }).toHaveLength(1)
+    const allow = vi.fn(() => true)
+    const { post, events, gateway } = await opened({ allow })
+    const watches = async (): Promise<number> => {
+      allow.mockClear()
+      await gateway.recheck(LOBBY as never) // It runs `allow` for each open watch.
+      return allow.mock.calls.length
+    }
+    await post(1, [watch(0)], [])
+    await expect.poll(watches, { timeout: 30_000 }).toBeGreaterThan(0)
     await events.cancel()
-    await expect.poll(() => lobby.who(), { timeout: 30_000 }).toEqual([])
+    await expect.poll(watches, { timeout: 30_000 }).toBe(0)
     expect(await post(2, [])).toBe(404)
   })
 

@@ -25,7 +25,7 @@ export class GatewayVisit {
   /** Only what is exposed gets a name, so that clients cannot fill the metrics with names. */
   concerns(wish: Wish, headers?: Headers): void {
     this.#wish = wish
-    const called = { type: wish.type, method: wish.method ?? wish.kind }
+    const called = { type: wish.type, method: wish.method }
     this.#span = tracing.tracer?.request(called, headers && traceOf(headers))
   }
 

@@ -6,33 +6,33 @@ import { flushSync } from 'react-dom'
 import { hydrateRoot } from 'react-dom/client'
 import { renderToString } from 'react-dom/server'
 import { expect, test, vi } from 'vitest'
-import { clientOf, serve, until } from '../client/test-support/served.ts'
-import { usePresence, useWatch } from './index.ts'
+import { clientOf, serve } from '../client/test-support/served.ts'
+import { useWatch } from './index.ts'
 
 interface Props {
   readonly client: ReturnType<typeof clientOf>
   readonly name: string
-  readonly doing: string
+  readonly count: number
 }
 
-function Room({ client, name, doing }: Props) {
+function Room({ client, name, count }: Props) {
   const room = client.actor('Room', name)
-  const { value, error } = useWatch(room.watch.here())
-  const refusal = usePresence(room, doing)
-  return error && refusal ? `${error.status} ${refusal.status}` : `${name}: ${value ?? 'nothing yet'}`
+  const { value, error } = useWatch(room.watch.last(count))
+  return error ? `${error.status}` : `${name}: ${value ?? 'nothing yet'}`
 }
 
 const app = (props: Props) => createElement(StrictMode, null, createElement(Room, props))
 
 test('a server renders without a value, also with the address of a page', () => {
-  expect(renderToString(app({ client: clientOf({ url: '/mesh' }), name: 'a', doing: '' }))).toBe(
+  expect(renderToString(app({ client: clientOf({ url: '/mesh' }), name: 'a', count: 1 }))).toBe(
     'a: nothing yet',
   )
 })
 
-test('inline and under StrictMode, a watch and a presence begin once and follow the props', async () => {
+test('inline and under StrictMode, a watch begins once and follows the props', async () => {
   const { url, asked } = await serve()
-  const props = { client: clientOf({ url }), name: 'a', doing: 'reads' }
+  const props = { client: clientOf({ url }), name: 'a', count: 1 }
+  for (const text of ['one', 'two']) await props.client.actor('Room', 'a').say(text)
   const window = new Window()
   vi.stubGlobal('window', window)
   const element = window.document.createElement('div')
@@ -40,19 +40,22 @@ test('inline and under StrictMode, a watch and a presence begin once and follow 
   element.innerHTML = renderToString(app(props))
   const onRecoverableError = vi.fn()
   const root = hydrateRoot(element as never, app(props), { onRecoverableError })
-  await shows('a: ada reads')
-  root.render(app({ ...props, doing: 'types' }))
-  await shows('a: ada types')
-  expect(asked().sort()).toEqual(['presence', 'watch'])
+  const room = props.client.actor('Room', 'a')
+  const said = await room.last(2)
+  await shows(`a: ${said[1]}`)
+  root.render(app(props))
+  expect(asked().filter((kind) => kind === 'watch')).toHaveLength(1)
+  root.render(app({ ...props, count: 2 }))
+  await shows(`a: ${said}`)
 
   flushSync(() => root.render(app({ ...props, name: 'private' })))
   expect(element.textContent).toBe('private: nothing yet') // never the value of the room before
-  await shows('403 403')
+  await shows('403')
   root.render(app({ ...props, name: 'b' }))
-  await shows('b: ada reads')
-  expect(props.client.actor('Room', 'a').watch.here().state.hasValue).toBe(false)
+  await shows('b: ')
+  expect(room.watch.last(2).state.hasValue).toBe(false)
 
   root.unmount()
-  await until(props.client.actor('Room', 'b').watch.here(), (here) => here.length === 0)
+  expect(props.client.actor('Room', 'b').watch.last(1).state.hasValue).toBe(false)
   expect(onRecoverableError).not.toHaveBeenCalled()
 })

@@ -2,9 +2,8 @@
 
 // biome-ignore-all lint/correctness/useExhaustiveDependencies: a key stands for its object
 
-import { useEffect, useMemo, useRef, useState, useSyncExternalStore } from 'react'
-import type { ClientError } from '../client/error.ts'
-import type { ClientPresence, ClientWatch, ClientWatchState } from '../client/types.ts'
+import { useMemo, useSyncExternalStore } from 'react'
+import type { ClientWatch, ClientWatchState } from '../client/types.ts'
 import { NOTHING_YET } from '../client/watches.ts'
 
 /**
@@ -27,28 +26,4 @@ function storeOf<T>(watch: ClientWatch<T> | undefined) {
         onChange()
       }) ?? (() => {}),
   }
-}
-
-/** The user is present at the actor, with `value`, while the component is shown. Returns the error while that is refused. */
-export function usePresence<Value>(
-  actor:
-    | {
-        readonly '~key': string
-        presence(value: Value, onError: (error: ClientError | undefined) => void): ClientPresence<Value>
-      }
-    | undefined,
-  value: NoInfer<Value>,
-): ClientError | undefined {
-  const current = useRef<ClientPresence<Value>>(undefined)
-  const [error, setError] = useState<ClientError>()
-  useEffect(() => {
-    const presence = actor?.presence(value, setError)
-    current.current = presence
-    return () => {
-      presence?.end()
-      setError(undefined)
-    }
-  }, [actor?.['~key']])
-  useEffect(() => current.current?.set(value)) // An equal value is not sent again.
-  return error
 }

@@ -1,5 +1,5 @@
-// `actor-mesh/react`: the watches and presences of a client as hooks.
+// `actor-mesh/react`: the watches of a client as a hook.
 //
 //     const { value, live, error } = useWatch(room.watch.view())
 
-export { usePresence, useWatch } from './hooks.ts'
+export { useWatch } from './hooks.ts'

@@ -52,7 +52,6 @@ export const gateway: Targets = {
       encodeMessage({ kind: 'hello', session, token: 'token' }),
       encodeMessage({ kind: 'call', ...actor, n: 2, floor: 1, method: 'say' }, encodeBody(['hi'])),
       encodeMessage({ kind: 'watch', ...actor, id: 0, method: 'view' }, encodeBody([])),
-      encodeMessage({ kind: 'present', ...actor, id: 1 }, encodeBody({ x: 1 })),
       encodeMessage({ kind: 'end', id: 1 }),
     ],
     decodeClientMessage,

@@ -17,8 +17,8 @@ type User = { id: string }
 /** Called within `say`: after the call has arrived, and before its answer. */
 export const onSay = vi.fn((_text: string): unknown => undefined)
 
-class Room extends Actor<{ said: { from: string; text: string }[] }, { user: User; value: string }> {
-  static readonly options = { readOnly: ['last', 'here', 'ids', 'echo', 'rich', 'now'] }
+class Room extends Actor<{ said: { from: string; text: string }[] }> {
+  static readonly options = { readOnly: ['last', 'echo', 'rich', 'now'] }
   override state = { said: [] as { from: string; text: string }[] }
   async say(user: User, text: string) {
     await onSay(text)
@@ -26,12 +26,6 @@ class Room extends Actor<{ said: { from: string; text: string }[] }, { user: Use
   }
   last(count: number) {
     return this.state.said.slice(-count)
-  }
-  here() {
-    return [...this.context.present.values()].map(({ user, value }) => `${user.id} ${value}`)
-  }
-  ids() {
-    return [...this.context.present.keys()]
   }
   echo(value: unknown) {
     return value
@@ -75,15 +69,12 @@ export async function serve(limits: Partial<GatewayLimits> = {}) {
         methods: {
           say: [USER, z.string()],
           last: [z.number()],
-          here: [],
-          ids: [],
           echo: [z.unknown()],
           refuse: [],
           rich: [],
           now: [],
           watch: [z.string()],
         },
-        presence: z.string().max(10),
       }),
     }),
   })

@@ -19,7 +19,7 @@ import {
 } from '../protocol.ts'
 
 export class Room extends Actor<{ lines: string[] }> {
-  static readonly options = { readOnly: ['view', 'who', 'echo', 'banner', 'wall', 'count'] }
+  static readonly options = { readOnly: ['view', 'echo', 'banner', 'wall', 'count'] }
   override state = { lines: [] as string[] }
   say(from: GatewayUser, text: string) {
     if (text === 'rude')
@@ -29,9 +29,6 @@ export class Room extends Actor<{ lines: string[] }> {
   }
   view() {
     return this.state.lines
-  }
-  who() {
-    return [...this.context.present.values()]
   }
   async count() {
     return this.state.lines.length
@@ -88,13 +85,11 @@ export async function served({
         methods: {
           say: [USER, z.string()],
           view: [],
-          who: [],
           count: [],
           echo: [z.unknown()],
           banner: [z.number()],
           wall: [z.number()],
         },
-        presence: z.string(),
       }),
     }),
     onError: (error) => errors.push(error),
