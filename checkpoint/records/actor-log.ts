@@ -167,6 +167,8 @@ const isDeletion = ([kind]: TaskQueueChange): boolean => kind === 'deleted'
 export class ActorLog implements RecordSource {
   readonly calls: CallTable
   readonly taskQueue: TaskQueue
+  /** The record from which this log was loaded. For a new actor: sequence 0 of the present epoch. */
+  readonly loadedFrom: { readonly epoch: number; readonly sequence: number }
   /** Answers of calls that changed nothing. They are no part of the state, and are written only at passivation. */
   unrecorded: CallTable | undefined
   /** Undefined until the first call with an idempotency key or a session: most actors never get such a call. */
@@ -191,6 +193,7 @@ export class ActorLog implements RecordSource {
   #init: Uint8Array | undefined
   #sequence: number
   #changed: number
+  #undeferred: number
   #revision = 0
   #durable: number
   #pending: PendingRecord[] = []
@@ -235,7 +238,8 @@ export class ActorLog implements RecordSource {
     this.#copies = new StateCopies(contents.state)
     this.#version = contents.version ?? 0
     this.#fields = contents.fields ?? []
-    this.#sequence = this.#durable = this.#requested = sequence
+    this.loadedFrom = { epoch: (written ?? options.life).epoch, sequence }
+    this.#sequence = this.#durable = this.#requested = this.#undeferred = sequence
     this.#changed = Math.max(sequence, 1)
     this.#stateBytes = contents.bytes ?? 0
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
@@ -292,6 +296,10 @@ export class ActorLog implements RecordSource {
   /** The sequence of the last record with a change. Later records only repeat the state, or forget a transaction's decision. */
   get changed(): number {
     return this.#changed
+  }
+  /** The sequence of the last record that was not deferred. */
+  get undeferred(): number {
+    return this.#undeferred
   }
   /** Counts the changes of the state since it was loaded. */
   get revision(): number {
@@ -776,6 +784,7 @@ export class ActorLog implements RecordSource {
     if (item.sequence === 1 && item.change === undefined)
       this.#initial = { copy: this.copy.hold(), tables: this.#tables(undefined), tags: this.#tags() }
     this.#pending.push(item)
+    if (!deferred) this.#undeferred = item.sequence
     if (!deferred) return this.#requestWrite()
     this.#pendingBytes += sizeOf(item)
     // Too many deferred changes collapse into one pending snapshot, which limits their memory.

@@ -12,6 +12,8 @@ export interface WatchState<T> {
   readonly error: Error | undefined
   /** Names the record of the watched actor from which the value comes: `<incarnation>.<epoch>.<record>`. */
   readonly position: string | undefined
+  /** Opaque. Names the records of relaxed actors from which the value comes, so that `restarts` can tell of their loss. */
+  readonly lineage?: string | undefined
   /** See {@link Watch.restarts}. */
   readonly restarts: number
   /** It is a live query: its method is asynchronous, so a change of any actor may concern it. */
@@ -24,6 +26,9 @@ export interface WatchState<T> {
  * The first value is as fresh as a read. Values come only from durable state and never go back, also through moves and
  * failovers. The newest always arrives; those between may be skipped. Unchanged parts of a value keep their identity.
  *
+ * Under a relaxed `checkpoint`, values run ahead of the disk like the answers of calls, and `restarts` says if a failover takes
+ * one back. A watch that a method begins, or whose reference has `durability: 'synced'`, still shows only durable state.
+ *
  * An asynchronous method is a live query. It may read indexes and call read-only methods of other actors, and runs again
  * when one of their results changes. All of the above then holds for them, too.
  *
@@ -33,7 +38,10 @@ export interface WatchState<T> {
 export interface Watch<T> extends AsyncIterable<T>, Disposable {
   /** False before the first value, and after 5 s without proof that the value is the newest. The watch keeps trying. */
   readonly live: boolean
-  /** How often it has begun anew because records of the actor were lost. Only then can a value be older than the last. */
+  /**
+   * How often records that it had shown were lost: unsaved ones of a relaxed `checkpoint` in a failover, or any in a loss that an
+   * operator has accepted. It grows together with the next value, and only then can a value be older than the last.
+   */
   readonly restarts: number
   /** `listener` is called at each new value, each change of `live`, and at the end. Returns the function that unsubscribes. */
   subscribe(listener: (state: WatchState<T>) => void): () => void

@@ -204,6 +204,19 @@ test.each([1, 3])(
   },
 )
 
+test('a watch is told if an unsaved value has died with the holder', async () => {
+  const { start, spawn } = await machine()
+  const holder = await spawn()
+  const purse = (await start()).actor(Purse, 'ada')
+  await purse.note(1)
+  await purse.guess(2)
+  const seen: unknown[] = []
+  purse.watch.tokens().subscribe(({ value, restarts }) => seen.push(`${value} after ${restarts}`))
+  await soon(() => seen.at(-1)).toBe('1,2 after 0')
+  await holder.end()
+  await soon(() => seen.at(-1)).toBe('1 after 1')
+})
+
 test('[step-down-loses-nothing]: a new release takes over, and all that the old one has open goes on', async () => {
   class Next extends Purse {
     double() {

@@ -347,7 +347,13 @@ class ProcessNode {
     const args =
       peer?.runtime.watches.queryOf(target, method, values).args ??
       encodedWithin(target, method, values, defaultLimits.maxBytes)
-    return this.#reader(target.key, method, options, () => ({ target: referentOf(target), method, args }))
+    const source = {
+      target: referentOf(target),
+      method,
+      args,
+      ...(options.durability && { isSynced: true as const }),
+    }
+    return this.#reader(target.key, method, options, () => source)
   }
 
   #reader(

@@ -66,7 +66,9 @@ export interface Indexed {
 }
 
 /** What a watch follows. */
-export type WatchSource = ForwardedCall | (Indexed & { readonly selection: Selection })
+export type WatchSource =
+  | (ForwardedCall & { readonly isSynced?: true })
+  | (Indexed & { readonly selection: Selection })
 
 /** The next state of a watch, with a patch in place of its value; or what it has cost. */
 export type WatchNews =

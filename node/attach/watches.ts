@@ -1,5 +1,5 @@
 // Watches that go on from one holder to the next. Each holder begins them anew. Its first value is as fresh as
-// a read [first-value-is-fresh], so values never go back.
+// a read [first-value-is-fresh], so values never go back, unless a host has lost records that a relaxed policy had deferred.
 //
 // Between two processes, only one state is under way at a time, as a patch. So a slow process skips values, and the holder
 // keeps no queue for it.
@@ -8,6 +8,7 @@ import { encode } from '../../checkpoint/records/codec.ts'
 import { VALUE } from '../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorClass } from '../api/actor.ts'
+import { wasTakenBack } from '../api/lineage.ts'
 import { outside } from '../api/running-call.ts'
 import type { WatchState } from '../api/watch.ts'
 import { difference } from '../kernel/draft/diff.ts'
@@ -49,9 +50,10 @@ function followAt(peer: Node, source: WatchSource, { listener, relay }: Attached
     return outside(() => index.follow(source.selection, hear, relay))
   }
   const target = runtime.targetOf(source.target)
+  const query = runtime.watches.queryOf(target, source.method, source.args)
   return runtime.watches.subscriptions.follow(
     target,
-    runtime.watches.queryOf(target, source.method, source.args),
+    { ...query, ...(source.isSynced && { isSynced: true }) },
     hear,
     relay,
   )
@@ -164,7 +166,8 @@ export class LastingWatch implements Following {
     const listener: Listener = (state) => {
       if (this.#at !== at) return
       const isFirst = at.restarts === undefined
-      at.restarts ??= this.#state.hasValue ? this.#state.restarts - state.restarts : 0
+      const { hasValue, restarts, lineage } = this.#state
+      at.restarts ??= hasValue ? restarts - state.restarts + Number(wasTakenBack(lineage, state.lineage)) : 0
       const waiting = isFirst ? [...this.#awaitingFresh] : []
       this.#show(at.restarts === 0 ? state : { ...state, restarts: state.restarts + at.restarts })
       for (const resolve of waiting) this.#refresh(resolve)

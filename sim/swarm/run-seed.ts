@@ -48,6 +48,7 @@ async function play(world: World): Promise<void> {
   work.running = false
   if (world.kv) world.kv.running = false
   if (world.nested) world.nested.running = false
+  if (world.relaxed) world.relaxed.running = false
   if (world.keyed) world.keyed.running = false
   if (world.reruns) world.reruns.running = false
   if (world.workflows) world.workflows.running = false
@@ -59,6 +60,7 @@ async function play(world: World): Promise<void> {
   // First, because no other call may wake the actors whose methods have to go on.
   await world.checkpoints?.finish(mesh, runtimes, TASK_QUEUES_MS, world.counts['kill-actor'] ?? 0)
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
+  await world.relaxed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.keyed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.reruns?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.workflows?.finish(mesh, reader, work.runtimes.get(reader.id)!, TASK_QUEUES_MS)

@@ -27,6 +27,7 @@ import type { Named } from './looking-back.ts'
 import { NestedWork } from './nested-work.ts'
 import { offers } from './placing.ts'
 import type { FaultKind, Profile } from './profile.ts'
+import { Game, RELAXED_TYPE, RelaxedWork } from './relaxed-work.ts'
 import { BOOKKEEPER_TYPE, RerunWork } from './rerun-work.ts'
 import { WORKFLOW_TYPE, WorkflowWork } from './workflow-work.ts'
 import { Workload } from './workload.ts'
@@ -58,6 +59,8 @@ export class World {
   readonly kv: KvWork | undefined
   /** Undefined if the seed has no actor with a nested state. */
   readonly nested: NestedWork | undefined
+  /** Undefined if the seed has no relaxed checkpoints. */
+  readonly relaxed: RelaxedWork | undefined
   /** These two are undefined if the seed has no calls with keys. */
   readonly keyed: KeyedWork | undefined
   readonly reruns: RerunWork | undefined
@@ -106,6 +109,7 @@ export class World {
     this.work = new Workload(profile, seededRandom(seed ^ 0x0a11))
     this.kv = profile.kv ? new KvWork(profile, seededRandom(seed ^ 0x0b22)) : undefined
     this.nested = profile.nested ? new NestedWork(profile, seededRandom(seed ^ 0x0c33)) : undefined
+    this.relaxed = profile.loose ? new RelaxedWork(profile, seededRandom(seed ^ 0x4d11)) : undefined
     this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
     this.reruns = profile.keys ? new RerunWork(profile, seededRandom(seed ^ 0x2e20)) : undefined
     this.workflows = profile.workflows ? new WorkflowWork(profile, seededRandom(seed ^ 0x0f77)) : undefined
@@ -128,6 +132,7 @@ export class World {
         BOOKKEEPER_TYPE,
         WORKFLOW_TYPE,
         NESTED_TYPE,
+        ...(this.relaxed ? [RELAXED_TYPE] : []),
         ...CHECKPOINT_TYPES,
       ],
       wire: profile.wire,
@@ -177,6 +182,7 @@ export class World {
       ...this.work.actors,
       ...(this.kv?.shards ?? []),
       ...(this.nested ? [this.nested.actor] : []),
+      ...(this.relaxed ? [this.relaxed.actor] : []),
       ...(this.keyed?.actors ?? []),
       ...(this.reruns?.actors ?? []),
       ...(this.workflows?.actors ?? []),
@@ -418,6 +424,7 @@ export class World {
       ...this.work.history.wrong,
       ...(this.kv?.wrong ?? []),
       ...(this.nested?.wrong ?? []),
+      ...(this.relaxed?.wrong ?? []),
       ...(this.keyed?.wrong ?? []),
       ...(this.reruns?.wrong ?? []),
       ...(this.workflows?.wrong ?? []),
@@ -551,6 +558,7 @@ export class World {
     this.oracle.watch(peer)
     const runtime = this.work.start(this.mesh, peer, [
       ...(this.nested?.classes(peer) ?? []),
+      ...(this.relaxed ? [Game] : []),
       ...(this.keyed?.classes(peer) ?? []),
       ...(this.reruns?.classes(peer) ?? []),
       ...(this.workflows?.classes(peer) ?? []),
@@ -558,6 +566,7 @@ export class World {
     ])
     this.kv?.start(this.mesh, peer, runtime)
     this.nested?.start(this.mesh, peer, runtime)
+    this.relaxed?.start(this.mesh, peer, runtime)
     this.keyed?.start(this.mesh, peer, runtime)
     this.reruns?.start(this.mesh, peer, runtime)
     this.workflows?.start(this.mesh, peer, runtime)

@@ -216,6 +216,22 @@ describe('an index', () => {
     expect((await mine.get('ada'))?.key).toEqual(['ada', 5])
   })
 
+  test('that is watched follows a relaxed checkpoint, and causes no writes of its own', async () => {
+    class Relaxed extends Ticket {
+      static override readonly options = { checkpoint: { everyMs: 1000 } }
+    }
+    const { mesh, set, mine } = await stage(1, { Ticket: Relaxed })
+    const shown: unknown[] = []
+    mine.watch().subscribe(({ value }) => shown.push(value?.rows[0]?.key))
+    for (let at = 1; at <= 60; at++) {
+      await set('t0', { at })
+      await mesh.advance(50)
+    }
+    await mesh.advance(2000)
+    expect(shown.at(-1)).toEqual(['ada', 60])
+    expect(shown.length).toBeLessThan(10)
+  })
+
   test('that is new fills itself at the first new host, with migrations and new fields, and starts no actor', async () => {
     const started = vi.fn()
     class Next extends Actor {

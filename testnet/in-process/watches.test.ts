@@ -116,7 +116,6 @@ test('what cannot be watched is refused, with advice', async () => {
   expectTypeOf(counter.watch.get).toEqualTypeOf<() => Watch<number>>()
   expect(() => counter.watch.add()).toThrow('list it in Counter.options.readOnly')
   await expect(counter.watch.sneaky().fresh()).rejects.toMatchObject({ code: 'BAD_STATE_CHANGE' })
-  expect(() => counter.with({ durability: 'synced' }).watch.get()).toThrow('leave out durability')
   const odd = loopOver(counter.watch.odd())
   await odd.next()
   await counter.add()

@@ -4,13 +4,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Actor, index, PublicError } from '../../index.ts'
 
 export class Purse extends Actor {
-  static readonly options = { readOnly: ['coins', 'tokens', 'friend'] }
+  static readonly options = {
+    readOnly: ['coins', 'tokens', 'friend'],
+    checkpointPerMethod: { guess: 'manual' },
+  } as const
   static readonly indexes = { byCoins: index((state: { coins: number }) => ({ key: state.coins })) }
   override state = { coins: 0, tokens: [] as number[] }
 
   add(coins = 1) {
     this.state.coins += coins
     return this.state.coins
+  }
+  guess(token: number) {
+    this.state.tokens.push(token)
   }
   note(token: number) {
     return this.state.tokens.push(token)

@@ -100,6 +100,8 @@ export interface CompanionParts extends LiveActorInit {
    */
   readonly read: (work: (overtakes: boolean) => Promise<void>) => Promise<void>
   readonly mayRead: () => boolean
+  /** See `OutputGate.visible`. */
+  readonly whenVisible: (record: number) => Promise<void>
   /** Call this if a method has thrown, so that an object with half changed fields is replaced [failure-discards-object]. */
   readonly spoil: () => void
 }

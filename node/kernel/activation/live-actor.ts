@@ -190,6 +190,7 @@ export class LiveActor {
       cameWithObject,
       read: (work) => this.#readForCompanion(work),
       mayRead: () => this.isReadable,
+      whenVisible: (record) => this.#gate.visible(record),
       spoil: () => this.#execution.spoil(),
       takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
       run: (run) => this.#runOwn(run),

@@ -4,7 +4,7 @@
 //   [output-gate]. A call without a record of its own asks a quorum to confirm that the journal was still unsealed after
 //   the call arrived. So a deposed host answers nothing.
 // - [relaxed-only-to-caller] Under a relaxed policy, a call may be answered before its record is written, as long as only its
-//   caller knows of the call. Output to anybody else waits as usual, until all earlier records are written.
+//   caller knows of the call, and onlookers who store nothing. Any other output waits until all earlier records are written.
 // - [checkpoint-when-due] Those records are written together, in a checkpoint. A checkpoint begins with the `everyCalls`-th
 //   unsaved call, or `everyMs` after the first unsaved call.
 // - [bounded-unsaved-calls] Answers wait if otherwise more than twice `everyCalls` calls would be unsaved, or if the oldest
@@ -32,6 +32,8 @@ export class OutputGate {
   #begun: number
   /** Made on demand, for a relaxed policy. */
   #checkpoints: Checkpoints | undefined
+  /** Resolves when the last deferred record is within the bounds of its policy. */
+  #withinBounds: Promise<void> | undefined
 
   constructor(init: ActorParts) {
     this.#init = init
@@ -87,7 +89,15 @@ export class OutputGate {
     const { log, services } = this.#init
     this.#checkpoints ??= new Checkpoints(log, services.clock)
     const allowed = this.#checkpoints.answer(relaxed)
+    this.#withinBounds = allowed
     return isOwn ? this.#asOwner(allowed) : once(allowed)
+  }
+
+  /** Resolves when onlookers may see the state of `record`: as soon as its callers may. Has no deferred record written early. */
+  async visible(record: number): Promise<void> {
+    const { log } = this.#init
+    const durable = log.whenDurable(Math.min(record, Math.max(this.#begun, log.undeferred)))
+    await Promise.all([durable, this.#withinBounds?.catch(() => log.whenDurable(record))]) // [bounded-unsaved-calls]
   }
 
   /** The relaxed policy that applies to the call. Undefined if the call's record must be acknowledged before the answer. */

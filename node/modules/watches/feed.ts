@@ -5,6 +5,7 @@ import { growthOf } from '../../../checkpoint/records/growth.ts'
 import { VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import { haveSameEpochs } from '../../api/lineage.ts'
 import { difference, encodePatch } from '../../kernel/draft/diff.ts'
 import { type FootprintNode, overlap } from '../../kernel/draft/footprint.ts'
 import type { MethodSuccess } from '../../kernel/execute/executor.ts'
@@ -60,11 +61,14 @@ export class Edition {
   }
 }
 
-/** The value or error of one run of the method, with the sequence number of the record on whose state it ran. */
-export type FeedResult = { readonly record: number } & (
-  | { readonly edition: Edition }
-  | { readonly error: ErrorFrame }
-)
+/** What a method ran on: the sequence number of its actor's record, and the lineage (api/lineage.ts) of that and of all inputs. */
+export interface ResultOrigin {
+  readonly record: number
+  readonly lineage?: string | undefined
+}
+
+/** The value or error of one run of the method. */
+export type FeedResult = ResultOrigin & ({ readonly edition: Edition } | { readonly error: ErrorFrame })
 
 export interface FeedLimits {
   readonly maxBytes: number
@@ -76,6 +80,7 @@ export class Feed implements WatchQuery {
   readonly args: Uint8Array
   readonly depth: number | undefined
   readonly cut: number | undefined
+  readonly isSynced: true | undefined
   readonly #limits: FeedLimits
   /** The actor does not exist, so a stand-in runs the method. */
   readonly #isAbsent: boolean
@@ -92,7 +97,7 @@ export class Feed implements WatchQuery {
   readonly #resized: (feed: Feed) => void
   /** The newest result, which may not be durable yet. */
   newest: FeedResult | undefined
-  /** The newest durable result, which watchers may get. */
+  /** The newest result that watchers may get [watch-only-committed]. */
   shown: FeedResult | undefined
   /** The actor's number `committed` (recent-commits.ts) for the `newest` and for the `shown` result. */
   readonly committed = { newest: 0, shown: 0 }
@@ -105,7 +110,7 @@ export class Feed implements WatchQuery {
   #reads: FootprintNode | undefined
 
   constructor(
-    { method, args, depth, cut }: WatchQuery,
+    { method, args, depth, cut, isSynced }: WatchQuery,
     limits: FeedLimits,
     isAbsent: boolean,
     resized: (feed: Feed) => void,
@@ -113,6 +118,7 @@ export class Feed implements WatchQuery {
     this.#resized = resized
     this.depth = depth
     this.cut = cut
+    this.isSynced = isSynced
     this.#isAbsent = isAbsent
     this.method = method
     this.args = args
@@ -134,27 +140,28 @@ export class Feed implements WatchQuery {
   }
 
   /** Stores the result of a run on `copy`. Call it before `copy` can change. Throws UnserialisableValue or TooLargeError. */
-  take(done: MethodSuccess, record: number, copy: StateCopy, { committed, image }: AsOfCut): void {
+  take(done: MethodSuccess, origin: ResultOrigin, copy: StateCopy, { committed, image }: AsOfCut): void {
     const isAbsent = image ? image.absence !== undefined : this.#isAbsent
     const isEncoded = done.result.length > 0
     const result = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
     const value = this.depth ? ({ value: result, isAbsent } satisfies InputValue) : result
     const edition = this.#editionOf(value)
     this.letGo()
-    if (!isEncoded) this.#returned = { value, copy: copy.hold(), record }
+    if (!isEncoded) this.#returned = { value, copy: copy.hold(), record: origin.record }
     this.#reads = done.reads
     this.committed.newest = committed
-    if (edition !== this.#edition) this.newest = { edition, record }
+    if (edition !== this.#edition || !haveSameEpochs(origin.lineage, this.newest?.lineage))
+      this.newest = { edition, ...origin }
     this.#resized(this)
   }
 
   /** The method has thrown. If a live query reads this feed, the error is a value, which it may catch [input-outlasts-errors]. */
-  threw(error: ErrorFrame, record: number, committed: number): void {
+  threw(error: ErrorFrame, origin: ResultOrigin, committed: number): void {
     this.committed.newest = committed
-    if (!this.depth) return this.fail(error, record)
+    if (!this.depth) return this.fail(error, origin.record)
     this.letGo()
     this.#reads = undefined
-    this.newest = { edition: new Edition({ value: { error } satisfies InputValue }), record }
+    this.newest = { edition: new Edition({ value: { error } satisfies InputValue }), ...origin }
     this.#measure(encode(error))
     this.#resized(this)
   }

@@ -7,6 +7,7 @@
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { ActorDiedError, NotFoundError } from '../../api/errors.ts'
+import { haveSameEpochs } from '../../api/lineage.ts'
 import type { WatchState } from '../../api/watch.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
@@ -51,6 +52,8 @@ export interface ReadOutcome extends Commits {
   readonly error?: ErrorFrame
   /** A stand-in has answered. */
   readonly isAbsent?: boolean
+  /** See {@link WatchState.lineage}. */
+  readonly lineage?: string | undefined
 }
 
 /** A live query, as its inputs see it. */
@@ -174,7 +177,7 @@ export class WatchInput {
   /** Begins a watch. Its first value is as fresh as a read, so that value answers all pending calls of `fresh`. */
   #begin(): void {
     let hasValue = false
-    const hear: Listener = ({ value, live, isOver, error }) => {
+    const hear: Listener = ({ value, live, isOver, error, lineage }) => {
       if (this.#following !== following) return
       const commits = following.commits()
       if (isOver || this.source.cut !== undefined) {
@@ -183,7 +186,7 @@ export class WatchInput {
         if (hasValue) return this.#begin() // [input-outlasts-errors]
         if (this.source.cut === undefined) this.#retry.ask()
       }
-      this.#take(isOver ? this.#refusal(error) : this.source.valueOf(value), commits)
+      this.#take(isOver ? this.#refusal(error) : this.source.valueOf(value), commits, lineage)
       this.#setLive(live || isOver)
       if (hasValue) return
       hasValue = true
@@ -213,9 +216,13 @@ export class WatchInput {
     this.#ask()
   }
 
-  #take(given: InputValue, commits: Commits): void {
-    const [before, next] = [this.outcome, { ...outcomeOf(given), ...commits }]
-    const isAlike = before?.isAbsent === next.isAbsent && !before?.error === !next.error
+  #take(given: InputValue, commits: Commits, lineage: string | undefined): void {
+    const [before, next] = [this.outcome, { ...outcomeOf(given), ...commits, lineage }]
+    // A new host counts as a change, so that the watchers of the queries learn now whether its predecessor has lost records.
+    const isAlike =
+      before?.isAbsent === next.isAbsent &&
+      !before?.error === !next.error &&
+      haveSameEpochs(before?.lineage, lineage)
     const isSame = before !== undefined && isAlike && Buffer.compare(before.bytes, next.bytes) === 0
     this.outcome = isSame ? { ...before, ...commits } : next
     if (!isSame) for (const user of this.users) user.changed()

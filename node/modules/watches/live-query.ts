@@ -50,11 +50,12 @@ const MOST_MISSED = 100
 /** Work on the actor's object. `run` runs a feed's method once, and resolves with false if the object can no longer do so. */
 export type WatchWork = (
   run: (feed: Feed, reading: WatchReading) => Promise<boolean>,
-  whenDurable: (record: number) => Promise<void>,
+  /** Resolves when the newest results of these feeds may be shown [watch-only-committed]. */
+  whenShowable: (feeds: readonly Feed[]) => Promise<unknown>,
 ) => Promise<void>
 
 type QueryRun = Parameters<WatchWork>[0]
-type WhenDurable = Parameters<WatchWork>[1]
+type WhenShowable = Parameters<WatchWork>[1]
 
 /** What the queries of one host share. */
 export interface LiveQueryParts extends WatchReadingParts {
@@ -136,7 +137,7 @@ export class LiveQuery {
   }
 
   /** Runs the method within a pass. Resolves like `run`, or with true as soon as the method detaches. */
-  runInPass(run: QueryRun, whenDurable: WhenDurable): Promise<boolean> {
+  runInPass(run: QueryRun, whenShowable: WhenShowable): Promise<boolean> {
     return new Promise((resolve, reject) => {
       const reading = this.#newReading(() => {
         if (this.isDetached) return
@@ -144,7 +145,7 @@ export class LiveQuery {
         this.committed = this.#feed.committed.shown
         this.#missed = []
         // The method is still on the stack, so `running` is not assigned before the next microtask.
-        this.#begin(() => Promise.resolve().then(() => this.#finish(running, reading, whenDurable)))
+        this.#begin(() => Promise.resolve().then(() => this.#finish(running, reading, whenShowable)))
         resolve(true)
       })
       const running = run(this.#feed, reading)
@@ -313,12 +314,12 @@ export class LiveQuery {
     await sleep(clock, Math.max(0, this.#restsUntil - clock.now())) // The changes that arrive together share a run.
     this.#restsUntil = clock.now() + PASS_MS
     let hasRun = false
-    const work: WatchWork = async (run, whenDurable) => {
+    const work: WatchWork = async (run, whenShowable) => {
       if (this.#phase === 'stopped') return
       const reading = this.#newReading(() => {}, atCut)
       this.#isOutdated = false
       this.#missed = []
-      hasRun = await this.#finish(run(this.#feed, reading), reading, whenDurable)
+      hasRun = await this.#finish(run(this.#feed, reading), reading, whenShowable)
     }
     await read(work).catch(() => {})
     this.#isOutdated ||= !hasRun
@@ -328,7 +329,7 @@ export class LiveQuery {
   async #finish(
     running: Promise<boolean>,
     reading: WatchReading,
-    whenDurable: WhenDurable,
+    whenShowable: WhenShowable,
   ): Promise<boolean> {
     const feed = this.#feed
     const hasRun = (await running.catch(() => false)) && !reading.cancellation.isCancelled
@@ -342,18 +343,18 @@ export class LiveQuery {
     this.#restsUntil = Math.max(this.#restsUntil, this.#owner.clock.now() + ranMs)
     if (!hasRun) return false
     if (missed.some((changed) => feed.dependsOn(changed))) this.#changed()
-    // The result may be shown only when the state on which it ran is durable [watch-only-committed].
-    return whenDurable(feed.newest!.record).then(
+    return whenShowable([feed]).then(
       () => true,
       () => false,
     )
   }
 
   #newReading(detach: () => void, given?: AtCut): WatchReading {
-    const { method, depth = 0, cut } = this.#feed
+    const { method, depth = 0, cut, isSynced } = this.#feed
     const atCut = cut === undefined ? given : { cut }
     const title = `${this.#owner.actor}.${method}`
-    this.#reading = new WatchReading({ parts: this.#owner, title, depth, atCut, hold: this.#hold, detach })
+    const [parts, hold] = [this.#owner, this.#hold]
+    this.#reading = new WatchReading({ parts, title, depth, isSynced, atCut, hold, detach })
     this.#outcomes = this.#reading.outcomes
     return this.#reading
   }

@@ -41,6 +41,10 @@ export type WatchRelay = Pick<WatchFollower, 'onCost'>
 export const asRelay = (watch: Watch<unknown>, onCost: WatchRelay['onCost']): void =>
   (watch as WatchReader).relay(onCost)
 
+/** Whether a watch that is made now may show only durable state. A method could store what it sees [relaxed-only-to-caller]. */
+export const isSyncedWatch = ({ durability }: CallOptions): boolean =>
+  durability !== undefined || currentScope()?.open === true
+
 export interface WatchReaderInit {
   readonly target: Pick<Target, 'key'>
   readonly method: string
@@ -73,15 +77,9 @@ export class WatchReader implements Watch<unknown> {
   #use: ReaderSession | undefined
   #relay: WatchRelay | undefined
 
-  /** Throws BadInputError for options that a watch cannot have. */
   constructor(init: WatchReaderInit) {
-    const { target, method, options } = init
-    if (options.durability !== undefined)
-      throw new BadInputError(
-        `${target.key}.${method} is watched, which changes nothing: leave out durability`,
-      )
     this.#init = init
-    this.#timeoutMs = timeoutOf(options)
+    this.#timeoutMs = timeoutOf(init.options)
   }
 
   get live(): boolean {

@@ -46,6 +46,8 @@ export interface WatchReadingInit {
   readonly title: string
   /** See {@link WatchQuery.depth}. */
   readonly depth: number
+  /** See {@link WatchQuery.isSynced}. The inputs inherit it. */
+  readonly isSynced: true | undefined
   /** If the run reads at a cut: its stamp, and the outcomes that are known to be of that cut. */
   readonly atCut: AtCut | undefined
   readonly hold: (source: InputSource) => HeldInput
@@ -111,13 +113,15 @@ export class WatchReading implements CallInterceptor {
   }
 
   async #call(target: Target, query: WatchQuery, mustExist: boolean): Promise<Uint8Array> {
-    const { parts, title, depth } = this.#init
+    const { parts, title, depth, isSynced } = this.#init
     // Queries that read each other in a cycle end here [depth-breaks-cycles].
     if (depth >= MOST_DEPTH)
       throw new ReentrantCallError(
         `${title} reads ${target.key}.${query.method}, but is itself read through ${depth} watched methods, which is the limit. They may read each other in a circle. Let one method walk through the actors in a loop`,
       )
-    const outcome = await this.read(parts.inputs.ofActor(target, { ...query, depth: depth + 1 }))
+    const outcome = await this.read(
+      parts.inputs.ofActor(target, { ...query, depth: depth + 1, ...(isSynced && { isSynced }) }),
+    )
     if (mustExist && outcome.isAbsent) throw notFound(target.key, target.info?.creates ?? new Set())
     return outcome.bytes
   }

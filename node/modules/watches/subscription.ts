@@ -2,7 +2,8 @@
 // at a time, and opens another at each new owner. An "ask" is a numbered request for a provably fresh value.
 //
 // - [values-never-go-back] Only the current stream counts, and only its next update in sequence. The stream's host has at least
-//   the records of all earlier hosts. So values never go back, unless records were lost: that counts as a restart.
+//   the durable records of all earlier hosts. So values never go back, unless records were lost, by an accepted loss or under a
+//   relaxed policy. That counts as a restart, in the same state as the older value. A move or a sleep loses none.
 // - [first-value-is-fresh] A follower gets nothing before the host has answered an ask that was sent after the follower joined.
 //   The method runs for that ask, because it may read the clock. So the first value is as fresh as a read, even if others have
 //   watched for long.
@@ -14,6 +15,7 @@
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { ActorDiedError } from '../../api/errors.ts'
+import { haveSameEpochs, wasTakenBack } from '../../api/lineage.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { about } from '../../kernel/call/call-errors.ts'
 import type { CallServices } from '../../kernel/call/call-init.ts'
@@ -309,11 +311,14 @@ export class Subscription {
       this.#closeStream()
       return this.#retryLater('a change did not fit the value that this peer has')
     }
-    const { incarnation, record, losses, fresh, isQuery } = update
+    const { incarnation, record, losses, lineage, fresh, isQuery } = update
     const kind = isQuery && { isQuery }
     const { epoch } = stream.shard
-    const isRestart = stream.got === 0 && this.#hasLost(update)
-    const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
+    // The input of a live query can fail over in the middle of the query's stream.
+    const hasNewHost = !haveSameEpochs(before.lineage, lineage)
+    const isRestart =
+      (stream.got === 0 && this.#hasLost(update)) || (hasNewHost && wasTakenBack(before.lineage, lineage))
+    const isNew = !before.hasValue || isRestart || hasNewHost || !Object.is(value, before.value)
     if (isNew || stream.got === 0)
       this.#origin = isStandIn(update) ? undefined : { incarnation, record, losses }
     this.commits = { committed: update.committed ?? 0, by: stream.token }
@@ -337,6 +342,7 @@ export class Subscription {
         hasValue: true,
         live,
         position,
+        ...((lineage ?? before.lineage) && { lineage }),
         restarts: before.restarts + Number(isRestart),
         ...kind,
       })

@@ -17,6 +17,8 @@ export interface WatchQuery {
   readonly depth?: number | undefined
   /** With `depth`: the stamp of a cut, whose later transactions the result should lack. */
   readonly cut?: number | undefined
+  /** Results must not run ahead of the disk, even under a relaxed policy [watch-only-committed]. */
+  readonly isSynced?: true | undefined
 }
 
 /** The outcome of a method for a live query, which may catch an error. `isAbsent`: it comes from a stand-in. */
@@ -29,8 +31,8 @@ export const CHANGES: WatchQuery = { method: '#changes', args: new Uint8Array(),
 export const runsMethod = (query: WatchQuery): boolean => query.method !== CHANGES.method
 
 /** The same text for equal queries. */
-export const keyOfQuery = ({ method, args, depth = 0, cut = 0 }: WatchQuery): string =>
-  `${depth} ${cut} ${method.length}:${method}${Buffer.from(args).toString('latin1')}`
+export const keyOfQuery = ({ method, args, depth = 0, cut = 0, isSynced }: WatchQuery): string =>
+  `${depth} ${cut} ${isSynced ? 1 : 0} ${method.length}:${method}${Buffer.from(args).toString('latin1')}`
 
 interface WatcherFrameFields {
   /** Names the stream. */
@@ -94,6 +96,8 @@ export interface UpdateFrame extends Charging, Committed {
   readonly incarnation: number
   /** Changes whenever an operator accepts that records of the actor may be lost. */
   readonly losses: number
+  /** Only if the value shows an actor with a relaxed policy (api/lineage.ts). */
+  readonly lineage?: string | undefined
   /** After this ask had arrived, the host has proved that the value is the newest. */
   readonly fresh?: number | undefined
   /** With `fresh`: the microseconds of work that only asks have caused. The followers that have asked pay for it. */
@@ -140,6 +144,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     args: bytes,
     depth: optional(count),
     cut: optional(count),
+    isSynced: yes,
     init: optional(bytes),
     digest: optional(text()),
     isSuspect: yes,
@@ -155,6 +160,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     record: count,
     incarnation: count,
     losses: count,
+    lineage: optional(text()),
     fresh: optional(count),
     askedUs: optional(count),
     costUs: optional(count),

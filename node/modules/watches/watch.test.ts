@@ -130,13 +130,11 @@ async function stage<R extends Room>(type: ActorClass<R> = Room as never, init: 
 }
 
 describe('what is shown', () => {
-  test.each(['immediate', 'manual'] as const)(
-    '[watch-only-committed]: nothing before it is durable, with the checkpoint policy %s',
+  test.each(['every-call', 'manual'] as const)(
+    '[watch-only-committed]: nothing before it is durable, with the checkpoint policy %s and a synced watch',
     async (policy) => {
-      const { mesh, room, host, run } = await stage(
-        policy === 'manual' ? roomWith({ checkpoint: policy }) : Room,
-      )
-      const seen = see(room.watch.count())
+      const { mesh, room, host, run } = await stage(roomWith({ checkpoint: policy }))
+      const seen = see((policy === 'manual' ? room.with({ durability: 'synced' }) : room).watch.count())
       await mesh.await(room.post('second'))
       await mesh.untilTrue(() => seen.last?.value === 2)
       mesh.lose(['append'], host)

@@ -145,8 +145,8 @@ export class Watchable {
       if (standIn.live === undefined) return work(fail, nothingToStore)
       return standIn.live
         .companion(WatchedRuns)
-        .read(commits, (run, whenDurable) =>
-          work(async (feed, reading) => (await run(feed, reading)) || fail(feed), whenDurable),
+        .read(commits, (run, whenShowable) =>
+          work(async (feed, reading) => (await run(feed, reading)) || fail(feed), whenShowable),
         )
     })
   }
@@ -156,7 +156,7 @@ export class Watchable {
     const { key } = this.#entry
     const { committed, image } = this.#parts.commits.asOf(key, reading.cut)
     if (image === undefined || image.absence !== undefined) {
-      feed.threw(toFrame(notFound(key, this.#info.creates)), 0, committed)
+      feed.threw(toFrame(notFound(key, this.#info.creates)), { record: 0 }, committed)
       return true
     }
     // A transaction has deleted the actor since the cut, so its before-image needs an object.

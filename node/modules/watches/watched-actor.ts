@@ -1,9 +1,11 @@
 // The watches of one incarnation, at its host (ADR 0037). After a change it runs the watched methods on the newest
-// state, waits until that state is durable, and sends each watching peer what it lacks. An asynchronous method runs beside
+// state, waits until that state may be shown, and sends each watching peer what it lacks. An asynchronous method runs beside
 // these passes (live-query.ts).
 //
-// - [watch-only-committed] No result leaves before the record of its state is acknowledged. So no failover takes a
-//   value back. An update also names the incarnation, and so waits for its creation.
+// - [watch-only-committed] No result leaves before the record of its state is acknowledged, so no failover takes a value
+//   back. Only records that a relaxed policy has deferred may be shown earlier, within its bounds, and with a lineage by which
+//   the watcher finds their loss [values-never-go-back]. No watch has them written, unless it `isSynced`, as one inside a method
+//   is [relaxed-only-to-caller]. An update also names the incarnation, and so waits for its creation.
 // - [one-pass-at-a-time] One pass runs at a time, on states that only move forward, and another follows if anything
 //   changed after it began. So values never go back, and the newest arrives.
 // - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
@@ -23,6 +25,7 @@
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { BootId } from '../../../mesh/ids.ts'
 import { OverloadedError } from '../../api/errors.ts'
+import { haveSameEpochs } from '../../api/lineage.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ActorObserver } from '../../kernel/activation/observers.ts'
 import { Footprint } from '../../kernel/draft/footprint.ts'
@@ -58,6 +61,8 @@ export interface OutgoingWatchStream {
   readonly feed: Feed
   /** The edition that the watcher has once it has got all updates. */
   base: Edition | undefined
+  /** The lineage of the last update. If an input gets a new host, the watcher has to learn that even without a new value. */
+  lineage: string | undefined
   /** The number of the last update; 0 before the first. */
   sent: number
   /** The last update, until the watcher acknowledges it [one-update-in-flight]. */
@@ -182,6 +187,7 @@ export class WatchedActor implements ActorObserver {
       actor: this,
       feed,
       base: frame.digest === undefined ? undefined : new Edition(frame.digest),
+      lineage: undefined,
       sent: 0,
       inFlight: undefined,
       asked: -1,
@@ -277,7 +283,8 @@ export class WatchedActor implements ActorObserver {
     if (patch !== undefined && patch.length > maxBytes)
       return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))
     stream.base = shown.edition
-    if (patch === undefined && proven === undefined && stream.costMs < NOTABLE_COST_MS) return
+    const isKnown = patch === undefined && haveSameEpochs(stream.lineage, shown.lineage)
+    if (isKnown && proven === undefined && stream.costMs < NOTABLE_COST_MS) return
     const query = this.#queryOf(feed)
     const update: UpdateFrame = {
       kind: 'update',
@@ -287,6 +294,7 @@ export class WatchedActor implements ActorObserver {
       record: shown.record,
       incarnation: this.entry.incarnation,
       losses: actor.losses(),
+      ...(shown.lineage && { lineage: shown.lineage }),
       ...(patch && { patch }),
       ...(proven !== undefined && { fresh: proven }),
       ...(proven !== undefined && stream.askedMs > 0 && { askedUs: Math.ceil(stream.askedMs * 1000) }),
@@ -299,6 +307,7 @@ export class WatchedActor implements ActorObserver {
     }
     if (proven === stream.asked) stream.askedMs = 0
     stream.costMs = 0
+    stream.lineage = shown.lineage
     stream.sent = update.n
     stream.inFlight = update
     stream.proven = undefined
@@ -472,24 +481,24 @@ export class WatchedActor implements ActorObserver {
     if (feeds.length === 0) return 0
     const ran: Feed[] = []
     let workedMs: number | undefined
-    let durable: Promise<void> | undefined
+    let showable: Promise<unknown> | undefined
     try {
-      const work: WatchWork = async (run, whenDurable) => {
+      const work: WatchWork = async (run, whenShowable) => {
         const since = clock.now()
         for (const feed of feeds) {
           const query = feed.hasFailed ? undefined : this.#queries.get(feed)
-          const hasRun = query === undefined || (await query.runInPass(run, whenDurable))
+          const hasRun = query === undefined || (await query.runInPass(run, whenShowable))
           if (!this.#streams.has(feed))
             feed.letGo() // Its last watcher has left meanwhile.
           else if (!hasRun) return
           else if (!query?.isDetached) ran.push(feed)
         }
         workedMs = clock.now() - since
-        durable = whenDurable(ran.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
-        durable.catch(() => {}) // `durable` is awaited below, after the actor's turn.
+        showable = whenShowable(ran)
+        showable.catch(() => {}) // `showable` is awaited below, after the actor's turn.
       }
       await actor.read(work, this.#standInArgs)
-      await durable // [watch-only-committed]
+      await showable // [watch-only-committed]
     } catch {
       return undefined
     }

@@ -2,8 +2,10 @@
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
 import { methodRan } from '../../api/channels.ts'
 import { StateError, UnknownMethodError } from '../../api/errors.ts'
+import { joinLineages, lineageOf } from '../../api/lineage.ts'
 import { RECORD } from '../../api/watch.ts'
 import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { errorType, publishRun } from '../../kernel/activation/measured.ts'
@@ -22,9 +24,10 @@ import { explain } from '../../kernel/execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { listsOf } from '../../kernel/task-queue/task-queue-draft.ts'
 import { isStandIn } from '../../kernel/type/actor-entry.ts'
+import { optionsOf } from '../../kernel/type/type-info.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
-import type { Feed } from './feed.ts'
+import type { Feed, ResultOrigin } from './feed.ts'
 import type { WatchWork } from './live-query.ts'
 import { whyNoQuery } from './query.ts'
 import type { WatchReading } from './reading.ts'
@@ -33,11 +36,17 @@ import type { AsOfCut, RecentCommits } from './recent-commits.ts'
 interface WatchedParts extends CompanionParts {
   readonly commits: RecentCommits
   readonly overtakes: boolean
+  /** Whether the feed's results may be shown before they are durable [watch-only-committed]. */
+  readonly runsAhead: (feed: Feed) => boolean
 }
+
+const newestRecordOf = (feeds: readonly Feed[]): number =>
+  feeds.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0)
 
 /** The companion that runs the watched methods of one object. Use `live.companion(WatchedRuns)`. */
 export class WatchedRuns implements Companion {
   readonly #actor: CompanionParts
+  readonly #runsAhead: WatchedParts['runsAhead']
   #running = 0
 
   static make(actor: CompanionParts): WatchedRuns {
@@ -45,7 +54,11 @@ export class WatchedRuns implements Companion {
   }
 
   constructor(actor: CompanionParts) {
+    const { checkpoint = 'every-call', checkpointPerMethod = {} } = optionsOf(actor.info.type)
+    const policies = [checkpoint, ...Object.values(checkpointPerMethod)]
+    const isRelaxed = !isStandIn(actor.entry) && policies.some((policy) => policy !== 'every-call')
     this.#actor = actor
+    this.#runsAhead = (feed) => isRelaxed && !feed.isSynced
   }
 
   /** Whether a watched method runs or waits for an input. A live query does so after `read` has given the turn back. */
@@ -57,12 +70,17 @@ export class WatchedRuns implements Companion {
   read(commits: RecentCommits, work: WatchWork): Promise<void> {
     const actor = this.#actor
     return actor.read((overtakes) => {
-      const parts = { ...actor, commits, overtakes }
+      const parts = { ...actor, commits, overtakes, runsAhead: this.#runsAhead }
       const run = (feed: Feed, reading: WatchReading): Promise<boolean> => {
         this.#running++
         return runWatched(parts, feed, reading).finally(() => this.#running--)
       }
-      return work(run, (record) => actor.log.whenDurable(record))
+      return work(run, (feeds) =>
+        Promise.all([
+          actor.log.whenDurable(newestRecordOf(feeds.filter((feed) => !this.#runsAhead(feed)))),
+          actor.whenVisible(newestRecordOf(feeds)),
+        ]),
+      )
     })
   }
 }
@@ -113,14 +131,15 @@ function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | 
   const { method, args, trace } = feed
   const asOf = stateFor(parts, reading.cut)
   const base = { ...versionOf(asOf.image ?? log), sequence: log.sequence }
+  const own = { record: log.sequence, lineage: parts.runsAhead(feed) ? lineageNow(parts) : undefined }
   if (asOf.image?.absence && !info.hasStandIns) {
-    feed.threw(toFrame(notFound(entry.key, info.creates)), base.sequence, asOf.committed)
+    feed.threw(toFrame(notFound(entry.key, info.creates)), own, asOf.committed)
     return true
   }
   if (method === RECORD) {
     feed.take(
       { result: encode(base.sequence), patches: undefined, hasCalledOut: false },
-      base.sequence,
+      own,
       base.copy,
       asOf,
     )
@@ -131,8 +150,10 @@ function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | 
   const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
   feed.trace = undefined
   const take = (outcome: MethodOutcome): true => {
-    const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base, asOf)
-    if (error !== undefined) feed.threw(error, base.sequence, asOf.committed)
+    const ofInputs = Array.from(reading.outcomes.values(), (read) => read?.lineage)
+    const origin = ofInputs.length === 0 ? own : { ...own, lineage: joinLineages([own.lineage, ...ofInputs]) }
+    const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, origin, base, asOf)
+    if (error !== undefined) feed.threw(error, origin, asOf.committed)
     if ('error' in outcome && !overtakes) spoil() // [failure-discards-object]: it may have left fields half changed
     feed.ranMs = reading.isDetached ? reading.end() : clock.now() - since
     span?.end(error && errorType(error))
@@ -172,6 +193,22 @@ function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | 
   }).finally(() => base.copy.letGo())
 }
 
+/** The lineage of the actor's newest record. A client may get it, so it has a hash in place of the actor's name. */
+function lineageNow({ entry, log }: WatchedParts): string {
+  const { sequence, loadedFrom } = log
+  const unsaved = Number(sequence > Math.max(log.durable, log.undeferred))
+  const actor = hash53(`${entry.incarnation} ${entry.key}`)
+  return lineageOf([
+    actor,
+    entry.epoch,
+    sequence,
+    unsaved,
+    loadedFrom.epoch,
+    loadedFrom.sequence,
+    entry.restarts,
+  ])
+}
+
 /** The state to read at `cut`. An image that this object cannot run on is replaced by the present state [missing-image-shows]. */
 function stateFor({ entry, info, commits }: WatchedParts, cut: number | undefined): AsOfCut {
   const asOf = commits.asOf(entry.key, cut)
@@ -190,11 +227,12 @@ function errorOfTaking(
   { info }: WatchedParts,
   feed: Feed,
   done: MethodSuccess,
-  base: StateVersion & { readonly sequence: number },
+  origin: ResultOrigin,
+  base: StateVersion,
   asOf: AsOfCut,
 ): ErrorFrame | undefined {
   try {
-    feed.take(done, base.sequence, base.copy, asOf)
+    feed.take(done, origin, base.copy, asOf)
     return undefined
   } catch (error) {
     return toFrame(explain(info, feed.method, error))

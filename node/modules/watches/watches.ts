@@ -11,7 +11,7 @@ import { CUT } from './cuts.ts'
 import { HostedWatches } from './hosted-watches.ts'
 import { WatchInputs } from './inputs.ts'
 import { queryOf } from './query.ts'
-import { WatchReader } from './reader.ts'
+import { isSyncedWatch, WatchReader } from './reader.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { WatchQuery } from './watch-frames.ts'
 
@@ -29,7 +29,9 @@ export class Watches implements Module {
     this.subscriptions = subscriptions
     this.provides = {
       watch: (target, method, args, options) => {
-        const follow = subscriptions.follow.bind(subscriptions, target, this.queryOf(target, method, args))
+        const isSynced = isSyncedWatch(options)
+        const query = { ...this.queryOf(target, method, args), ...(isSynced && { isSynced }) }
+        const follow = subscriptions.follow.bind(subscriptions, target, query)
         return new WatchReader({ target, method, options, clock, follow })
       },
     }

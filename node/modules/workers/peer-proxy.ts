@@ -34,7 +34,7 @@ import { KeyValue } from '../kv/kv.ts'
 import { feedLoops } from '../queries/feed/feed-loops.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../queries/reads/index-ref.ts'
-import { WatchReader, type WatchReaderInit } from '../watches/reader.ts'
+import { isSyncedWatch, WatchReader, type WatchReaderInit } from '../watches/reader.ts'
 import { FlowScope } from '../workflows/flow-requests.ts'
 import type { AnswerTo } from './messages.ts'
 import { type FromWorker, moved, ownOutput, type ToWorker, type WorkerRequest } from './messages.ts'
@@ -264,7 +264,12 @@ export class PeerProxy {
   }
 
   #watch(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Watch<unknown> {
-    const calling = this.#calling(target, method, args, {})
+    const calling = this.#calling(
+      target,
+      method,
+      args,
+      isSyncedWatch(options) ? { durability: 'synced' } : {},
+    )
     const key = actorKey(target.type, target.name)
     return this.#relayed(key, method, options, (watch) => this.#notify('watch', watch, calling))
   }

@@ -22,7 +22,7 @@ import { RelayedWatch } from './watches.ts'
 export interface PeerCalls {
   call(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<Uint8Array>
   send(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<void>
-  watch(target: Referent, method: string, args: Uint8Array): Watch<unknown>
+  watch(target: Referent, method: string, args: Uint8Array, options: CallOptions): Watch<unknown>
   index(type: string, name: string): InvokeIndex
   states(type: string, names: readonly string[], options: QueryOptions): Promise<unknown>
   changes(type: string, options: ChangesOptions): AsyncIterable<Change>
@@ -125,8 +125,8 @@ export class WorkerRequests {
   } satisfies Record<string, (call: number, ...args: never[]) => Promise<Uint8Array | undefined>>
 
   readonly noticeHandlers = {
-    watch: (watch: number, { target, method, args }: Calling) =>
-      this.#relay(watch, () => this.#init.calls.watch(target, method, args)),
+    watch: (watch: number, { target, method, args, options }: Calling) =>
+      this.#relay(watch, () => this.#init.calls.watch(target, method, args, options)),
     watchIndex: (watch: number, type: string, index: string, selection: Selection) =>
       this.#relay(watch, () => this.#init.calls.index(type, index).watch(selection, {})),
     close: (watchOrFeed: number) => {

@@ -24,7 +24,7 @@ export function workers(kernel: Kernel, queries: Queries, options: WorkersOption
   const calls: PeerCalls = {
     call: (to, method, args, options) => client.callBytes(target(to), method, args, options),
     send: (to, method, args, options) => client.send(target(to), method, args, options),
-    watch: (to, method, args) => kernel.provided.watch(target(to), method, args, {}),
+    watch: (to, ...watched) => kernel.provided.watch(target(to), ...watched),
     index: (type, name) => queries.index(type, name),
     states: (type, names, options) => queries.readStates(types.find(type)?.type ?? type, names, options),
     changes: (type, options) => queries.changes(type, options),

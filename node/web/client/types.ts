@@ -84,7 +84,7 @@ export interface ClientWatchState<T> {
   readonly isOver: boolean
   /** Why it has no value. The watch keeps trying. */
   readonly error: ClientError | undefined
-  /** How often a gateway has said that records of the actor were lost. */
+  /** How often a value was taken back, as by a failover under a relaxed `checkpoint`. It grows together with the older value. */
   readonly restarts: number
 }
 

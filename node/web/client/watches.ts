@@ -5,6 +5,7 @@
 
 import { frozen, OwnCopies } from '../../../checkpoint/records/frozen.ts'
 import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
+import { wasTakenBack } from '../../api/lineage.ts'
 import { isPassing } from '../http/protocol.ts'
 import { type ClientError, isSameError } from './error.ts'
 import { tell } from './listeners.ts'
@@ -42,6 +43,9 @@ class SharedFeed implements Lasting {
   #state: State = NOTHING_YET
   /** Each attempt counts from 0. */
   #earlierRestarts = 0
+  #lineage: string | undefined
+  /** The next value is the first of an attempt, so its gateway does not know what this feed has shown. */
+  #isPaused = false
 
   constructor(target: ClientTarget, args: string) {
     this.request = { kind: 'watch', ...target }
@@ -50,7 +54,10 @@ class SharedFeed implements Lasting {
 
   hear(...[message, body, served]: Parameters<Lasting['hear']>): void {
     if (message.kind === 'fresh') return this.#change({}, served)
-    const { kind, live, restarts } = message
+    const { kind, live, restarts, lineage } = message
+    if (this.#isPaused && wasTakenBack(this.#lineage, lineage)) this.#earlierRestarts++
+    this.#isPaused = false
+    this.#lineage = lineage
     const status = { live, restarts: this.#earlierRestarts + restarts }
     if (kind === 'status') return this.#change(status)
     const value = kind === 'value' ? body : patched(this.#state.value, body as Patch, new WeakSet())
@@ -60,6 +67,7 @@ class SharedFeed implements Lasting {
   pause(error?: ClientError): void {
     const { restarts, hasValue, error: before } = this.#state
     this.#earlierRestarts = restarts
+    this.#isPaused = true
     if (error === undefined || (isPassing(error) && hasValue)) this.#change({ live: false })
     else
       this.#change(

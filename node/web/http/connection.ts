@@ -321,14 +321,14 @@ export class ClientConnection {
 
   #show(held: ClientSubscription, state: WatchState<unknown>): void {
     const { id, copy, visit } = held
-    const { live, restarts, hasValue } = state
+    const { live, restarts, lineage, hasValue } = state
     const { budget } = this.#client!
     if (!hasValue && copy.state === undefined) return
     if (hasValue && budget.holdings.refusalOf('underWay')) return held.watch?.dropValue()
     try {
       budget.rateForValue(copy.state).time(() => {
         const { kind, body } = copy.changeTo(state, 'patches')
-        this.#socket.send({ kind, id, live, restarts }, body)
+        this.#socket.send({ kind, id, live, restarts, lineage }, body)
       })
       if (hasValue) held.isBehind = false
       visit.answered()

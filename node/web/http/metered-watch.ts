@@ -7,6 +7,7 @@
 
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { ActorDiedError, OverloadedError, TooLargeError } from '../../api/errors.ts'
+import { wasTakenBack } from '../../api/lineage.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { isObject } from '../../kernel/draft/diff.ts'
 import { isStandIn } from '../../kernel/type/actor-entry.ts'
@@ -253,9 +254,10 @@ export class MeteredWatch {
 function changeBetween(before: State, after: State): 'replaced' | 'went back' | undefined {
   const [was, is] = [before, after].map(({ position }) => position?.split('.').map(Number) ?? [])
   const [incarnation, , record] = was!
-  if (record === undefined || isStandIn({ incarnation: incarnation! })) return undefined
-  if (is![0] !== incarnation) return 'replaced' // [watch-targets-incarnation]
-  return is![2]! < record ? 'went back' : undefined // [values-never-go-back]
+  const hasRecord = record !== undefined && !isStandIn({ incarnation: incarnation! })
+  if (hasRecord && is![0] !== incarnation) return 'replaced' // [watch-targets-incarnation]
+  const isOlder = (hasRecord && is![2]! < record) || wasTakenBack(before.lineage, after.lineage)
+  return isOlder ? 'went back' : undefined // [values-never-go-back]
 }
 
 const wasDeleted = (): ActorDiedError =>

@@ -82,8 +82,10 @@ export const isPassing = ({
 export interface WatchStatus {
   /** False while the gateway cannot tell that the value is fresh. */
   readonly live: boolean
-  /** How often the watch began anew after an accepted loss, since this client asked for it. Only then can a value go back. */
+  /** How often records that the watch had shown were lost, since this client asked for it. Only then can a value go back. */
   readonly restarts: number
+  /** Lets the client find such a loss between two of its attempts (api/lineage.ts). */
+  readonly lineage?: string | undefined
 }
 
 interface OfActor {

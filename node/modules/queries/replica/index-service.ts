@@ -440,7 +440,7 @@ export class IndexService {
     replica: IndexReplica,
     asked: IndexerQuery,
     from: PeerId,
-    isFresh = false,
+    { isFresh = false, flush = true } = {},
   ): Promise<QueryAnswer> {
     const { stored, info } = replica
     const { selection, transaction } = asked
@@ -452,7 +452,7 @@ export class IndexService {
       if (!indexer.isServing) return this.#notServing(replica)
       if (!isFresh || tries > 0 || indexer.problem !== '')
         await indexer
-          .catchUp()
+          .catchUp(flush)
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
       const [wasWhole, wasUncertain] = [isWhole(stored), whyUncertain()]
       const { orders: earlier, held } = stored
@@ -567,10 +567,12 @@ export class IndexService {
     if (replica.waiters.isEmpty) replica.indexer!.hurry()
     const remove = replica.waiters.add({ selection, wake })
     try {
-      const answer = await this.#read(replica, { selection }, from).then((read) => withoutSeen(read, seen))
+      // Only a first value and `fresh()` have deferred changes written. Otherwise each new value would cause the next write.
+      const flush = seen === ''
+      const answer = withoutSeen(await this.#read(replica, { selection }, from, { flush }), seen)
       if (!answer.isSeen) return answer
       if (!isChanged && !isReplaced) await woken.wait(WATCH_WAIT_MS)
-      return isChanged ? await this.#read(replica, { selection }, from, true) : answer
+      return isChanged ? await this.#read(replica, { selection }, from, { isFresh: true, flush }) : answer
     } finally {
       remove()
       if (!isReplaced) this.#longPolls.delete(id)

@@ -151,9 +151,12 @@ export class Indexer {
     if (this.isServing) void this.#verify()
   }
 
-  /** Resolves when the rows have every call that was answered before. Rejects if that cannot be known at present. */
-  async catchUp(): Promise<void> {
-    this.#mustFlush = true
+  /**
+   * Resolves when the rows have every call that was answered before; without `flush`, except those that a relaxed policy has
+   * deferred. Rejects if that cannot be known at present.
+   */
+  async catchUp(flush = true): Promise<void> {
+    this.#mustFlush ||= flush
     await this.#catchUps.request()
   }
 
