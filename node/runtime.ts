@@ -4,6 +4,8 @@
 import { Kernel, type KernelInit } from './kernel/kernel.ts'
 import { type ConsumersOptions, DeclaredConsumers } from './modules/consumers/declared-consumers.ts'
 import { Eraser } from './modules/erasure/eraser.ts'
+import { declaredIntervals } from './modules/intervals/declaration.ts'
+import { type IntervalsOptions, intervals } from './modules/intervals/intervals.ts'
 import { DeclaredJobs, type JobsOptions } from './modules/jobs/declared-jobs.ts'
 import { keyValueStore } from './modules/kv/module.ts'
 import { Past, type PastOptions } from './modules/past/past.ts'
@@ -18,6 +20,7 @@ export type RuntimeInit = KernelInit &
   PastOptions &
   QueriesOptions &
   JobsOptions &
+  IntervalsOptions &
   ConsumersOptions &
   WorkersOptions
 
@@ -34,7 +37,7 @@ export class Runtime extends Kernel {
   readonly eraser: Eraser
 
   constructor(init: RuntimeInit) {
-    super(init, [declaredIndexes])
+    super(init, [declaredIndexes, declaredIntervals])
     this.past = this.add(new Past(this, init))
     this.watches = this.add(new Watches(this))
     this.queries = this.add(new Queries(this, this.past, this.watches, init))
@@ -42,6 +45,7 @@ export class Runtime extends Kernel {
     this.jobs = this.add(new DeclaredJobs(this, init))
     this.consumers = this.add(new DeclaredConsumers(this, this.queries, init))
     this.eraser = this.add(new Eraser(this, this.past, this.queries))
+    this.add(intervals(init))
     this.add(keyValueStore(this))
     this.add(workers(this, this.queries, init))
     this.add({ actors: [RecheckLog] })

@@ -346,3 +346,39 @@ test('a move that cannot wait for a checkpoint ends the thread, and the call goe
   for (let round = 0; round < 3; round++) (await compute(0))()
   expect(await at.mesh.await(training)).toBe(3)
 })
+
+test('a watched actor ticks in its thread, and in the next one when that is lost', async () => {
+  const lives: AbortSignal[] = []
+  class Clock extends Actor {
+    static readonly actorName = 'Ledger'
+    static readonly options = { isolation: SIM_ISOLATION, readOnly: ['ticks'], intervals: { _tick: 50 } }
+    override state = { ticks: 0 }
+    protected override onActivate(): void {
+      lives.push(this.context.lifetime)
+    }
+    open(): void {}
+    _tick(): void {
+      this.state.ticks++
+    }
+    ticks(): number {
+      return this.state.ticks
+    }
+  }
+  const at = await meshOf(3, { types: [Clock] })
+  const runtime = at.runtimes.get(at.head)!
+  await at.mesh.await(runtime.ref(Clock, 'a').open())
+  let ticks = 0
+  runtime
+    .ref(Clock, 'a')
+    .watch.ticks()
+    .subscribe(({ value = 0 }) => {
+      ticks = value
+    })
+  await at.mesh.clock.run(1000)
+  lose(at, 'a')
+  await at.mesh.clock.run(1000)
+  const before = ticks
+  await at.mesh.clock.run(1000)
+  expect(Math.abs(ticks - before - 20)).toBeLessThanOrEqual(1)
+  expect(lives.map(({ aborted }) => aborted)).toEqual([true, false])
+})

@@ -134,6 +134,7 @@ class SimThread implements Thread {
 
   end(): void {
     this.#over = true
+    this.#workerSide?.end()
     this.#ended()
   }
 

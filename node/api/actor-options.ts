@@ -108,6 +108,12 @@ export interface ActorOptions {
    * `readOnly` reads several actors at one moment. Default: none.
    */
   readonly transactions?: readonly string[]
+  /**
+   * Methods that run by themselves while the actor is in memory, with the milliseconds between their beats: `{ _tick: 50 }`.
+   * Each runs like a call, and gets the milliseconds since its last run. Missed beats are skipped. Intervals are not stored,
+   * and wake no actor. They keep it awake only while it is watched. Default: none.
+   */
+  readonly intervals?: Readonly<Record<string, number>>
   /** Default `'every-call'`. */
   readonly checkpoint?: CheckpointPolicy
   /** Other policies for some methods, by name: `{ pay: 'every-call' }`. */

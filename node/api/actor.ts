@@ -74,7 +74,7 @@ export abstract class Actor<State extends object = {}> {
 
   /**
    * Runs before the actor leaves memory gracefully, when no call is running; for at most five seconds. Its changes
-   * to `state` are stored. It does not run after a crash or a kill, or when the host was cut off.
+   * to `state` are stored. It does not run after a crash or a kill, or when the host was cut off. So end timers by `context.lifetime`.
    */
   protected onDeactivate?(reason: DeactivateReason): void | Promise<void>
 
@@ -144,6 +144,11 @@ export interface ActorContext {
    * returns, it takes effect; if it throws, it has changed nothing. Throws StateError outside of a running method.
    */
   readonly signal: AbortSignal
+  /**
+   * Aborted when this object is dropped, in whichever way: also where `onDeactivate` does not run, as on a host that was
+   * declared lost. End the object's timers and sockets by it. Its listeners cannot use the state, and nobody waits for them.
+   */
+  readonly lifetime: AbortSignal
   /**
    * ID of the running call, 32 hex digits. It stays the same if the
    * mesh runs the method again: on the next host. If the app repeats a call, or an alarm that threw is retried, that is a

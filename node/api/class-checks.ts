@@ -36,6 +36,7 @@ type OptionMistakes<A, Options> =
   | `options.creates names ${NotCallable<A, NamesInOption<Options, 'creates'>>}, which is not a public method`
   | `options.creates names ${NamesInOption<Options, 'creates'> & NamesInOption<Options, 'readOnly'>}, which is in readOnly`
   | `options.transactions names ${Missing<A, NamesInOption<Options, 'transactions'>>}, which is not a method`
+  | `options.intervals names ${Missing<A, KeysIn<Options, 'intervals'>>}, which is not a method`
   | `options.checkpointPerMethod names ${Missing<A, KeysIn<Options, 'checkpointPerMethod'>>}, which is not a method`
 
 type Literal<Name> = string extends Name ? never : Name & string

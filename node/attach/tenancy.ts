@@ -24,6 +24,7 @@ import { LAST_CALLS_MS } from '../kernel/kernel.ts'
 import { ActorTypes } from '../kernel/type/known-types.ts'
 import { RECHECKS_TYPE } from '../kernel/type/reserved.ts'
 import { checkConsumers } from '../modules/consumers/declaration.ts'
+import { declaredIntervals } from '../modules/intervals/declaration.ts'
 import { checkJobs } from '../modules/jobs/declared-jobs.ts'
 import { declaredIndexes } from '../modules/queries/rows/indexes.ts'
 import { RecheckLog } from '../modules/rechecks/recheck-log.ts'
@@ -96,7 +97,7 @@ export class Tenancy {
   /** Throws BadInputError. */
   constructor(options: NodeOptions, init: TenancyInit) {
     this.checked = readOptions(options)
-    this.types = new ActorTypes(options.actors ?? {}, [declaredIndexes], [RecheckLog])
+    this.types = new ActorTypes(options.actors ?? {}, [declaredIndexes, declaredIntervals], [RecheckLog])
     // Otherwise a broken release would attach, and fail only when the working one has gone.
     checkJobs(options.jobs ?? {}, this.types)
     checkConsumers(options.consumers ?? {}, this.types)

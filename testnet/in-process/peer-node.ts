@@ -134,6 +134,7 @@ export class PeerNode extends BaseNode implements MeshNode {
         },
         nameOf,
         holdAlarm: (at) => time.holdAlarm(at),
+        setBeat: (delayMs, beat) => time.setBeat(delayMs, beat),
         onChange,
         onConsume: (consumer, work) => consuming(time, consumer, work),
       },

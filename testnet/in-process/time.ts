@@ -7,12 +7,14 @@
 //   time, so the method meets no time-out that it would not meet on a real peer.
 // - [only-actor-clock-leaps] Only the actors' clock leaps. The protocol misses no heartbeat, so a leap makes no peer
 //   look lost.
-// - [leap-only-when-quiet] A leap begins when the mesh is quiet, and ends at the next alarm at the latest. Other timers
+// - [leap-only-when-quiet] A leap begins when the mesh is quiet, and ends at the next alarm or beat at the latest. Other timers
 //   of the actors' clock fire late, by at most half of the time since the last run or call: the many that only poll would
 //   take too long. But a caller that waits for a computation has to poll in time, so its leaps are short.
 // - [advance-terminates] `advance` ends when its time has come and the work is done. Later alarms could keep the mesh
 //   busy for ever, so they wait for that. If the work has no end, `advance` gives up. It says so unless the work only
 //   waits, as for a lost peer.
+// - [beats-only-while-waiting] Intervals never end, so their beats run only up to the time of `advance`, or while the test waits
+//   for something else. All others are skipped.
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
@@ -110,6 +112,8 @@ export class MeshTime implements Runs {
   /** The earliest first. */
   readonly #advances: Advance[] = []
   readonly #leftBehind = new WeakSet<UnfinishedRun>()
+  /** The coming beats of intervals, on the actors' clock. */
+  readonly #beats = new Set<{ readonly at: number }>()
   #pump: Pump = { kind: 'resting' }
   /** Both on the protocol's clock. */
   #busyUntil = 0
@@ -180,6 +184,23 @@ export class MeshTime implements Runs {
   holdAlarm(at: number): Promise<void> | undefined {
     const [advance] = this.#advances
     return advance && at > this.#init.startAt + advance.end + MARGIN_MS ? advance.ended.promise : undefined
+  }
+
+  /** The timer of an interval [beats-only-while-waiting]. */
+  setBeat(delayMs: number, beat: (isWanted: boolean) => void): { cancel(): void } {
+    const due = { at: this.#actors.now + delayMs }
+    const timer = this.#actors.set(delayMs, () => {
+      this.#beats.delete(due)
+      const [advance] = this.#advances
+      beat(advance ? due.at <= advance.end : Object.values(this.#needs).some((count) => count > 0))
+    })
+    this.#beats.add(due)
+    return {
+      cancel: () => {
+        this.#beats.delete(due)
+        timer.cancel()
+      },
+    }
   }
 
   /** Resolves when nobody waits for the mesh any more, and no real timer is left. */
@@ -271,7 +292,8 @@ export class MeshTime implements Runs {
     const leftMs = (this.#advances[0]?.end ?? 0) - this.#actors.now
     if (leftMs <= 0 || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
     const mostMs = Math.min((this.#actors.now - this.#ranAt) / 2, this.#init.hasLeases() ? POLL_MS : Infinity)
-    const strideMs = Math.min(leftMs, this.#alarmInMs, mostMs) // [leap-only-when-quiet]
+    const beatAt = this.#beats.values().reduce((first, { at }) => Math.min(first, at), Infinity)
+    const strideMs = Math.min(leftMs, this.#alarmInMs, beatAt - this.#actors.now, mostMs) // [leap-only-when-quiet]
     this.#stepActors(Math.max(strideMs, this.#actors.nextInMs)) // [only-actor-clock-leaps]
     this.#init.leapt()
     return true

@@ -21,6 +21,8 @@ export interface ActorObserver {
   passivated?(): void
   /** False keeps the actor awake. `isUrgent`: memory is short. */
   mayRest?(isUrgent: boolean): boolean
+  /** Somebody follows the actor right now. That alone keeps no actor awake, but a companion that works for an audience may ask. */
+  readonly isInUse?: boolean
   /** Defined while the observer still has to read a change. An object that stops waits for this promise, unless it moves. */
   readonly catchingUp?: Promise<void> | undefined
 }

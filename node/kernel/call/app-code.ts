@@ -8,6 +8,7 @@
 //     code of the app                                      its origin                         held back by
 //     a method: called, sent, or run by an alarm           the method and its arguments       activation/suspects.ts
 //     the method of a job                                  the method, at any time            activation/suspects.ts
+//     a method that a companion runs, such as a tick       the method, with any arguments     activation/suspects.ts
 //     a watched method, or a live query                    the method and its arguments       watches/watched-run.ts
 //     a workflow, with its steps and turns                 the method and the workflow's ID   workflows/invoke.ts
 //     constructor, hooks, `loadState`                      the actor's start                  activation/activator.ts

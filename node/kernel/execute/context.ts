@@ -4,8 +4,9 @@ import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
 import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
-import { callFor, OWN_CALL } from '../../api/running-call.ts'
+import { callFor, OWN_CALL, type Strayed } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
+import { runAppCode, startOf } from '../call/app-code.ts'
 import { madeThrough } from '../call/ref.ts'
 import { type CallScope, OWN_REF } from '../call/scope.ts'
 import { indexThrough, kvThrough } from '../call/through.ts'
@@ -28,6 +29,8 @@ export interface ContextData {
 export interface ContextServices extends Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states'> {
   readonly changes: (type: string | ActorClass, options: ChangesOptions) => AsyncIterable<Change>
   readonly services: Services | undefined
+  /** Called when an object first uses its `lifetime`. */
+  readonly onLifetime?: () => void
 }
 
 /** A class, not an object of closures, to save memory: a host may have very many contexts. */
@@ -42,6 +45,8 @@ export class Context implements ActorContext, ContextData {
   readonly restored: boolean
   readonly epoch: number
   readonly #reachable: ContextServices
+  /** Made on demand, because most objects never use their `lifetime`. */
+  #life: AbortController | 'over' | undefined
 
   constructor(data: ContextData, reachable: ContextServices) {
     this.meshId = data.meshId
@@ -115,6 +120,20 @@ export class Context implements ActorContext, ContextData {
 
   get signal(): AbortSignal {
     return signalOf(this)
+  }
+
+  get lifetime(): AbortSignal {
+    if (this.#life === 'over') return AbortSignal.abort()
+    if (this.#life === undefined) this.#reachable.onLifetime?.()
+    this.#life ??= new AbortController()
+    return this.#life.signal
+  }
+
+  /** The context's object is dropped. The listeners of its `lifetime` run as code of that actor. Idempotent. */
+  static end(context: Context, strayed: Strayed): void {
+    const life = context.#life ?? 'over'
+    context.#life = life
+    if (life !== 'over') runAppCode({ strayed, origin: startOf(context.key) }, () => life.abort())
   }
 
   get time(): Date {

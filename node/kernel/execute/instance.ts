@@ -136,6 +136,6 @@ function draftOf(actor: AnyActor): Draft {
   if (scope?.supervisor) throw scope.supervisor.cannot('use this.state')
   const { key, type, name } = actor.context
   throw new StateError(
-    `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of a timer, write this.schedule.every(ms, this.method). In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,
+    `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of setInterval, give the class the option intervals: { _tick: 50 }, or write this.schedule.every(ms, this.method) for one that is stored. In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,
   )
 }

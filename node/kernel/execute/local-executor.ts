@@ -65,6 +65,8 @@ export class LocalExecutor implements Executor {
   readonly #limits: ExecutorLimits
   readonly #strayed: Strayed
   #instance: AnyActor
+  /** The context of the newest object, which differs from `#context` after `renew`. */
+  #newest: Context
   #extensions: Map<ExtensionType, Extension> | undefined
   #unknown: UnknownFields | undefined
   /** An entry for each running call that has asked for a checkpoint. Made on demand. */
@@ -78,9 +80,15 @@ export class LocalExecutor implements Executor {
     this.#args = init.init
     this.#limits = init.limits
     this.#strayed = init.strayed
-    const { actor, initial } = init.instance ?? this.#asStart(() => this.#make(this.#context), init.origin)
-    this.#instance = actor
-    this.initial = kept(this.#asStart(initial, init.origin)) // `initial` may run the app's `getState`.
+    this.#newest = init.context
+    try {
+      const { actor, initial } = init.instance ?? this.#asStart(() => this.#make(this.#context), init.origin)
+      this.#instance = actor
+      this.initial = kept(this.#asStart(initial, init.origin)) // `initial` may run the app's `getState`.
+    } catch (error) {
+      Context.end(this.#newest, this.#strayed)
+      throw error
+    }
   }
 
   async begin({ copy, fields }: StateVersion, isInitial: boolean): Promise<void> {
@@ -89,7 +97,10 @@ export class LocalExecutor implements Executor {
   }
 
   async renew({ copy }: StateVersion): Promise<void> {
-    const { actor } = this.#asStart(() => this.#make(Context.restored(this.#context)))
+    this.check() // Nothing would end an object that is made after `end`.
+    Context.end(this.#newest, this.#strayed)
+    this.#newest = Context.restored(this.#context)
+    const { actor } = this.#asStart(() => this.#make(this.#newest))
     this.#load(actor, copy.state)
     this.#instance = actor
   }
@@ -191,6 +202,7 @@ export class LocalExecutor implements Executor {
 
   end(): void {
     this.#isOver = true
+    Context.end(this.#newest, this.#strayed)
   }
 
   #make(context: Context): Instance {

@@ -148,7 +148,12 @@ export function optionsOf(type: ActorClass): ActorOptions {
   }
 }
 
-const ABOUT_METHODS: ReadonlySet<string> = new Set(['readOnly', 'creates', 'checkpointPerMethod'])
+const ABOUT_METHODS: ReadonlySet<string> = new Set([
+  'readOnly',
+  'creates',
+  'checkpointPerMethod',
+  'intervals',
+])
 
 /** What other peers learn of the class. */
 export const capabilityOf = (info: TypeInfo): Capability => ({
@@ -255,6 +260,7 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   isolation: true,
   checkpoint: true,
   checkpointPerMethod: true,
+  intervals: true,
   retry: true,
 }
 

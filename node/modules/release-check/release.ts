@@ -28,6 +28,7 @@ import { argumentsFor, creatingCallFor, type StoredCall } from '../../kernel/typ
 import { capabilityOf, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { realClock } from '../../ports/real-world.ts'
 import { checkConsumers } from '../consumers/declaration.ts'
+import { declaredIntervals } from '../intervals/declaration.ts'
 import { checkJobs } from '../jobs/declared-jobs.ts'
 import { KeyValue } from '../kv/kv.ts'
 import { makeIndexRef } from '../queries/reads/index-ref.ts'
@@ -75,7 +76,7 @@ export class Release {
   /** `only`: the types to check; all if it is empty. Throws BadInputError if no peer would start with these classes. */
   constructor(app: App, only: readonly string[]) {
     this.#app = app
-    this.#types = new ActorTypes(app.actors, [declaredIndexes])
+    this.#types = new ActorTypes(app.actors, [declaredIndexes, declaredIntervals])
     this.#isChecked = (type) => !isReserved(type) && (only.length === 0 || only.includes(type))
     const services = () => {
       this.#wantsServices = true

@@ -21,6 +21,7 @@
 //   update, and gets one at each heartbeat.
 // - [watch-lets-actor-sleep] A watch does not prevent passivation, and holds no state afterwards. Only a change, a new
 //   watcher or `fresh()` wakes the actor. A live query keeps its own actor awake while there is memory, but none that it reads.
+//   Only an actor with intervals stays awake for any watch, through `isInUse`.
 
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { BootId } from '../../../mesh/ids.ts'
@@ -151,6 +152,11 @@ export class WatchedActor implements ActorObserver {
   mayRest(isUrgent: boolean): boolean {
     if (this.catchingUp !== undefined) return false
     return isUrgent || !this.#queries.values().some(({ isDetached }) => isDetached)
+  }
+
+  /** A stream that runs no method only follows the stored state. */
+  get isInUse(): boolean {
+    return this.#queries.size > 0
   }
 
   get isBehind(): boolean {

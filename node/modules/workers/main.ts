@@ -62,9 +62,12 @@ try {
   const workerSide = new WorkerSide({ start, module: start.module, ...app, post, ask, clock: realClock })
   port.on('message', (message: ToWorker) => workerSide.hear(message))
   const initial = own(workerSide.initial)
-  port.on('close', () => closeServices().then(() => process.exit()))
-  const ready: FromWorker = { t: 'ready', initial, mustClose: Symbol.asyncDispose in (app.services ?? {}) }
-  port.postMessage(ready, moved(initial))
+  port.on('close', () => {
+    workerSide.end()
+    void closeServices().then(() => process.exit())
+  })
+  if (Symbol.asyncDispose in (app.services ?? {})) post({ t: 'mustClose' }, [])
+  post({ t: 'ready', initial }, moved(initial))
 } catch (error) {
   await closeServices()
   const broken: FromWorker = { t: 'broken', error: toFrame(error) }

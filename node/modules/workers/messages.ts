@@ -79,8 +79,9 @@ export interface WorkerRequest {
 export type AnswerTo = { readonly value: unknown } | { readonly error: ErrorFrame }
 
 export type FromWorker =
-  /** `mustClose`: the thread has services. When its `line` is closed, it closes them, and then ends by itself. */
-  | { readonly t: 'ready'; readonly initial: Uint8Array; readonly mustClose?: boolean }
+  | { readonly t: 'ready'; readonly initial: Uint8Array }
+  /** The thread has services, or has used `lifetime`. When its `line` is closed, it cleans up, and then ends by itself. */
+  | { readonly t: 'mustClose' }
   /** The object, or its replacement, has begun with the state. */
   | { readonly t: 'begun' }
   | { readonly t: 'broken'; readonly error: ErrorFrame }

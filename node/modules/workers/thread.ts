@@ -25,7 +25,7 @@ export interface Thread {
   post(message: ToWorker, buffers: ArrayBuffer[]): void
   /** The total time in which the thread's event loop was busy. This works also while the thread is blocked. */
   busyMs(): number
-  /** After this call, no message of the thread arrives. It is terminated at once, unless it has services to close. */
+  /** After this call, no message of the thread arrives. It is terminated at once, unless it has said `mustClose`. */
   end(): void
 }
 
@@ -85,8 +85,9 @@ export const startWorkers =
     const watchdog =
       unresponsiveMs === undefined ? undefined : startWatchdog({ clock, beats, unresponsiveMs, hangs })
     line.port1.on('message', (message: FromWorker) => {
-      if (message.t === 'ready') mustClose = message.mustClose === true
-      if (message.t === 'ask') give({ ...syncRequests, answers: asked.port1 }, answer(message.syncRequest))
+      if (message.t === 'mustClose') mustClose = true
+      else if (message.t === 'ask')
+        give({ ...syncRequests, answers: asked.port1 }, answer(message.syncRequest))
       else hear(message)
     })
     worker.on('error', (error) => lost(causeOf(error, memoryMb)))

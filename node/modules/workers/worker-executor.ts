@@ -358,6 +358,8 @@ class WorkerExecutor implements Executor {
         return this.#objectReady?.resolve()
       case 'broken':
         return this.#objectReady?.reject(thrownBy(message.error))
+      case 'mustClose':
+        return // That concerns only the thread.
       case 'strayed':
         return this.#init.strayed(plainError(message.error))
       case 'detach':

@@ -12,7 +12,7 @@ import type { Services } from '../../api/services.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { afterCheckpoint } from '../../kernel/call/keys.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
-import { Context } from '../../kernel/execute/context.ts'
+import { Context, type ContextServices } from '../../kernel/execute/context.ts'
 import type { Invocation, MethodOutcome, StateVersion } from '../../kernel/execute/executor.ts'
 import { type Instance, withState } from '../../kernel/execute/instance.ts'
 import { LocalExecutor } from '../../kernel/execute/local-executor.ts'
@@ -74,7 +74,7 @@ export class WorkerSide {
         `the second thread of ${start.context.key}, which answers reads, has only its state`,
       )
     }
-    const context = new Context(start.context, {
+    const reachable: ContextServices = {
       actor: actor as ActorContext['actor'],
       kv,
       index,
@@ -83,17 +83,28 @@ export class WorkerSide {
       get services() {
         return start.isReader ? needsObject() : services
       },
-    })
+      onLifetime: () => post({ t: 'mustClose' }, []),
+    }
     const { maxBytes, init } = start
     const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
-    const instance = start.isReader && !info.ownState ? readingObject(info, context, needsObject) : undefined
     const limits = { maxBytes, makeRef, clock }
-    this.#makeExecutor = () => new LocalExecutor({ info, context, init, strayed, instance, limits })
+    this.#makeExecutor = () => {
+      const context = new Context(start.context, reachable)
+      const instance =
+        start.isReader && !info.ownState ? readingObject(info, context, needsObject) : undefined
+      return new LocalExecutor({ info, context, init, strayed, instance, limits })
+    }
     this.#executor = this.#makeExecutor()
   }
 
   get initial(): Uint8Array {
     return this.#executor.initial
+  }
+
+  /** The thread is about to end. */
+  end(): void {
+    this.#executor.end()
+    this.#spare?.end()
   }
 
   hear(message: ToWorker): void {
@@ -125,7 +136,7 @@ export class WorkerSide {
     this.#pieces = undefined
     this.#copies = new StateCopies(state)
     this.#fields = fields
-    this.#spare = this.#executor
+    if (this.#isReader && this.#info.ownState) this.#spare = this.#executor
     this.#reportBegun(this.#executor.begin(this.#version(), isInitial))
   }
 
@@ -140,6 +151,7 @@ export class WorkerSide {
     this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
     freeBuffer(change.patches)
     this.#bytes = change.bytes
+    this.#spare?.end()
     this.#spare = undefined
     this.#executor.changed(this.#version())
   }
@@ -213,13 +225,15 @@ export class WorkerSide {
   async #readFields(work: Invocation): Promise<MethodOutcome> {
     const [spare, copy] = [this.#spare, work.base.copy.hold()]
     this.#spare = undefined
+    let executor = spare
     try {
-      const executor = spare ?? this.#makeExecutor()
+      executor ??= this.#makeExecutor()
       if (spare === undefined) await executor.begin(work.base, false)
       const outcome = await executor.run(work)
-      if ('result' in outcome && copy === this.#copies.newest) this.#spare = executor
+      if ('result' in outcome && copy === this.#copies.newest) this.#spare ??= executor
       return outcome
     } finally {
+      if (executor !== this.#spare) executor?.end()
       copy.letGo()
     }
   }
