@@ -20,6 +20,10 @@ import { randomHex } from '../testnet/random.ts'
 import { takeBackup } from './backup.ts'
 import type { Shown } from './swarm/judge.ts'
 
+/** Three crashes in a row can quarantine an innocent read for a while. A method that has called it fails with that cause. */
+const isQuarantine = (error: unknown): boolean =>
+  error instanceof MeshError && (error.code === 'QUARANTINED' || isQuarantine(error.cause))
+
 export const pick = <Item>(random: () => number, items: readonly Item[]): Item =>
   items[Math.floor(random() * items.length)]!
 
@@ -186,7 +190,8 @@ export abstract class AppRun {
         this.history.operations++
         return answer.result
       } catch (error) {
-        if (error instanceof ActorError || !(error instanceof MeshError)) throw error
+        if (!(error instanceof MeshError) || (error instanceof ActorError && !isQuarantine(error)))
+          throw error
         this.say(`${id}: ${error.message}`)
       }
     }
