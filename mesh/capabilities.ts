@@ -66,6 +66,8 @@ export interface Capability extends TypeEntry {
   readonly version: number
   /** It has `downgrade`. */
   readonly canDowngrade?: true
+  /** It has a hook for connections. */
+  readonly takesConnections?: true
   /** Names of its methods, including those that only its alarms call. */
   readonly methods: readonly string[]
   /** The methods that create the actor if it does not exist. */

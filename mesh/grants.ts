@@ -176,7 +176,7 @@ export const GRANTS = {
     recovery: HOSTS,
   },
 
-  /** By service. Checked in node/kernel/call/exchange.ts and node/modules/watches/subscriptions.ts. */
+  /** By service. Checked in node/kernel/call/exchange.ts, and in the modules of watches and connections. */
   frame: {
     call: {
       call: CALLERS,
@@ -192,6 +192,12 @@ export const GRANTS = {
       unwatch: CALLERS,
       update: HOSTS,
       waiting: HOSTS,
+      over: HOSTS,
+    },
+    connection: {
+      up: CALLERS,
+      end: CALLERS,
+      down: HOSTS,
       over: HOSTS,
     },
   },

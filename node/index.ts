@@ -69,6 +69,17 @@ export type {
   PeerRecovered,
   TransactionEnded,
 } from './api/channels.ts'
+export type {
+  ActorSocket,
+  BroadcastOptions,
+  CloseReason,
+  Connection,
+  Connections,
+  ConnectionTypes,
+  ConnectOptions,
+  SocketEnd,
+  SocketStatus,
+} from './api/connections.ts'
 export type { ConsumedChange, Consumer, ConsumerContext, ConsumerStatus } from './api/consumers.ts'
 export type {
   DeadLetter,

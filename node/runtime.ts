@@ -2,6 +2,7 @@
 // Clock and mesh are arguments too, so the runtime is the same in the simulator.
 
 import { Kernel, type KernelInit } from './kernel/kernel.ts'
+import { ConnectionsModule } from './modules/connections/connections.ts'
 import { type ConsumersOptions, DeclaredConsumers } from './modules/consumers/declared-consumers.ts'
 import { Eraser } from './modules/erasure/eraser.ts'
 import { declaredIntervals } from './modules/intervals/declaration.ts'
@@ -30,6 +31,7 @@ export type Harness = NonNullable<RuntimeInit['harness']>
 export class Runtime extends Kernel {
   readonly past: Past
   readonly watches: Watches
+  readonly connections: ConnectionsModule
   readonly queries: Queries
   readonly workflows: WorkflowsModule
   readonly jobs: DeclaredJobs
@@ -40,6 +42,7 @@ export class Runtime extends Kernel {
     super(init, [declaredIndexes, declaredIntervals])
     this.past = this.add(new Past(this, init))
     this.watches = this.add(new Watches(this))
+    this.connections = this.add(new ConnectionsModule(this))
     this.queries = this.add(new Queries(this, this.past, this.watches, init))
     this.workflows = this.add(new WorkflowsModule(this))
     this.jobs = this.add(new DeclaredJobs(this, init))

@@ -66,7 +66,8 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   },
   'node/kernel/storage': { inventory: [], read: ['inventory'], write: ['read'], compaction: ['write'] },
   'node/modules': {
-    past: ['workflows'],
+    past: ['workflows', 'connections'],
+    connections: [],
     watches: [],
     kv: [],
     jobs: [],

@@ -38,6 +38,10 @@ export interface Section {
   /** `size` counts the section's entries, and `bytes` their contents, for the actor's weight. With size 0, there is no work. */
   readonly size: number
   readonly bytes: number
+  /** For a section that has to agree with the state: the change that a restore of the state makes first. */
+  readonly ofRestore?: unknown
+  /** What a read sees of the section. Later changes must leave the returned value alone. */
+  view?(): unknown
 }
 
 /** A module lists its section types in `Module.sections`. */
@@ -99,6 +103,17 @@ export class Sections {
       section.snapshot().map((change): SectionChange => ['section', name, change]),
     )
     return [...read, ...(this.#unread ?? NONE)]
+  }
+
+  /** See {@link Section.ofRestore}. */
+  ofRestore(): readonly SectionChange[] {
+    const sections = [...(this.#read ?? NONE)].filter(([, { ofRestore }]) => ofRestore !== undefined)
+    return sections.map(([name, { ofRestore }]) => ['section', name, ofRestore, 'cancels'])
+  }
+
+  /** By name. See {@link Section.view}. */
+  views(): ReadonlyMap<string, unknown> | undefined {
+    return this.#read && new Map(Array.from(this.#read, ([name, section]) => [name, section.view?.()]))
   }
 
   get dueAt(): number | undefined {

@@ -99,7 +99,8 @@ export interface ActorOptions {
   readonly volatile?: readonly string[]
   /**
    * The methods that create the actor. Until one of them has returned, and after a deletion, all other calls, sends and
-   * watches fail with `NOT_FOUND`. With `[]`, only `createActor` does. Default: all methods that are not in `readOnly`.
+   * watches fail with `NOT_FOUND`. With `[]`, only `createActor` does. Default: all methods that are not in `readOnly`,
+   * and `onConnect`.
    */
   readonly creates?: readonly string[]
   /**

@@ -27,7 +27,7 @@ describe('references', () => {
   test('have the public methods, as promises, and nothing else', () => {
     type Ref = ActorRef<Account>
     expectTypeOf<keyof Ref>().toEqualTypeOf<
-      'deposit' | 'entries' | 'watch' | 'with' | 'status' | 'history' | 'send'
+      'deposit' | 'entries' | 'watch' | 'with' | 'connect' | 'status' | 'history' | 'send'
     >()
     expectTypeOf<Ref['deposit']>().toEqualTypeOf<(cents: number, note?: string) => Promise<number>>()
     expectTypeOf<Ref['entries']>().toEqualTypeOf<() => Promise<readonly string[]>>()
@@ -135,7 +135,7 @@ describe('this.schedule', () => {
       }
     }
     expectTypeOf<keyof ActorRef<Timed>>().toEqualTypeOf<
-      'deposit' | 'entries' | 'arm' | 'watch' | 'with' | 'status' | 'history' | 'send'
+      'deposit' | 'entries' | 'arm' | 'watch' | 'with' | 'connect' | 'status' | 'history' | 'send'
     >()
   })
 })

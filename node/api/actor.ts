@@ -7,6 +7,15 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { PACKAGE_ROOT } from '../entries.ts'
 import type { ActorOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
+import {
+  type ActorSocket,
+  type CloseReason,
+  CONNECTIONS,
+  type ConnectArguments,
+  type Connection,
+  type Connections,
+  type ConnectionTypes,
+} from './connections.ts'
 import { StateError } from './errors.ts'
 import type { ActorHistory, HistoryOptions } from './history.ts'
 import type { Change, ChangesOptions, Indexes, IndexOf, StatesOf } from './indexes.ts'
@@ -47,10 +56,10 @@ export function construct<A>(context: ActorContext, make: () => A): A {
  *
  * Only `state` is stored: plain data (objects, arrays, Map, Set, Date, BigInt, typed arrays). A method's changes are
  * durable before its caller gets the answer, unless the type has a relaxed `checkpoint`. A method that throws changes
- * nothing.
+ * nothing. `Types` names the user, the data and the messages of its connections.
  */
 // biome-ignore lint/complexity/noBannedTypes: an actor without state has nothing in it
-export abstract class Actor<State extends object = {}> {
+export abstract class Actor<State extends object = {}, Types extends ConnectionTypes = ConnectionTypes> {
   /** Inside a method: this call's view of the state. To keep a part of it after the call, copy it with `snapshot`. */
   declare state: State
   readonly context: ActorContext
@@ -77,6 +86,26 @@ export abstract class Actor<State extends object = {}> {
    * to `state` are stored. It does not run after a crash or a kill, or when the host was cut off. So end timers by `context.lifetime`.
    */
   protected onDeactivate?(reason: DeactivateReason): void | Promise<void>
+
+  /**
+   * Runs for each `ref.connect`, like a method. Its change is durable before the socket opens. A throw refuses the connection.
+   * It does not run again at a new host, where `onActivate` finds `this.connections` filled.
+   */
+  protected onConnect?(connection: Connection<Types>): void | Promise<void>
+
+  /** Runs for each message, like a method, in the order of its connection and at most once. A throw closes the connection. */
+  protected onMessage?(connection: Connection<Types>, message: Types['receives']): void | Promise<void>
+
+  /**
+   * Runs once for each `onConnect` that has returned, also if the socket's peer has died, but not when the actor is deleted.
+   * `this.connections` no longer has the connection. After a throw, the connection is gone all the same.
+   */
+  protected onDisconnect?(connection: Connection<Types>, reason: CloseReason): void | Promise<void>
+
+  /** Who is connected. The list is as durable as the state. Only inside methods. */
+  get connections(): Connections<Types> {
+    return Reflect.get(this.context, CONNECTIONS)
+  }
 
   /**
    * Makes the progress of the running method durable: its changes of `state`, its sends and its alarms so far, and all calls
@@ -203,7 +232,7 @@ export interface ActorContext {
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: any state, as a bound for inference
-export type AnyActor = Actor<any>
+export type AnyActor = Actor<any, any>
 
 /**
  * For a class that keeps its state in its own fields. The class needs both methods, which are found by their names;
@@ -280,6 +309,9 @@ export type MethodName<A, K extends keyof A> = K extends
   | keyof Actor
   | 'onActivate'
   | 'onDeactivate'
+  | 'onConnect'
+  | 'onMessage'
+  | 'onDisconnect'
   | `_${string}`
   ? never
   : A[K] extends (...args: never[]) => unknown
@@ -292,7 +324,7 @@ export type MethodName<A, K extends keyof A> = K extends
  */
 export type ActorRef<A extends AnyActor, Reads = string> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
-} & RefMembers<ActorRef<A, Reads>> &
+} & RefMembers<ActorRef<A, Reads>, ConnectionTypesOf<A>> &
   WithSend<SendRef<A>> &
   WithWatch<WatchRef<A, Reads>>
 
@@ -355,9 +387,14 @@ export type AnyRef = {
   WithWatch<AnyWatchRef>
 
 /** What every reference has besides the actor's methods. `Ref` is its type. */
-export interface RefMembers<Ref> {
+export interface RefMembers<Ref, Types extends ConnectionTypes = ConnectionTypes> {
   /** The same actor with other call options. */
   readonly with: (options: CallOptions) => Ref
+  /**
+   * Opens a connection, which outlives the actor's host. Like a call, it creates the actor. Of the reference's options, `signal`
+   * closes it, `timeoutMs` limits the wait for `opened`, and `mustExist` holds. Throws BAD_INPUT inside a method.
+   */
+  connect(...options: ConnectArguments<Types['user']>): ActorSocket<Types>
   /**
    * Where the actor lives or would live, at once from this peer's copy of the registry; undefined if its name has no
    * place yet. `hasActor` says whether it exists.
@@ -366,6 +403,10 @@ export interface RefMembers<Ref> {
   /** Lists the actor's durable records that still exist, newest first. Rejects with NOT_FOUND if the actor does not exist. */
   readonly history: (options?: HistoryOptions) => Promise<ActorHistory>
 }
+
+/** The second type parameter of an actor's class. */
+export type ConnectionTypesOf<A extends AnyActor> =
+  A['connections'] extends Connections<infer Types> ? Types : never
 
 /** The state that an actor stores. */
 export type StateOf<A extends AnyActor> = A extends OwnState<infer State> ? State : A['state']

@@ -25,7 +25,7 @@ export interface MethodRan extends ActorName, Measured {
   /** Milliseconds that the call waited in the mailbox before. */
   readonly waitedMs: number
   /** The cause of the run. One run of a watch serves all its watchers. */
-  readonly by: 'call' | 'alarm' | 'interval' | 'watch'
+  readonly by: 'call' | 'alarm' | 'interval' | 'connection' | 'watch'
   /** As in {@link CallEnded.error}. `INTERRUPTED`: its thread was lost, and the call is retried. */
   readonly error?: string
   /** The message of the error, which may contain data of the app. */

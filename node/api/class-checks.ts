@@ -8,7 +8,15 @@ import type { ActorOptions } from './actor-options.ts'
  * References have their own members with these names, or JavaScript looks them up to await or print an object. `send`
  * and `watch` are free, because `ref.send(…)` differs from `ref.send.method(…)`.
  */
-export const RESERVED_METHODS = ['with', 'status', 'history', 'then', 'toJSON', 'toString'] as const
+export const RESERVED_METHODS = [
+  'with',
+  'connect',
+  'status',
+  'history',
+  'then',
+  'toJSON',
+  'toString',
+] as const
 
 /** The actor classes as they are, but with a sentence in the place of each one that has a mistake. */
 export type CheckedClasses<Classes> = Classes extends EachChecked<Classes> ? Classes : EachChecked<Classes>
@@ -33,7 +41,7 @@ type OptionMistakes<A, Options> =
   | `options.${UnknownKeys<Options, ActorOptions> | UnknownInnerKeys<Options>} does not exist`
   | `options.readOnly names ${NotCallable<A, NamesInOption<Options, 'readOnly'>>}, which is not a public method`
   | `options.volatile names ${Exclude<NamesInOption<Options, 'volatile'>, NamesInOption<Options, 'readOnly'>>}, which is not in readOnly`
-  | `options.creates names ${NotCallable<A, NamesInOption<Options, 'creates'>>}, which is not a public method`
+  | `options.creates names ${NotCallable<A, Exclude<NamesInOption<Options, 'creates'>, 'onConnect'>>}, which is not a public method`
   | `options.creates names ${NamesInOption<Options, 'creates'> & NamesInOption<Options, 'readOnly'>}, which is in readOnly`
   | `options.transactions names ${Missing<A, NamesInOption<Options, 'transactions'>>}, which is not a method`
   | `options.intervals names ${Missing<A, KeysIn<Options, 'intervals'>>}, which is not a method`

@@ -12,6 +12,7 @@ import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
+import type { ActorSocket, ConnectOptions } from '../api/connections.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
 import type { ImportedActor } from '../api/inspection.ts'
@@ -277,6 +278,7 @@ class ProcessNode {
       call: (method, args, options) => this.#call(target, method, args, options),
       send: (method, args, options) => this.#send(target, method, args, options),
       watch: (method, args, options) => this.#watch(target, method, args, options),
+      connect: (given, options) => this.#connect(target, given, options),
       status: () => this.#statusOf(target),
       history: (given) =>
         this.#either(
@@ -370,6 +372,14 @@ class ProcessNode {
       clock: realClock,
       follow: (listener, relay) => new LastingWatch(this.#holders, source, { listener, relay }),
     })
+  }
+
+  #connect(target: Target, given: ConnectOptions | undefined, options: CallOptions): ActorSocket {
+    const { peer } = this.#shown
+    if (peer !== undefined) return peer.runtime.invokeOn(target).connect(given, options)
+    throw new BadInputError(
+      'only the process that holds the data directory can connect to an actor. Give this one a directory of its own',
+    )
   }
 
   #statusOf(target: Target): ActorStatus | undefined {

@@ -425,6 +425,7 @@ export class Kernel {
         await this.client.send(target, method, args, options)
       },
       watch: (method, args, options) => this.provided.watch(target, method, args, options),
+      connect: (given, options) => this.provided.connect(target, given, options),
       status: () => this.#init.statusOf?.(target.key),
       history: (options) => this.provided.history(target, options),
     }

@@ -17,6 +17,7 @@
 //     give every actor a method                     `SystemMethod`       activation/actor-module.ts
 //     run the app's code for a companion            `Extension`          execute/executor.ts
 //     see the calls that such code makes            `Supervisor`         call/scope.ts
+//     let something leave with a run's change       `RunOutput`          call/scope.ts
 //     store data in an actor's records              `SectionType`        checkpoint/records/sections.ts
 //     read a static member of actor classes         `Declaration`        type/known-types.ts
 //
@@ -28,6 +29,7 @@ import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
+import type { ActorSocket, ConnectOptions } from '../api/connections.ts'
 import { StateError } from '../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../api/history.ts'
 import type { Watch } from '../api/watch.ts'
@@ -75,6 +77,7 @@ export interface ProvidedApi extends Omit<ContextServices, 'actor' | 'services'>
     args: readonly unknown[] | Uint8Array,
     options: CallOptions,
   ): Watch<unknown>
+  connect(target: Target, given: ConnectOptions | undefined, options: CallOptions): ActorSocket
   history(target: Target, options: HistoryOptions | undefined): Promise<ActorHistory>
   /** What a transaction needs to read an index. */
   readonly ranges?: RangeValidator
@@ -98,6 +101,8 @@ export const NOT_PROVIDED: ProvidedApi = {
   states: needs('queries'),
   changes: needs('queries'),
   watch: needs('watches'),
+  connect: needs('connections'),
+  connections: needs('connections'),
   history: needs('past'),
   workflows: { draft: needs('workflows'), listing: () => needs('workflows') },
   openIsolated: needs('workers'),

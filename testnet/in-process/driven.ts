@@ -1,6 +1,7 @@
 // Lets the time of a test mesh pass while the test waits for a node, a reference or a watch.
 
 import { types } from 'node:util'
+import type { ActorSocket } from '../../node/api/connections.ts'
 import { runningCall } from '../../node/api/running-call.ts'
 import type { Watch } from '../../node/api/watch.ts'
 import type { Need } from './time.ts'
@@ -46,6 +47,25 @@ export function drivenWatch<T>(wait: RunUntilDone, watch: Watch<T>): Watch<T> {
   }
   return new Proxy(waiting, {
     get: (target, name) => (name === 'subscribe' ? subscribe : Reflect.get(target, name)),
+  })
+}
+
+/** Time passes until the socket is open, after each use, and while the test waits for its end. */
+export function drivenSocket(wait: RunUntilDone, socket: ActorSocket): ActorSocket {
+  wait('watch', socket.opened).catch(() => {}) // `opened` has the error
+  return new Proxy(socket, {
+    get(target, name) {
+      if (name === 'opened') return wait('call', target.opened)
+      const member: unknown = Reflect.get(target, name)
+      if (name === 'ended') return wait('watch', target.ended).catch(() => target.ended)
+      if (typeof member !== 'function') return member
+      return (...args: unknown[]) => {
+        const result: unknown = member.apply(target, args)
+        const waited = wait('call', Promise.resolve(result))
+        waited.catch(() => {}) // the node was closed
+        return types.isPromise(result) ? waited : result
+      }
+    },
   })
 }
 

@@ -24,7 +24,7 @@ import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
 import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
 import { beginDates } from './actor-date.ts'
-import { driven, drivenWatch, type RunUntilDone } from './driven.ts'
+import { driven, drivenSocket, drivenWatch, type RunUntilDone } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
 import { consuming, executorFor, type OnRun } from './runs.ts'
 import type { MeshTime } from './time.ts'
@@ -123,6 +123,7 @@ export class PeerNode extends BaseNode implements MeshNode {
           wrapped({
             ...driven(wait, invoke),
             watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)),
+            connect: (...given) => drivenSocket(wait, invoke.connect(...given)),
           }),
         invokeIndex: (invoke) => {
           const { select, status } = driven(wait, invoke)

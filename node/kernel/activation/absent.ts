@@ -56,7 +56,7 @@ export function ifUnknownMethod({ info, modules }: ClassParts, frame: CallFrame)
 
 /** Undefined if the call needs an object, or is an admin call. */
 export function answerWithoutObject(
-  { frame, deadline }: PendingCall,
+  { frame, deadline, own }: PendingCall,
   log: ActorLog | undefined,
   parts: ClassParts,
 ): Answer | 'stand in' | undefined {
@@ -70,14 +70,14 @@ export function answerWithoutObject(
   if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
   const known =
     rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, frame, key, services.clock.wall()))
-  const first = known?.answer ?? storedError(log, frame)
+  const first = own ? undefined : (known?.answer ?? storedError(log, frame))
   if (first !== undefined) return first // [repeat-outlives-actor]
   const toRerun = info.readOnly.has(method) ? undefined : answerToRerun(log, frame)
   if (toRerun !== undefined) return toRerun
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   if (isStopped) return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
-  const unknown = ifUnknownMethod(parts, frame)
+  const unknown = own ? undefined : ifUnknownMethod(parts, frame)
   if (unknown !== undefined) return unknown
   if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
   const isCallback = actorOfCaller(frame.id.caller)?.actor === actor // [own-sends-end-with-actor]

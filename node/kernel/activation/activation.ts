@@ -25,6 +25,7 @@ import { haltedByBug } from './health.ts'
 import { ASLEEP, type LifeEffect, type LifeEvent, type LifePhase, type LifeSituation, next } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
 import { Outcomes } from './outcomes.ts'
+import { frameOfRun, type OwnRun } from './own-runs.ts'
 import { MOVING, type PendingCall, PendingCalls } from './pending-calls.ts'
 import { expectSuspect } from './suspects.ts'
 import { deletionOf, isAdminCall } from './system-calls.ts'
@@ -180,6 +181,16 @@ export class Activation {
       pending.queued === 0 ? expectSuspect(this.entry, this.#init.services, frame, reply) : reply
     const call = pending.add(frame, wrapped)
     if (call !== undefined) pending.queue(call)
+    this.#send('call')
+  }
+
+  /** Like `CompanionParts.run`, but starts the actor if it has no object. */
+  run(run: OwnRun): void {
+    const { pending, entry, receiver } = this
+    if (receiver !== undefined) return receiver.runOwn(run)
+    if (this.phase === 'broken') return run.ended({ kind: 'retry', why: pending.problem, isHalted: true })
+    const lost = entry.crashes ? 1 : 0
+    pending.queueRun(frameOfRun({ entry, services: this.#init.services }, run, ++pending.ownRuns, lost), run)
     this.#send('call')
   }
 

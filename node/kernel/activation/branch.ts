@@ -19,6 +19,7 @@ import { BadInputError, StateError, TransactionLimitError } from '../../api/erro
 import { Backoff } from '../../ports/timing.ts'
 import { notFound } from '../call/call-errors.ts'
 import { seedOf } from '../call/keys.ts'
+import type { RunOutput } from '../call/scope.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import { Draft } from '../draft/draft.ts'
@@ -53,6 +54,7 @@ import type { Execution, MaybePending } from './execution.ts'
 import { takeClaims } from './guarded-changes.ts'
 import type { EndClaim } from './guards.ts'
 import type { HookParts } from './hooks.ts'
+import { release } from './output-gate.ts'
 import { attemptIn, type PendingCall } from './pending-calls.ts'
 import { deletionOf, optionsOfAdminCall } from './system-calls.ts'
 import { Tentative } from './tentative.ts'
@@ -96,6 +98,8 @@ export class Branch {
   readonly #answers = new Map<string, Answer>()
   /** The number of calls that were taken from the mailbox, and are not over. */
   #busy = 0
+  /** What the methods have emitted, which leaves only after a commit. */
+  readonly #outputs: RunOutput[] = []
   #claiming: Promise<CommitVote> | undefined
   #endClaim: EndClaim | undefined
   #timer: { cancel(): void } | undefined
@@ -268,13 +272,16 @@ export class Branch {
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
       const draft = isRead ? undefined : taskQueue.draft(alarm, stored)
       if (draft) this.#writerTasks = draft
+      call.outputs = [] // A failed attempt may have left some.
       const [base, scope] = [changes.version, calls.begin(deadline)]
       const own = this.#withoutMethod(frame, calls, draft?.changes)
       outcome = own ?? (await execution.runJoined(call, { calls, base, stored, draft, scope }))
       if (this.#phase !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
       if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
       const done = outcome && 'result' in outcome && !calls.failure ? outcome : undefined
-      if (done && draft && (done.patches || draft.changes.length > 0 || (log.absence && !changes.exists))) {
+      const outputs = call.outputs?.splice(0) ?? []
+      const hasActed = (draft?.changes.length ?? 0) + outputs.length > 0
+      if (done && draft && (done.patches || hasActed || (log.absence && !changes.exists))) {
         if (calls.attempt.isReadOnly) throw changedByRead(calls.attempt, entry.key, frame.method)
         const bytes = done.patches?.length ?? 0
         if (services.backlog.isFullFor(bytes + this.#turn.heldBytes)) throw hostIsFull(entry.key)
@@ -282,6 +289,7 @@ export class Branch {
           call.costMs += ms
         })
         pending.addBytes(this.#turn, HELD_PER_CHANGE * bytes)
+        for (const output of outputs) this.#outputs.push(output)
         writes = 1
       }
     } catch (error) {
@@ -419,6 +427,7 @@ export class Branch {
     this.#timer?.cancel()
     this.#stopWaiting?.()
     this.#tellAborted?.(false)
+    if (isCommitted) release(this.#outputs, () => log.whenDurable(log.sequence))
     this.#endClaim?.(log) // [intent-outlasts-write]
     for (const [call, calls] of this.#runs) {
       calls.isCommitted = isCommitted

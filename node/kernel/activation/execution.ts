@@ -40,7 +40,7 @@ import { dropped } from '../call/call-errors.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { GRACE_MS } from '../call/nested-calls.ts'
 import { isStoredFirst, ruleFor } from '../call/repeat-rules.ts'
-import type { CallScopeInit } from '../call/scope.ts'
+import type { CallScopeInit, RunOutput } from '../call/scope.ts'
 import { withNewFields } from '../draft/new-fields.ts'
 import {
   ExecutorLost,
@@ -71,7 +71,7 @@ import { FreedSpace, FullDiskWrite } from './full-disk.ts'
 import { checkCall } from './guarded-changes.ts'
 import type { ChangeGuard } from './guards.ts'
 import { RunMeter } from './measured.ts'
-import { once } from './output-gate.ts'
+import { emittingBehind, once } from './output-gate.ts'
 import { seedOfRun } from './own-runs.ts'
 import { hasCaller, isComputation, type PendingCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
@@ -118,6 +118,11 @@ async function inTransaction(
 function withoutResult(ran: MethodOutcome | Promise<MethodOutcome>): MethodOutcome | Promise<MethodOutcome> {
   if (ran instanceof Promise) return ran.then(withoutResult)
   return 'result' in ran ? { ...ran, result: NOTHING } : ran
+}
+
+function hold(call: PendingCall, output: RunOutput): void {
+  call.outputs ??= []
+  call.outputs.push(output)
 }
 
 export interface ExecutionInit extends ProgressParts {
@@ -519,6 +524,7 @@ export class Execution {
       waits,
       span,
       lists,
+      emit: draft ? (output) => hold(call, output) : joined ? undefined : emittingBehind(gate),
     }
     if (calls === undefined && !own)
       Object.assign(scope, joined?.scope ?? this.#init.entered().scopeOf(call, goesOn, isOver))
@@ -736,6 +742,7 @@ export class Execution {
 
   #answer(call: PendingCall, answer: Answer, gate: AnswerGate): void {
     const { pending, services } = this.#init
+    if (call.outputs && answer.kind === 'result') for (const output of call.outputs.splice(0)) output(gate)
     if (call.own) {
       call.gate = gate // No answer has to leave, so the run ends at once, and its companion uses the gate if it needs to.
       return pending.answer(call, answer)

@@ -7,14 +7,14 @@ import type { DeactivateReason } from '../../api/actor.ts'
 import { within } from '../../ports/timing.ts'
 import { ActorHookTimeout } from '../call/call-errors.ts'
 import { Cancellation, unlessAborted } from '../call/cancellation.ts'
-import { ownScope } from '../call/scope.ts'
+import { ownScope, type RunOutput } from '../call/scope.ts'
 import { ACTIVATE_MS, type MethodOutcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import type { CompanionParts } from './actor-module.ts'
 import { checkChange } from './guarded-changes.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
-import type { OutputGate } from './output-gate.ts'
+import { type OutputGate, release } from './output-gate.ts'
 
 /** The time limit of `onDeactivate`. A slower hook would keep its peer from leaving, and the actor from its next owner. */
 const DEACTIVATE_MS = 5000
@@ -45,6 +45,7 @@ interface HookChange {
   /** Encoded. Undefined if the state did not change. */
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
+  readonly outputs: readonly RunOutput[]
   /** When the hook's time is over, on the monotonic clock. */
   readonly deadline: number
 }
@@ -66,7 +67,7 @@ export async function runHook(parts: HookParts, hook: Hook, control: HookControl
   }
 }
 
-function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue }: HookChange): void {
+function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue, outputs }: HookChange): void {
   const { executor, gate, log, recordOwn } = parts
   executor.check() // [uncommitted-work-is-void]: the work of a lost thread must not be committed
   const isFirst = hook.name === 'onActivate' && !hook.argument // [new-until-activated]
@@ -74,6 +75,7 @@ function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue }: HookCh
   if (patches !== undefined || taskQueue.length > 0)
     recordOwn(patches, [...setUp, ...taskQueue], `#hook ${hook.name}`)
   gate.begin()
+  release(outputs, () => log.whenDurable(log.sequence))
 }
 
 /** Runs the hook, and records nothing. Throws if the hook throws, is interrupted, or takes too long. */
@@ -89,6 +91,7 @@ async function invokeHook(
   const waits = services.waits(entry.key)
   pending.hook = waits
   const cancellation = new Cancellation()
+  const outputs: RunOutput[] = []
   let isLate = false
   const done = async (): Promise<MethodOutcome> =>
     executor.run({
@@ -107,6 +110,7 @@ async function invokeHook(
         // A hook that has timed out keeps running, but can make no more calls.
         goesOn: () => !isLate && goesOn(),
         taskQueue: draft,
+        emit: (output) => outputs.push(output),
         waits,
       },
     })
@@ -122,5 +126,5 @@ async function invokeHook(
     throw late
   }
   if ('error' in outcome) throw plainError(outcome.error)
-  return { patches: outcome.patches, taskQueue: draft?.changes ?? [], deadline }
+  return { patches: outcome.patches, taskQueue: draft?.changes ?? [], outputs, deadline }
 }

@@ -193,7 +193,7 @@ export class LiveActor {
       whenVisible: (record) => this.#gate.visible(record),
       spoil: () => this.#execution.spoil(),
       takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
-      run: (run) => this.#runOwn(run),
+      run: (run) => this.runOwn(run),
       commit: (...change) => {
         this.#execution.recordOwn(...change)
         this.#pending.owner.used?.()
@@ -308,6 +308,7 @@ export class LiveActor {
     const pending = this.#pending
     const reply: Reply = (answer) => pending.answer(call, answer)
     if (!this.#isServing || isEnding(this.log)) pending.queue(call)
+    else if (call.own) this.#accept(call)
     else if (pending.mayRun(call) && !this.#answersAtOnce(call.frame, reply)) this.#accept(call)
   }
 
@@ -481,16 +482,12 @@ export class LiveActor {
   }
 
   /** The first run of each method after a crash gets a poison check, because that method may have caused the crash. */
-  #runOwn(run: OwnRun): void {
+  runOwn(run: OwnRun): void {
     if (!this.#isServing) return run.ended(MOVING)
     if (this.#init.entry.crashes) this.#tried ??= new Set()
     const lost = this.#tried?.has(run.method) === false ? 1 : 0
     this.#tried?.add(run.method)
-    const frame = frameOfRun(this.#init, run, ++this.#pending.ownRuns, lost)
-    const call: PendingCall = this.#pending.insert(frame, (answer) => run.ended(answer, call.gate))
-    call.own = run
-    call.deadline = Number.POSITIVE_INFINITY // The time limit begins with the run's turn.
-    this.#pending.queue(call)
+    this.#pending.queueRun(frameOfRun(this.#init, run, ++this.#pending.ownRuns, lost), run)
     outside(() => this.pump())
   }
 
@@ -662,7 +659,7 @@ export class LiveActor {
     if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(call)
     // A transaction sees its own creation of the actor.
     const isProvisional = this.log.absence === 'provisional' && !this.branch?.has(frame)
-    const absent = isProvisional && !call.own && refusalWhileProvisional(this.#init, frame)
+    const absent = isProvisional && refusalWhileProvisional(this.#init, frame)
     if (absent) return void this.#gate.answerConfirmed(refusal(absent), reply)
     if (this.#parts.answeredCalls.isInTurn(call.frame))
       return isSuspect(this.#init, call) ? this.#runSuspect(call) : this.#execution.run(call)

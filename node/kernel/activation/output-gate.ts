@@ -15,6 +15,7 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
+import type { RunOutput } from '../call/scope.ts'
 import type { Answer, AnswerGate, CallFrame, Reply } from '../messages/frames.ts'
 import type { RelaxedLimits } from '../type/checkpoint-policy.ts'
 import { COMMIT } from '../type/reserved.ts'
@@ -24,6 +25,20 @@ import type { ActorParts } from './live-actor-init.ts'
 export function once(passed: Promise<void>): AnswerGate {
   passed.catch(() => {}) // The gate may never be used, and its rejection must not go unhandled.
   return (open) => void passed.then(open, () => {})
+}
+
+/** The `emit` of a run that changes nothing: all its outputs share one wait for `passed`. */
+export function emittingBehind(passed: () => Promise<void>): (output: RunOutput) => void {
+  let gate: AnswerGate | undefined
+  return (output) => {
+    gate ??= once(passed())
+    output(gate)
+  }
+}
+
+/** Gives the outputs of a write their gate. */
+export function release(outputs: readonly RunOutput[], passed: () => Promise<void>): void {
+  if (outputs.length > 0) outputs.forEach(emittingBehind(passed))
 }
 
 export class OutputGate {

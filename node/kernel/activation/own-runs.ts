@@ -8,6 +8,7 @@
 // - [own-run-is-never-repeated] Nothing remembers such a run, and nobody retries it. So its record has no result, its calls to
 //   other actors have independent IDs as those of a hook do, and its checkpoints only store its change so far.
 // - [own-run-ends-with-object] A run that is still queued when its object stops is refused, and never reaches the next object.
+//   Only `Activation.run` queues one while there is no object.
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { MethodRan } from '../../api/channels.ts'
@@ -27,6 +28,8 @@ export interface OwnRun {
   readonly sender?: string
   /** False if the run does not put off the actor's sleep. */
   readonly isUse: boolean
+  /** If given, the run may create its actor, as far as `creates` allows, with these encoded arguments of the constructor. */
+  readonly init?: Uint8Array | undefined
   /** If given, it calls the code instead of the executor. */
   readonly extension?: ExtensionType
   /**
@@ -39,9 +42,9 @@ export interface OwnRun {
    * another answer if the run was skipped, or its object has ended first. Then there is no `gate`.
    *
    * `gate` opens when the run's output may leave, and costs nothing unless it is used. The gate of a relaxed run may open before
-   * that of an earlier, durable one.
+   * that of an earlier, durable one. `costMs`: how long the method and the guards have blocked the host.
    */
-  ended(answer: Answer, gate?: AnswerGate): void
+  ended(answer: Answer, gate?: AnswerGate, costMs?: number): void
 }
 
 /** The `n`-th own run of an activation, as a plain call of this boot. Its number is negative, so no real call has its ID. */
@@ -65,6 +68,7 @@ export function frameOfRun(
     lost,
     seed: { id: '', at: Math.floor(services.taskQueue.clock.wall()) },
     leftMs: 0,
+    ...(run.init === undefined ? { mustExist: true } : run.init.length > 0 && { init: run.init }),
   }
 }
 

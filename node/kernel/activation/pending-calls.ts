@@ -25,6 +25,7 @@ import { Cancellation } from '../call/cancellation.ts'
 import type { BlockingRun } from '../call/cycles.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from '../call/long-calls.ts'
 import { GRACE_MS, type NestedCalls } from '../call/nested-calls.ts'
+import type { RunOutput } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
 import { QueuePatience } from '../call/window.ts'
 import type { Answer, AnswerGate, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
@@ -71,6 +72,8 @@ export interface PendingCall {
   /** Set if a companion has asked for this run, which has no caller either. Its `gate` is set when the method has ended. */
   own?: OwnRun
   gate?: AnswerGate
+  /** What the method has emitted since its last checkpoint. */
+  outputs?: RunOutput[]
   isQueued: boolean
   /** When the method began. Undefined before the method begins, and again after it has ended. */
   runsSince: number | undefined
@@ -357,6 +360,16 @@ export class PendingCalls {
       this.#extend(call, frame.leftMs)
     }
     return call
+  }
+
+  /** Queues a run without a caller, with its `frameOfRun`. */
+  queueRun(frame: CallFrame, run: OwnRun): void {
+    const call: PendingCall = this.insert(frame, (answer) => {
+      if (answer.kind !== 'waiting') run.ended(answer, call.gate, call.costMs)
+    })
+    call.own = run
+    call.deadline = Number.POSITIVE_INFINITY // The time limit begins with the run's turn.
+    this.queue(call)
   }
 
   /** Counts the bytes in the backlog until the call ends [bounded-backlog]. */

@@ -35,6 +35,7 @@ import { LONG_CALL_MS } from './drain.ts'
 import type { EnteredCalls } from './entered-calls.ts'
 import { checkCall } from './guarded-changes.ts'
 import type { HookParts } from './hooks.ts'
+import { release } from './output-gate.ts'
 import type { PendingCall } from './pending-calls.ts'
 import { isAdminCall } from './system-calls.ts'
 
@@ -183,6 +184,7 @@ async function store(
   const isPromised = before !== undefined || isSend(frame.id) || frame.dropsResult || frame.ofStep
   if (mesh.quota.isFull && !isPromised) throw mesh.quota.error()
   const { changes, ofAlarm } = draft.takeChanges(call.alarm?.id)
+  const outputs = call.outputs?.splice(0) ?? []
   if (changes.some(([kind]) => kind === 'deleted'))
     throw new StateError(
       `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
@@ -201,6 +203,7 @@ async function store(
   if (call.own) call.checkpoints = (call.checkpoints ?? 0) + 1
   while (mesh.quota.isFull && run.goesOn()) await sleep(clock, FULL_DISK_MS) // [promised-work-awaits-room]
   await record(parts, run, patches, [...changes, ...stored])
+  release(outputs, () => log.whenDurable(log.sequence))
   call.fullDisk = undefined // From now on a full disk must not refuse the call, which would leave it half done.
   await log.whenDurable(log.sequence)
 }

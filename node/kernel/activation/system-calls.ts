@@ -173,7 +173,12 @@ export function tasksOfRestore(taskQueue: TaskQueue, { alarms }: Replacement): r
     ({ id, until, progress, isInterrupted }): TaskQueueChange[] =>
       progress && !isInterrupted ? [['checkpoint', id, until, { ...progress, isReplaced: true }]] : [],
   )
-  return [...doubles.map(({ id }): TaskQueueChange => ['gone', id]), ...alarms, ...replaced]
+  return [
+    ...doubles.map(({ id }): TaskQueueChange => ['gone', id]),
+    ...taskQueue.sections.ofRestore(),
+    ...alarms,
+    ...replaced,
+  ]
 }
 
 /** The actor's creation arguments are no list, or this release cannot read them. */

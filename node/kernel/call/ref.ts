@@ -5,6 +5,7 @@ import { Reference, type Referent } from '../../../checkpoint/records/reference.
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
+import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
@@ -18,6 +19,7 @@ export interface Invoke {
   call(method: string, args: readonly unknown[], options: CallOptions): Promise<unknown>
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
   watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
+  connect(given: ConnectOptions | undefined, options: CallOptions): ActorSocket
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
 }
@@ -50,6 +52,7 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
   const key = actorKey(referent.type, referent.name)
   const methods = new Map<string, unknown>([
     ['with', (more?: CallOptions) => makeRef(referent, invoke, { ...options, ...checkedOptions(more) })],
+    ['connect', (given?: ConnectOptions) => invoke.connect(given, options)],
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
     ['toString', () => `[actor ${key}]`],

@@ -61,6 +61,7 @@ const never = (): never => {
   throw new Error('nobody is asked')
 }
 const nobody = {
+  connect: (): never => expect.unreachable(),
   call: () => Promise.resolve(),
   send: () => Promise.resolve(),
   status: () => undefined,

@@ -26,7 +26,7 @@ import {
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { RunSpan } from '../../ports/tracing.ts'
-import type { Answer } from '../messages/frames.ts'
+import type { Answer, AnswerGate } from '../messages/frames.ts'
 import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { CallIdentity } from './call-numbers.ts'
@@ -93,8 +93,17 @@ export interface TaskQueueView extends AlarmsView {
   send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array, version?: number): void
 }
 
-/** The workflows and alarms that belong to the state which a read sees. */
-export type TaskQueueLists = Pick<RunningCall, 'workflows' | 'alarms'>
+/** The parts of the task queue that belong to the state which a read sees. */
+export interface TaskQueueLists extends Pick<RunningCall, 'workflows' | 'alarms'> {
+  /** See `Section.view`. */
+  readonly sections?: ReadonlyMap<string, unknown> | undefined
+}
+
+/**
+ * Something of a module that leaves a run unstored, such as a message. A write calls it with its gate right after its record,
+ * and never if it throws. A run that changes nothing calls it at once. Outputs are called in order; their gates open in any.
+ */
+export type RunOutput = (gate: AnswerGate) => void
 
 /**
  * A module that runs code of the app can have stricter rules for that code than a method has. A workflow, for example, may call
@@ -188,6 +197,8 @@ export interface CallScopeInit {
   readonly cancellation: Cancellation
   /** Resolves when others may see the state that the call has seen [output-gate]. */
   readonly gate: () => Promise<void>
+  /** Undefined in code that may run any number of times, such as a watched method. */
+  readonly emit?: ((output: RunOutput) => void) | undefined
   /** Stores a checkpoint. Only for a method that may write, outside of a transaction. */
   readonly save?: ((checkpoint: Checkpoint) => Promise<void>) | undefined
   /** False once this run is discarded. The call may still run, but can make no further calls. */
@@ -266,6 +277,15 @@ export class CallScope implements RunningCall {
     return Math.max(this.#init.deadline, this.#init.lease?.deadline ?? Number.NEGATIVE_INFINITY)
   }
 
+  get emit(): CallScopeInit['emit'] {
+    return this.#init.emit
+  }
+
+  /** The task queue, for reading only. Unlike `changing`, this does not count as an action of the method. */
+  get seen(): TaskQueueView | TaskQueueLists | undefined {
+    return this.#init.taskQueue ?? this.#init.lists
+  }
+
   run<T>(work: () => T): T {
     const { bypass } = this
     const { span } = this.#init
@@ -297,7 +317,7 @@ export class CallScope implements RunningCall {
     return this.#init.taskQueue?.list() ?? this.#listing('alarms').alarms()
   }
 
-  #listing(what: keyof TaskQueueLists): TaskQueueLists {
+  #listing(what: 'workflows' | 'alarms'): TaskQueueLists {
     this.draft?.reads?.addEverything() // A read set cannot name these lists, so any change counts as a change of them.
     if (this.#init.lists !== undefined) return this.#init.lists
     if (this.supervisor) throw this.supervisor.cannot(`list ${what}`)

@@ -2,6 +2,7 @@
 
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
+import { CONNECTIONS, type Connections } from '../../api/connections.ts'
 import type { Change, ChangesOptions } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL, type Strayed } from '../../api/running-call.ts'
@@ -31,6 +32,7 @@ export interface ContextServices extends Pick<ActorContext, 'actor' | 'kv' | 'in
   readonly services: Services | undefined
   /** Called when an object first uses its `lifetime`. */
   readonly onLifetime?: () => void
+  readonly connections: (context: Context) => Connections
 }
 
 /** A class, not an object of closures, to save memory: a host may have very many contexts. */
@@ -112,6 +114,10 @@ export class Context implements ActorContext, ContextData {
 
   get services(): Services {
     return needed(this.#reachable.services)
+  }
+
+  get [CONNECTIONS](): Connections {
+    return this.#reachable.connections(this)
   }
 
   deleteSelf(): void {

@@ -308,8 +308,12 @@ export function listsOf(
   info: TypeInfo,
   { makeRef, workflows }: Pick<TaskQueueDraftInit, 'makeRef' | 'workflows'>,
 ): TaskQueueLists {
-  const { alarmList } = taskQueue
-  return { workflows: workflows.listing(taskQueue), alarms: () => listed(alarmList, { info, makeRef }) }
+  const { alarmList, sections } = taskQueue
+  return {
+    workflows: workflows.listing(taskQueue),
+    alarms: () => listed(alarmList, { info, makeRef }),
+    sections: sections.views(),
+  }
 }
 
 /** The alarm is due, and no attempt has begun or failed. */

@@ -6,6 +6,7 @@ import { DEFAULT_REPLICAS } from '../../../mesh/log-types.ts'
 import { Actor, type ActorClass, COPY } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { RESERVED_METHODS } from '../../api/class-checks.ts'
+import { CONNECTION_HOOKS } from '../../api/connections.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
@@ -54,7 +55,7 @@ export interface TypeInfo extends TypeEntry {
 }
 
 /** Methods that only the runtime calls. */
-const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
+const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate', ...CONNECTION_HOOKS])
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
 /** More replicas slow down every write, without making anything safer in practice. */
@@ -79,6 +80,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
   checkNames(input, OPTIONS, `${name}.options`)
   const all = withoutGenerators(name, type, [...methodsOf(type)])
   const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
+  const ofConnections = all.filter((method) => CONNECTION_HOOKS.includes(method))
   const methods = new Set([...allMethods].filter((method) => !method.startsWith('_')))
   for (const method of RESERVED_METHODS)
     if (methods.has(method))
@@ -107,7 +109,12 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
     // `maxRestarts` needs this, too: a host's crash counts only against actors that are known to have been awake.
     staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
-    creates: createsOf(name, input, methods, readOnly),
+    creates: createsOf(
+      name,
+      input,
+      ofConnections.length > 0 ? new Set([...methods, 'onConnect']) : methods,
+      readOnly,
+    ),
     hasStandIns: input.creates === undefined && (layout === 'hashed' || isReserved(name)),
     version,
     workVersion: workVersionOf(name, type, version),
@@ -119,7 +126,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     transactions: transactionsOf(name, input, allMethods),
     ownState: hasOwnState(name, methods),
     isolation: isolationOf(name, type, input),
-    relaxed: relaxedOf(name, input, allMethods),
+    relaxed: relaxedOf(name, input, new Set([...allMethods, ...ofConnections])),
     maxRetries: limit(name, 'maxRetries', input.maxRetries ?? -1, -1),
     retry: retryPolicyOf(`${name}.options.retry`, input.retry),
     idleMs: input.idleMs === undefined ? undefined : limit(name, 'idleMs', input.idleMs, 0),
@@ -155,10 +162,14 @@ const ABOUT_METHODS: ReadonlySet<string> = new Set([
   'intervals',
 ])
 
+export const takesConnections = ({ hooks }: TypeInfo): boolean =>
+  CONNECTION_HOOKS.some((hook) => hooks.has(hook))
+
 /** What other peers learn of the class. */
 export const capabilityOf = (info: TypeInfo): Capability => ({
   version: info.version,
   ...(info.type.downgrade && { canDowngrade: true }),
+  ...(takesConnections(info) && { takesConnections: true }),
   methods: [...info.allMethods],
   creates: [...info.creates],
   layout: info.layout,

@@ -62,6 +62,7 @@ const NOWHERE: Invoke = {
   send: never,
   history: never,
   watch: refuse,
+  connect: refuse,
   status: () => undefined,
 }
 
@@ -97,6 +98,7 @@ export class Release {
       index: (() => makeIndexRef({ select: never, status: never, watch: refuse })) as ActorContext['index'],
       states: never,
       changes: refuse,
+      connections: refuse,
       get services() {
         return services()
       },

@@ -6,7 +6,7 @@ import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts
 import { type ActorKey, actorKey, parseActorKey } from '../../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { CallCancelledError } from '../../api/errors.ts'
+import { BadInputError, CallCancelledError } from '../../api/errors.ts'
 import type { ActorHistory } from '../../api/history.ts'
 import type {
   Change,
@@ -63,6 +63,12 @@ type NoticeHandlers = WorkerRequests['noticeHandlers']
 type AsyncName = keyof WorkerRequests['asyncHandlers']
 type AsyncArgs<Name extends AsyncName> =
   Parameters<WorkerRequests['asyncHandlers'][Name]> extends [number, ...infer Args] ? Args : never
+
+export function refuseConnections(): never {
+  throw new BadInputError(
+    'an actor in a worker can neither take nor hold connections. Use a class without isolation for them',
+  )
+}
 
 export class PeerProxy {
   readonly #init: PeerProxyInit
@@ -215,6 +221,7 @@ export class PeerProxy {
         await (scope === undefined ? send() : scope.sending(send))
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
+      connect: refuseConnections,
       history: async (options) =>
         (await this.#call(target, 'history', [options], {}, 'history')) as ActorHistory,
       status: () => this.#ask('status', target),

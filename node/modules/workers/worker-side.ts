@@ -24,7 +24,7 @@ import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { declaredIndexes } from '../queries/rows/indexes.ts'
 import { Flows } from '../workflows/flow.ts'
 import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
-import { type ParentConnection, PeerProxy } from './peer-proxy.ts'
+import { type ParentConnection, PeerProxy, refuseConnections } from './peer-proxy.ts'
 import type { WorkerSideStart } from './thread.ts'
 
 export interface WorkerSideInit extends ParentConnection {
@@ -80,6 +80,7 @@ export class WorkerSide {
       index,
       states,
       changes,
+      connections: refuseConnections,
       get services() {
         return start.isReader ? needsObject() : services
       },

@@ -7,6 +7,7 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
+import { emittingBehind } from '../../kernel/activation/output-gate.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
@@ -105,6 +106,7 @@ export class StepAttempt {
       isLast: () => this.#mayCleanUp(isLast()),
     })
     const waits = services.waits(entry.key)
+    const emit = emittingBehind(() => log.whenDurable(log.sequence))
     const limitMs = timeoutMs ?? STEP_MS
     let hasTimedOut = false
     const timeOut = (): void => {
@@ -139,6 +141,7 @@ export class StepAttempt {
         isOver: () => this.#isOver,
         isTimed: timeoutMs !== undefined && timeoutMs < NO_LIMIT_MS,
         waits,
+        emit: (output) => (this.#isOver ? undefined : emit(output)),
         span: this.#span,
         supervisor: new FlowScope('step', (request) => this.#handleRequest(request)),
       },

@@ -7,7 +7,7 @@ import type { CodeOrigin } from '../../api/running-call.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { checkChange } from '../../kernel/activation/guarded-changes.ts'
 import { type EndPoisonCheck, quarantinedError } from '../../kernel/activation/poison-checks.ts'
-import { type CallScopeInit, ownScope } from '../../kernel/call/scope.ts'
+import { type CallScopeInit, ownScope, type RunOutput } from '../../kernel/call/scope.ts'
 import { type Invocation, type MethodOutcome, versionOf } from '../../kernel/execute/executor.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { sleep } from '../../ports/timing.ts'
@@ -22,6 +22,7 @@ const QUARANTINE_POLL_MS = 1000
 export interface TurnChange {
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
+  readonly outputs: readonly RunOutput[]
 }
 
 /** The work that a poison check blames if the code of this workflow crashes its host. */

@@ -1,6 +1,6 @@
 // Starts, once, each actor that a former owner has passivated with waiting workflows. This peer may run newer code, in which the
 // waits end or the replay fails, and only running the workflows shows that. Progress is not stored: the next owner finds the
-// remaining actors in the same way.
+// remaining actors in the same way. Actors with connections are started too, and rely on that (../connections/README.md).
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'

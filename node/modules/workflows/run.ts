@@ -45,9 +45,11 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { convertFor } from '../../kernel/activation/converter.ts'
+import { release } from '../../kernel/activation/output-gate.ts'
 import { workOf } from '../../kernel/activation/poison-checks.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { postponedFor } from '../../kernel/call/retries.ts'
+import type { RunOutput } from '../../kernel/call/scope.ts'
 import { Footprint, overlap } from '../../kernel/draft/footprint.ts'
 import { versionOf } from '../../kernel/execute/executor.ts'
 import { errorFrame } from '../../kernel/messages/frames.ts'
@@ -647,7 +649,14 @@ export class WorkflowRun {
     }
     const blamed = blamedFor(this.#head)
     const work = { kind: 'write', method: blamed.method, blamed, closure, args: NO_ARGUMENTS } as const
-    const ran = await invoke(this.#parts, work, { taskQueue, seed, supervisor: new FlowScope('turn', ask) })
+    const outputs: RunOutput[] = []
+    const emit = (output: RunOutput): void => void outputs.push(output)
+    const ran = await invoke(this.#parts, work, {
+      taskQueue,
+      seed,
+      emit,
+      supervisor: new FlowScope('turn', ask),
+    })
     if (mistake !== undefined) return mistake
     if (kind !== 'turn' && 'result' in ran && Buffer.compare(ran.result, UNDEFINED) === 0) return undefined
     if (
@@ -665,7 +674,8 @@ export class WorkflowRun {
       () => !this.#isOver,
     )
     this.#endClaim = endClaim
-    if ('result' in outcome) this.#change = { patches: outcome.patches, taskQueue: taskQueue.changes }
+    if ('result' in outcome)
+      this.#change = { patches: outcome.patches, taskQueue: taskQueue.changes, outputs }
     return outcome
   }
 
@@ -893,7 +903,8 @@ export class WorkflowRun {
 
   #commit(more: readonly TaskQueueChange[]): void {
     const { id, method } = this.#head
-    const { patches, taskQueue = [] } = this.#change ?? {}
+    const { log } = this.#parts
+    const { patches, taskQueue = [], outputs = [] } = this.#change ?? {}
     const changes = [...storeSteps(id, [...this.#changedSteps.values()]), ...taskQueue, ...more]
     const hasAdvanced = this.#changedSteps.values().some(({ end }) => end !== undefined)
     this.#changedSteps.clear()
@@ -902,6 +913,7 @@ export class WorkflowRun {
     for (const { attempt } of this.#open) if (attempt !== undefined) this.attempts.add(attempt)
     if (patches !== undefined || changes.length > 0)
       this.#parts.commit(patches, changes, `#workflow ${method}`)
+    release(outputs, () => log.whenDurable(log.sequence))
     if (hasAdvanced && this.#suspects.size === 0) this.#clearOfSuspicion()
   }
 

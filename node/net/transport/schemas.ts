@@ -180,6 +180,7 @@ export const commands: Variants<Command, 'kind'> = {
           name,
           object<Capability>({
             canDowngrade: optional(oneOf(true)),
+            takesConnections: optional(oneOf(true)),
             version: count,
             methods: types,
             creates: types,

@@ -3,7 +3,7 @@
 import type { ClientMessage } from '../http/protocol.ts'
 
 /** Messages keep their order. The first is a `hello`, and the second waits for its answer. */
-export interface Connection {
+export interface GatewayLine {
   send(message: ClientMessage, body?: string): void
   close(): void
 }
@@ -14,7 +14,7 @@ export type Connect = (init: {
   readonly onMessage: (text: string) => void
   /** The cause is a ClientError if a server has refused. The connection must then be closed. */
   readonly onLost: (cause: unknown) => void
-}) => Connection
+}) => GatewayLine
 
 const HEAD_START_MS = 1000
 /** After the first transport has hung. */
@@ -30,7 +30,7 @@ export function either(first: Connect, second: Connect): Connect {
   let headStartMs = HEAD_START_MS
   let forgiven = 0
   return ({ url, onMessage, onLost }) => {
-    const open = new Map<Connect, Connection>()
+    const open = new Map<Connect, GatewayLine>()
     let timer: ReturnType<typeof setTimeout> | undefined
     let fallBack: (() => void) | undefined
     let isDecided = false
@@ -45,7 +45,7 @@ export function either(first: Connect, second: Connect): Connect {
       open.get(connect)?.close()
       open.delete(connect)
     }
-    const begin = (connect: Connect): Connection => {
+    const begin = (connect: Connect): GatewayLine => {
       const connection = connect({
         url,
         onMessage(text) {

@@ -4,7 +4,7 @@
 // moment, as a Login. These are identified in their order, with a `hello` for each token that is new.
 
 import { BEAT_MS, decodeGatewayMessage, type GatewayMessage, type Problem } from '../http/protocol.ts'
-import type { Connect, Connection } from './connection.ts'
+import type { Connect, GatewayLine } from './connection.ts'
 import { ClientError } from './error.ts'
 import { pauseMs, type TimeoutHandle } from './pauses.ts'
 
@@ -48,7 +48,7 @@ export interface ClientLogin {
 
 /** One connection. It never changes its user. */
 export interface GatewayConnection {
-  readonly connection: Connection
+  readonly connection: GatewayLine
   readonly url: string
   /** Until this one is settled, the connection may be that of a former user. */
   readonly login: ClientLogin
@@ -86,7 +86,7 @@ export class GatewayLink {
   #asked: TokenRequest | undefined
   #known: UserIdentity | undefined
   #line: GatewayConnection | undefined
-  #probe: Connection | undefined
+  #probe: GatewayLine | undefined
   /** With a line: until it counts as silent. Without: until the next one. */
   #timer: TimeoutHandle
   #turn = 0

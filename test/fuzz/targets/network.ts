@@ -31,6 +31,7 @@ import {
   SUMMARY,
   TRACES,
 } from '../../../node/kernel/storage/inventory/journal-requests.ts'
+import { CONNECTION_SECTION, readStreamFrame } from '../../../node/modules/connections/index.ts'
 import { digestOfValue, nextValue, readWatchFrame } from '../../../node/modules/watches/index.ts'
 import {
   acrossNetworks,
@@ -94,6 +95,45 @@ const watchPatches = [[VALUE, viewWith(2)], difference(watched, viewWith(2))].ma
   Buffer.from(encode(patch)),
 )
 const query = { actor: 'Room/a', init: encode([]), epoch: 2, method: 'view', args: encode([50]) }
+const closed = { code: 4000, reason: 'bye' }
+const batch = { token: 't.1', first: 0, ack: 0 }
+const joined = {
+  kind: 'join',
+  n: 1,
+  key: 'k',
+  user: encode('ada'),
+  round: 1,
+  wasOpen: false,
+  mustExist: false,
+  init: encode([]),
+}
+const streamFrames = [
+  {
+    kind: 'up',
+    ...batch,
+    actor: 'Room/a',
+    epoch: 2,
+    items: [joined, { kind: 'input', n: 1, bytes: encode('hi') }, { kind: 'leave', n: 1, end: closed }],
+  },
+  {
+    kind: 'down',
+    ...batch,
+    items: [
+      { kind: 'opened', n: 1, isResumed: true },
+      { kind: 'output', to: [1, 2], bytes: encode('hi') },
+      { kind: 'taken', n: 1, inputs: 2, costMs: 0.5 },
+      { kind: 'closed', n: 1, end: closed },
+      { kind: 'moved' },
+    ],
+  },
+  { kind: 'end', token: 't.1' },
+  { kind: 'over', token: 't.1', why: 'it is moving' },
+]
+const connectionChanges = [
+  { kind: 'put', entry: { id: 'a', user: encode('ada'), data: encode(1), end: closed } },
+  { kind: 'remove', id: 'a' },
+  { kind: 'clear' },
+]
 const watchFrames = [
   { kind: 'watch', token: 't.1', ask: 1, ...query },
   {
@@ -390,6 +430,10 @@ export const network: Targets = {
       fromFrame(frame.answer.error, () => undefined)
     return frame
   }),
+  'connection frame': passedOn(streamFrames, readStreamFrame),
+  'connection table': passedOn(connectionChanges, (change) =>
+    tryRead((value) => CONNECTION_SECTION.empty().apply(value), change),
+  ),
   watches: passedOn(watchFrames, (body) => {
     const frame = readWatchFrame(body)
     if (frame?.kind === 'over' && frame.error !== undefined) fromFrame(frame.error, () => undefined)

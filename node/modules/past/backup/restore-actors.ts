@@ -50,6 +50,7 @@ import type { Directory } from '../../../kernel/admin/directory.ts'
 import { MAX_NAME, type Target } from '../../../kernel/call/target.ts'
 import { setTo } from '../../../kernel/task-queue/alarms.ts'
 import { KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
+import { CONNECTION_SECTION, closedByRestore } from '../../connections/connection-table.ts'
 import {
   removeWorkflow,
   storeHead,
@@ -319,7 +320,8 @@ class Restore {
     const { past, present } = this.#init
     const alarms =
       isSameLife || now instanceof Error ? [] : scheduledWorkOf(then, past.moment.at, present.moment.at)
-    const sent = { ...toSend(then), alarms, record: this.#init.options.record }
+    const tasks = [...alarms, ...closedByRestore(then.taskQueue)]
+    const sent = { ...toSend(then), alarms: tasks, record: this.#init.options.record }
     if (now instanceof Error) return { kind: 'changed', name, sent }
     if (!exists(now)) return { kind: 'broughtBack', name, sent }
     const isAlike = (stored: StateAndInit): boolean =>
@@ -536,7 +538,7 @@ function isAwaited({ sender, n, incarnation }: PendingSend, target: PastActorLoo
 function scheduledWorkOf({ taskQueue }: PastActor, at: number, now: number): readonly TaskQueueChange[] {
   const changes = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
   // Throws if the actor has any other section, which this function would silently drop.
-  taskQueue.sections.readAll([WORKFLOW_SECTION])
+  taskQueue.sections.readAll([WORKFLOW_SECTION, CONNECTION_SECTION])
   // Steps lose their numbers, which belong to the old incarnation. A failed workflow fails again, and gets a new dead letter.
   for (const { head, steps } of workflowsIn(taskQueue).all()) {
     const open = [...steps.values()].filter(({ end }) => end === undefined)

@@ -1,0 +1,181 @@
+// What an actor's code uses: `this.connections`, each `connection`, and the calls of its three hooks. All of it works on the
+// running method's view of the table, and gives messages to that method's `emit`, so the kernel decides when they may leave.
+
+import { decodeArguments } from '../../../checkpoint/records/codec.ts'
+import { frozen } from '../../../checkpoint/records/frozen.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { must } from '../../../mesh/invariant.ts'
+import type { AnyActor, AnyRef } from '../../api/actor.ts'
+import type { BroadcastOptions, Connection, Connections } from '../../api/connections.ts'
+import { OverloadedError, StateError, UnknownMethodError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { callFor } from '../../api/running-call.ts'
+import { type CallScope, currentScope, OWN_REF } from '../../kernel/call/scope.ts'
+import type { Context } from '../../kernel/execute/context.ts'
+import type { Extension, ExtensionInit, Invocation } from '../../kernel/execute/executor.ts'
+import type { AnswerGate } from '../../kernel/messages/frames.ts'
+import { TaskQueueDraft } from '../../kernel/task-queue/task-queue-draft.ts'
+import {
+  CONNECTION_SECTION,
+  type ConnectionEntries,
+  type ConnectionEntry,
+  ConnectionsDraft,
+  NO_CONNECTIONS,
+} from './connection-table.ts'
+import { closeReasonOf, encodePart, MAX_OUTPUT_BYTES } from './limits.ts'
+
+/** What `this.connections` needs of its actor's host. */
+export interface ConnectionOutlet {
+  /** The table after the newest record. */
+  readonly entries: ConnectionEntries
+  /** The bytes of the messages that wait for their gates. */
+  readonly gatedBytes: number
+  send(ids: readonly string[], bytes: Uint8Array, gate: AnswerGate): void
+}
+
+export class ActorConnections implements Connections {
+  readonly #context: Context
+  readonly #makeRef: MakeRef
+  /** Undefined while the actor has no connections. */
+  readonly #outlet: () => ConnectionOutlet | undefined
+  /** One object for each connection, so that the actor can use connections as the keys of a map. */
+  readonly #known = new Map<string, Connection>()
+  /** For the `data` of connections that are over. */
+  readonly #lastEntries = new WeakMap<Connection, ConnectionEntry>()
+
+  constructor(context: Context, makeRef: MakeRef, outlet: () => ConnectionOutlet | undefined) {
+    this.#context = context
+    this.#makeRef = (referent) => context[OWN_REF](makeRef(referent) as AnyRef, undefined)
+    this.#outlet = outlet
+  }
+
+  get size(): number {
+    return this.#seen().size
+  }
+
+  get(id: string): Connection | undefined {
+    const entry = this.#seen().get(id)
+    return entry && this.#connectionOf(entry)
+  }
+
+  [Symbol.iterator](): Iterator<Connection> {
+    return Array.from(this.#seen().values(), (entry) => this.#connectionOf(entry)).values()
+  }
+
+  broadcast(message: unknown, options: BroadcastOptions = {}): void {
+    checkNames(options, { except: true }, 'options')
+    const except = new Set(
+      [options.except ?? []].flat().map((each) => (typeof each === 'string' ? each : each.id)),
+    )
+    this.#send(message, (entries) => [...entries.values()].filter(({ id }) => !except.has(id)))
+  }
+
+  /** The connection that has just left the table, for `onDisconnect`. */
+  static removed(connections: ActorConnections, entry: ConnectionEntry): Connection {
+    const connection = connections.#connectionOf(entry)
+    connections.#known.delete(entry.id)
+    connections.#lastEntries.set(connection, entry)
+    return connection
+  }
+
+  #connectionOf({ id, user }: ConnectionEntry): Connection {
+    const known = this.#known.get(id)
+    if (known !== undefined) return known
+    const decoded = (bytes: Uint8Array | undefined) => bytes && frozen(decodeArguments(bytes, this.#makeRef))
+    const data = () => decoded((this.#lastEntries.get(connection) ?? this.#seen().get(id))?.data)
+    const connection: Connection = {
+      id,
+      user: decoded(user),
+      get data() {
+        return data()
+      },
+      setData: (value) =>
+        this.#change(id, 'set the data of a connection', { data: encodePart('data', value) }),
+      send: (message) => this.#send(message, (entries) => [entries.get(id) ?? []].flat()),
+      close: (code, reason) => this.#change(id, 'close a connection', { end: closeReasonOf(code, reason) }),
+    }
+    this.#known.set(id, connection)
+    return connection
+  }
+
+  get #scope(): CallScope {
+    const scope = callFor({ context: this.#context }, 'this.connections') as CallScope
+    // The body of a workflow is replayed, so it would see other connections each time, and send again.
+    if (scope.supervisor && !scope.emit && !scope.seen) throw scope.supervisor.cannot('use this.connections')
+    return scope
+  }
+
+  /** A read sees the table that belongs to its state. A step and `onDeactivate` see the newest. */
+  #seen(scope = this.#scope): ConnectionEntries {
+    const { seen } = scope
+    scope.draft?.reads?.addEverything() // A read set cannot name the table, so any change counts as a change of it.
+    if (seen instanceof TaskQueueDraft) return seen.section(ConnectionsDraft)
+    const entries =
+      seen && 'sections' in seen ? seen.sections?.get(CONNECTION_SECTION.name) : this.#outlet()?.entries
+    return (entries as ConnectionEntries | undefined) ?? NO_CONNECTIONS
+  }
+
+  #change(id: string, what: string, change: Pick<ConnectionEntry, 'data' | 'end'>): void {
+    const draft = (this.#scope.changing(what) as TaskQueueDraft).section(ConnectionsDraft)
+    const entry = draft.get(id)
+    if (entry !== undefined && !(entry.end && change.end)) draft.put({ ...entry, ...change })
+  }
+
+  #send(message: unknown, choose: (entries: ConnectionEntries) => readonly ConnectionEntry[]): void {
+    const [scope, outlet, { key }] = [this.#scope, this.#outlet(), this.#context]
+    if (scope.emit === undefined)
+      throw new StateError(
+        `${key} can't send to its connections in a watched method, or in a read of a transaction, which may run any number of times. Send from the method that makes the change`,
+      )
+    if (outlet !== undefined && outlet.gatedBytes > MAX_OUTPUT_BYTES)
+      throw new OverloadedError(
+        `${key} has ${outlet.gatedBytes} bytes of messages that wait for its replicas. Send less, or await this.checkpoint() in between`,
+      )
+    const bytes = encodePart('message', message)
+    // A read that streams for long also reaches those who have connected since it began.
+    const entries =
+      scope.seen instanceof TaskQueueDraft ? this.#seen(scope) : (outlet?.entries ?? NO_CONNECTIONS)
+    const ids = choose(entries).flatMap(({ id, end }) => (end ? [] : id))
+    if (ids.length > 0 && !scope.isOver?.()) scope.emit((gate) => outlet?.send(ids, bytes, gate))
+  }
+}
+
+/** Runs in place of an `onDisconnect` that has failed, so that the connection leaves the table all the same. */
+export const WITHOUT_HOOK = '#disconnect'
+
+/** Calls a hook with its `connection`. The arguments are `[id]`, `[id, encoded message]` or `[entry, reason]`. */
+export class ConnectionHooks implements Extension {
+  readonly #init: ExtensionInit
+
+  constructor(init: ExtensionInit) {
+    this.#init = init
+  }
+
+  draftFor(): undefined {}
+  changed(): void {}
+
+  call({ method }: Invocation, [subject, detail]: readonly unknown[]): unknown {
+    const { info, makeRef } = this.#init
+    const scope = must(currentScope(), 'the scope of a hook')
+    const actor = scope.owner as AnyActor
+    const connections = actor.connections as ActorConnections
+    const hook = info.hooks.has(method)
+      ? (Reflect.get(actor, method) as (...args: unknown[]) => unknown)
+      : undefined
+    if (method === 'onMessage' && hook === undefined)
+      throw new UnknownMethodError(`${info.name} takes no messages. Give it onMessage(connection, message)`)
+    const connection =
+      typeof subject === 'string'
+        ? connections.get(subject)
+        : ActorConnections.removed(connections, subject as ConnectionEntry)
+    const argument =
+      method === 'onMessage'
+        ? decodeArguments(detail as Uint8Array, (referent) => scope.own(makeRef(referent) as AnyRef))
+        : detail
+    const returned = hook?.call(actor, connection, argument)
+    // The result is dropped, so it need not be plain data.
+    return typeof (returned as PromiseLike<unknown>)?.then === 'function'
+      ? Promise.resolve(returned).then(() => {})
+      : undefined
+  }
+}

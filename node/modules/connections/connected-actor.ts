@@ -1,0 +1,437 @@
+// The connections of one actor at its host, for one epoch. They belong to the actor's name, so they outlast its objects and
+// its sleep. Two things say who is connected: the table in the records, and the sockets that the streams name.
+//
+//     in the table    has a socket
+//     no              a new one       `onConnect` runs, and its record adds the connection to the table
+//     yes             yes             the socket is told `opened`, and its messages go to `onMessage`
+//     yes             no              after `RESUME_MS`, `onDisconnect` runs, and its record removes the connection
+//     no              was open        the actor was deleted or restored, or has given the connection up: the socket is closed
+//
+// `#review` compares the two after each change of either. It is the same at a first connect, after a failover and at a resume.
+//
+// - [one-disconnect-per-connect] A hook looks at the table in its own turn, and changes it in its own record.
+// - [open-only-when-durable] A socket hears `opened` and `closed` only when the table's change is durable. So a connection that
+//   was open, and that a later host does not find, has really ended.
+// - [input-runs-at-most-once] An input leaves its inbox before its hook begins, and is reported as taken.
+// - [connections-take-turns] The mailbox has one hook of the actor at a time, and the connections get it in turn. So a flood
+//   delays no other connection, and no call, by more than one hook.
+
+import { encode } from '../../../checkpoint/records/codec.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
+import { isTombstone } from '../../../checkpoint/records/records.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
+import type { ActivationLog } from '../../kernel/activation/activation-log.ts'
+import type { ActorObserver } from '../../kernel/activation/observers.ts'
+import type { Host } from '../../kernel/host/host.ts'
+import type { HostParts } from '../../kernel/host/residents.ts'
+import type { AnswerGate, ErrorAnswer } from '../../kernel/messages/frames.ts'
+import { plainError } from '../../kernel/messages/remote-error.ts'
+import { weightOfCall } from '../../limits/runtime-limits.ts'
+import { Backoff, Debounce } from '../../ports/timing.ts'
+import { Fifo } from '../../scheduling/fifo.ts'
+import { ConnectionHooks, type ConnectionOutlet, WITHOUT_HOOK } from './actor-side.ts'
+import { type ConnectionEntries, ConnectionsDraft, connectionsIn } from './connection-table.ts'
+import { CLOSED, CONGESTED_BYTES, INPUT_WINDOW_BYTES, MAX_CONNECTIONS, RESUME_MS } from './limits.ts'
+import { type OutputDelegate, OutputQueue } from './output-queue.ts'
+import { type HostedConnection, type RemoteSocket, ServedStream } from './served-stream.ts'
+import { type ConnectionEnd, type HolderItem, idOfConnection, type JoinItem } from './stream-frames.ts'
+
+/** The pauses while the actor takes no hooks, because it moves, is replaced or is halted. */
+const RETRY_FIRST_MS = 20
+const RETRY_MOST_MS = 2000
+
+type ConnectionHook = 'onConnect' | 'onMessage' | 'onDisconnect' | typeof WITHOUT_HOOK
+
+export interface ConnectedParts extends HostParts {
+  readonly host: Host
+  /** The weight of the inputs in all inboxes of this host. */
+  readonly inputs: { bytes: number }
+  /** The actor has no connections and no streams any more. */
+  readonly emptied: (actor: ConnectedActor) => void
+}
+
+function nextHookOf({
+  socket,
+  inbox,
+  end,
+  hasDisconnectFailed,
+}: HostedConnection): ConnectionHook | undefined {
+  if (inbox.size > 0) return 'onMessage'
+  if (end !== undefined) return hasDisconnectFailed ? WITHOUT_HOOK : 'onDisconnect'
+  return socket?.stage === 'joined' || socket?.stage === 'connecting' ? 'onConnect' : undefined
+}
+
+const isOlder = (a: JoinItem, b: JoinItem): boolean =>
+  ((a.attempt ?? 0) - (b.attempt ?? 0) || a.round - b.round) < 0
+
+export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDelegate {
+  readonly key: ActorKey
+  readonly epoch: number
+  readonly streams = new Set<ServedStream>()
+  readonly #parts: ConnectedParts
+  readonly #connections = new Map<string, HostedConnection>()
+  /** The connections that may need a hook, in the order of their turns. */
+  readonly #ready = new Set<HostedConnection>()
+  readonly #output = new OutputQueue(this)
+  readonly #backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
+  readonly #retry: Debounce
+  #phase: 'free' | 'due' | 'running' | 'pausing' | 'over' = 'free'
+
+  constructor(parts: ConnectedParts, key: ActorKey, epoch: number) {
+    this.#parts = parts
+    this.key = key
+    this.epoch = epoch
+    this.#retry = new Debounce(parts.clock, RETRY_FIRST_MS, () => {
+      this.#phase = 'free'
+      this.#next()
+    })
+  }
+
+  /** Undefined while the actor is not in memory. */
+  get #log(): ActivationLog | undefined {
+    const log = this.#parts.host.awake(this.key)?.log
+    return log?.isLoaded && log.entry.epoch === this.epoch ? log : undefined
+  }
+  get entries(): ConnectionEntries {
+    return connectionsIn(this.#log?.now?.taskQueue)
+  }
+  get isInUse(): boolean {
+    return this.#connections.size > 0
+  }
+  get gatedBytes(): number {
+    return this.#output.bytes
+  }
+
+  // What the streams bring
+
+  receive(stream: ServedStream, item: HolderItem): void {
+    const socket = stream.sockets.get(item.n)
+    if (item.kind === 'join') return socket ? undefined : this.#join(stream, item)
+    if (socket === undefined) return
+    const { connection } = socket
+    if (item.kind === 'input') this.#addInput(socket, item.bytes)
+    else if (item.end === undefined) this.#detach(connection, CLOSED.detached)
+    else connection.end ??= item.end
+    this.#schedule(connection)
+  }
+
+  #join(stream: ServedStream, join: JoinItem): void {
+    const id = idOfConnection(stream.peer, join)
+    const known = this.#connections.get(id)
+    if (!known && !join.wasOpen && this.#connections.size >= MAX_CONNECTIONS)
+      return stream.closeSocket(join.n, CLOSED.crowded)
+    if (known?.join && isOlder(join, known.join)) return stream.closeSocket(join.n, CLOSED.replaced)
+    const connection = known ?? this.#add(id)
+    this.#detach(connection, CLOSED.replaced)
+    connection.join = { ...join, user: kept(join.user), init: kept(join.init) }
+    connection.socket = { stream, n: join.n, connection, stage: 'joined', waitingBytes: 0 }
+    stream.sockets.set(join.n, connection.socket)
+    this.#review(connection)
+  }
+
+  #addInput(from: RemoteSocket, bytes: Uint8Array): void {
+    const [{ connection }, { inputs, limits }, weight] = [from, this.#parts, weightOfCall(bytes)]
+    if (connection.end !== undefined) return
+    // An honest holder waits for `opened`, and keeps to its window.
+    if (from.stage !== 'open' || from.waitingBytes >= INPUT_WINDOW_BYTES)
+      return this.#abort(connection, CLOSED.flood)
+    const isModest = from.waitingBytes + weight < INPUT_WINDOW_BYTES / 8
+    if (inputs.bytes > limits.pendingBytes && !isModest) return this.#abort(connection, CLOSED.overloaded)
+    connection.inbox.push({ bytes: kept(bytes), from })
+    from.waitingBytes += weight
+    inputs.bytes += weight
+  }
+
+  /** The stream has fallen below `CONGESTED_BYTES`. */
+  drained(stream: ServedStream): void {
+    for (const { connection } of [...stream.sockets.values()]) this.#schedule(connection)
+  }
+
+  /** The connections of the stream wait to be resumed. */
+  removeStream(stream: ServedStream): void {
+    this.streams.delete(stream)
+    stream.close()
+    for (const { connection } of [...stream.sockets.values()]) {
+      this.#detach(connection, CLOSED.lost)
+      this.#schedule(connection)
+    }
+    this.#next()
+  }
+
+  // What the actor does
+
+  /** An object is about to run its `onActivate`. */
+  started(): void {
+    this.#output.add(this.#output.whenDurable(this.#log?.now), () => {
+      for (const stream of this.streams) stream.send({ kind: 'renewed' })
+    })
+    this.invalidated()
+  }
+
+  /** A record has changed the table's entry for `id`. */
+  entryChanged(id: string): void {
+    const connection = this.#connections.get(id) ?? (this.entries.get(id) && this.#add(id))
+    if (connection) this.#review(connection)
+  }
+
+  invalidated(): void {
+    for (const { id } of this.entries.values()) if (!this.#connections.has(id)) this.#add(id)
+    for (const connection of [...this.#connections.values()]) this.#review(connection)
+  }
+
+  hostingChanged(): void {
+    this.invalidated()
+  }
+
+  send(ids: readonly string[], bytes: Uint8Array, gate: AnswerGate): void {
+    this.#output.send({ to: ids.flatMap((id) => this.#connections.get(id) ?? []), bytes }, gate)
+  }
+
+  released(): void {
+    this.#next()
+  }
+
+  overflowed(where: ServedStream | readonly HostedConnection[]): void {
+    const isStream = where instanceof ServedStream
+    if (isStream) where.finish('dropped')
+    for (const connection of isStream
+      ? Array.from(where.sockets.values(), (each) => each.connection)
+      : where) {
+      this.#abort(connection, CLOSED.slow)
+      this.#detach(connection, CLOSED.slow)
+      this.#schedule(connection)
+    }
+  }
+
+  /** This host has lost the actor's shard. */
+  end(): void {
+    this.#phase = 'over'
+    this.#retry.stop()
+    for (const stream of this.streams) stream.finish('moved')
+    for (const connection of this.#connections.values()) {
+      this.#abort(connection, CLOSED.lost)
+      connection.timer?.cancel()
+    }
+    this.#connections.clear()
+  }
+
+  // One connection
+
+  #add(id: string): HostedConnection {
+    const connection: HostedConnection = {
+      id,
+      socket: undefined,
+      join: undefined,
+      isStored: false,
+      inbox: new Fifo(),
+      end: undefined,
+      hasDisconnectFailed: false,
+      timer: undefined,
+    }
+    this.#connections.set(id, connection)
+    return connection
+  }
+
+  #has(connection: HostedConnection): boolean {
+    return this.#connections.get(connection.id) === connection
+  }
+
+  #review(connection: HostedConnection): void {
+    const [log, { socket }] = [this.#log, connection]
+    const entry = this.entries.get(connection.id)
+    if (!this.#has(connection)) return
+    if (log && !entry && (connection.isStored || connection.join?.wasOpen)) {
+      const isDeleted = log.now === undefined || isTombstone(log.now)
+      return this.#remove(connection, connection.end ?? (isDeleted ? CLOSED.deleted : CLOSED.forgotten))
+    }
+    if (entry) connection.isStored = true
+    if (entry?.end) this.#abort(connection, entry.end)
+    if (entry && (socket?.stage === 'joined' || socket?.stage === 'connecting')) {
+      const isResumed = socket.stage === 'joined'
+      socket.stage = 'admitted'
+      // [open-only-when-durable]
+      this.#output.add(this.#output.whenDurable(log?.now), () => {
+        if (connection.socket !== socket) return
+        socket.stage = 'open'
+        socket.stream.send({ kind: 'opened', n: socket.n, isResumed })
+        this.#output.retrySoon()
+      })
+    }
+    this.#schedule(connection)
+  }
+
+  /** Has the connection end without its waiting inputs. */
+  #abort(connection: HostedConnection, end: ConnectionEnd): void {
+    connection.end ??= end
+    while (connection.inbox.size > 0) this.#takeInput(connection)
+  }
+
+  #takeInput({ inbox }: HostedConnection): { readonly bytes: Uint8Array; readonly from: RemoteSocket } {
+    const input = must(inbox.shift(), 'a waiting input')
+    const weight = weightOfCall(input.bytes)
+    input.from.waitingBytes -= weight
+    this.#parts.inputs.bytes -= weight
+    input.from.stream.charge(input.from, weight, 0) // [input-runs-at-most-once]
+    return input
+  }
+
+  #detach(connection: HostedConnection, end: ConnectionEnd): void {
+    connection.socket?.stream.closeSocket(connection.socket.n, end)
+    connection.socket = undefined
+    connection.timer?.cancel()
+    connection.timer = undefined
+  }
+
+  /** For a connection that the table does not have. Its socket is closed after all earlier output [open-only-when-durable]. */
+  #remove(
+    connection: HostedConnection,
+    end: ConnectionEnd,
+    gate = this.#output.whenDurable(this.#log?.now),
+  ): void {
+    this.#abort(connection, end)
+    this.#connections.delete(connection.id)
+    this.#output.add(gate, () => {
+      this.#output.retry()
+      this.#detach(connection, end)
+      this.#output.retrySoon()
+    })
+  }
+
+  #schedule(connection: HostedConnection): void {
+    if (!this.#has(connection)) return
+    if (!connection.socket && !connection.end && !connection.timer)
+      this.#scheduleIn(RESUME_MS, connection, () => {
+        // A restored mesh has no sockets, but must run no hooks before it is resumed [paused-mesh-begins-nothing].
+        if (!this.#parts.taskQueue.isPaused(this.key)) connection.end ??= CLOSED.lost
+      })
+    this.#ready.add(connection)
+    this.#next()
+  }
+
+  #scheduleIn(ms: number, connection: HostedConnection, before?: () => void): void {
+    connection.timer?.cancel()
+    connection.timer = this.#parts.clock.setTimer(ms, () => {
+      connection.timer = undefined
+      before?.()
+      this.#schedule(connection)
+    })
+  }
+
+  // The hooks
+
+  /** Waits a microtask, because the kernel calls most of the methods above in the middle of a record or a method. */
+  #next(): void {
+    if (this.#phase !== 'free') return
+    this.#phase = 'due'
+    queueMicrotask(() => {
+      if (this.#phase !== 'due') return
+      this.#phase = 'free'
+      this.#runNext()
+    })
+  }
+
+  /** Puts the next hook into the mailbox [connections-take-turns]. */
+  #runNext(): void {
+    if (this.#output.bytes > CONGESTED_BYTES) return
+    for (const connection of this.#ready) {
+      this.#ready.delete(connection)
+      const hook = this.#has(connection) ? nextHookOf(connection) : undefined
+      if (hook && (connection.end || !connection.socket?.stream.isCongested))
+        return this.#run(connection, hook)
+    }
+    if (this.#connections.size + this.streams.size === 0 && this.#output.isEmpty) this.#parts.emptied(this)
+  }
+
+  #run(connection: HostedConnection, hook: ConnectionHook): void {
+    const { host, residents } = this.#parts
+    const { socket, join } = connection
+    const shard = host.openShard(this.key, this.epoch)
+    if (shard === undefined) return this.#pause(connection)
+    let turn: 'none' | 'skipped' | 'begun' = 'none'
+    this.#phase = 'running'
+    residents.activationOf({ key: this.key, shard }).run({
+      method: hook,
+      by: 'connection',
+      sender: 'connections',
+      isUse: true,
+      extension: ConnectionHooks,
+      init: join?.mustExist || join?.wasOpen || connection.isStored ? undefined : join?.init,
+      begin: (tasks) => {
+        const args = this.#begin(connection, hook, tasks.section(ConnectionsDraft))
+        turn = args ? 'begun' : 'skipped'
+        return args && encode(args)
+      },
+      ended: (answer, gate, costMs = 0) => {
+        if (this.#phase === 'over') return
+        if (answer.kind !== 'result' && answer.kind !== 'error' && turn !== 'skipped')
+          return this.#pause(connection)
+        if (costMs > 0) socket?.stream.charge(socket, 0, costMs)
+        // The `onConnect` of a connection that the table turns out to have was only a means to wake the actor.
+        const isNeedless = hook === 'onConnect' && turn === 'none' && connection.isStored
+        const isDone =
+          answer.kind !== 'error' ||
+          isNeedless ||
+          !this.#has(connection) ||
+          this.#failed(connection, hook, answer, gate)
+        if (isDone) this.#review(connection)
+        this.#backoff.reset()
+        this.#phase = 'free'
+        this.#next()
+      },
+    })
+  }
+
+  #pause(connection: HostedConnection): void {
+    this.#ready.add(connection)
+    this.#phase = 'pausing'
+    this.#retry.ask(this.#backoff.next())
+  }
+
+  /** In the hook's turn: changes the table, and returns the arguments. Undefined skips the hook [one-disconnect-per-connect]. */
+  #begin(connection: HostedConnection, hook: ConnectionHook, table: ConnectionsDraft): unknown[] | undefined {
+    this.#review(connection)
+    if (!this.#has(connection) || nextHookOf(connection) !== hook) return undefined
+    const { id, socket, join, end } = connection
+    if (hook === 'onMessage') return [id, this.#takeInput(connection).bytes]
+    if (end === undefined) {
+      must(socket, 'the socket of a new connection').stage = 'connecting'
+      table.put({ id, user: must(join, 'the join of a socket').user })
+      return [id]
+    }
+    const entry = table.get(id)
+    if (entry === undefined) return void this.#remove(connection, end) // It was closed before its `onConnect`.
+    table.remove(id)
+    return [entry, { code: end.code, reason: end.reason }]
+  }
+
+  /** False if the hook is tried again later. */
+  #failed(
+    connection: HostedConnection,
+    hook: ConnectionHook,
+    answer: ErrorAnswer,
+    gate?: AnswerGate,
+  ): boolean {
+    const { error, isPostponed } = answer
+    if (hook === 'onMessage' || (hook === 'onDisconnect' && connection.isStored && !isPostponed))
+      this.#parts.warn(
+        this,
+        `${hook} failed, so its changes are discarded and its connection is closed`,
+        plainError(error),
+      )
+    if (hook === 'onConnect' || hook === 'onMessage')
+      this.#abort(connection, { ...(hook === 'onConnect' ? CLOSED.refused : CLOSED.failed), error })
+    else if (connection.isStored && (isPostponed || hook === WITHOUT_HOOK)) {
+      this.#scheduleIn(RETRY_MOST_MS, connection) // A full disk, for example, must not cost the actor an `onDisconnect`.
+      return false
+    } else connection.hasDisconnectFailed = true
+    if (connection.isStored) return true
+    const isDeleted = hook === 'onConnect' && connection.join?.wasOpen // The run has found no actor to start.
+    this.#remove(
+      connection,
+      isDeleted ? CLOSED.deleted : must(connection.end, 'the end of a connection'),
+      gate,
+    )
+    return true
+  }
+}

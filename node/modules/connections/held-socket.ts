@@ -1,0 +1,325 @@
+// A socket, at the peer that holds it. It keeps its messages until the host has room for them, and those in flight until the host
+// reports them as taken. So after a planned move it can send the rest again.
+
+import type {
+  ActorSocket,
+  CloseReason,
+  ConnectOptions,
+  SocketEnd,
+  SocketStatus,
+} from '../../api/connections.ts'
+import { ActorUnavailableError, BadInputError, CallCancelledError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { outside } from '../../api/running-call.ts'
+import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
+import { timeoutOf } from '../../kernel/call/long-calls.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
+import { weightOfCall } from '../../limits/runtime-limits.ts'
+import { Fifo } from '../../scheduling/fifo.ts'
+import {
+  CLOSED,
+  closeReasonOf,
+  encodePart,
+  INPUT_WINDOW_BYTES,
+  MAX_KEY_LENGTH,
+  MAX_SOCKET_BYTES,
+  RESUME_MS,
+} from './limits.ts'
+import { type HolderItem, idOfConnection, type JoinItem } from './stream-frames.ts'
+
+const MIN_KEY_LENGTH = 16
+
+/** One message of an actor, decoded once for all sockets of this peer. */
+export interface SharedMessage {
+  readonly value: unknown
+  readonly bytes: Uint8Array
+}
+
+export interface HolderParts extends KernelParts {
+  /** The weight of the inputs in all sockets of this peer. */
+  readonly inputs: { bytes: number }
+}
+
+/** What a socket needs of its stream. */
+export interface SocketRoute {
+  /** Why the actor cannot be reached; empty if nothing is known. */
+  readonly why: string
+  readonly isCut: boolean
+  send(item: HolderItem): void
+  remove(n: number): void
+}
+
+/** Throws BadInputError, TooLargeError or UnserialisableStateError. */
+export function identityOf(
+  { exchange }: KernelParts,
+  options: ConnectOptions = {},
+): Pick<JoinItem, 'key' | 'user' | 'attempt'> {
+  checkNames(options, { user: true, resume: true }, 'options')
+  const user = encodePart('user', options.user)
+  if (options.resume === undefined) return { key: exchange.token(), user }
+  const { key, attempt } = { ...options.resume }
+  const isKey = typeof key === 'string' && key.length >= MIN_KEY_LENGTH && key.length <= MAX_KEY_LENGTH
+  if (isKey && key.isWellFormed() && Number.isSafeInteger(attempt) && attempt >= 0)
+    return { key, user, attempt }
+  throw new BadInputError(
+    `resume must be like { key: crypto.randomUUID(), attempt: 0 }, with a key of ${MIN_KEY_LENGTH} to ${MAX_KEY_LENGTH} characters`,
+  )
+}
+
+export class HeldSocket implements ActorSocket {
+  readonly id: string
+  readonly target: Target
+  live = false
+  resumes = 0
+  readonly #parts: HolderParts
+  readonly #route: SocketRoute
+  readonly #options: InternalOptions
+  readonly #opened = Promise.withResolvers<void>()
+  readonly #ended = Promise.withResolvers<SocketEnd>()
+  readonly #listeners = new Set<(message: unknown, shared: object) => void>()
+  readonly #statusListeners = new Set<(status: SocketStatus) => void>()
+  #join: JoinItem
+  /** What the current stream knows of this socket. */
+  #stage: 'unnamed' | 'joined' | 'open' | 'left' | 'over' = 'unnamed'
+  /** Set by `close` and `detach`. Without `end`, the socket is detached. */
+  #leave: { readonly end: CloseReason | undefined } | undefined
+  #waiting = new Fifo<Uint8Array>()
+  #inFlight = new Fifo<Uint8Array>()
+  /** The weights of `#waiting` and `#inFlight`. */
+  readonly #bytes = { waiting: 0, inFlight: 0 }
+  #drained: PromiseWithResolvers<void> | undefined
+  /** The messages that came before the first listener. */
+  #unread: { readonly messages: SharedMessage[]; bytes: number } | undefined = { messages: [], bytes: 0 }
+  /** Limits the wait for `opened`, and later that for `closed`. */
+  #timer: { cancel(): void }
+
+  constructor(
+    parts: HolderParts,
+    route: SocketRoute,
+    target: Target,
+    options: InternalOptions,
+    identity: Pick<JoinItem, 'n' | 'key' | 'user' | 'attempt'>,
+  ) {
+    const timeoutMs = timeoutOf(options)
+    this.#parts = parts
+    this.#route = route
+    this.#options = options
+    this.target = target
+    this.id = idOfConnection(parts.mesh.self, identity)
+    const mustExist = options.mustExist === true
+    this.#join = { ...identity, kind: 'join', round: 0, wasOpen: false, mustExist, init: target.init }
+    this.#opened.promise.catch(() => {}) // An app may look only at `ended`.
+    this.#timer = parts.clock.setTimer(timeoutMs, () => {
+      const why = route.why || 'its onConnect has not returned'
+      const error = new ActorUnavailableError(
+        `${target.key} did not take a connection within ${timeoutMs} ms: ${why}`,
+        why,
+        timeoutMs,
+      )
+      this.#abort(CLOSED.lost, error)
+    })
+    options.signal?.addEventListener('abort', this.#closeBySignal)
+  }
+
+  get opened(): Promise<void> {
+    return this.#opened.promise
+  }
+  get ended(): Promise<SocketEnd> {
+    return this.#ended.promise
+  }
+  get isResumable(): boolean {
+    return this.#join.attempt !== undefined
+  }
+  get mayCreate(): boolean {
+    return !this.#join.mustExist && !this.#join.wasOpen
+  }
+
+  send(message: unknown): boolean {
+    const bytes = encodePart('message', message)
+    const { inputs, limits } = this.#parts
+    if (this.#leave) return false
+    this.#waiting.push(bytes)
+    this.#count('waiting', weightOfCall(bytes))
+    this.#pump()
+    if (this.#hasRoom) return true
+    if (this.#bytes.waiting > MAX_SOCKET_BYTES) this.#abort(CLOSED.flood)
+    else if (inputs.bytes > limits.pendingBytes) this.#abort(CLOSED.overloaded)
+    return false
+  }
+
+  async drained(): Promise<void> {
+    if (this.#hasRoom) return
+    this.#drained ??= Promise.withResolvers()
+    await this.#drained.promise
+  }
+
+  subscribe(listener: (message: unknown, shared: object) => void): () => void {
+    const early = this.#unread?.messages ?? []
+    this.#unread = undefined
+    this.#listeners.add(listener)
+    for (const message of early) this.#tell(() => listener(message.value, message))
+    return () => void this.#listeners.delete(listener)
+  }
+
+  onStatus(listener: (status: SocketStatus) => void): () => void {
+    this.#statusListeners.add(listener)
+    return () => void this.#statusListeners.delete(listener)
+  }
+
+  close(code?: number, reason?: string): void {
+    this.#beginToLeave(closeReasonOf(code, reason))
+  }
+
+  detach(): void {
+    this.#beginToLeave(undefined)
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  // What the stream reports
+
+  /** Names the socket in a new stream. */
+  join(): void {
+    this.#join = { ...this.#join, round: this.#join.round + 1 }
+    this.#stage = 'joined'
+    this.#route.send(this.#join)
+    this.#pump()
+  }
+
+  /** The stream is over. `isUntaken`: its host has said that it never runs the inputs in flight [input-runs-at-most-once]. */
+  interrupt(isUntaken: boolean): void {
+    const again = isUntaken ? this.#inFlight.toArray() : []
+    const waiting = this.#waiting.toArray()
+    this.#clear()
+    for (const bytes of [...again, ...waiting]) {
+      this.#waiting.push(bytes)
+      this.#count('waiting', weightOfCall(bytes))
+    }
+    this.#stage = 'unnamed'
+  }
+
+  open(isResumed: boolean): void {
+    if (this.#stage !== 'joined') return
+    if (!this.#leave) this.#timer.cancel()
+    this.#stage = 'open'
+    this.#join = { ...this.#join, wasOpen: true }
+    this.#opened.resolve()
+    this.updateStatus(isResumed)
+    this.#pump()
+  }
+
+  updateStatus(isResumed = false): void {
+    const isOpen = this.#stage === 'open' && !this.#leave
+    const live = isOpen && !this.#route.isCut
+    if (live === this.live && !(isResumed && isOpen)) return
+    this.live = live
+    if (isResumed && isOpen) this.resumes++
+    const { resumes } = this
+    for (const listener of [...this.#statusListeners]) this.#tell(() => listener({ live, resumes }))
+  }
+
+  deliver(message: SharedMessage): void {
+    if (this.#leave) return
+    for (const listener of [...this.#listeners]) this.#tell(() => listener(message.value, message))
+    if (this.#unread === undefined) return
+    this.#unread.messages.push(message)
+    this.#unread.bytes += weightOfCall(message.bytes)
+    if (this.#unread.bytes > MAX_SOCKET_BYTES) this.#abort(CLOSED.unread)
+  }
+
+  taken(inputs: number, costMs: number): void {
+    for (let left = Math.min(inputs, this.#inFlight.size); left > 0; left--)
+      this.#count('inFlight', -weightOfCall(this.#inFlight.shift() as Uint8Array))
+    if (costMs > 0) this.#options[ON_COST]?.(costMs)
+    this.#pump()
+  }
+
+  /** The host has closed the socket, or no host can have it. */
+  finish(end: SocketEnd): void {
+    this.#stage = 'over'
+    this.#leave ??= { end }
+    this.#route.remove(this.#join.n)
+    this.#settle(end)
+  }
+
+  readonly #closeBySignal = (): void => this.close()
+
+  get #hasRoom(): boolean {
+    return this.#bytes.waiting === 0 || this.#bytes.waiting + this.#bytes.inFlight < INPUT_WINDOW_BYTES
+  }
+
+  #count(where: 'waiting' | 'inFlight', bytes: number): void {
+    this.#bytes[where] += bytes
+    this.#parts.inputs.bytes += bytes
+  }
+
+  #clear(): void {
+    this.#count('waiting', -this.#bytes.waiting)
+    this.#count('inFlight', -this.#bytes.inFlight)
+    this.#waiting = new Fifo()
+    this.#inFlight = new Fifo()
+  }
+
+  #pump(): void {
+    const { n } = this.#join
+    while (this.#stage === 'open' && this.#bytes.inFlight < INPUT_WINDOW_BYTES) {
+      const bytes = this.#waiting.shift()
+      if (bytes === undefined) break
+      this.#inFlight.push(bytes)
+      this.#count('waiting', -weightOfCall(bytes))
+      this.#count('inFlight', weightOfCall(bytes))
+      this.#route.send({ kind: 'input', n, bytes })
+    }
+    if (this.#leave && this.#waiting.size === 0 && (this.#stage === 'joined' || this.#stage === 'open')) {
+      this.#stage = 'left'
+      this.#route.send({ kind: 'leave', n, ...(this.#leave.end && { end: this.#leave.end }) })
+    }
+    if (!this.#hasRoom) return
+    this.#drained?.resolve()
+    this.#drained = undefined
+  }
+
+  #beginToLeave(end: CloseReason | undefined): void {
+    if (this.#leave) return
+    this.#leave = { end }
+    this.#timer.cancel()
+    this.#timer = this.#parts.clock.setTimer(RESUME_MS, () => this.#abort(end ?? CLOSED.detached))
+    this.updateStatus()
+    this.#pump()
+  }
+
+  /** Ends the socket for its app at once. If a host may have the connection, the stream keeps the socket until `closed`. */
+  #abort(end: CloseReason, error?: Error): void {
+    this.#leave ??= { end }
+    if (this.#join.round === 0) return this.finish({ ...end, ...(error && { error }) })
+    this.#settle({ ...end, ...(error && { error }) })
+  }
+
+  #settle(end: SocketEnd): void {
+    this.#timer.cancel()
+    this.#options.signal?.removeEventListener('abort', this.#closeBySignal)
+    this.#clear()
+    this.#pump()
+    this.updateStatus()
+    if (!this.#join.wasOpen)
+      this.#opened.reject(
+        end.error ??
+          new CallCancelledError(
+            `the connection to ${this.target.key} has ended before it was open: ${end.reason || 'it was closed'}`,
+          ),
+      )
+    this.#ended.resolve(end)
+  }
+
+  /** An error of the app's listener must not keep the other sockets from their messages. */
+  #tell(listener: () => void): void {
+    try {
+      outside(listener)
+    } catch (err) {
+      this.#parts.logger.warn({ actor: this.target.key, err }, 'a listener of a socket threw')
+    }
+  }
+}

@@ -1,0 +1,102 @@
+// The host's end of a stream: the sockets that one peer holds to one actor.
+
+import type { BootId, PeerId } from '../../../mesh/ids.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
+import type { Fifo } from '../../scheduling/fifo.ts'
+import { CONGESTED_BYTES, INPUT_WINDOW_BYTES } from './limits.ts'
+import { type ChannelRoute, OrderedChannel } from './ordered-channel.ts'
+import type { ConnectionEnd, HolderItem, HostItem, JoinItem } from './stream-frames.ts'
+
+/** The delay of `taken` for a sender that is far from its window. One report then covers several inputs. */
+const REPORT_MS = 200
+
+/** A connection, as its actor's host knows it. */
+export interface HostedConnection {
+  readonly id: string
+  /** Undefined while nobody holds the connection. */
+  socket: RemoteSocket | undefined
+  /** The newest `join`. Undefined if this host knows the connection only from the table. */
+  join: JoinItem | undefined
+  /** The host has seen the connection in the table. */
+  isStored: boolean
+  readonly inbox: Fifo<{ readonly bytes: Uint8Array; readonly from: RemoteSocket }>
+  /** Set once the connection has to end. `onDisconnect` follows the last message of `inbox`. */
+  end: ConnectionEnd | undefined
+  hasDisconnectFailed: boolean
+  /** Ends a connection without a socket, or tries a postponed `onDisconnect` again. */
+  timer: { cancel(): void } | undefined
+}
+
+export interface RemoteSocket {
+  readonly stream: ServedStream
+  readonly n: number
+  readonly connection: HostedConnection
+  /** `connecting`: `onConnect` has begun for this socket. `admitted`: its `opened` waits for the gate. */
+  stage: 'joined' | 'connecting' | 'admitted' | 'open'
+  /** The weight of its inputs in the inbox. */
+  waitingBytes: number
+}
+
+export class ServedStream {
+  readonly peer: PeerId
+  readonly boot: BootId
+  readonly channel: OrderedChannel<HostItem, HolderItem>
+  readonly sockets = new Map<number, RemoteSocket>()
+  /** The last item was sent. The stream stays until the holder has that item. */
+  isFinished = false
+  readonly #unreported = new Map<number, { inputs: number; bytes: number; costMs: number }>()
+  readonly #reports: Debounce
+
+  constructor(clock: Clock, peer: PeerId, boot: BootId, route: ChannelRoute<HostItem>) {
+    this.peer = peer
+    this.boot = boot
+    this.channel = new OrderedChannel(clock, route)
+    this.#reports = new Debounce(clock, REPORT_MS, () => this.#report())
+  }
+
+  get isCongested(): boolean {
+    return this.channel.bytes > CONGESTED_BYTES
+  }
+
+  send(item: HostItem): void {
+    if (!this.isFinished) this.channel.send(item)
+  }
+
+  /** Counts inputs of this weight as taken, and the time of a hook as spent. */
+  charge({ n }: RemoteSocket, bytes: number, costMs: number): void {
+    const sum = this.#unreported.get(n) ?? { inputs: 0, bytes: 0, costMs: 0 }
+    this.#unreported.set(n, {
+      inputs: sum.inputs + Math.sign(bytes),
+      bytes: sum.bytes + bytes,
+      costMs: sum.costMs + costMs,
+    })
+    if (sum.bytes + bytes >= INPUT_WINDOW_BYTES / 2) this.#report()
+    else this.#reports.ask()
+  }
+
+  closeSocket(n: number, end: ConnectionEnd): void {
+    if (this.#unreported.has(n)) this.#report() // Otherwise a client could avoid its costs by reconnecting.
+    this.sockets.delete(n)
+    this.send({ kind: 'closed', n, end })
+  }
+
+  finish(kind: 'moved' | 'dropped'): void {
+    if (this.isFinished) return
+    this.#report() // The holder sends all other inputs again, so no taken one may be missing [input-runs-at-most-once].
+    if (kind === 'dropped') this.channel.replaceAll({ kind })
+    else this.channel.send({ kind })
+    this.isFinished = true
+  }
+
+  close(): void {
+    this.isFinished = true
+    this.#reports.stop()
+    this.channel.close()
+  }
+
+  #report(): void {
+    for (const [n, { inputs, costMs }] of this.#unreported) this.send({ kind: 'taken', n, inputs, costMs })
+    this.#unreported.clear()
+  }
+}
