@@ -31,7 +31,6 @@ export type Harness = NonNullable<RuntimeInit['harness']>
 export class Runtime extends Kernel {
   readonly past: Past
   readonly watches: Watches
-  readonly connections: ConnectionsModule
   readonly queries: Queries
   readonly workflows: WorkflowsModule
   readonly jobs: DeclaredJobs
@@ -42,7 +41,7 @@ export class Runtime extends Kernel {
     super(init, [declaredIndexes, declaredIntervals])
     this.past = this.add(new Past(this, init))
     this.watches = this.add(new Watches(this))
-    this.connections = this.add(new ConnectionsModule(this))
+    this.add(new ConnectionsModule(this))
     this.queries = this.add(new Queries(this, this.past, this.watches, init))
     this.workflows = this.add(new WorkflowsModule(this))
     this.jobs = this.add(new DeclaredJobs(this, init))

@@ -68,11 +68,6 @@ export class ConnectionsModule implements Module {
     })
   }
 
-  /** How many streams and actors this peer keeps track of, as a holder and as a host. */
-  get size(): number {
-    return this.#held.size + this.#hosted.size
-  }
-
   host(parts: HostParts, host: Host): HostedConnections {
     this.#knownHosted = new HostedConnections(parts, host, this.#parts)
     return this.#knownHosted

@@ -51,11 +51,6 @@ export class HostedConnections implements HostModule {
     this.#network = network
   }
 
-  /** The number of streams and of actors with connections. */
-  get size(): number {
-    return this.#streams.size + this.#actors.size
-  }
-
   find({ key, epoch }: { readonly key: ActorKey; readonly epoch: number }): ConnectedActor | undefined {
     const actor = this.#actors.get(key)
     return actor?.epoch === epoch ? actor : undefined
@@ -107,7 +102,11 @@ export class HostedConnections implements HostModule {
     const actor = isOpen ? this.actorOf({ key, epoch }) : undefined
     if (actor === undefined) return 'it is not served by that peer at the moment'
     const stream = new ServedStream(clock, from, boot, {
-      transmit: (batch, isLate) => this.#network.send(from, { kind: 'down', token, ...batch }, isLate),
+      transmit: (batch, isLate) => {
+        // [role-holds-until-answer]
+        if (isAmong(mesh.roleOf(from), CALLERS))
+          this.#network.send(from, { kind: 'down', token, ...batch }, isLate)
+      },
       queued: () => this.#network.queued(from),
     })
     actor.streams.add(stream)
