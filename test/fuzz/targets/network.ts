@@ -432,7 +432,11 @@ export const network: Targets = {
   }),
   'connection frame': passedOn(streamFrames, readStreamFrame),
   'connection table': passedOn(connectionChanges, (change) =>
-    tryRead((value) => CONNECTION_SECTION.empty().apply(value), change),
+    tryRead((value) => {
+      const table = CONNECTION_SECTION.empty()
+      table.apply(value)
+      return table.snapshot()[0]
+    }, change),
   ),
   watches: passedOn(watchFrames, (body) => {
     const frame = readWatchFrame(body)
