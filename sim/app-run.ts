@@ -182,7 +182,7 @@ export abstract class AppRun {
   protected async ask<Result>(request: (runtime: Runtime, id: PeerId) => Promise<Result>): Promise<Result> {
     for (; ; await this.pause(100)) {
       const id = pick(this.random, this.peers)
-      if (this.mesh.peers.get(id)?.driver.admitted !== true) continue
+      if (!this.isServing(id)) continue
       try {
         const asked = request(this.runtimes.get(id)!, id).then((result) => ({ result }))
         const answer = await Promise.race([asked, this.#ends.get(id)!.promise])
@@ -195,6 +195,11 @@ export abstract class AppRun {
         this.say(`${id}: ${error.message}`)
       }
     }
+  }
+
+  protected isServing(id: PeerId): boolean {
+    const peer = this.mesh.peers.get(id)
+    return peer?.driver.admitted === true && !peer.frozen
   }
 
   protected pause(ms: number): Promise<void> {

@@ -61,6 +61,7 @@ function parse(argv: readonly string[]): Options {
     .addOption(modeOption('indexes', 'each seed checks indexes and the change feed'))
     .addOption(modeOption('releases', 'each seed deploys generated releases over old states'))
     .addOption(modeOption('transactions', 'each seed checks transactions beside plain calls'))
+    .addOption(modeOption('connections', 'each seed checks connections and intervals'))
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()

@@ -1,5 +1,6 @@
 // The ways in which `npm run sim` makes a run of a seed.
 
+import { runConnections } from './connections/run.ts'
 import { runIndexes } from './indexes/run.ts'
 import { runReleases } from './releases/run.ts'
 import { runNumbered } from './sequences/run.ts'
@@ -19,6 +20,7 @@ export const MODES = {
   indexes: runIndexes,
   releases: runReleases,
   transactions: runTransactions,
+  connections: runConnections,
 }
 
 export type Mode = keyof typeof MODES

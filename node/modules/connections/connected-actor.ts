@@ -15,6 +15,8 @@
 // - [input-runs-at-most-once] An input leaves its inbox before its hook begins, and is reported as taken.
 // - [connections-take-turns] The mailbox has one hook of the actor at a time, and the connections get it in turn. So a flood
 //   delays no other connection, and no call, by more than one hook.
+// - [outage-postpones-hook] A hook that cannot begin for now waits, and its connection stays: any hook under a quarantine that
+//   is only a suspicion, and `onDisconnect` while a disk is full.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
@@ -73,6 +75,9 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
   readonly #connections = new Map<string, HostedConnection>()
   /** The connections that may need a hook, in the order of their turns. */
   readonly #ready = new Set<HostedConnection>()
+  /** The connections whose next hook waits for `#later` [outage-postpones-hook]. */
+  readonly #postponed = new Set<HostedConnection>()
+  readonly #later: Debounce
   readonly #output = new OutputQueue(this)
   readonly #backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
   readonly #retry: Debounce
@@ -85,6 +90,10 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
     this.#retry = new Debounce(parts.clock, RETRY_FIRST_MS, () => {
       this.#phase = 'free'
       this.#next()
+    })
+    this.#later = new Debounce(parts.clock, RETRY_MOST_MS, () => {
+      for (const connection of this.#postponed) this.#schedule(connection)
+      this.#postponed.clear()
     })
   }
 
@@ -208,6 +217,7 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
   end(): void {
     this.#phase = 'over'
     this.#retry.stop()
+    this.#later.stop()
     for (const stream of this.streams) stream.finish('moved')
     for (const connection of this.#connections.values()) {
       this.#abort(connection, CLOSED.lost)
@@ -301,21 +311,19 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
   #schedule(connection: HostedConnection): void {
     if (!this.#has(connection)) return
     if (!connection.socket && !connection.end && !connection.timer)
-      this.#scheduleIn(RESUME_MS, connection, () => {
+      connection.timer = this.#parts.clock.setTimer(RESUME_MS, () => {
+        connection.timer = undefined
         // A restored mesh has no sockets, but must run no hooks before it is resumed [paused-mesh-begins-nothing].
         if (!this.#parts.taskQueue.isPaused(this.key)) connection.end ??= CLOSED.lost
+        this.#schedule(connection)
       })
     this.#ready.add(connection)
     this.#next()
   }
 
-  #scheduleIn(ms: number, connection: HostedConnection, before?: () => void): void {
-    connection.timer?.cancel()
-    connection.timer = this.#parts.clock.setTimer(ms, () => {
-      connection.timer = undefined
-      before?.()
-      this.#schedule(connection)
-    })
+  #postpone(connection: HostedConnection): undefined {
+    this.#postponed.add(connection)
+    this.#later.ask()
   }
 
   // The hooks
@@ -336,7 +344,8 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
     if (this.#output.bytes > CONGESTED_BYTES) return
     for (const connection of this.#ready) {
       this.#ready.delete(connection)
-      const hook = this.#has(connection) ? nextHookOf(connection) : undefined
+      const hook =
+        this.#has(connection) && !this.#postponed.has(connection) ? nextHookOf(connection) : undefined
       if (hook && (connection.end || !connection.socket?.stream.isCongested))
         return this.#run(connection, hook)
     }
@@ -369,12 +378,13 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
         if (costMs > 0) socket?.stream.charge(socket, 0, costMs)
         // The `onConnect` of a connection that the table turns out to have was only a means to wake the actor.
         const isNeedless = hook === 'onConnect' && turn === 'none' && connection.isStored
-        const isDone =
-          answer.kind !== 'error' ||
-          isNeedless ||
-          !this.#has(connection) ||
-          this.#failed(connection, hook, answer, gate)
-        if (isDone) this.#review(connection)
+        if (answer.kind === 'error' && !isNeedless && this.#has(connection)) {
+          const mustWait =
+            (turn === 'none' && answer.isPostponed) || (hook === WITHOUT_HOOK && connection.isStored)
+          if (mustWait) this.#postpone(connection)
+          else this.#failed(connection, hook, answer, gate)
+        }
+        this.#review(connection)
         this.#backoff.reset()
         this.#phase = 'free'
         this.#next()
@@ -401,19 +411,19 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
     }
     const entry = table.get(id)
     if (entry === undefined) return void this.#remove(connection, end) // It was closed before its `onConnect`.
+    // If the hook ran now and its change were refused, each further attempt would repeat its calls to other actors.
+    if (this.#parts.mesh.quota.isFull) return this.#postpone(connection)
     table.remove(id)
     return [entry, { code: end.code, reason: end.reason }]
   }
 
-  /** False if the hook is tried again later. */
   #failed(
     connection: HostedConnection,
     hook: ConnectionHook,
-    answer: ErrorAnswer,
+    { error }: ErrorAnswer,
     gate?: AnswerGate,
-  ): boolean {
-    const { error, isPostponed } = answer
-    if (hook === 'onMessage' || (hook === 'onDisconnect' && connection.isStored && !isPostponed))
+  ): void {
+    if (hook === 'onMessage' || (hook === 'onDisconnect' && connection.isStored))
       this.#parts.warn(
         this,
         `${hook} failed, so its changes are discarded and its connection is closed`,
@@ -421,17 +431,13 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
       )
     if (hook === 'onConnect' || hook === 'onMessage')
       this.#abort(connection, { ...(hook === 'onConnect' ? CLOSED.refused : CLOSED.failed), error })
-    else if (connection.isStored && (isPostponed || hook === WITHOUT_HOOK)) {
-      this.#scheduleIn(RETRY_MOST_MS, connection) // A full disk, for example, must not cost the actor an `onDisconnect`.
-      return false
-    } else connection.hasDisconnectFailed = true
-    if (connection.isStored) return true
+    else connection.hasDisconnectFailed = true
+    if (connection.isStored) return
     const isDeleted = hook === 'onConnect' && connection.join?.wasOpen // The run has found no actor to start.
     this.#remove(
       connection,
       isDeleted ? CLOSED.deleted : must(connection.end, 'the end of a connection'),
       gate,
     )
-    return true
   }
 }

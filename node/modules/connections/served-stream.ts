@@ -24,7 +24,7 @@ export interface HostedConnection {
   /** Set once the connection has to end. `onDisconnect` follows the last message of `inbox`. */
   end: ConnectionEnd | undefined
   hasDisconnectFailed: boolean
-  /** Ends a connection without a socket, or tries a postponed `onDisconnect` again. */
+  /** Ends a connection without a socket. */
   timer: { cancel(): void } | undefined
 }
 

@@ -1,0 +1,132 @@
+// The app of the runs: rooms that write each hook and each tick into a list, and broadcast each entry with its position. So
+// whatever a socket hears can be compared with the state that survives.
+//
+//     +u1    say u1 0 4    tick    buy u1 0 5    -u1          a message names its user, its socket and its number
+
+import { Actor, type ActorClasses } from '../../node/api/actor.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
+import type { Connection } from '../../node/api/connections.ts'
+
+export const TICK_MS = 200
+/** Only runs that throw send this entry. */
+export const NEVER = 'never'
+
+/** `clock` orders the objects of one room: an object with a higher number has replaced all others. */
+export interface Heard {
+  readonly at: number
+  readonly entry: string
+  readonly clock: number
+}
+
+/** The `onConnect` of a user named `refused…` throws, and so does the `onDisconnect` of `rude…`. */
+export interface Talk {
+  user: string
+  receives: string
+  sends: Heard
+}
+
+export interface RoomReport {
+  readonly entries: readonly string[]
+  readonly connected: readonly string[]
+}
+
+/** What the rooms tell their run, past the mesh. */
+export interface RoomWitness {
+  /** Undefined for most hooks, which then are synchronous. */
+  delay(): Promise<void> | undefined
+  nextObject(): number
+  ticked(room: string, clock: number, isOver: boolean): void
+  disconnected(): void
+  wrong(text: string): void
+}
+
+const RELAXED = { checkpoint: { everyMs: 700 }, checkpointPerMethod: { buy: 'every-call' } } as const
+const TICKING = { intervals: { _tick: TICK_MS } }
+
+export const ROOM_OPTIONS: Readonly<Record<string, ActorOptions>> = {
+  Chat: {},
+  Board: RELAXED,
+  Match: TICKING,
+  Game: { ...RELAXED, ...TICKING },
+}
+
+export const isPolite = (user: string): boolean => !user.startsWith('rude')
+
+export function roomTypes(version: number, witness: RoomWitness): ActorClasses {
+  class Room extends Actor<{ entries: string[]; here: string[] }, Talk> {
+    override state = { entries: [] as string[], here: [] as string[] }
+    #clock = 0
+
+    protected override onActivate(): void {
+      this.#clock = this.context.epoch * 1e6 + witness.nextObject()
+      this.#compare()
+    }
+
+    protected override onConnect({ user }: Connection<Talk>) {
+      return this.#soon(() => {
+        if (user.startsWith('refused')) this.fail()
+        if (isPolite(user)) this.state.here.push(user)
+        this.#add(`+${user}`)
+      })
+    }
+
+    protected override onMessage(connection: Connection<Talk>, message: string) {
+      return this.#soon(() => {
+        if (message.startsWith('fail')) this.fail()
+        this.#add(message)
+        if (message.startsWith('kick')) connection.close(4000)
+        return message.startsWith('buy') ? this.checkpoint() : undefined
+      })
+    }
+
+    protected override onDisconnect({ user }: Connection<Talk>) {
+      witness.disconnected()
+      return this.#soon(() => {
+        if (!isPolite(user)) this.fail()
+        this.state.here = this.state.here.filter((other) => other !== user)
+        this.#add(`-${user}`)
+      })
+    }
+
+    _tick(): void {
+      witness.ticked(this.context.key, this.#clock, this.context.lifetime.aborted)
+      this.#add('tick')
+    }
+
+    buy(entry: string): void {
+      this.#add(entry)
+    }
+
+    fail(): never {
+      this.#add(NEVER)
+      throw new Error('as planned')
+    }
+
+    report(): RoomReport {
+      return { entries: this.state.entries, connected: Array.from(this.connections, ({ user }) => user) }
+    }
+
+    #soon(work: () => Promise<void> | void): Promise<void> | void {
+      const delay = witness.delay()
+      return delay ? delay.then(work) : work()
+    }
+
+    #add(entry: string): void {
+      if (entry !== NEVER) this.#compare()
+      this.connections.broadcast({ at: this.state.entries.push(entry) - 1, entry, clock: this.#clock })
+    }
+
+    #compare(): void {
+      const connected = this.report().connected.filter(isPolite)
+      if (connected.join() !== this.state.here.join())
+        witness.wrong(
+          `${this.context.key} has the connections ${connected}, and its hooks say ${this.state.here}`,
+        )
+    }
+  }
+
+  const migration = version > 0 && { version, migrate: (state: object) => state }
+  const typeWith = (options: ActorOptions) =>
+    Object.assign(class extends Room {}, { options: { ...options, readOnly: ['report'] }, ...migration })
+  return Object.fromEntries(Object.entries(ROOM_OPTIONS).map(([name, options]) => [name, typeWith(options)]))
+}

@@ -1,0 +1,260 @@
+// Directed scenarios of connections and ticks, for what the seeds lack or seldom meet.
+
+import { expect, test } from 'vitest'
+import type { PeerId } from '../../mesh/ids.ts'
+import { Actor, type ActorClass, type ActorOptions, type Connection, unique } from '../../node/index.ts'
+import { meshOf } from '../actor-stage.ts'
+
+interface Hooks {
+  /** Runs in each hook and each tick, after the event was noted and broadcast. */
+  readonly after?: (event: string, room: Room) => unknown
+}
+
+let hooks: Hooks = {}
+
+class Room extends Actor<
+  { events: string[]; seat?: string },
+  { user: string; receives: string; sends: string }
+> {
+  static readonly actorName = 'Ledger'
+  static readonly options = { readOnly: ['events', 'who'] } as const
+  override state: { events: string[]; seat?: string } = { events: [] }
+
+  protected override onConnect({ user }: Connection) {
+    return this.note(`+${user}`)
+  }
+  protected override onMessage(_: Connection, message: string) {
+    return this.note(message)
+  }
+  protected override onDisconnect({ user }: Connection) {
+    return this.note(`-${user}`)
+  }
+  _tick() {
+    return this.note('tick')
+  }
+  note(event: string): Promise<void> | undefined {
+    this.state.events.push(event)
+    this.connections.broadcast(event)
+    const done = hooks.after?.(event, this)
+    return done instanceof Promise ? done : undefined
+  }
+  save(): Promise<void> {
+    return this.checkpoint()
+  }
+  vanish(): void {
+    this.context.deleteSelf()
+  }
+  events(): readonly string[] {
+    return this.state.events
+  }
+  who(): readonly string[] {
+    return Array.from(this.connections, ({ user }) => user)
+  }
+}
+
+/** The room is at `host`. `holder` is another peer, which is not the head. */
+async function begin(options: ActorOptions = {}, statics: object = {}, peers = 3) {
+  hooks = {}
+  const typeWith = (base: typeof Room) =>
+    Object.assign(class extends base {}, { options: { ...Room.options, ...options } }, statics)
+  const release = { type: typeWith(Room) as ActorClass }
+  const at = await meshOf(peers, { types: () => [release.type] })
+  await at.call(at.ids[0]!, 'x', 'note', 'made')
+  const host = at.owner('x')
+  const holder = at.others(host).at(-1)!
+  const connect = (user: string, peer = holder, name = 'x') => {
+    const socket = at.runtimes.get(peer)!.ref(Room, name).connect({ user })
+    const seen = { socket, heard: [] as string[], code: undefined as number | undefined }
+    socket.subscribe((message) => seen.heard.push(message))
+    void socket.ended.then(({ code }) => Object.assign(seen, { code }))
+    return seen
+  }
+  const run = (ms: number) => at.mesh.clock.run(ms)
+  const events = async () =>
+    (await at.call<string[]>(holder, 'x', 'events')).slice(1).filter((each) => each !== 'tick')
+  return { at, host, holder, connect, run, events, release, who: () => at.call<string[]>(holder, 'x', 'who') }
+}
+
+test('a full disk refuses connects and ticks, and an onDisconnect runs once, when there is room [outage-postpones-hook]', async () => {
+  const { at, host, connect, run, events } = await begin({ intervals: { _tick: 500 } })
+  const [ada, bo] = [connect('ada'), connect('bo')]
+  await run(1000)
+  let disconnects = 0
+  hooks = { after: (event) => event === '-ada' && ++disconnects > 100 && at.mesh.kill(host) }
+  at.mesh.peers.get(host)!.driver.diskChanged('full')
+  await run(1000)
+  const [cy, before] = [connect('cy'), bo.heard.length]
+  ada.socket.close()
+  await run(8000)
+  expect([cy.code, bo.code, bo.heard.length, disconnects]).toEqual([1008, undefined, before, 0])
+  at.mesh.peers.get(host)!.driver.diskChanged(undefined)
+  await run(4000)
+  expect([await events(), disconnects, bo.heard.slice(before)]).toEqual([
+    ['+ada', '+bo', '-ada'],
+    1,
+    expect.arrayContaining(['tick', '-ada']),
+  ])
+})
+
+test('a message that keeps ending hosts is quarantined, and closes no other connection [outage-postpones-hook]', async () => {
+  const { at, holder, connect, run, events } = await begin({}, {}, 5)
+  at.mesh.peers.get(holder)!.driver.describe({ canHost: false })
+  const [mallory, ada] = [connect('mallory'), connect('ada')]
+  await run(1000)
+  const ended: PeerId[] = []
+  hooks = {
+    after: (event, room) => {
+      if (event !== 'poison') return
+      const peer = room.context.peer as PeerId
+      ended.push(peer)
+      at.mesh.kill(peer)
+      at.mesh.clock.set(500, () => void at.mesh.begin(peer))
+    },
+  }
+  const stop = mallory.socket.onStatus(({ live }) => live && mallory.socket.send('poison'))
+  mallory.socket.send('poison')
+  await run(15_000)
+  expect(ended.length).toBe(3)
+  stop()
+  hooks = {}
+  ada.socket.send('hello')
+  await run(40_000)
+  expect([ada.code, await events()]).toEqual([undefined, expect.arrayContaining(['hello'])])
+})
+
+test('a hook that throws after its checkpoint keeps that part, and its connection gets one disconnect', async () => {
+  const { connect, run, events, who } = await begin()
+  hooks = {
+    after: async (event, room) => {
+      await room.save()
+      room.state.events.push(`${room.who()}`)
+      if (event.endsWith('bo')) throw new Error('too late')
+    },
+  }
+  const [ada, bo] = [connect('ada'), connect('bo')]
+  await run(1000)
+  ada.socket.close()
+  await run(1000)
+  expect([ada.heard, ada.code, bo.code]).toEqual([['+ada', '+bo', '-bo'], 1000, 1008])
+  expect([await events(), await who()]).toEqual([['+ada', 'ada', '+bo', '-bo', '-ada', ''], []])
+})
+
+test.each([
+  ['+bo', ['+ada', '+bo'], 1001],
+  ['end', ['+ada', '+bo', 'end'], 1001],
+  ['-bo', ['+ada', '+bo', 'end', '-bo'], 1000],
+])('a hook that deletes its actor at %s sends its last words first', async (last, heard, code) => {
+  const { at, connect, run } = await begin()
+  hooks = { after: (event, room) => event === last && room.vanish() }
+  const [ada, bo] = [connect('ada'), connect('bo')]
+  bo.socket.send('end')
+  await run(1000)
+  bo.socket.close()
+  await run(1000)
+  expect([ada.heard, ada.code, bo.code, await at.exists('x')]).toEqual([heard, 1001, code, false])
+})
+
+test('a hook that never returns costs only its connection', async () => {
+  const { connect, run, events, who } = await begin()
+  hooks = { after: (event) => event === 'hang' && new Promise(() => {}) }
+  const [ada, bo] = [connect('ada'), connect('bo')]
+  ada.socket.send('hang')
+  await run(1000)
+  bo.socket.send('hello')
+  await run(45_000)
+  expect([ada.code, await who(), (await events()).sort()]).toEqual([
+    1011,
+    ['bo'],
+    ['+ada', '+bo', '-ada', 'hello'],
+  ])
+})
+
+test('a unique index refuses the change of a hook as a throw would', async () => {
+  const indexes = { seat: unique((state: Room['state']) => state.seat) }
+  const { at, holder, connect, run, events, who } = await begin({}, { indexes })
+  hooks = {
+    after: (event, room) =>
+      ['take', '+bo', '-cy'].includes(event) && Object.assign(room.state, { seat: '1' }),
+  }
+  await at.call(holder, 'y', 'note', 'take')
+  const all = ['ada', 'bo', 'cy'].map((user) => connect(user))
+  await run(2000)
+  all[0]!.socket.send('take')
+  await run(2000)
+  all[2]!.socket.close()
+  await run(2000)
+  expect([all.map(({ code }) => code), all[2]!.heard]).toEqual([
+    [1011, 1008, 1000],
+    ['+cy', '-ada'],
+  ])
+  expect([await events(), await who()]).toEqual([['+ada', '+cy', '-ada'], []])
+})
+
+test('a release without hooks closes the sockets, and removes their connections', async () => {
+  const { at, host, connect, run, who, release } = await begin()
+  const ada = connect('ada')
+  await run(1000)
+  class Plain extends Actor<{ events: string[] }> {
+    static readonly actorName = 'Ledger'
+    override state = { events: [] }
+    who(): number {
+      return this.connections.size
+    }
+  }
+  release.type = Plain
+  for (const id of at.others(host)) at.mesh.peers.get(id)!.driver.describe({ canHost: false })
+  await run(1000)
+  at.mesh.kill(host)
+  await at.mesh.start(host)
+  await run(20_000)
+  expect([ada.code, await who()]).toEqual([1008, 0])
+})
+
+test('ticks and messages under a watch and a socket are not written, unless a hook asks for that', async () => {
+  const { at, host, holder, connect, run } = await begin({ checkpoint: 'manual', intervals: { _tick: 100 } })
+  hooks = { after: (event, room) => event === 'buy' && room.save() }
+  const ada = connect('ada')
+  let shown: readonly string[] | undefined
+  at.runtimes
+    .get(holder)!
+    .ref(Room, 'x')
+    .watch.events()
+    .subscribe(({ value }) => {
+      shown = value
+    })
+  ada.socket.send('buy')
+  await run(1000)
+  ada.socket.send('move')
+  await run(2000)
+  expect([shown, ada.heard]).toEqual([expect.arrayContaining(['move']), expect.arrayContaining(['move'])])
+  at.mesh.kill(host)
+  await run(3000)
+  expect(shown?.filter((event) => event !== 'tick')).toEqual(['made', '+ada', 'buy'])
+})
+
+test('what a durable room sends waits for its replicas', async () => {
+  const { at, host, connect, run } = await begin()
+  const ada = connect('ada', host)
+  await run(1000)
+  at.mesh.network.fate = (from, _to, { kind }) => (from === host && kind === 'append' ? 'lost' : 0)
+  const bo = connect('bo', host)
+  ada.socket.send('hello')
+  await run(200)
+  expect([ada.heard, bo.socket.live]).toEqual([['+ada'], false])
+})
+
+test('lost and repeated frames leave no gap, and repeat no message [stream-has-no-gaps]', async () => {
+  const { at, connect, run, events } = await begin()
+  const ada = connect('ada')
+  await run(1000)
+  let frames = 0
+  at.mesh.network.chaos = (_from, _to, what) =>
+    what === 'frame' && frames++ < 40 ? [{ lost: true }, { againMs: 30 }, undefined][frames % 3] : undefined
+  const sent = Array.from({ length: 20 }, (_, n) => `message ${n}`)
+  for (const message of sent) await run(20).then(() => ada.socket.send(message))
+  await run(15_000)
+  expect([ada.heard, await events()]).toEqual([
+    ['+ada', ...sent],
+    ['+ada', ...sent],
+  ])
+})
