@@ -258,3 +258,37 @@ test('lost and repeated frames leave no gap, and repeat no message [stream-has-n
     ['+ada', ...sent],
   ])
 })
+
+test.each(['a confirmation', 'its turn'])(
+  'a tick that waits for %s when its host freezes does not run after the thaw [beats-need-owner]',
+  async (what) => {
+    const { at, host, connect, run } = await begin({ intervals: { _tick: 1500 } })
+    const ada = connect('ada')
+    await run(3000)
+    const ticks: string[] = []
+    const { clock } = at.mesh.peers.get(host)!
+    hooks = {
+      after: (event, room) =>
+        event === 'slow'
+          ? new Promise<void>((done) => clock.setTimer(3000, done))
+          : ticks.push(room.context.peer),
+    }
+    if (what === 'its turn') {
+      ada.socket.send('slow')
+      await run(2000)
+    } else {
+      let isAsked = false
+      at.mesh.network.trace = (from, _to, { kind }) => {
+        isAsked ||= from === host && kind === 'confirm'
+      }
+      await at.mesh.until('the host asks its replicas', () => isAsked)
+    }
+    at.mesh.freeze(host)
+    await run(20_000)
+    ticks.length = 0
+    const successor = at.owner('x', at.others(host)[0])
+    at.mesh.thaw(host)
+    await run(3000)
+    expect([[...new Set(ticks)], ada.code]).toEqual([[successor], undefined])
+  },
+)

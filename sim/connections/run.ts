@@ -369,6 +369,7 @@ class ConnectionsRun extends AppRun {
       clock === newest.clock
         ? newest.ticks++ <= (now - newest.since) / TICK_MS + 1
         : now < newest.since + OVERLAP_MS
+    if (this.#isPaused) this.#fail(`${room} ticks in a paused mesh`)
     if (isOver || !mayTick) this.#fail(`${room} runs on two clocks`)
   }
 

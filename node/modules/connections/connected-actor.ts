@@ -405,6 +405,8 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
     const { id, socket, join, end } = connection
     if (hook === 'onMessage') return [id, this.#takeInput(connection).bytes]
     if (end === undefined) {
+      // `#join` cannot count the stored connections of an actor that is not loaded.
+      if (table.size >= MAX_CONNECTIONS) return void this.#remove(connection, CLOSED.crowded)
       must(socket, 'the socket of a new connection').stage = 'connecting'
       table.put({ id, user: must(join, 'the join of a socket').user })
       return [id]

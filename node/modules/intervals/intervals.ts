@@ -47,6 +47,8 @@ interface RunningInterval {
   /** When the last run began, or else the interval. */
   ranAt: number
   timer?: { cancel(): void }
+  /** The last run was skipped, because its confirmation had expired in the mailbox. */
+  wasStale?: boolean
   warnedAt: number
   /** The runs that have failed since the last warning. */
   failures: number
@@ -114,6 +116,10 @@ class ActorIntervals implements Companion {
       by: 'interval',
       isUse: this.isBusy,
       begin: () => {
+        // [beats-need-owner]: a freeze may have come while the run was queued. Never skip twice, or slow calls would starve it.
+        const confirming = this.#actor.journal.confirmLately()?.catch(() => {}) // It rejects if this boot is over.
+        interval.wasStale = !interval.wasStale && confirming !== undefined
+        if (interval.wasStale) return undefined
         const before = interval.ranAt
         interval.ranAt = this.#actor.services.clock.now()
         return encode([interval.ranAt - before])
