@@ -47,7 +47,7 @@ export interface ConnectionEntries {
 const bytesOf = (entry: ConnectionEntry | undefined): number =>
   entry ? entry.user.length + (entry.data?.length ?? 0) : 0
 
-class ConnectionTable implements Section {
+export class ConnectionTable implements Section {
   readonly openNumbers = []
   /** A restored state knows nothing of the present connections, so they go without an `onDisconnect`. */
   readonly ofRestore: ConnectionChange = { kind: 'clear' }
