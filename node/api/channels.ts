@@ -58,8 +58,8 @@ export interface PeerRecovered {
 /** A gateway on this peer has answered a client. The answer to a watch is its first value. */
 export interface GatewayAnswered extends Measured {
   readonly transport: 'http' | 'websocket'
-  /** `other`: it is about a connection, or was refused before it named something that is exposed. */
-  readonly kind: 'call' | 'watch' | 'other'
+  /** `other`: it is about a login, or was refused before it named something that is exposed. */
+  readonly kind: 'call' | 'watch' | 'connect' | 'other'
   readonly type: string | undefined
   readonly method: string | undefined
   /** As in HTTP: 200, or that of the problem. */

@@ -69,9 +69,10 @@ export interface ConnectOptions<User = unknown> {
   /**
    * For a server that connects on behalf of a client, which may come back through another peer. Sockets with the same `key` and
    * an equal `user` are one connection, and the one with the highest `attempt` has it. `key` is a secret of 16 to 256
-   * characters, and `attempt` a whole number from 0.
+   * characters, and `attempt` a whole number from 0. With `wasOpen`, a connection that has ended does not begin again: the
+   * socket is closed with 1012, or with 1001 if the actor was deleted.
    */
-  readonly resume?: { readonly key: string; readonly attempt: number }
+  readonly resume?: { readonly key: string; readonly attempt: number; readonly wasOpen?: boolean }
 }
 
 export interface SocketStatus {

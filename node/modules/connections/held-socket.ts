@@ -54,14 +54,14 @@ export interface SocketRoute {
 export function identityOf(
   { exchange }: KernelParts,
   options: ConnectOptions = {},
-): Pick<JoinItem, 'key' | 'user' | 'attempt'> {
+): Pick<JoinItem, 'key' | 'user' | 'attempt' | 'wasOpen'> {
   checkNames(options, { user: true, resume: true }, 'options')
   const user = encodePart('user', options.user)
-  if (options.resume === undefined) return { key: exchange.token(), user }
-  const { key, attempt } = { ...options.resume }
+  if (options.resume === undefined) return { key: exchange.token(), user, wasOpen: false }
+  const { key, attempt, wasOpen } = { ...options.resume }
   const isKey = typeof key === 'string' && key.length >= MIN_KEY_LENGTH && key.length <= MAX_KEY_LENGTH
   if (isKey && key.isWellFormed() && Number.isSafeInteger(attempt) && attempt >= 0)
-    return { key, user, attempt }
+    return { key, user, attempt, wasOpen: wasOpen === true }
   throw new BadInputError(
     `resume must be like { key: crypto.randomUUID(), attempt: 0 }, with a key of ${MIN_KEY_LENGTH} to ${MAX_KEY_LENGTH} characters`,
   )
@@ -80,6 +80,7 @@ export class HeldSocket implements ActorSocket {
   readonly #listeners = new Set<(message: unknown, shared: object) => void>()
   readonly #statusListeners = new Set<(status: SocketStatus) => void>()
   #join: JoinItem
+  #hasOpened = false
   /** What the current stream knows of this socket. */
   #stage: 'unnamed' | 'joined' | 'open' | 'left' | 'over' = 'unnamed'
   /** Set by `close` and `detach`. Without `end`, the socket is detached. */
@@ -99,7 +100,7 @@ export class HeldSocket implements ActorSocket {
     route: SocketRoute,
     target: Target,
     options: InternalOptions,
-    identity: Pick<JoinItem, 'n' | 'key' | 'user' | 'attempt'>,
+    identity: Pick<JoinItem, 'n' | 'key' | 'user' | 'attempt' | 'wasOpen'>,
   ) {
     const timeoutMs = timeoutOf(options)
     this.#parts = parts
@@ -108,7 +109,7 @@ export class HeldSocket implements ActorSocket {
     this.target = target
     this.id = idOfConnection(parts.mesh.self, identity)
     const mustExist = options.mustExist === true
-    this.#join = { ...identity, kind: 'join', round: 0, wasOpen: false, mustExist, init: target.init }
+    this.#join = { ...identity, kind: 'join', round: 0, mustExist, init: target.init }
     this.#opened.promise.catch(() => {}) // An app may look only at `ended`.
     this.#timer = parts.clock.setTimer(timeoutMs, () => {
       const why = route.why || 'its onConnect has not returned'
@@ -206,6 +207,7 @@ export class HeldSocket implements ActorSocket {
     if (!this.#leave) this.#timer.cancel()
     this.#stage = 'open'
     this.#join = { ...this.#join, wasOpen: true }
+    this.#hasOpened = true
     this.#opened.resolve()
     this.updateStatus(isResumed)
     this.#pump()
@@ -304,7 +306,7 @@ export class HeldSocket implements ActorSocket {
     this.#clear()
     this.#pump()
     this.updateStatus()
-    if (!this.#join.wasOpen)
+    if (!this.#hasOpened)
       this.#opened.reject(
         end.error ??
           new CallCancelledError(

@@ -1,9 +1,10 @@
-// A client and its references, which turn what an app writes into the calls and watches of a session.
+// A client and its references, which turn what an app writes into the calls, watches and connections of a session.
 
 import type { HasApi } from '../http/api.ts'
-import { encodeBody, LISTS } from '../http/protocol.ts'
+import { LISTS } from '../http/protocol.ts'
+import { ResumingConnection } from './actor-connection.ts'
 import { either } from './connection.ts'
-import { ClientError } from './error.ts'
+import { badInput, encoded } from './error.ts'
 import { overSocket } from './over-socket.ts'
 import { overStream } from './over-stream.ts'
 import { ClientSession } from './session.ts'
@@ -39,6 +40,8 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
     // As in the mesh, `ref.watch(…)` calls a method of that name.
     const callWatch = (...args: unknown[]) => call('watch', args)
     return withMethods(call, {
+      '~key': `${session.id} ${type}/${name}`,
+      connect: () => new ResumingConnection(session, type, name),
       watch: withMethods(
         (method, args) => watches.watch({ type, name, method }, encoded(args)),
         {},
@@ -90,14 +93,3 @@ const withMethods = (
         ? Reflect.get(members, name)
         : (...args: unknown[]) => invoke(name, args),
   })
-
-/** Encodes at once, so that each attempt sends the same, whatever the app does to the value later. */
-function encoded(value: unknown): string {
-  try {
-    return encodeBody(value)
-  } catch (cause) {
-    throw badInput(`only plain data can be sent: ${cause}`)
-  }
-}
-
-const badInput = (detail: string): ClientError => new ClientError({ code: 'BAD_INPUT', detail })

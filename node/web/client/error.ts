@@ -1,6 +1,6 @@
-import type { Problem } from '../http/protocol.ts'
+import { encodeBody, type Problem } from '../http/protocol.ts'
 
-/** Why a call or watch of a client has failed. */
+/** Why a call, watch or connection of a client has failed. */
 export class ClientError extends Error {
   override readonly name = 'ClientError'
   /** The code of a PublicError, or one of the gateway or the client. */
@@ -21,6 +21,17 @@ export class ClientError extends Error {
     this.executed = failure.executed ?? 'no'
     this.data = failure.data
     if (failure.retryAfter !== undefined) this.retryAfter = failure.retryAfter
+  }
+}
+
+export const badInput = (detail: string): ClientError => new ClientError({ code: 'BAD_INPUT', detail })
+
+/** Encodes at once, so that each attempt sends the same, whatever the app does to the value later. */
+export function encoded(value: unknown): string {
+  try {
+    return encodeBody(value)
+  } catch (cause) {
+    throw badInput(`only plain data can be sent: ${cause}`)
   }
 }
 

@@ -1,4 +1,4 @@
-// `actor-mesh/client`: calls and watches actors through a gateway. Browsers load it, so it uses nothing of Node.js.
+// `actor-mesh/client`: calls, watches and connects to actors through a gateway. Browsers load it, so it uses nothing of Node.js.
 //
 //     const room = createClient<Api>({ url: '/mesh', token }).actor('Room', 'lobby')
 //     await room.say('hello')
@@ -11,6 +11,9 @@ export { ClientError } from './error.ts'
 export type {
   Client,
   ClientCallOptions,
+  ClientConnection,
+  ClientConnectionEnd,
+  ClientConnectionStatus,
   ClientList,
   ClientOptions,
   ClientPage,

@@ -1,8 +1,8 @@
-// All that a client has open. Connections come and go; each new one is told everything again. A call keeps its number,
+// All that a client has open. Its sockets come and go; each new one is told everything again. A call keeps its number,
 // by which its actor knows a repeat (docs/adr/0059).
 //
 // - [call-keeps-its-user] A call is sent only as the user who made it. Values are dropped when their user is gone.
-// - [parts-retry-alone] Each watch and the calls of each actor pause and retry by themselves. The client
+// - [parts-retry-alone] Each watch, each connection and the calls of each actor pause and retry by themselves. The client
 //   leaves a gateway that answers only if that says it is cut off, or serves nothing.
 
 import {
@@ -61,10 +61,12 @@ interface SessionCall extends Retried {
   readonly fail: (failure: Failure) => void
 }
 
-/** A watch, as the session sees it. */
+/** A watch or a connection to an actor, as the session sees it. */
 export interface Lasting {
-  readonly request: { kind: 'watch' } & ClientTarget
-  readonly body: string
+  readonly request:
+    | ({ kind: 'watch' } & ClientTarget)
+    | Omit<Extract<ClientMessage, { kind: 'connect' }>, 'id'>
+  readonly body?: string
   /** Counts those who have joined it. Each needs an answer to a request that left after it came. */
   readonly joined: number
   /** `served`: so many of them have that with this message, if it is an answer. */
@@ -102,6 +104,8 @@ export class ClientSession {
   readonly #kept = new Map<Lasting, SessionSubscription>()
   readonly #attempts = new Map<number, SessionSubscription>()
   #numbers = 0
+  /** Each socket counts from 0, so that like pages have like IDs, and a gateway can send all of them the same bytes. */
+  #ids = 0
   /** Whose values the watches have. */
   #user: string | undefined
   #vainBeats = 0
@@ -195,6 +199,15 @@ export class ClientSession {
     lasting.end()
   }
 
+  /** Ends its attempt, and begins another after a pause. */
+  retry(lasting: Lasting, failure: Failure): void {
+    const kept = this.#kept.get(lasting)
+    if (kept === undefined) return
+    this.#endAttempt(kept)
+    this.#pause(kept, failure)
+    lasting.pause(kept.error)
+  }
+
   loginChanged(): void {
     this.#link.restart()
     this.#forgetUser()
@@ -236,17 +249,17 @@ export class ClientSession {
     if (this.#link.line === undefined || kept.pause !== undefined || !kept.login.isSettled) return
     const { lasting } = kept
     if (kept.attempt === undefined) {
-      const id = this.#numbers++
+      const id = this.#ids++
       kept.attempt = { id, asked: lasting.joined, isAnswered: false, isLive: false }
       this.#attempts.set(id, kept)
-      const failure = this.#send({ ...lasting.request, id }, lasting.body)
-      if (failure !== undefined) this.#retry(kept, failure)
+      const failure = this.send({ ...lasting.request, id }, lasting.body)
+      if (failure !== undefined) this.retry(lasting, failure)
     }
     const { attempt } = kept
     if (!attempt?.isAnswered || attempt.asked === lasting.joined) return
     attempt.asked = lasting.joined
     attempt.isAnswered = false
-    this.#send({ kind: 'refresh', id: attempt.id })
+    this.send({ kind: 'refresh', id: attempt.id })
   }
 
   #sendCalls(): void {
@@ -268,7 +281,7 @@ export class ClientSession {
       // Timers stand still while a laptop sleeps. By now the actor may have forgotten an earlier attempt.
       else if (Date.now() > call.until) call.expire()
       else {
-        const failure = this.#send({ kind: 'call', ...call.target, n, floor, after }, call.body)
+        const failure = this.send({ kind: 'call', ...call.target, n, floor, after }, call.body)
         if (failure !== undefined) call.fail(failure)
         else {
           call.inDoubt++
@@ -280,7 +293,7 @@ export class ClientSession {
   }
 
   /** Refuses a message that is too large: it would close this connection, and each later one. */
-  #send(message: ClientMessage, body?: string): Failure | undefined {
+  send(message: ClientMessage, body?: string): Failure | undefined {
     const { line } = this.#link
     const limit = line?.welcome.maxMessageBytes ?? Infinity
     const text = encodeMessage(message, body)
@@ -307,7 +320,8 @@ export class ClientSession {
     if (!('id' in message)) return
     const kept = this.#attempts.get(message.id)
     if (kept === undefined) return
-    if (message.kind === 'ended') return this.#retry(kept, body as Problem)
+    if (message.kind === 'ended') return this.retry(kept.lasting, body as Problem)
+    if (message.kind === 'message' || message.kind === 'closed') return kept.lasting.hear(message, body, 0)
     const attempt = kept.attempt!
     // A later `value` may have left before the gateway got the `refresh`.
     const isAnswer = message.kind === 'fresh' || (message.kind === 'value' && !attempt.isAnswered)
@@ -327,12 +341,6 @@ export class ClientSession {
     else call.fail(problem)
   }
 
-  #retry(kept: SessionSubscription, failure: Failure): void {
-    this.#endAttempt(kept)
-    this.#pause(kept, failure)
-    kept.lasting.pause(kept.error)
-  }
-
   /** [parts-retry-alone] */
   #pause(retried: Retried, failure: Failure): void {
     const resume = (): void => {
@@ -348,7 +356,7 @@ export class ClientSession {
     const { id } = kept.attempt
     kept.attempt = undefined
     this.#attempts.delete(id)
-    this.#send({ kind: 'end', id })
+    this.send({ kind: 'end', id })
   }
 
   /** [parts-retry-alone] */
@@ -371,6 +379,7 @@ export class ClientSession {
   #lost(cause: unknown): void {
     this.#outage = cause
     this.#vainBeats = 0
+    this.#ids = 0
     this.#sent.clear()
     for (const kept of this.#kept.values()) this.#endAttempt(kept)
     // The next gateway may reach their actors.

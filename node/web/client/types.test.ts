@@ -66,3 +66,39 @@ test('a user must have what allow and the methods need', () => {
   // @ts-expect-error: no ID
   defineGateway({ user: () => ({ name: 'Ada' }), actors: () => ({}) })
 })
+
+test('the user and the schema must fit the connections of a class, and a client knows their messages', () => {
+  type Sent = { type: 'frame'; at: number } | { type: 'won' | 'lost'; by: string }
+  class Arena extends Actor<object, { user: Member; receives: number; sends: Sent }> {
+    protected override onMessage() {}
+  }
+  const gateway = defineGateway({
+    user: () => ({ id: 'ada', team: 'red' }),
+    actors: (expose) => ({
+      Arena: expose(Arena, {
+        allow: (_, { method }) => expectTypeOf(method).toEqualTypeOf<'connect'>(),
+        methods: {},
+        connect: z.string().transform(Number),
+      }),
+      Raw: expose(Arena, { allow: () => true, methods: {}, connect: { raw: z.string().transform(Number) } }),
+      Room: expose(Room, { allow: () => true, methods: {} }),
+      // @ts-expect-error: it takes numbers
+      Wrong: expose(Arena, { allow: () => true, methods: {}, connect: z.string() }),
+    }),
+  })
+  defineGateway({
+    user: () => ({ id: 'ada' }),
+    // @ts-expect-error: this user has no team
+    actors: (expose) => ({ Arena: expose(Arena, { allow: () => true, methods: {}, connect: z.number() }) }),
+  })
+  const errors = (client: Client<typeof gateway>, connection = client.actor('Arena', 'a').connect()) => [
+    expectTypeOf(connection.send).parameter(0).toEqualTypeOf<string>(),
+    expectTypeOf(client.actor('Raw', 'a').connect().send).parameter(0).toEqualTypeOf<string>(),
+    connection.on('won', ({ by }) => expectTypeOf(by).toEqualTypeOf<string>()),
+    // @ts-expect-error: no such message
+    connection.on('drawn', () => {}),
+    // @ts-expect-error: it takes no connections
+    client.actor('Room', 'a').connect(),
+  ]
+  expectTypeOf(errors).toBeFunction()
+})

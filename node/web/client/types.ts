@@ -23,7 +23,7 @@ export interface Client<Gateway extends HasApi> {
   ): ClientList<ListsOf<Gateway>[Name]['row']>
   /** Call it after this page has signed in or out. Watches drop their values and begin anew. Later calls are the new user's. */
   loginChanged(): void
-  /** Ends all watches, and rejects open and later calls with CLIENT_CLOSED. */
+  /** Ends all watches and connections, and rejects open and later calls with CLIENT_CLOSED. */
   close(): void
 }
 
@@ -35,6 +35,10 @@ export interface ClientCallOptions {
   /** Ends the waiting. A call that was sent may still take effect. */
   readonly signal?: AbortSignal
 }
+
+type ConnectTo<Messages> = Messages extends { readonly input: infer Input; readonly output: infer Output }
+  ? () => ClientConnection<Input, Output>
+  : never
 
 /** The exposed methods of one actor. */
 export type ClientRef<Api extends ActorApi> = {
@@ -53,6 +57,10 @@ export type ClientRef<Api extends ActorApi> = {
   }
   /** The same actor with other options for its calls. */
   with(options: ClientCallOptions): ClientRef<Api>
+  /** Opens a new connection, which lasts until `close()`. It needs the option `connect` of `expose`. */
+  readonly connect: ConnectTo<Api['connection']>
+  /** Equal for references of one client to one actor. No method has such a name. */
+  readonly '~key': string
 }
 
 /** Some rows of a list, each `{ name, key, value }`. */
@@ -96,4 +104,57 @@ export interface ClientWatch<T> extends AsyncIterable<T> {
   readonly state: ClientWatchState<T>
   /** `listener` is called at once, and at each change of `state`. Returns the function that unsubscribes. */
   subscribe(listener: (state: ClientWatchState<T>) => void): () => void
+}
+
+/** How a connection has ended: as the actor or the client has closed it, or with the `error` that has refused or ended it. */
+export interface ClientConnectionEnd {
+  /** From 1000 to 4999, as for a WebSocket. */
+  readonly code: number
+  readonly reason: string
+  readonly error?: ClientError
+}
+
+/** What a client's connection knows at one moment. */
+export interface ClientConnectionStatus {
+  /** True while the actor's host has the connection. Otherwise the client keeps trying, until `end`. */
+  readonly live: boolean
+  /** The actor's `connection.id`. Undefined until the connection has opened. */
+  readonly id: string | undefined
+  /** How often it has gone on with another gateway, host or object. Only then can messages that were sent have been lost. */
+  readonly resumes: number
+  /** How often it could not be resumed, and has become a new connection: with another `id`, and another `onConnect`. */
+  readonly restarts: number
+  readonly end: ClientConnectionEnd | undefined
+}
+
+type TypeField<Message> = Message extends { readonly type: infer Type } ? Type : never
+
+type WithType<Message, Type> = Message extends unknown
+  ? Type extends TypeField<Message>
+    ? Message
+    : never
+  : never
+
+/** A connection to an actor. It sends `Input` and gets `Output`, in order and at most once, through any gateway and host. */
+export interface ClientConnection<Input, Output> {
+  /** The same object until something changes. */
+  readonly status: ClientConnectionStatus
+  /** Never rejects. */
+  readonly ended: Promise<ClientConnectionEnd>
+  /**
+   * While no gateway has the connection, up to 64 messages wait. False if the message was dropped: beyond those, or after the
+   * end. One that the gateway does not accept ends the connection. Throws BAD_INPUT for what is no plain data.
+   */
+  send(message: Input): boolean
+  /** `listener` gets each message from now on. Returns the function that unsubscribes. */
+  subscribe(listener: (message: Output) => void): () => void
+  /** Like `subscribe`, for the messages whose field `type` has this value. */
+  on<const Type extends TypeField<Output>>(
+    type: Type,
+    listener: (message: WithType<Output, Type>) => void,
+  ): () => void
+  /** `listener` hears each change of `status`, in order with the messages. Returns the function that unsubscribes. */
+  onStatus(listener: (status: ClientConnectionStatus) => void): () => void
+  /** Ends the connection after the messages sent so far. `onDisconnect` gets `code` (default 1000) and `reason`. */
+  close(code?: number, reason?: string): void
 }

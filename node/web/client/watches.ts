@@ -6,13 +6,14 @@
 import { frozen, OwnCopies } from '../../../checkpoint/records/frozen.ts'
 import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { wasTakenBack } from '../../api/lineage.ts'
-import { isPassing } from '../http/protocol.ts'
+import { type GatewayMessage, isPassing } from '../http/protocol.ts'
 import { type ClientError, isSameError } from './error.ts'
 import { tell } from './listeners.ts'
 import type { ClientSession, ClientTarget, Lasting } from './session.ts'
 import type { ClientWatch, ClientWatchState } from './types.ts'
 
 type State = ClientWatchState<unknown>
+type FeedMessage = Extract<GatewayMessage, { kind: 'fresh' | 'value' | 'patch' | 'status' }>
 
 export const NOTHING_YET: ClientWatchState<never> = Object.freeze({
   value: undefined,
@@ -52,7 +53,7 @@ class SharedFeed implements Lasting {
     this.body = args
   }
 
-  hear(...[message, body, served]: Parameters<Lasting['hear']>): void {
+  hear(message: FeedMessage, body: unknown, served: number): void {
     if (message.kind === 'fresh') return this.#change({}, served)
     const { kind, live, restarts, lineage } = message
     if (this.#isPaused && wasTakenBack(this.#lineage, lineage)) this.#earlierRestarts++

@@ -6,6 +6,8 @@ export interface ActorApi {
   readonly methods: Readonly<Record<string, { readonly args: unknown[]; readonly returns: unknown }>>
   /** The names in `readOnly`, or `string` if they are unknown. */
   readonly reads: unknown
+  /** The messages that a client gives to a connection, and those that it gets. Undefined without `connect`. */
+  readonly connection: { readonly input: unknown; readonly output: unknown } | undefined
 }
 
 /** What a client knows of one list. */

@@ -8,12 +8,14 @@ import { WebSocketServer } from 'ws'
 import { BadInputError } from '../../api/errors.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { BYTES_OF } from './budget.ts'
-import { ClientConnection } from './connection.ts'
+import { ServedClient } from './connection.ts'
 import type { GatewayGuard } from './guard.ts'
 import { checkOrigin } from './origin.ts'
 import { RequestRefused, wrongMethod } from './problems.ts'
 import { SUBPROTOCOL } from './protocol.ts'
+import { admitRawClient, serveRawClient } from './raw-client.ts'
 import { answer, type HttpReply, problemReply, type ReadBody } from './requests.ts'
+import type { Seat } from './seats.ts'
 import { GatewayVisit } from './visit.ts'
 
 /** Time for a client to read a refusal while it still sends. A connection that is cut at once loses the answer. */
@@ -25,7 +27,8 @@ const LINGER_BYTES = 2 * 2 ** 20
 /** One listener for all gateways of a server. Node.js emits `upgrade` only if there is one. */
 const wantUpgrades = (): void => {}
 
-function socketServerOf(guard: GatewayGuard): WebSocketServer {
+/** A raw client gets the first subprotocol that it offers, because a browser gives up without one. */
+function socketServerOf(guard: GatewayGuard, isRaw: boolean): WebSocketServer {
   const { maxMessageBytes } = guard.settings.limits
   return new WebSocketServer({
     noServer: true,
@@ -36,7 +39,7 @@ function socketServerOf(guard: GatewayGuard): WebSocketServer {
     // Tiny pieces take far more time and memory than their bytes.
     maxFragments: 16 + Math.ceil(maxMessageBytes / 1000),
     maxBufferedChunks: 16 + Math.ceil(maxMessageBytes / 100),
-    handleProtocols: () => SUBPROTOCOL,
+    ...(!isRaw && { handleProtocols: () => SUBPROTOCOL }),
   })
 }
 
@@ -60,7 +63,7 @@ export function attach(current: () => GatewayGuard, server: Server): void {
     const isWanted = !isFirst || appListens(server, event)
     if (isWanted && !current().owns(pathOf(incoming))) return emit(event, ...args)
     if (event === 'request') serve(incoming, to)
-    else upgrade(current(), incoming, to, head)
+    else void upgrade(current(), incoming, to, head)
     return true
   }
 }
@@ -147,31 +150,43 @@ function linger(incoming: IncomingMessage, pay: (bytes: number) => void): void {
   setTimeout(() => incoming.complete || incoming.destroy(), LINGER_MS).unref()
 }
 
-function upgrade(guard: GatewayGuard, incoming: IncomingMessage, raw: Duplex, head: Buffer): void {
+async function upgrade(
+  guard: GatewayGuard,
+  incoming: IncomingMessage,
+  raw: Duplex,
+  head: Buffer,
+): Promise<void> {
   raw.on('error', () => {}) // it closes, too
+  const { seats, settings } = guard
+  const visit = new GatewayVisit(guard, 'websocket')
+  let seat: Seat | undefined
   try {
     const request = requestOf(incoming)
-    checkOrigin(request, guard.settings.origins)
-    if (pathOf(incoming).replace(/\/$/, '') !== guard.settings.path)
+    checkOrigin(request, settings.origins)
+    if (!guard.owns(pathOf(incoming)) || request.headers.get('upgrade')?.toLowerCase() !== 'websocket')
       throw new RequestRefused('NOT_FOUND', 'No upgrade is possible here. Use plain HTTP/1.1.')
-    if (
-      !request.headers
-        .get('sec-websocket-protocol')
-        ?.split(',')
-        .some((name) => name.trim() === SUBPROTOCOL)
-    )
+    const isRaw = pathOf(incoming).replace(/\/$/, '') !== settings.path
+    const offered = request.headers.get('sec-websocket-protocol')?.split(',')
+    if (!isRaw && !offered?.some((name) => name.trim() === SUBPROTOCOL))
       throw new RequestRefused('BAD_REQUEST', `Offer the subprotocol ${SUBPROTOCOL}.`)
-    guard.seats.checkOpen()
-    const seat = guard.seats.take(incoming.socket.remoteAddress)
-    const free = (): void => guard.seats.free(seat)
+    seats.checkOpen()
+    const taken = seats.take(incoming.socket.remoteAddress)
+    seat = taken
+    const free = (): void => seats.free(taken)
     raw.once('close', free) // ws may refuse the handshake
-    guard.seats.awaitHello(seat)
-    socketServerOf(guard).handleUpgrade(incoming, raw, head, (socket) => {
+    if (!isRaw) seats.awaitHello(taken)
+    const admitted = isRaw ? await admitRawClient(guard, taken, request, visit) : undefined
+    seats.checkOpen()
+    if (taken.evicted) throw taken.evicted
+    socketServerOf(guard, isRaw).handleUpgrade(incoming, raw, head, (socket) => {
       raw.off('close', free)
-      new ClientConnection(guard, seat, () => requestOf(incoming), socket, raw)
+      if (admitted) serveRawClient(guard, taken, admitted, visit, socket, raw)
+      else new ServedClient(guard, taken, () => requestOf(incoming), socket, raw)
     })
   } catch (error) {
-    const { status, headers, body } = new GatewayVisit(guard, 'websocket').failed(error, problemReply)
+    const { status, headers, body } = visit.failed(error, problemReply)
+    if (seat !== undefined) seats.free(seat)
+    if (seat !== undefined && seat.budget === undefined) await seats.beforeRefusal()
     const lines = Object.entries({ ...headers, connection: 'close' }).map((header) => header.join(': '))
     raw.end([`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, ...lines, '', body].join('\r\n'), () =>
       raw.destroy(),

@@ -35,6 +35,8 @@ export const ANSWER_BYTES = { least: 256 * KIB, unknown: 2048 * KIB } as const
 /** A group has one unanswered call for this much of its `callMsPerSecond`. Otherwise a thousand could begin before one is paid. */
 const GROUP_MS_PER_CALL = { usual: 3, short: 50 } as const
 export const RESERVED_SHARE = 0.25
+/** What a message for an actor counts in `requestsPerSecond`. It runs no `allow`, and has no answer and no record of its own. */
+const REQUESTS_PER_MESSAGE = 0.1
 /** A call may wait for a later one, which must get its turn. */
 const RESERVED_MS = 250
 /** Less than the time for a `hello`, which may be the next message. */
@@ -270,6 +272,23 @@ export class Budget {
       'TOO_MANY_REQUESTS',
       'The gateway is busy, and serves those first who have used less.',
     )
+  }
+
+  /** The turn of a message for an actor, which waits for as long as `isWanted` [inputs-wait]. Undefined if it may begin at once. */
+  messageTurn(isWanted: () => boolean): Promise<void> | undefined {
+    const queued = this.#lane.untimedTurn()
+    if (queued === undefined && this.#isClear) return void this.requests.pay(REQUESTS_PER_MESSAGE)
+    const pay = (): void => this.requests.pay(REQUESTS_PER_MESSAGE)
+    const wait = (): Promise<void> =>
+      this.inTurn('request', pay).catch(() => (isWanted() ? wait() : undefined))
+    return queued?.then(wait) ?? wait()
+  }
+
+  /** Whether {@link inTurn} would begin a request at once. */
+  get #isClear(): boolean {
+    if (this.#turns.size > 0 || this.#isAtGroup || this.callMs.pauseMs > 0) return false
+    if (this.bytes.waitMs() + this.callMs.waitMs() + this.requests.waitMs(1) > 0) return false
+    return this.group === undefined || this.group.#isClear
   }
 
   checkRoom(purpose: Purpose): void {

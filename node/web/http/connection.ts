@@ -1,21 +1,25 @@
-// One client on a WebSocket or a stream: who it is, and its calls and watches. protocol.ts has the messages.
+// One client on a WebSocket or a stream: who it is, and its calls, watches and connections to actors. protocol.ts has the
+// messages.
 //
 // - [first-run-is-paid] A watch that its client ends goes on unseen until its first value, which brings its cost.
 //   Otherwise a client could run any read for free.
 
 import { hash } from 'node:crypto'
 import type { Writable } from 'node:stream'
+import type { CloseReason } from '../../api/connections.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
 import { ClientCopy } from './encode.ts'
+import { onceFor, SharedFrame, webSocketFrame } from './frames.ts'
 import type { Admitted, GatewayGuard, VerifiedLogin, Wish } from './guard.ts'
 import type { MeteredWatch } from './metered-watch.ts'
 import { PacedSocket } from './paced-socket.ts'
 import { problemOf, RequestRefused } from './problems.ts'
-import { type ClientMessage, encodeBody, isPassing } from './protocol.ts'
+import { CLOSE_CODES, type ClientMessage, encodeBody, encodeMessage, isPassing } from './protocol.ts'
+import { ConnectionRelay, closeReasonFor } from './relay.ts'
 import type { Seat } from './seats.ts'
-import { type Socket, StreamSocket } from './stream-socket.ts'
+import { eventOf, type Socket, StreamSocket } from './stream-socket.ts'
 import { Streams } from './streams.ts'
 import { GatewayVisit } from './visit.ts'
 
@@ -49,7 +53,7 @@ const FRESH_MS = 1000
 /** Enough to keep a connection busy, and a small part of the default budget. */
 const MAX_CALLS = 64
 
-export class ClientConnection {
+export class ServedClient {
   readonly #guard: GatewayGuard
   readonly #seat: Seat
   /** Makes the request that has opened the connection. Keeping one would take kilobytes, also for each stranger. */
@@ -61,6 +65,7 @@ export class ClientConnection {
   readonly #held = new Map<number, ClientSubscription>()
   /** The newest state of each watch that waits for room in the socket. So a slow client gets one patch for many changes. */
   readonly #unsent = new Map<ClientSubscription, WatchState<unknown>>()
+  readonly #relays = new Map<number, ConnectionRelay>()
   #client: ConnectedClient | undefined
   #dropLogin: (() => void) | undefined
   /** Until a hello is late. */
@@ -72,10 +77,11 @@ export class ClientConnection {
     this.#request = request
     this.#transport = socket instanceof StreamSocket ? 'http' : 'websocket'
     this.#socket = new PacedSocket(socket, raw, guard.settings.limits, {
-      message: (text) => this.#receive(text),
+      message: (data) => this.#receive(typeof data === 'string' ? data : Buffer.from(data).toString()),
       drained: () => this.#flush(),
       beat: () => this.#beat(),
       overflowed: (error) => this.#close(error),
+      ended: (end) => this.#endRelays(end.code === CLOSE_CODES.gone ? end : undefined),
     })
     seat.end = (why) => {
       this.#close(why)
@@ -98,8 +104,29 @@ export class ClientConnection {
     this.#socket.send({ kind: 'beat', ...(isCutOff && { isCutOff }) })
   }
 
+  #receive(text: string): Promise<void> | undefined {
+    try {
+      const client = this.#client
+      const decode = () => decodeClientMessage(text)
+      const { message, body } = client ? client.budget.callMs.time(decode) : decode()
+      const isForRelay = message.kind === 'send' || message.kind === 'close' || message.kind === 'end'
+      if (client && isForRelay && !this.#held.has(message.id))
+        return this.#socket.inTurn(() => this.#relay(message, body))
+      return this.#socket.isOpen ? this.#serve(message, body) : undefined
+    } catch (error) {
+      return this.#refuse(error)
+    }
+  }
+
+  /** The connection may have ended while the message was on its way. */
+  #relay(message: ClientMessageOf<'send' | 'close' | 'end'>, body: string): Promise<void> | undefined {
+    const relay = this.#relays.get(message.id)
+    if (message.kind === 'send') return relay?.take(body, 'devalue')
+    return void relay?.close(message.kind === 'close' ? message : { code: CLOSE_CODES.normal, reason: '' })
+  }
+
   /** A message waits for its turn and its budget. That slows down a flood, which refusals would not. */
-  async #receive(text: string): Promise<void> {
+  async #serve(message: ClientMessage, body: string): Promise<void> {
     const visit = new GatewayVisit(this.#guard, this.#transport)
     const client = this.#client
     try {
@@ -108,8 +135,6 @@ export class ClientConnection {
         .then(() => client.budget.inTurn('request', () => void client.budget.requests.pay(1)))
         .catch((error: RequestRefused) => error)
       if (!this.#socket.isOpen) return
-      const decode = () => decodeClientMessage(text)
-      const { message, body } = client ? client.budget.callMs.time(decode) : decode()
       // Others may have filled the user's memory, which must not end a watch that exists.
       const isNew = message.kind === 'call' || ('id' in message && !this.#held.has(message.id))
       if (isNew) refusal ??= client?.budget.holdings.refusalOf('request')
@@ -119,17 +144,37 @@ export class ClientConnection {
       else if (message.kind === 'call') await this.#call(client, message, body, visit, refusal)
       else if (refusal) this.#fail({ id: message.id, visit }, refusal)
       else if (message.kind === 'refresh') void this.#refresh(message.id)
-      else await this.#hold(client, message, body, visit)
+      else if (message.kind !== 'watch' && message.kind !== 'connect')
+        throw new RequestRefused('BAD_REQUEST', 'This is the ID of a watch.')
+      else if (this.#held.has(message.id) || this.#relays.has(message.id))
+        this.#fail({ id: message.id, visit }, new RequestRefused('BAD_REQUEST', 'This ID is in use.'))
+      else if (message.kind === 'watch') await this.#hold(client, message, body, visit)
+      else await this.#connect(client, message, visit)
     } catch (error) {
-      if (client === undefined) await this.#guard.seats.beforeRefusal()
-      this.#close(error, visit)
+      await this.#refuse(error, visit)
     }
+  }
+
+  async #refuse(error: unknown, visit?: GatewayVisit): Promise<void> {
+    if (this.#client === undefined) await this.#guard.seats.beforeRefusal()
+    this.#close(error, visit)
   }
 
   #close(error: unknown, visit = new GatewayVisit(this.#guard, this.#transport)): void {
     this.#socket.send({ kind: 'closing' }, visit.failed(error, encodeBody))
+    const isLoginOver = [401, 403].includes(problemOf(error, 'no').status)
+    this.#endRelays(isLoginOver ? closeReasonFor(error) : undefined)
     this.#socket.close()
     this.#endAll()
+  }
+
+  /** Without `end`, the client may resume its connections at another gateway. */
+  #endRelays(end: CloseReason | undefined): void {
+    const relays = [...this.#relays.values()]
+    this.#relays.clear()
+    for (const relay of relays)
+      if (end === undefined) relay.detach()
+      else relay.close(end)
   }
 
   #endAll(): void {
@@ -153,7 +198,7 @@ export class ClientConnection {
     // Each run of `allow` counts as a request, unless the gateway has asked for this hello.
     if (before !== undefined && this.#timer === undefined) {
       before.budget.requests.check()
-      before.budget.requests.pay(this.#held.size)
+      before.budget.requests.pay(this.#held.size + this.#relays.size)
     }
     const { login, budget } = before
       ? { ...before, login: await guard.identify(request, before.login) }
@@ -162,11 +207,14 @@ export class ClientConnection {
     const { user } = login
     if (before === undefined) this.#socket.chargeTo(budget)
     this.#client = { login, budget, session }
-    await Promise.all(
-      [...this.#held.values()].map((held) =>
+    await Promise.all([
+      ...[...this.#held.values()].map((held) =>
         guard.allowAgain(held.admitted).catch((error) => this.#fail(held, error)),
       ),
-    )
+      ...[...this.#relays.values()].map((relay) =>
+        guard.allowAgain(relay.admitted).catch((error) => relay.fail(error)),
+      ),
+    ])
     if (!this.#socket.isOpen) return
     clearTimeout(this.#timer)
     this.#timer = undefined
@@ -248,6 +296,48 @@ export class ClientConnection {
     clearTimeout(timer)
   }
 
+  async #connect(
+    { login, budget, session }: ConnectedClient,
+    message: ClientMessageOf<'connect'>,
+    visit: GatewayVisit,
+  ): Promise<void> {
+    const [guard, paced] = [this.#guard, this.#socket]
+    const { id, key, attempt, wasOpen } = message
+    try {
+      const wish = guard.findConnection(message)
+      visit.concerns(wish)
+      const admitted = await guard.admitConnection({ login, budget, wish, encoding: 'devalue', visit })
+      if (!paced.isOpen) return visit.answered()
+      const form = `${this.#transport} ${id}`
+      const relay = new ConnectionRelay(guard, {
+        admitted,
+        visit,
+        paced,
+        // The session is a secret of the client, and the mesh adds the user. So nobody else can name this connection.
+        resume: { key: `gateway ${session} ${key}`, attempt, wasOpen },
+        frameOf: (value, shared) => onceFor(shared, form, () => this.#frameOf(id, value, shared)),
+        changed: (status, connection) =>
+          this.#relays.has(id) && paced.send({ kind: 'open', id, connection, ...status }),
+        ended: ({ code, reason }, error) => {
+          this.#relays.delete(id)
+          if (error === undefined) return paced.send({ kind: 'closed', id, code, reason })
+          const { detail } = problemOf(error, 'no')
+          paced.send({ kind: 'closed', id, code, reason: detail }, this.#explain(visit, error))
+        },
+      })
+      this.#relays.set(id, relay)
+    } catch (error) {
+      this.#fail({ id, visit }, error)
+    }
+  }
+
+  /** The pages of one app give their connections the same few IDs, so they share frames. All share the body. */
+  #frameOf(id: number, value: unknown, shared: object): SharedFrame {
+    const body = onceFor(shared, 'devalue', () => encodeBody(value))
+    const text = encodeMessage({ kind: 'message', id }, body)
+    return new SharedFrame(this.#transport === 'http' ? Buffer.from(eventOf(text)) : webSocketFrame(text))
+  }
+
   async #hold(
     { login, budget }: ConnectedClient,
     message: ClientMessageOf<'watch'>,
@@ -257,7 +347,6 @@ export class ClientConnection {
     const guard = this.#guard
     const { id } = message
     try {
-      if (this.#held.has(id)) throw new RequestRefused('BAD_REQUEST', 'This ID is in use.')
       const wish = guard.find('watch', message)
       visit.concerns(wish)
       const admitted = await guard.admit({ login, budget, wish, encoding: 'devalue', visit }, () => body)

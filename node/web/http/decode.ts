@@ -163,6 +163,8 @@ export const MAX_LINE = 16_384
 const matching = (pattern: RegExp) =>
   where<string>((value) => typeof value === 'string' && pattern.test(value), `like ${pattern}`)
 const ofActor = { type: text(), name: text() }
+const isBoolean = where<boolean>((value) => typeof value === 'boolean', 'true or false')
+const closeCode = where<number>((value) => count(value) >= 1000 && count(value) <= 4999, 'a close code')
 
 const readMessage = variants<ClientMessage, 'kind'>('kind', {
   hello: { session: matching(SESSION_ID), token: optional(matching(/^[ -~\xa0-\xff]*$/)) },
@@ -175,6 +177,9 @@ const readMessage = variants<ClientMessage, 'kind'>('kind', {
     after: optional(count),
   },
   watch: { ...ofActor, id: count, method: text() },
+  connect: { ...ofActor, id: count, key: count, attempt: count, wasOpen: isBoolean },
+  send: { id: count },
+  close: { id: count, code: closeCode, reason: text() },
   refresh: { id: count },
   end: { id: count },
 })
@@ -202,12 +207,19 @@ function checkFloor({ n, floor }: Omit<CallSession, 'id'>): void {
   if (floor > n) throw bad('The floor of a call is above its number.')
 }
 
+const partsOf = (path: string): string[] =>
+  attempt(() => path.split('/').map(decodeURIComponent), 'The path is not percent-encoded.')
+
 /** `path`: what follows the gateway's own. */
 export function decodePath(path: string): { type: string; name: string; method: string } {
-  const [, type, name, method, more] = attempt(
-    () => path.split('/').map(decodeURIComponent),
-    'The path is not percent-encoded.',
-  )
+  const [, type, name, method, more] = partsOf(path)
   if (type && name && method && more === undefined) return { type, name, method }
   throw new RequestRefused('NOT_FOUND', 'A path ends with /<type>/<name>/<method>.')
+}
+
+/** The same for a raw WebSocket. */
+export function decodeActorPath(path: string): { type: string; name: string } {
+  const [, type, name, more] = partsOf(path)
+  if (type && name && more === undefined) return { type, name }
+  throw new RequestRefused('NOT_FOUND', 'The path of a WebSocket ends with /<type>/<name>.')
 }

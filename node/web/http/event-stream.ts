@@ -2,9 +2,8 @@
 
 import type { WatchState } from '../../api/watch.ts'
 import { ClientCopy } from './encode.ts'
-import type { Admitted, GatewayGuard, VerifiedLogin } from './guard.ts'
+import type { Admitted, GatewayGuard } from './guard.ts'
 import { BEAT_MS } from './protocol.ts'
-import { within } from './rechecks.ts'
 import type { Seat } from './seats.ts'
 
 type State = WatchState<unknown>
@@ -66,16 +65,6 @@ export async function eventStream(
     }
   }
 
-  const keepLogin = (login: VerifiedLogin) =>
-    guard.keepLogin(login, () => void within(limits.sendTimeoutMs, renew(login)).catch(fail), fail)
-  const renew = async (before: VerifiedLogin): Promise<void> => {
-    const login = await guard.identify(before.request, before)
-    await guard.allowAgain(admitted)
-    if (failure !== undefined) return
-    dropLogin()
-    dropLogin = keepLogin(login)
-  }
-
   const hear = (state: State): void => {
     newest = state
     heard.resolve()
@@ -86,7 +75,7 @@ export async function eventStream(
     fail(state.error)
   }
   const watch = guard.watch(admitted, hear, () => isWanted)
-  let dropLogin = keepLogin(admitted.login)
+  const dropLogin = guard.keepRenewing(admitted, fail)
   let leave: (() => void) | undefined
   seat.end = fail
   try {

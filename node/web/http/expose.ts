@@ -1,7 +1,8 @@
 // How an app says what clients may reach, and the types that keep its schemas true to its methods.
 
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import type { ActorClass, ActorRef, AnyActor, ReadsOf } from '../../api/actor.ts'
+import type { ActorClass, ActorRef, AnyActor, ConnectionTypesOf, ReadsOf } from '../../api/actor.ts'
+import type { ConnectionTypes } from '../../api/connections.ts'
 import type { Indexes, IndexKey, IndexRange, KeyPrefix } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { ActorApi, ListApi } from './api.ts'
@@ -16,9 +17,10 @@ export interface GatewayUser {
 
 /** What a user asks for. */
 export interface Access<Method extends string = string> {
-  readonly kind: 'call' | 'watch'
+  readonly kind: 'call' | 'watch' | 'connect'
   /** The name of the actor. */
   readonly name: string
+  /** `connect` for a connection. No method has that name. */
   readonly method: Method
   /**
    * Whether the actor existed a moment ago. An `allow` that reads it is interrupted once and called again, and from then on
@@ -42,11 +44,25 @@ export type MethodSchemas<A extends AnyActor, User> = {
     : never]?: A[K] extends (...args: infer Args) => unknown ? Schemas<Args, User> : never
 }
 
-export interface ExposeOptions<User, Methods, Method extends string> {
-  /** Runs before each call and watch, and again for a watch that lasts: at a `recheck`, and every ten minutes. Only `true` allows. */
+type MessageSchema<Message = unknown> =
+  | StandardSchemaV1<unknown, Message>
+  | { readonly raw: StandardSchemaV1<unknown, Message> }
+
+/** The gateway's user becomes `connection.user`. */
+type ConnectOption<Types extends ConnectionTypes, User> = [User] extends [Types['user']]
+  ? MessageSchema<Types['receives']>
+  : 'no connections, because the result of user() does not fit the user of this class'
+
+export interface ExposeOptions<User, Methods, Method extends string, Messages = MessageSchema> {
+  /** Runs before each call, watch and connection, and again for those that last: at a `recheck`, and every ten minutes. Only `true` allows. */
   readonly allow: (user: User, access: Access<Method>, node: MeshNode) => boolean | Promise<boolean>
   /** The methods that clients may call, each with a Standard Schema for each argument. Those in `readOnly` can be watched. */
   readonly methods: Methods
+  /**
+   * Lets clients connect, with a Standard Schema for their messages. The text of a raw WebSocket is read as JSON. For another
+   * protocol write `{ raw: schema }`, whose schema gets each text and each Uint8Array as it is.
+   */
+  readonly connect?: Messages
 }
 
 type Input<Schema> = Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : never
@@ -60,7 +76,7 @@ type Inputs<List> = List extends readonly [infer First, ...infer Rest]
       : [Input<First>, ...Inputs<Rest>]
   : []
 
-interface ApiFrom<A, Reads, Methods> {
+interface ApiFrom<A extends AnyActor, Reads, Methods, Messages> {
   readonly methods: {
     readonly [K in keyof Methods & keyof A]: {
       readonly args: Inputs<Methods[K]>
@@ -68,6 +84,12 @@ interface ApiFrom<A, Reads, Methods> {
     }
   }
   readonly reads: Reads
+  readonly connection: [Messages] extends [never]
+    ? undefined
+    : {
+        readonly input: Input<Messages extends { readonly raw: infer Schema } ? Schema : Messages>
+        readonly output: ConnectionTypesOf<A>['sends']
+      }
 }
 
 /** A class with what clients may do with it. */
@@ -95,14 +117,16 @@ export interface Exposed<Api = ActorApi>
 export type Expose<User = GatewayUser> = <
   Class extends ActorClass,
   const Methods extends MethodSchemas<InstanceType<Class>, User>,
+  Messages extends ConnectOption<ConnectionTypesOf<InstanceType<Class>>, User> = never,
 >(
   type: Class,
   options: ExposeOptions<
     User,
     Methods & Record<Exclude<keyof Methods, keyof MethodSchemas<InstanceType<Class>, User>>, never>,
-    NoInfer<keyof Methods & string>
+    NoInfer<(keyof Methods & string) | ([Messages] extends [never] ? never : 'connect')>,
+    Messages
   >,
-) => NoInfer<Exposed<ApiFrom<InstanceType<Class>, ReadsOf<Class>, Methods>>>
+) => NoInfer<Exposed<ApiFrom<InstanceType<Class>, ReadsOf<Class>, Methods, Messages>>>
 
 export const expose: Expose = (type, options) => ({ ...options, type }) as never
 
@@ -192,5 +216,8 @@ export const exposeIndex: ExposeIndex = (type, index, options) => ({ ...options,
 /** The lists by their names in URLs. */
 export type ExposedLists = Readonly<Record<string, ExposedList>>
 
-export const isSchema = (schema: StandardSchemaV1): boolean =>
-  typeof schema?.['~standard']?.validate === 'function'
+export const isSchema = (schema: unknown): schema is StandardSchemaV1 =>
+  typeof (schema as StandardSchemaV1 | undefined)?.['~standard']?.validate === 'function'
+
+export const messageSchemaOf = ({ connect }: Exposed): StandardSchemaV1 | undefined =>
+  isSchema(connect) ? connect : connect?.raw

@@ -168,6 +168,17 @@ export class FairQueueLane {
     return promise
   }
 
+  /** Like {@link turn}, but without a time limit, and undefined if the request may begin at once. */
+  untimedTurn(): Promise<unknown> | undefined {
+    let resolve: ((mayBegin: boolean) => void) | undefined
+    const begin = (mayBegin: boolean): void => resolve?.(mayBegin)
+    this.#enter(begin)
+    if (!this.#waiting.has(begin)) return undefined
+    return new Promise((resume) => {
+      resolve = resume
+    })
+  }
+
   /** Sends away all requests that wait. */
   dismiss(): void {
     for (const end of this.#waiting) end(false)

@@ -13,7 +13,7 @@ type Apis<All extends ExposedActors | ExposedLists> = {
   readonly [Name in keyof All]: All[Name] extends { readonly '~api'?: infer Api } ? Api : never
 }
 
-/** Lets clients outside the mesh call and watch actors. Its type is what a typed client needs. */
+/** Lets clients outside the mesh call and watch actors, and connect to them. Its type is what a typed client needs. */
 export interface Gateway<
   Actors extends ExposedActors = ExposedActors,
   Lists extends ExposedLists = ExposedLists,
@@ -24,7 +24,7 @@ export interface Gateway<
   attach(server: Server): void
   /**
    * Has all gateways of the mesh ask `user`, `allow` and `range` again: about the connections of the user with this ID, about
-   * the watches of this actor and the lists with its name in their prefix, or about all watches of this list.
+   * the watches and connections of this actor and the lists with its name in their prefix, or about all watches of this list.
    * Call it after you have stored the change. Resolves when this gateway has done it and the request is durable.
    * Rejects with BAD_INPUT, or like a call of an actor.
    */

@@ -7,6 +7,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { REFERENT } from '../../../checkpoint/records/reference.ts'
+import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
 import { BadInputError, NotFoundError, TooLargeError } from '../../api/errors.ts'
 import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
@@ -23,14 +24,14 @@ import {
 } from '../../kernel/call/internal-options.ts'
 import { MAX_NAME } from '../../kernel/call/target.ts'
 import { GATEWAY } from '../../kernel/type/reserved.ts'
-import { describeType, type TypeInfo } from '../../kernel/type/type-info.ts'
+import { describeType, type TypeInfo, takesConnections } from '../../kernel/type/type-info.ts'
 import { asRelay } from '../../modules/watches/reader.ts'
 import { Accounts, accountOf } from './accounts.ts'
 import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type MethodEstimate } from './budget.ts'
 import { credentialsOf } from './credentials.ts'
 import { decodeValue, type Encoding } from './decode.ts'
 import { encodeValue } from './encode.ts'
-import { type Access, type Exposed, type GatewayUser, isSchema, USER } from './expose.ts'
+import { type Access, type Exposed, type GatewayUser, isSchema, messageSchemaOf, USER } from './expose.ts'
 import { ServedList } from './lists.ts'
 import { MeteredWatch } from './metered-watch.ts'
 import { describeGateway } from './openapi.ts'
@@ -49,6 +50,9 @@ export interface Wish extends Omit<Access, 'exists'> {
   readonly exposed: Exposed | ServedList
   readonly schemas: Exposed['methods'][string]
 }
+
+/** How the text of a client's message is read. `raw`: not at all. */
+export type MessageEncoding = Encoding | 'raw'
 
 export type Keys = { readonly idempotencyKey?: string; readonly session?: CallSession }
 
@@ -214,7 +218,30 @@ export class GatewayGuard {
     }
   }
 
-  /** Counts a watch, and calls `end` if a recheck refuses it. Returns the function that stops both. */
+  /** Like {@link keepLogin}, for a client that cannot be asked: the app sees its first request again, and `allow` runs again. */
+  keepRenewing(admitted: Admitted, end: (error: unknown) => void): () => void {
+    let isStopped = false
+    const keep = (login: VerifiedLogin) =>
+      this.keepLogin(
+        login,
+        () => void within(this.settings.limits.sendTimeoutMs, renew(login)).catch(end),
+        end,
+      )
+    const renew = async (before: VerifiedLogin): Promise<void> => {
+      const login = await this.identify(before.request, before)
+      await this.allowAgain(admitted)
+      if (isStopped) return
+      drop()
+      drop = keep(login)
+    }
+    let drop = keep(admitted.login)
+    return () => {
+      isStopped = true
+      drop()
+    }
+  }
+
+  /** Counts a watch or a connection to an actor, and calls `end` if a recheck refuses it. Returns the function that stops both. */
   keep(admitted: Admitted, end: (error: unknown) => void): () => void {
     const { login, budget, wish, bytes, version, query } = admitted
     const prefixes = query?.prefixes ?? [query?.prefix ?? []]
@@ -270,15 +297,64 @@ export class GatewayGuard {
     const found = this.#types.get(type)
     const schemas =
       found && Object.hasOwn(found.exposed.methods, method) ? found.exposed.methods[method] : undefined
-    if (found === undefined || schemas === undefined)
-      throw new RequestRefused('NOT_FOUND', 'The gateway does not offer this.')
-    if (name === '' || name.length > MAX_NAME || !name.isWellFormed())
-      throw new RequestRefused('BAD_REQUEST', `The name of an actor has 1 to ${MAX_NAME} whole characters.`)
+    if (found === undefined || schemas === undefined) throw notOffered()
+    checkActorName(name)
     const { exposed, info } = found
     const isRead = info.readOnly.has(method)
     if (kind === 'watch' && !isRead) throw onlyReads()
     const mayCreate = info.creates.has(method)
     return { kind, type: info.name, name, method, isRead, mayCreate, exposed, schemas }
+  }
+
+  /** The only schema of the wish is that of the messages. */
+  findConnection({ type, name }: { type: string; name: string }): Wish {
+    const found = this.#types.get(type)
+    const schema = found && messageSchemaOf(found.exposed)
+    if (found === undefined || schema === undefined) throw notOffered()
+    checkActorName(name)
+    const { exposed, info } = found
+    const [kind, mayCreate] = ['connect' as const, info.creates.has('onConnect')]
+    return { kind, type: info.name, name, method: kind, isRead: false, mayCreate, exposed, schemas: [schema] }
+  }
+
+  async admitConnection(asked: UserRequest): Promise<Admitted> {
+    const { version } = this.#rechecks
+    const permission = await asked.budget.callMs.time(() => this.#allow(asked.login.user, asked.wish))
+    return { ...asked, ...permission, query: undefined, args: [], bytes: 0, version }
+  }
+
+  /** `explain` turns the error with which the socket ends into that for the client. */
+  connect(
+    admitted: Admitted,
+    resume: ConnectOptions['resume'],
+  ): { readonly socket: ActorSocket; readonly explain: (error: Error) => Error } {
+    const { login, budget, wish, mustExist } = admitted
+    const isUnpaid = wish.mayCreate && !mustExist && !resume?.wasOpen && !this.#payForActor(admitted)
+    const options: InternalOptions = { mustExist: mustExist || isUnpaid, [ON_COST]: budget.callMs.payHost }
+    const ref = this.node.actor(wish.type, wish.name).with(options)
+    return {
+      socket: ref.connect({ user: login.user, ...(resume && { resume }) }),
+      explain: (error) => (isUnpaid && error instanceof NotFoundError ? tooManyActors(budget) : error),
+    }
+  }
+
+  /** What the schema makes of a client's message. A promise only if the schema is asynchronous. Throws RequestRefused. */
+  messageOf(
+    { login: { user }, budget, wish }: Admitted,
+    data: string | Uint8Array,
+    encoding: MessageEncoding,
+  ): { readonly value: unknown } | Promise<{ readonly value: unknown }> {
+    const [schema] = wish.schemas as [StandardSchemaV1]
+    const result = budget.callMs.time(() => {
+      const { value, bytes } =
+        typeof data === 'string' && encoding !== 'raw'
+          ? decodeValue(data, encoding, this.settings.limits.maxMessageBytes)
+          : { value: data, bytes: data.length }
+      budget.bytes.pay(bytes - data.length) // The text was paid when it arrived.
+      const validate = () => schema['~standard'].validate(value)
+      return this.#runCallback('schema', [...inputOf(user, wish), data], validate)
+    })
+    return types.isPromise(result) ? result.then(validMessage) : validMessage(result)
   }
 
   /** `read` gives the body, which is not read for a user who may not do this. */
@@ -337,7 +413,7 @@ export class GatewayGuard {
     return this.#methods.get(name)!
   }
 
-  /** For a watch that lasts. Rejects if it has to end. */
+  /** For a watch or a connection that lasts. Rejects if it has to end. */
   async allowAgain({ login: { user }, wish, args, query }: Admitted): Promise<void> {
     if (!(wish.exposed instanceof ServedList)) await this.#allow(user, wish)
     else if (!isDeepStrictEqual(query, await this.#queryFor(user, wish, args)))
@@ -440,7 +516,7 @@ export class GatewayGuard {
     } catch (error) {
       if (!isUnpaid || !(error instanceof NotFoundError)) throw error
       if (error.executed === 'no') visit.changedNothing()
-      throw (budget.newActors.lacking(1) ?? budget.newActors).refusal(1)
+      throw tooManyActors(budget)
     }
   }
 
@@ -521,6 +597,16 @@ const inputOf = ({ id }: GatewayUser, { type, name, method }: Wish) => [id, type
 
 const typeOfList = (name: string): string => `${LISTS}/${name}`
 
+const notOffered = (): RequestRefused => new RequestRefused('NOT_FOUND', 'The gateway does not offer this.')
+
+const tooManyActors = ({ newActors }: Budget): RequestRefused =>
+  (newActors.lacking(1) ?? newActors).refusal(1)
+
+function checkActorName(name: string): void {
+  if (name === '' || name.length > MAX_NAME || !name.isWellFormed())
+    throw new RequestRefused('BAD_REQUEST', `The name of an actor has 1 to ${MAX_NAME} whole characters.`)
+}
+
 const expired = (): RequestRefused => new RequestRefused('UNAUTHENTICATED', 'The login has expired.')
 
 /** No number is taken, because tokens count in seconds and JavaScript in milliseconds. */
@@ -533,21 +619,27 @@ function timeOf(loginExpiresAt: unknown): number {
 export const onlyReads = (): RequestRefused =>
   new RequestRefused('METHOD_NOT_ALLOWED', 'This method is no read, so it can only be called, with POST.')
 
-function invalid(at: number, issues: readonly StandardSchemaV1.Issue[]): RequestRefused {
+function validMessage(result: StandardSchemaV1.Result<unknown>): { readonly value: unknown } {
+  if (result.issues) throw invalid(undefined, result.issues)
+  return result
+}
+
+/** `at`: the index of the argument, or undefined for a message. */
+function invalid(at: number | undefined, issues: readonly StandardSchemaV1.Issue[]): RequestRefused {
   const data = issues.slice(0, MAX_ISSUES).map(({ path = [], message }) => {
     const keys = [...path].map((step) => (typeof step === 'object' ? step.key : step))
-    return { path: [at, ...keys.map((key) => (typeof key === 'number' ? key : String(key)))], message }
+    const steps = keys.map((key) => (typeof key === 'number' ? key : String(key)))
+    return { path: at === undefined ? steps : [at, ...steps], message }
   })
-  return new RequestRefused('INVALID_ARGUMENTS', `Argument ${at + 1} does not fit: ${data[0]?.message}`, {
-    data,
-  })
+  const what = at === undefined ? 'The message' : `Argument ${at + 1}`
+  return new RequestRefused('INVALID_ARGUMENTS', `${what} does not fit: ${data[0]?.message}`, { data })
 }
 
 /** Finds at the start what TypeScript would have found. */
 function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
   if (typeof exposed?.type !== 'function' || typeof exposed.allow !== 'function' || !exposed.methods)
     throw new BadInputError(`actors.${name} must be expose(${name}, { allow, methods })`)
-  checkNames(exposed, { type: true, allow: true, methods: true }, `actors.${name}`)
+  checkNames(exposed, { type: true, allow: true, methods: true, connect: true }, `actors.${name}`)
   // A reference knows the name that the node has for the class.
   const { type } = Reflect.get(node.actor(exposed.type, 'any'), REFERENT)
   const info = describeType(exposed.type, type)
@@ -559,5 +651,12 @@ function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
         `${name}.${method} needs a list with USER or a Standard Schema for each argument`,
       )
   }
+  if (exposed.connect === undefined) return info
+  if (!isSchema(messageSchemaOf(exposed)))
+    throw new BadInputError(
+      `actors.${name}.connect needs a Standard Schema for the messages of clients, or { raw: schema } for text and bytes as they are`,
+    )
+  if (!takesConnections(info))
+    throw new BadInputError(`${name} takes no connections: give it onConnect, onMessage or onDisconnect`)
   return info
 }

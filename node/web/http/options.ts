@@ -34,7 +34,7 @@ export interface GatewayLimits {
 export interface UserBudget {
   /** Memory for connections, watches with their values, unanswered calls and unread answers. Default 16 MiB. */
   readonly heldBytes: number
-  /** Requests and messages, and so the runs of `allow`. Five seconds can be saved up. Default 100. */
+  /** Requests and messages, and so the runs of `allow`. A message for an actor counts a tenth. Five seconds can be saved up. Default 100. */
   readonly requestsPerSecond: number
   /** Arguments, results, and the first values of watches. Five seconds can be saved up. Default 2 MiB. */
   readonly bytesPerSecond: number

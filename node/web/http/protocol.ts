@@ -17,6 +17,8 @@
 //     POST /stream, with Mesh-Stream    the body is a batch of messages; the answer is 204. It needs the credentials of
 //                                       the stream's user, and may be repeated. The next batch waits for the answer
 //
+// A raw WebSocket, at /Type/name, is one connection to that actor, and has none of these messages (raw-client.ts).
+//
 // A list is read and watched like the actor `lists/<name>`, with `page({ after, limit }, ...args)` and `count(...args)`.
 //
 // Both sides answer whatever fails with a Problem.
@@ -48,6 +50,19 @@ export const SESSION_ID = /^[\w-]{16,64}$/
 
 /** A gateway sends something at least this often, on sockets and event streams. After three silent periods, it is gone. */
 export const BEAT_MS = 2000
+
+/** The close codes of RFC 6455 and its registry that the gateway or the client acts on. */
+export const CLOSE_CODES = {
+  normal: 1000,
+  gone: 1001,
+  none: 1005,
+  lost: 1006,
+  refused: 1008,
+  tooLarge: 1009,
+  failed: 1011,
+  restarted: 1012,
+  later: 1013,
+} as const
 
 /** An error, as `application/problem+json` (RFC 9457). */
 export interface Problem {
@@ -93,7 +108,7 @@ interface OfActor {
   readonly name: string
 }
 
-/** `n` and `id` are whole numbers from 0. A connection uses each ID once. */
+/** `n` and `id` are whole numbers from 0. A socket or stream uses each ID once. */
 export type ClientMessage =
   /**
    * The first message, and the answer to `renew`. The app's `user` sees the token as `Authorization: Bearer <token>`.
@@ -118,7 +133,22 @@ export type ClientMessage =
   | (OfActor & { readonly kind: 'watch'; readonly id: number; readonly method: string })
   /** Asks for a `fresh`, one at a time for each watch. */
   | { readonly kind: 'refresh'; readonly id: number }
-  /** Ends a watch. It gets no answer. */
+  /**
+   * Opens a connection to an actor. Those of one user and session with the same `key` are one, and the highest `attempt` has it.
+   * `wasOpen`: it must not begin again. It outlasts its socket by ten seconds, unless that closes with 1001, as when a page is left.
+   */
+  | (OfActor & {
+      readonly kind: 'connect'
+      readonly id: number
+      readonly key: number
+      readonly attempt: number
+      readonly wasOpen: boolean
+    })
+  /** Body: a message for the actor. It gets no answer. */
+  | { readonly kind: 'send'; readonly id: number }
+  /** Ends a connection after its messages. The answer is `closed`. */
+  | { readonly kind: 'close'; readonly id: number; readonly code: number; readonly reason: string }
+  /** Ends a watch or a connection. It needs no answer. */
   | { readonly kind: 'end'; readonly id: number }
 
 export type GatewayMessage =
@@ -147,7 +177,19 @@ export type GatewayMessage =
   /** Body: a Patch for the value before. */
   | (WatchStatus & { readonly kind: 'patch'; readonly id: number })
   | (WatchStatus & { readonly kind: 'status'; readonly id: number })
-  /** Body: the Problem that has refused or ended a watch. */
+  /** A connection has opened, or its status has changed. `connection` is its ID at the actor, and `resumes` counts for this `id`. */
+  | {
+      readonly kind: 'open'
+      readonly id: number
+      readonly connection: string
+      readonly live: boolean
+      readonly resumes: number
+    }
+  /** Body: a message of the actor. */
+  | { readonly kind: 'message'; readonly id: number }
+  /** A connection has ended. Body: the Problem, if one was the cause. After one that passes, the connection may be resumed. */
+  | { readonly kind: 'closed'; readonly id: number; readonly code: number; readonly reason: string }
+  /** Body: the Problem that has refused or ended a watch, or has refused a connection. */
   | { readonly kind: 'ended'; readonly id: number }
   /**
    * Body: the Problem for which the gateway now closes the connection. After a `welcome`, a new connection is worth a

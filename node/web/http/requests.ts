@@ -1,7 +1,7 @@
 // Answers a request over HTTP. The body and the reply are plain, so that node:http needs no web streams for a call.
 
 import { type Budget, BYTES_OF } from './budget.ts'
-import { ClientConnection } from './connection.ts'
+import { ServedClient } from './connection.ts'
 import {
   decodePath,
   decodeSession,
@@ -155,13 +155,7 @@ async function serveStream(
   const hello = await bodyOf(headers, read, { ...limits, maxMessageBytes: MAX_LINE }, guard.seats, seat)
   guard.seats.checkOpen()
   const socket = streams.open((): string | undefined => connection.userId)
-  const connection = new ClientConnection(
-    guard,
-    seat,
-    () => new Request(url, { headers }),
-    socket,
-    socket.raw,
-  )
+  const connection = new ServedClient(guard, seat, () => new Request(url, { headers }), socket, socket.raw)
   await socket.receive(0, hello)
   return eventsReply(socket.events)
 }

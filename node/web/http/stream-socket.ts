@@ -19,7 +19,7 @@ export interface Socket extends EventEmitter {
   pong?(data: Buffer): void
   pause(): void
   resume(): void
-  close(): void
+  close(code?: number, reason?: string): void
   terminate(): void
 }
 
@@ -27,6 +27,9 @@ export const RECEIPTS = ['taken', 'busy', 'gone'] as const
 export type BatchReceipt = (typeof RECEIPTS)[number]
 
 const CLOSED = 3
+
+/** A message of the gateway, as the stream has it. */
+export const eventOf = (text: string): string => `data: ${text.replace('\n', '\ndata: ')}\n\n`
 
 export class StreamSocket extends EventEmitter implements Socket {
   readonly OPEN = 1
@@ -95,7 +98,7 @@ export class StreamSocket extends EventEmitter implements Socket {
   }
 
   send(text: string, sent?: (error?: Error | null) => void): void {
-    this.raw.write(`data: ${text.replace('\n', '\ndata: ')}\n\n`, sent)
+    this.raw.write(eventOf(text), sent)
   }
 
   ping(): void {

@@ -1,13 +1,14 @@
 // The hooks in React itself, against a real gateway.
 
 import { Window } from 'happy-dom'
-import { createElement, StrictMode } from 'react'
+import { createElement, StrictMode, useEffect, useState } from 'react'
 import { flushSync } from 'react-dom'
 import { hydrateRoot } from 'react-dom/client'
 import { renderToString } from 'react-dom/server'
 import { expect, test, vi } from 'vitest'
+import { play } from '../client/test-support/arena.ts'
 import { clientOf, serve } from '../client/test-support/served.ts'
-import { useWatch } from './index.ts'
+import { useConnection, useWatch } from './index.ts'
 
 interface Props {
   readonly client: ReturnType<typeof clientOf>
@@ -58,4 +59,28 @@ test('inline and under StrictMode, a watch begins once and follows the props', a
   root.unmount()
   expect(props.client.actor('Room', 'b').watch.last(1).state.hasValue).toBe(false)
   expect(onRecoverableError).not.toHaveBeenCalled()
+})
+
+test('under StrictMode, a component has one connection, which follows its actor and ends with it', async () => {
+  const { clientOf, logOf } = await play()
+  const client = clientOf('ada')
+  function Player({ name }: { name: string }) {
+    const [heard, setHeard] = useState('nothing')
+    const { live, send } = useConnection(client.actor('Arena', name), (message) => {
+      if (message.type === 'said') setHeard(message.text)
+    })
+    useEffect(() => void (live && send({ say: name })), [live, send, name])
+    return heard
+  }
+  const player = (name: string) => createElement(StrictMode, null, createElement(Player, { name }))
+  const window = new Window()
+  vi.stubGlobal('window', window)
+  const element = window.document.createElement('div')
+  element.innerHTML = renderToString(player('a'))
+  const root = hydrateRoot(element as never, player('a'))
+  await expect.poll(() => element.textContent).toBe('a')
+  root.render(player('b'))
+  await expect.poll(() => element.textContent).toBe('b')
+  root.unmount()
+  for (const name of ['a', 'b']) await expect.poll(() => logOf(name)).toEqual(['+ada', name, '-ada 1000 '])
 })

@@ -2,8 +2,14 @@
 
 // biome-ignore-all lint/correctness/useExhaustiveDependencies: a key stands for its object
 
-import { useMemo, useSyncExternalStore } from 'react'
-import type { ClientWatch, ClientWatchState } from '../client/types.ts'
+import { useInsertionEffect, useMemo, useRef, useSyncExternalStore } from 'react'
+import { NOT_CONNECTED } from '../client/actor-connection.ts'
+import type {
+  ClientConnection,
+  ClientConnectionStatus,
+  ClientWatch,
+  ClientWatchState,
+} from '../client/types.ts'
 import { NOTHING_YET } from '../client/watches.ts'
 
 /**
@@ -26,4 +32,37 @@ function storeOf<T>(watch: ClientWatch<T> | undefined) {
         onChange()
       }) ?? (() => {}),
   }
+}
+
+/**
+ * Is connected to the actor while the component is shown, and renders again when the status changes, but not for a message.
+ * `onMessage` may be a new function in each render. `send` stays the same for one actor, and returns false before the component
+ * has mounted. On a server, and for `undefined`, it connects to nothing.
+ */
+export function useConnection<Input, Output>(
+  actor: { readonly '~key': string; connect(): ClientConnection<Input, Output> } | undefined,
+  onMessage?: (message: Output) => void,
+): ClientConnectionStatus & { readonly send: (message: Input) => boolean } {
+  const listener = useRef(onMessage)
+  useInsertionEffect(() => {
+    listener.current = onMessage
+  })
+  const store = useMemo(() => {
+    let connection: ClientConnection<Input, Output> | undefined
+    return {
+      send: (message: Input) => connection?.send(message) ?? false,
+      status: () => connection?.status ?? NOT_CONNECTED,
+      subscribe(onChange: () => void) {
+        const own = actor?.connect()
+        connection = own
+        own?.subscribe((message) => listener.current?.(message))
+        own?.onStatus(onChange)
+        return () => {
+          connection = undefined
+          own?.close()
+        }
+      },
+    }
+  }, [actor?.['~key']])
+  return { ...useSyncExternalStore(store.subscribe, store.status, () => NOT_CONNECTED), send: store.send }
 }

@@ -1,5 +1,6 @@
-// `actor-mesh/react`: the watches of a client as a hook.
+// `actor-mesh/react`: the watches and connections of a client as hooks.
 //
 //     const { value, live, error } = useWatch(room.watch.view())
+//     const { send } = useConnection(room, (message) => show(message))
 
-export { useWatch } from './hooks.ts'
+export { useConnection, useWatch } from './hooks.ts'

@@ -2,6 +2,7 @@
 
 import { ok } from 'node:assert'
 import {
+  decodeActorPath,
   decodeClientMessage,
   decodePath,
   decodeSession,
@@ -52,10 +53,14 @@ export const gateway: Targets = {
       encodeMessage({ kind: 'hello', session, token: 'token' }),
       encodeMessage({ kind: 'call', ...actor, n: 2, floor: 1, method: 'say' }, encodeBody(['hi'])),
       encodeMessage({ kind: 'watch', ...actor, id: 0, method: 'view' }, encodeBody([])),
+      encodeMessage({ kind: 'connect', ...actor, id: 2, key: 0, attempt: 1, wasOpen: true }),
+      encodeMessage({ kind: 'send', id: 2 }, encodeBody({ type: 'move' })),
+      encodeMessage({ kind: 'close', id: 2, code: 4000, reason: 'bye' }),
       encodeMessage({ kind: 'end', id: 1 }),
     ],
     decodeClientMessage,
   ),
   'gateway-paths': ofText(['/Room/a%2Fb%C3%A4/say'], decodePath),
+  'gateway-socket-paths': ofText(['/Room/a%2Fb%C3%A4'], decodeActorPath),
   'gateway-sessions': ofText([`${session},12,3`], decodeSession),
 }

@@ -1,0 +1,93 @@
+import { randomBytes } from 'node:crypto'
+import { expect, test } from 'vitest'
+import { Arena, play } from '../client/test-support/arena.ts'
+
+const SOON = { timeout: 20_000, interval: 10 }
+const WELCOME = '{"type":"welcome"}'
+
+test('text and bytes of any size pass unchanged and in order, also more than the actor takes at once', async () => {
+  const { rawSocket } = await play({ limits: { maxMessageBytes: 3e6 } })
+  const { socket, heard } = await rawSocket('Echo/a%2Fb?as=ada')
+  const sizes = [0, 125, 126, 65_535, 65_536, 2e6]
+  const sent = [
+    '',
+    '"ä"\n',
+    ...sizes.map((size) => randomBytes(size)),
+    ...Array.from({ length: 300 }, (_, n) => `${n}`),
+  ]
+  for (const message of sent) socket.send(message)
+  await expect.poll(() => heard.length, SOON).toBe(sent.length)
+  const asText = (each: string | Buffer) => (typeof each === 'string' ? each : [each.toString('hex')])
+  expect(heard.map(asText)).toEqual(sent.map(asText))
+})
+
+test('the handshake is refused like a request', async () => {
+  const { rawSocket, barred } = await play()
+  barred.add('eve')
+  await expect(rawSocket('Arena/a')).rejects.toThrow('401')
+  await expect(rawSocket('Arena/a?as=eve')).rejects.toThrow('403')
+  await expect(rawSocket('Arena/a?as=ada', 'https://evil.example')).rejects.toThrow('403')
+  for (const path of ['Closed/a', 'Arena', 'Arena/a/log'])
+    await expect(rawSocket(`${path}?as=ada`)).rejects.toThrow('404')
+})
+
+test('[last-messages-count] and [inputs-wait]: the actor gets all messages, and then the reason', async () => {
+  const { rawSocket, log } = await play({ budget: { requestsPerSecond: 4 } })
+  const { socket } = await rawSocket('Arena/a?as=ada')
+  const texts = Array.from({ length: 200 }, (_, n) => `${n}`)
+  for (const say of texts) socket.send(JSON.stringify({ say }))
+  socket.close(4000, 'bye')
+  await expect.poll(log, SOON).toEqual(['+ada', ...texts, '-ada 4000 bye'])
+})
+
+test.each([
+  [{ kick: 4001, reason: 'ä'.repeat(100) }, `4001 ${'ä'.repeat(61)}`],
+  [{ kick: 1006, reason: 'lost' }, '1013 lost'],
+  [{ kick: 2000, reason: 'odd' }, '1011 odd'],
+  [{ say: 5 }, '1008 The message does not fit: Invalid input'],
+  [{ say: 'bug' }, '1011 Something went wrong. The log of the server says what.'],
+])('the message %j closes the socket', async (message, end) => {
+  const { socket, closed } = await (await play()).rawSocket('Arena/a?as=ada')
+  socket.send(JSON.stringify(message))
+  expect(await closed).toBe(end)
+})
+
+test('a refusal by the actor, a ban and the end of the gateway close the socket', async () => {
+  const { rawSocket, first, banned, barred, log } = await play()
+  expect(await (await rawSocket('Arena/a?as=late')).closed).toBe('1008 The arena is full.')
+  const sockets = await Promise.all(['ada', 'bob', 'eve'].map((id) => rawSocket(`Arena/a?as=${id}`)))
+  await expect.poll(log, SOON).toHaveLength(3)
+  banned.add('ada')
+  barred.add('bob')
+  await first.gateway.recheck({ user: 'ada' })
+  await first.gateway.recheck({ type: 'Arena', name: 'a' })
+  await first.gateway.close()
+  expect(await Promise.all(sockets.map(({ closed }) => closed))).toEqual([
+    '1008 Sign in first.',
+    '1008 You may not do this.',
+    '1013 This gateway is closed. Try another one.',
+  ])
+  await expect.poll(log, SOON).toHaveLength(6)
+})
+
+test('a client that does not read is closed, and one that reads is not', async () => {
+  const { rawSocket, mesh, log } = await play({ budget: { heldBytes: 2e6 } })
+  const [slow, fast] = [await rawSocket('Arena/a?as=slow'), await rawSocket('Arena/a?as=fast')]
+  await expect.poll(() => fast.heard, SOON).toEqual([WELCOME])
+  slow.socket.pause()
+  for (let n = 2; (await log()).length === 2; n++) {
+    await mesh.actor(Arena, 'a').shout('x', 1e6)
+    await expect.poll(() => fast.heard.length, SOON).toBe(n)
+  }
+  expect((await log()).slice(2)).toEqual(['-slow 1013 You have used up your budget of heldBytes.'])
+})
+
+test('the socket stays open when the host of its actor dies', async () => {
+  const { rawSocket, mesh } = await play({ peers: 3 })
+  const { socket, heard } = await rawSocket('Arena/a?as=ada')
+  await expect.poll(() => heard, SOON).toEqual([WELCOME])
+  await mesh.crash(mesh.hostOf(mesh.actor(Arena, 'a')))
+  await mesh.advance('5 seconds')
+  socket.send('{"say":"still here"}')
+  await expect.poll(() => heard, SOON).toEqual([WELCOME, '{"type":"said","text":"still here"}'])
+})
