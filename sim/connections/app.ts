@@ -117,6 +117,7 @@ export function roomTypes(version: number, witness: RoomWitness): ActorClasses {
     }
 
     #compare(): void {
+      if (this.context.lifetime.aborted) return // A hook of a killed object has no effect, and sees its successor's connections.
       const connected = this.report().connected.filter(isPolite)
       if (connected.join() !== this.state.here.join())
         witness.wrong(

@@ -237,9 +237,10 @@ test('what a durable room sends waits for its replicas', async () => {
   const ada = connect('ada', host)
   await run(1000)
   at.mesh.network.fate = (from, _to, { kind }) => (from === host && kind === 'append' ? 'lost' : 0)
-  const bo = connect('bo', host)
   ada.socket.send('hello')
-  await run(200)
+  await run(100)
+  const bo = connect('bo', host)
+  await run(100)
   expect([ada.heard, bo.socket.live]).toEqual([['+ada'], false])
 })
 

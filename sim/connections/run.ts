@@ -84,6 +84,7 @@ class ConnectionsRun extends AppRun {
   /** The peers that are frozen or cut off for long. */
   readonly #away = new Set<PeerId>()
   #leaving: PeerId | undefined
+  #disconnectedAt = 0
   #numbers = 0
   #isWorking = true
   #isPaused = false
@@ -116,7 +117,10 @@ class ConnectionsRun extends AppRun {
           : undefined,
       nextObject: () => ++this.#numbers,
       ticked: (...tick) => this.#ticked(...tick),
-      disconnected: () => this.#isPaused && this.#fail('a paused mesh has run an onDisconnect'),
+      disconnected: () => {
+        this.#disconnectedAt = this.mesh.clock.now
+        if (this.#isPaused) this.#fail('a paused mesh has run an onDisconnect')
+      },
       wrong: (text) => this.#fail(text),
     })
     return { types }
@@ -402,6 +406,7 @@ class ConnectionsRun extends AppRun {
     await this.#until('the rooms have hosts', isServed)
     await this.pause(RESUME_MS + 5000)
     if (shards().some(({ poisonChecks }) => poisonChecks?.some(isQuarantined))) await this.pause(RECOVERY_MS)
+    await this.#until('the disconnects have ended', () => mesh.clock.now > this.#disconnectedAt + 1000)
     if (this.#sleeps)
       await this.#until('empty rooms sleep', () => !this.#types.some((type) => this.#isAwake(type)))
   }

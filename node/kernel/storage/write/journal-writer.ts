@@ -303,7 +303,7 @@ export class JournalWriter {
   #confirmerOf(wanted: JournalClass): JournalSide['confirmLately'] {
     let confirmedAt = Number.NEGATIVE_INFINITY
     let round: Promise<void> | undefined
-    const lately: JournalSide['confirmLately'] = () => {
+    return () => {
       const now = this.#init.clock.now()
       if (round === undefined && now - confirmedAt >= LATELY_MS / 2) {
         round = this.confirm(wanted).then(() => {
@@ -314,7 +314,6 @@ export class JournalWriter {
       }
       return now - confirmedAt < LATELY_MS ? undefined : round
     }
-    return () => lately()?.then(lately) // The answers to `round` may have waited through a freeze of this process.
   }
 
   /** A journal was rolled. Confirmations start again with the next journal, because a recovery does not seal closed journals. */
