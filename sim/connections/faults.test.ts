@@ -293,3 +293,25 @@ test.each(['a confirmation', 'its turn'])(
     expect([[...new Set(ticks)], ada.code]).toEqual([[successor], undefined])
   },
 )
+
+test.each([
+  [3, undefined],
+  [Number.POSITIVE_INFINITY, 1011],
+])('a restart waits for a hook with %d checkpoints, within its time limit', async (count, code) => {
+  const { at, host, holder, connect, run } = await begin()
+  const { clock } = at.mesh.peers.get(host)!
+  hooks = {
+    after: async (event, room) => {
+      for (let n = 0; event === 'save' && n < count; n++) {
+        await new Promise<void>((done) => clock.setTimer(500, done))
+        await room.save()
+      }
+    },
+  }
+  const ada = connect('ada')
+  ada.socket.send('save')
+  await run(200)
+  await at.mesh.await(at.runtimes.get(holder)!.restart('Ledger', 'x', { timeoutMs: 50_000 }))
+  await run(3000)
+  expect(ada.code).toBe(code)
+})

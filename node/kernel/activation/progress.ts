@@ -161,10 +161,11 @@ async function saveProgress(parts: ProgressParts, run: WriteRun, checkpoint: Che
   const now = services.clock.now()
   if (now >= call.deadline) call.cancellation.cancel()
   if (call.cancellation.isCancelled) throw call.cancellation.signal.reason
+  if (call.own && goesOn()) return // Nobody would resume the run of a companion, so an admin call or a move waits for its end.
   if (Iterator.from(pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
     throw endedByAdmin(call)
-  const mayStay = call.own !== undefined || !parts.isMoving() // No owner would resume the run of a companion.
-  if (goesOn() && (mayStay || now - must(call.runsSince, 'the start of a run') < LONG_CALL_MS)) return
+  if (goesOn() && (!parts.isMoving() || now - must(call.runsSince, 'the start of a run') < LONG_CALL_MS))
+    return
   Object.assign(call, { isParked: true, awaitsMove: true }) // [call-moves-at-checkpoint]
   parts.parked()
   await new Promise(() => {})
