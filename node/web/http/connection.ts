@@ -11,7 +11,7 @@ import type { Watch, WatchState } from '../../api/watch.ts'
 import type { Budget } from './budget.ts'
 import { decodeClientMessage } from './decode.ts'
 import { ClientCopy } from './encode.ts'
-import { onceFor, SharedFrame, webSocketFrame } from './frames.ts'
+import { onceFor, SharedFrame } from './frames.ts'
 import type { Admitted, GatewayGuard, VerifiedLogin, Wish } from './guard.ts'
 import type { MeteredWatch } from './metered-watch.ts'
 import { PacedSocket } from './paced-socket.ts'
@@ -335,7 +335,7 @@ export class ServedClient {
   #frameOf(id: number, value: unknown, shared: object): SharedFrame {
     const body = onceFor(shared, 'devalue', () => encodeBody(value))
     const text = encodeMessage({ kind: 'message', id }, body)
-    return new SharedFrame(this.#transport === 'http' ? Buffer.from(eventOf(text)) : webSocketFrame(text))
+    return new SharedFrame(this.#transport === 'http' ? eventOf(text) : text)
   }
 
   async #hold(

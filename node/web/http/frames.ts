@@ -1,4 +1,4 @@
-// A message as the bytes that go to a client. A broadcast is framed once, and all sockets write the same bytes.
+// A message as the bytes that go to a client. A broadcast is encoded once, and all sockets send the same bytes.
 //
 // - [shared-frame-counts-once] A frame that waits in many sockets is in memory once, so only one of their users holds it: the
 //   first who has not read it yet. Otherwise a large message to a large room would look like a full gateway.
@@ -6,31 +6,15 @@
 import { type Budget, BYTES_OF } from './budget.ts'
 import type { SetHeldBytes } from './holdings.ts'
 
-/** The first byte of an unfragmented frame (RFC 6455, 5.2). */
-const FIRST_BYTE = { text: 0x81, binary: 0x82 } as const
-
-/** `ws` would frame the payload again for each socket. A server masks nothing, and the gateway compresses nothing. */
-export function webSocketFrame(payload: string | Uint8Array): Buffer {
-  const isText = typeof payload === 'string'
-  const length = Buffer.byteLength(payload)
-  const start = length < 126 ? 2 : length < 2 ** 16 ? 4 : 10
-  const frame = Buffer.allocUnsafe(start + length)
-  frame[0] = isText ? FIRST_BYTE.text : FIRST_BYTE.binary
-  frame[1] = start === 2 ? length : start === 4 ? 126 : 127
-  if (start === 4) frame.writeUInt16BE(length, 2)
-  if (start === 10) frame.writeBigUInt64BE(BigInt(length), 2)
-  if (isText) frame.write(payload, start)
-  else frame.set(payload, start)
-  return frame
-}
-
 export class SharedFrame {
-  readonly bytes: Buffer
+  readonly bytes: Uint8Array
+  readonly binary: boolean
   #readers: Set<{ readonly budget: Budget }> | undefined
   #holding: SetHeldBytes | undefined
 
-  constructor(bytes: Buffer) {
-    this.bytes = bytes
+  constructor(payload: string | Uint8Array) {
+    this.bytes = typeof payload === 'string' ? Buffer.from(payload) : payload
+    this.binary = typeof payload !== 'string'
   }
 
   /** Counts the frame as unread [shared-frame-counts-once]. Returns the function to call when it has left the socket. */

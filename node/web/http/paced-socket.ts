@@ -148,7 +148,7 @@ export class PacedSocket {
     if (!this.isOpen) return
     const text = encodeMessage(message, body)
     const unread = this.#payer?.budget.hold(Buffer.byteLength(text))
-    this.#socket.send(text, () => unread?.(0))
+    this.#socket.send(text, { binary: false }, () => unread?.(0))
   }
 
   /** For a message that others have caused, so it cannot wait. A client that is too far behind overflows. */
@@ -157,10 +157,13 @@ export class PacedSocket {
     if (!this.isOpen || budget === undefined) return
     const { isFull } = this
     const refusal = isFull ? budget.holdings.refusalOf('underWay') : undefined
-    if (refusal !== undefined) this.#listener.overflowed(refusal)
-    else if (isFull || frame.bytes.length > SMALL_FRAME_BYTES)
-      this.#raw.write(frame.bytes, frame.hold(budget))
-    else this.#raw.write(frame.bytes)
+    if (refusal !== undefined) return this.#listener.overflowed(refusal)
+    const { bytes, binary } = frame
+    this.#socket.send(
+      bytes,
+      { binary },
+      isFull || bytes.length > SMALL_FRAME_BYTES ? frame.hold(budget) : undefined,
+    )
   }
 
   /** Runs `take` in the turn of a message for an actor. Returns a promise only if something had to wait. */

@@ -7,7 +7,7 @@ import type { CloseReason } from '../../api/connections.ts'
 import { decodeActorPath } from './decode.ts'
 import { encodeValue } from './encode.ts'
 import { type Exposed, isSchema } from './expose.ts'
-import { onceFor, SharedFrame, webSocketFrame } from './frames.ts'
+import { onceFor, SharedFrame } from './frames.ts'
 import type { Admitted, GatewayGuard } from './guard.ts'
 import { PacedSocket } from './paced-socket.ts'
 import { CLOSE_CODES } from './protocol.ts'
@@ -42,7 +42,7 @@ const payloadOf = (message: unknown): string | Uint8Array =>
   typeof message === 'string' || isBytes(message) ? message : encodeValue(message, 'json')
 
 const frameOf = (message: unknown, shared: object): SharedFrame =>
-  onceFor(shared, 'raw', () => new SharedFrame(webSocketFrame(payloadOf(message))))
+  onceFor(shared, 'raw', () => new SharedFrame(payloadOf(message)))
 
 /** RFC 6455 keeps some codes off the wire, and no character may be cut in two. */
 function forWire({ code, reason }: CloseReason): CloseReason {

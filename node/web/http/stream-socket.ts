@@ -13,7 +13,8 @@ export interface Socket extends EventEmitter {
   readonly readyState: number
   /** What a stream has received, and not yet handed on. It grows at the event `batch`. */
   readonly unreadBytes?: number
-  send(text: string, sent?: (error?: Error | null) => void): void
+  /** For a stream, bytes have to be a whole event already (`eventOf`). */
+  send(data: string | Uint8Array, options: { binary: boolean }, sent?: (error?: Error | null) => void): void
   ping(): void
   /** Needed only by a socket that gets pings. */
   pong?(data: Buffer): void
@@ -97,8 +98,8 @@ export class StreamSocket extends EventEmitter implements Socket {
     return 'taken'
   }
 
-  send(text: string, sent?: (error?: Error | null) => void): void {
-    this.raw.write(eventOf(text), sent)
+  send(data: string | Uint8Array, _options: object, sent?: (error?: Error | null) => void): void {
+    this.raw.write(typeof data === 'string' ? eventOf(data) : data, sent)
   }
 
   ping(): void {
