@@ -43,6 +43,7 @@ import { HandOvers } from './hand-overs.ts'
 import type { HostModule } from './host-module.ts'
 import { Passivator } from './passivator.ts'
 import { type HostInit, type HostParts, type Resident, Residents } from './residents.ts'
+import { Revisits } from './revisits.ts'
 import { SeenCalls } from './seen-calls.ts'
 import { ShardChecks } from './shard-checks.ts'
 import { StandIns } from './stand-ins.ts'
@@ -80,6 +81,7 @@ export class Host {
   readonly #compactor: Compactor
   readonly #modules: readonly HostModule[]
   readonly #waker: Waker
+  readonly #revisits: Revisits
   readonly #wakeQueue: WakeQueue
   readonly #passivator: Passivator
   readonly #handOvers: HandOvers
@@ -105,7 +107,8 @@ export class Host {
       deleted: () => this.#compactor.deleted(),
     })
     const init = { ...services, residents }
-    const compactionWriter = new CompactionWriter(init, (name) => this.#rewritten(name))
+    this.#revisits = new Revisits(init)
+    const compactionWriter = new CompactionWriter(init, (name) => this.#revisits.addActor(name))
     this.#init = init
     this.residents = residents
     this.#activations = residents.awake
@@ -115,9 +118,7 @@ export class Host {
     this.#compactor = new Compactor(init, compactionWriter, uses)
     this.#passivator = new Passivator(init)
     this.#wakeQueue = new WakeQueue(init, this.#passivator)
-    this.#waker = new Waker(init, uses, this.#wakeQueue, (read) => {
-      for (const module of this.#modules) module.inherited?.(read)
-    })
+    this.#waker = new Waker(init, uses, this.#wakeQueue, (read) => this.#revisits.addSegment(read))
     this.#handOvers = new HandOvers(init)
     this.#checks = new ShardChecks(init)
     this.#threads = new BusyThreads(init)
@@ -141,7 +142,7 @@ export class Host {
 
   /** No actor here is due before this time of the wall clock. */
   get nextAlarmAt(): number {
-    if (this.#wakeQueue.hasWaiting) return this.#init.clock.wall()
+    if (this.#wakeQueue.hasWaiting || this.#revisits.isBusy) return this.#init.clock.wall()
     const ofModules = this.#modules.map(({ wakesAt = Infinity }) => wakesAt)
     return Math.min(this.#init.wakeUps.next, this.#waker.next, ...ofModules)
   }
@@ -280,7 +281,7 @@ export class Host {
     if (this.openShard(key, shard.epoch) === undefined) throw new MeshUnavailableError(`${key} is moving`)
     const activation = this.residents.activationOf(resident)
     const conversion = await activation.convert(isSkippedIfUnfit)
-    if (conversion === 'converted') this.#rewritten(resident)
+    if (conversion === 'converted') this.#revisits.addActor(resident)
     // Await the notice first, or the migration counts this failure twice.
     if (typeof conversion === 'object') await this.#init.reports.noticed
     return { conversion, bytes: activation.log.now?.bytes ?? 0 }
@@ -468,11 +469,7 @@ export class Host {
 
   #stopWaking(): void {
     this.#waker.stop()
-    for (const module of this.#modules) module.stopWaking?.()
-  }
-
-  #rewritten(resident: Pick<Resident, 'key' | 'newest' | 'shard'>): void {
-    for (const module of this.#modules) module.rewritten?.(resident)
+    this.#revisits.stop()
   }
 
   /** The calls of the actor, and those of its stand-ins. */
@@ -542,6 +539,7 @@ export class Host {
     this.#waker.look()
     this.#compactor.look()
     for (const module of this.#modules) module.shardsChanged?.()
+    this.#revisits.resume()
     this.#checks.look()
     if (this.residents.running().some(({ busyThreads }) => busyThreads)) this.#threads.look()
     markOwn('hand-over')

@@ -14,8 +14,8 @@ import { Backoff, sleep, within } from '../../ports/timing.ts'
 import type { JournalListing, Uses } from '../storage/compaction/uses.ts'
 import { type DueActor, dueOf, type Extent } from '../storage/inventory/cold-segment-inventory.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
-import type { ReadDue } from './host-module.ts'
 import type { HostParts, Resident } from './residents.ts'
+import type { ReadDue } from './revisits.ts'
 import type { WakeQueue } from './wake-queue.ts'
 
 /** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
@@ -166,7 +166,7 @@ export class Waker {
     return failed.size === 0
   }
 
-  /** Omits entries that are never due, which are listed only for `HostModule.inherited`. */
+  /** Omits entries that are never due, which are listed only for `Revisits`. */
   async #entriesAfter({ extent }: WakePass, after: DueActor): Promise<readonly DueActor[]> {
     return (await this.#init.reader.due(extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
   }

@@ -18,7 +18,6 @@ import { shardOf } from '../kv/limits.ts'
 import { HINT_MS, type LimitGrant, limiterOn, SLOT } from './limiter.ts'
 import { WORKFLOWS } from './open-workflow-requests.ts'
 import { OpenWorkflows } from './open-workflows.ts'
-import { Revisits } from './revisits.ts'
 import { WorkflowRuns } from './runs.ts'
 import { StepSlots } from './slots.ts'
 import { WorkflowCensus } from './workflow-census.ts'
@@ -85,20 +84,15 @@ export class WorkflowsModule implements Module {
       mostBytes: limits.actorBytes / 2,
     })
     const census = new WorkflowCensus(parts)
-    const revisits = new Revisits(parts)
     this.#hosted = { slots, census }
     return {
       get wakesAt() {
-        return revisits.isBusy ? clock.wall() : slots.next
+        return slots.next
       },
       shardsChanged: () => {
         const { registry } = mesh
         slots.follow(new Set(registry?.boots.keys().filter((each) => standingOf(registry, each) === 'live')))
-        revisits.resume()
       },
-      inherited: (read) => revisits.addSegment(read),
-      rewritten: (resident) => revisits.addActor(resident),
-      stopWaking: () => revisits.stop(),
       stop: () => {
         census.stop()
         slots.stop()

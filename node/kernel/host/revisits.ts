@@ -1,12 +1,11 @@
-// Starts, once, each actor that a former owner has passivated with waiting workflows. This peer may run newer code, in which the
-// waits end or the replay fails, and only running the workflows shows that. Progress is not stored: the next owner finds the
-// remaining actors in the same way. Actors with connections are started too, and rely on that (../connections/README.md).
+// Starts, once, each actor that a former owner has left asleep with entries in a section (`hasWaitingWork`). Only the section's
+// module can tell whether they still hold: newer code may end the wait of a workflow, and the peer of a connection may have died
+// with that owner. Progress is not stored: the next owner finds the remaining actors in the same way.
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
-import type { ReadDue } from '../../kernel/host/host-module.ts'
-import type { HostParts, Resident } from '../../kernel/host/residents.ts'
-import type { DueActor } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
+import type { HostParts, Resident } from './residents.ts'
+import type { DueActor } from '../storage/inventory/cold-segment-inventory.ts'
 import { sleep, within } from '../../ports/timing.ts'
 
 /** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
@@ -15,6 +14,9 @@ const PAUSE_MS = 50
 const PATIENCE_MS = 1000
 const RETRY_MS = 5000
 const PAGE = 64
+
+/** Pages through the actors of a segment in the order of their due times. Returns nothing once the segment is gone. */
+export type ReadDue = (after: DueActor, limit: number) => Promise<readonly DueActor[]>
 
 /** Starts one actor, or reads one page of a segment's actors. A visit that rejects is queued again after `RETRY_MS`. */
 type RevisitTask = () => Promise<void>
@@ -42,6 +44,7 @@ export class Revisits {
     if (needsRevisit(name)) this.#add(() => this.#start(name.key, () => true))
   }
 
+  /** For a segment of a former owner, which lists its actors with `hasWaitingWork` under the time `NEVER`. */
   addSegment(read: ReadDue, after: DueActor = [NEVER, parseActorKey('')]): void {
     this.#add(async () => {
       const lines = await read(after, PAGE)
