@@ -31,6 +31,7 @@ export type Harness = NonNullable<RuntimeInit['harness']>
 export class Runtime extends Kernel {
   readonly past: Past
   readonly watches: Watches
+  readonly connections: ConnectionsModule
   readonly queries: Queries
   readonly workflows: WorkflowsModule
   readonly jobs: DeclaredJobs
@@ -41,7 +42,7 @@ export class Runtime extends Kernel {
     super(init, [declaredIndexes, declaredIntervals])
     this.past = this.add(new Past(this, init))
     this.watches = this.add(new Watches(this))
-    this.add(new ConnectionsModule(this))
+    this.connections = this.add(new ConnectionsModule(this))
     this.queries = this.add(new Queries(this, this.past, this.watches, init))
     this.workflows = this.add(new WorkflowsModule(this))
     this.jobs = this.add(new DeclaredJobs(this, init))
@@ -49,7 +50,7 @@ export class Runtime extends Kernel {
     this.eraser = this.add(new Eraser(this, this.past, this.queries))
     this.add(intervals(init))
     this.add(keyValueStore(this))
-    this.add(workers(this, this.queries, init))
+    this.add(workers(this, this.queries, this.connections, init))
     this.add({ actors: [RecheckLog] })
     this.start()
   }

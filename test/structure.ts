@@ -77,7 +77,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     workflows: ['kv'],
     consumers: ['queries'],
     erasure: ['queries', 'kv'],
-    workers: ['queries', 'workflows'],
+    workers: ['queries', 'workflows', 'connections'],
     'release-check': ['intervals', 'consumers', 'jobs', 'kv'],
   },
   'node/modules/queries': {

@@ -109,7 +109,7 @@ export interface ActorSocket<Types extends ConnectionTypes = ConnectionTypes>
   /** Resolves when `send` has room again, or the socket has ended. */
   drained(): Promise<void>
   /**
-   * `listener` gets each message, frozen. The first listener also gets those that came before it. All sockets of a peer get the
+   * `listener` gets each message, frozen. The first listener also gets those that came before it. All sockets of a process get the
    * same `shared` object for one broadcast, so a `WeakMap` can cache work on it. Returns the function that unsubscribes.
    */
   subscribe(listener: (message: Types['sends'], shared: object) => void): () => void

@@ -20,7 +20,7 @@ import { createClient } from '../web/client/index.ts'
 import { balance, listening } from '../web/client/test-support/balancer.ts'
 import { createGateway } from '../web/http/index.ts'
 import type { ReloadableNode } from './process-node.ts'
-import { Purse } from './test-support/app.ts'
+import { Lobby, Purse } from './test-support/app.ts'
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000 })
 const holds = (node: MeshNode): boolean => node.status().attached === undefined
@@ -31,7 +31,7 @@ async function machine(shared: Partial<NodeOptions> = {}) {
   return {
     dataDir,
     async start(options: Partial<NodeOptions> = {}) {
-      const node = await createNode({ dataDir, actors: { Purse }, ...shared, ...options })
+      const node = await createNode({ dataDir, actors: { Purse, Lobby }, ...shared, ...options })
       onTestFinished(() => node[CLOSE]())
       return node
     },
@@ -370,6 +370,49 @@ test('a busy attached node loses no call to an edit, and leaves without one in d
   })().catch((error) => error.executed)
   await node.leave()
   expect([await busy, await holder.actor(Purse, 'ada').coins()]).toEqual(['no', coins])
+})
+
+test('sockets outlast the holder, the take-over by their own process, and its reload', async () => {
+  const { start, spawn, dataDir } = await machine()
+  const holder = await spawn()
+  const node = (await start()) as ReloadableNode
+  const lobby = node.actor(Lobby, 'a')
+  const [ada, bob] = [lobby.connect({ user: 'ada' }), lobby.connect({ user: 'bob' })]
+  await expect(lobby.connect({ user: 'mallory' }).opened).rejects.toMatchObject({ code: 'BANNED' })
+  const absent = node.actor(Lobby, 'absent').with({ mustExist: true }).connect()
+  await expect(absent.opened).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  const [heard, shared] = [[] as unknown[], new Set<object>()]
+  ada.subscribe((_, broadcast) => shared.add(broadcast))
+  bob.subscribe((message, broadcast) => shared.add(broadcast) && heard.push(message))
+  let [sent, waits] = [0, 0]
+  const talk = async (count: number) => {
+    for (const end = sent + count; sent < end; ) if (!ada.send(sent++) && ++waits) await ada.drained()
+  }
+  await talk(500)
+  await soon(() => heard.length).toBe(500)
+  expect([shared.size, waits > 0]).toEqual([500, true])
+
+  await holder.end()
+  await soon(() => [holds(node), ada.live, ada.resumes > 0]).toEqual([true, true, true])
+  const options = { dataDir, actors: { Purse, Lobby } }
+  await Promise.all([node.reload(options, options), talk(500)])
+  await soon(() => heard.at(-1)).toBe(999)
+  expect(heard).toEqual(Array.from({ length: 1000 }, (_, n) => n))
+  expect(await lobby.events()).toEqual(['+ada', '+bob'])
+})
+
+test('the connections of an attached process end with it, unless they are resumed', async () => {
+  const { start } = await machine()
+  const [holder, leaving, dying] = [await start(), await start(), await start()]
+  const key = crypto.randomUUID()
+  const connect = (node: MeshNode, user: string, attempt?: number) =>
+    node.actor(Lobby, 'a').connect({ user, ...(attempt !== undefined && { resume: { key, attempt } }) })
+  await connect(leaving, 'ada').opened
+  await Promise.all([connect(dying, 'bob', 0).opened, connect(dying, 'cid').opened])
+  await Promise.all([leaving.leave(), dying[CLOSE]()])
+  await connect(holder, 'bob', 1).opened
+  const events = ['+ada', '+bob', '+cid', '-ada 1001', '-cid 1006']
+  await soon(() => holder.actor(Lobby, 'a').events()).toEqual(events)
 })
 
 test('nodes that start together found one mesh, and "mesh leave" ends them all', async () => {

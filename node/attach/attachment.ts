@@ -16,12 +16,14 @@ import { lateCall } from '../kernel/call/scope.ts'
 import type { EnterScope } from '../kernel/call/through.ts'
 import { toFrame } from '../kernel/messages/remote-error.ts'
 import type { Committer, RunAppFunction } from '../kernel/transaction/app-transactions.ts'
+import type { HostPath } from '../modules/connections/host-path.ts'
 import type { MetricsResponse } from '../ops/metrics/server.ts'
 import { OPERATIONS } from '../ops/operations.ts'
 import type { Node } from '../peer/node.ts'
 import { realRandom } from '../ports/real-world.ts'
 import { routeOf } from '../web/http/streams.ts'
 import type { Channel, IncomingRequest } from './channel.ts'
+import { servePath } from './connections.ts'
 import {
   ASK_NEXT_HOLDER,
   type AttachKind,
@@ -60,6 +62,7 @@ export class Attachment {
   readonly #init: AttachmentInit
   readonly #handlers: AttachHandlers
   readonly #watches = new Map<number, ServedWatch>()
+  readonly #paths = new Map<number, HostPath>()
   /** For each running function of a transaction, the way into its attempt. */
   readonly #runs = new Map<number, EnterScope>()
   readonly #calls = new Set<Promise<unknown>>()
@@ -108,6 +111,13 @@ export class Attachment {
       fresh: async ({ id }) => {
         await this.#watches.get(id)?.fresh()
         if (peer.isClosing) await init.channel.closed // The end of a subscription also ends that wait.
+      },
+      path: (body, _, asked) =>
+        servePath({ runtime, channel: init.channel, served: this.#paths }, body, asked),
+      up: ({ id, frame }) => {
+        const path = this.#paths.get(id)
+        if (frame) path?.send(...frame)
+        return path?.queued() ?? 0
       },
       events: (event, _, asked) => this.#events(event, asked),
       batch: (body) => routeOf(peer[MESH]).forward(body.peer, body.batch),

@@ -42,6 +42,8 @@ export class Channel {
   handler: Handler = () => {}
   /** Both ends are in this process, so values are not copied. */
   readonly isLocal: boolean
+  /** The bytes that the other process has not read yet. */
+  queued = (): number => 0
   readonly #post: (message: ChannelMessage) => void
   readonly #hangUp: () => void
   readonly #closed = Promise.withResolvers<void>()
@@ -69,6 +71,7 @@ export class Channel {
       socket.destroy()
     }
     const channel = new Channel(post, hangUp, false)
+    channel.queued = () => socket.writableLength
     let length: number | undefined
     socket.on('close', () => channel.close())
     socket.on('readable', () => {

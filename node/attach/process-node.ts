@@ -1,18 +1,18 @@
 // The node that an app gets. It lasts as long as the app wants, whichever process runs the peer meanwhile (ADR 0078). So do
-// its references, watches, feeds and listeners.
+// its references, watches, sockets, feeds and listeners.
 //
 // While this process is the holder, a request goes straight to its peer. So does every request of an actor's code, which ends
 // with that peer. All others go to forwarder.ts.
 
+import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
-import { parseActorKey } from '../../mesh/ids.ts'
+import { type PeerId, parseActorKey } from '../../mesh/ids.ts'
 import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
-import type { ActorSocket, ConnectOptions } from '../api/connections.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
 import type { ImportedActor } from '../api/inspection.ts'
@@ -24,6 +24,7 @@ import type { ActorStatus } from '../api/status.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import type { Watch } from '../api/watch.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
+import { checkCaller } from '../driver/rights.ts'
 import { CULPRITS, type Culprits } from '../kernel/activation/culprits.ts'
 import { about, throwHere } from '../kernel/call/call-errors.ts'
 import { checkedOptions, makeRef } from '../kernel/call/ref.ts'
@@ -35,6 +36,7 @@ import { fromFrame, typeOfError } from '../kernel/messages/remote-error.ts'
 import { isBuiltIn, KV_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
 import { CLIENT_BYTES, memoryBudget } from '../limits/memory-budget.ts'
 import { defaultLimits, weightOfCall } from '../limits/runtime-limits.ts'
+import { SocketHolder } from '../modules/connections/socket-holder.ts'
 import { KeyValue } from '../modules/kv/kv.ts'
 import type { PassEnd } from '../modules/queries/feed/change-feed.ts'
 import { cursorOf } from '../modules/queries/feed/cursor.ts'
@@ -50,9 +52,11 @@ import type { Node } from '../peer/node.ts'
 import { guardedListener } from '../peer/node-events.ts'
 import { meshErrorOf } from '../peer/transport-errors.ts'
 import { realClock, realMemoryLimits, realPause } from '../ports/real-world.ts'
+import { within } from '../ports/timing.ts'
 import { tracing } from '../ports/tracing.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type Channel, ChannelClosed } from './channel.ts'
+import { pathThrough } from './connections.ts'
 import { Forwarder, type HolderRequest, nodeClosed } from './forwarder.ts'
 import type { AttachKind, Queried, WatchSource } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
@@ -60,6 +64,9 @@ import { currentRun, forwardTransaction } from './transactions.ts'
 import { type Holders, LastingWatch } from './watches.ts'
 
 type Type = string | ActorClass
+
+/** How long a leave waits for the actors to take the ends of its sockets. */
+const LAST_SOCKETS_MS = 1000
 
 export type ReloadableNode = MeshNode & Pick<ProcessNode, 'reload'>
 
@@ -75,6 +82,7 @@ class ProcessNode {
   readonly [CLIENT_BYTES]: number
   readonly #forwarder: Forwarder
   readonly #holders: Holders
+  readonly #sockets: SocketHolder
   readonly #forTenancy: TenancyInit
   readonly #closed = Promise.withResolvers<void>()
   readonly #warningListeners = new Set<(warning: NodeEvents['warning']) => void>()
@@ -116,6 +124,19 @@ class ProcessNode {
     this[CLIENT_BYTES] = clientBytes
     this.#forwarder = forwarder
     this.#holders = { forwarder, makeRef, peer: () => this.#tenancy.peer }
+    this.#sockets = new SocketHolder({
+      clock: realClock,
+      limits,
+      logger: { warn: (...line) => this.#tenancy.checked.logger.warn(...line) },
+      makeRef,
+      checkOpen: () => {
+        if (forwarder.isClosed) throw nodeClosed('no')
+        if (this.#tenancy.direct) checkCaller(this.#tenancy.direct[MESH], 'a connection')
+      },
+      self: () => this.peerId as PeerId,
+      newKey: randomUUID,
+      pathTo: (request) => pathThrough(forwarder, request),
+    })
     this.#forTenancy = {
       forwarder,
       makeRef,
@@ -141,6 +162,8 @@ class ProcessNode {
   }
 
   async leave(): Promise<LeaveOutcome> {
+    const ends = this.#sockets.leave().map(({ ended }) => ended)
+    if (ends.length > 0) await within(realClock, Promise.all(ends), LAST_SOCKETS_MS, undefined)
     const outcome = await this.#tenancy.leave()
     await this.#finish()
     return outcome
@@ -190,6 +213,7 @@ class ProcessNode {
   }
 
   async #finish(): Promise<void> {
+    this.#sockets.stop()
     this.#forwarder.close()
     await realPause() // Event streams pass the end of their watches on, before an app closes its server or exits.
     await this.#forTenancy.lock.unlock()
@@ -278,7 +302,7 @@ class ProcessNode {
       call: (method, args, options) => this.#call(target, method, args, options),
       send: (method, args, options) => this.#send(target, method, args, options),
       watch: (method, args, options) => this.#watch(target, method, args, options),
-      connect: (given, options) => this.#connect(target, given, options),
+      connect: (given, options) => this.#sockets.connect(target, given, options),
       status: () => this.#statusOf(target),
       history: (given) =>
         this.#either(
@@ -372,14 +396,6 @@ class ProcessNode {
       clock: realClock,
       follow: (listener, relay) => new LastingWatch(this.#holders, source, { listener, relay }),
     })
-  }
-
-  #connect(target: Target, given: ConnectOptions | undefined, options: CallOptions): ActorSocket {
-    const { peer } = this.#shown
-    if (peer !== undefined) return peer.runtime.invokeOn(target).connect(given, options)
-    throw new BadInputError(
-      'only the process that holds the data directory can connect to an actor. Give this one a directory of its own',
-    )
   }
 
   #statusOf(target: Target): ActorStatus | undefined {

@@ -12,6 +12,7 @@ import type { CallSession } from '../kernel/call/internal-options.ts'
 import type { Target } from '../kernel/call/target.ts'
 import type { ErrorFrame } from '../kernel/messages/remote-error.ts'
 import type { Commit } from '../kernel/transaction/app-transactions.ts'
+import type { HostPath, PathNews } from '../modules/connections/host-path.ts'
 import type { PassEnd } from '../modules/queries/feed/change-feed.ts'
 import type { Selection } from '../modules/queries/query-requests.ts'
 import type { OperationName, ViewName } from '../ops/operations.ts'
@@ -19,7 +20,7 @@ import type { MessageBatch } from '../web/http/streams.ts'
 import type { SuccessionCandidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
-export const VERSION = 3
+export const VERSION = 4
 
 export interface Hello {
   readonly version: number
@@ -119,6 +120,10 @@ export interface AttachRequests {
     WatchNews,
   ]
   readonly fresh: [{ readonly id: number }, never]
+  /** Opens the way to an actor's host for the sockets of the process. Rejects if no host can take them. */
+  readonly path: [{ readonly id: number; readonly target: Referent; readonly mayCreate: boolean }, PathNews]
+  /** Sends `frame`, if any, along that path. Answers with the path's `queued()`. */
+  readonly up: [{ readonly id: number; readonly frame?: Parameters<HostPath['send']> }, never]
   readonly events: [keyof NodeEvents, readonly [detail: object, error?: ErrorFrame]]
   readonly batch: [{ readonly peer: string; readonly batch: MessageBatch }, never]
   readonly page: [string, never]

@@ -1,7 +1,26 @@
 // An app for several processes on one data directory.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Actor, index, PublicError } from '../../index.ts'
+import { Actor, type CloseReason, type Connection, index, PublicError } from '../../index.ts'
+
+export class Lobby extends Actor {
+  static readonly options = { readOnly: ['events'] } as const
+  override state = { events: [] as string[] }
+
+  protected override onConnect({ user }: Connection) {
+    if (user === 'mallory') throw new PublicError('BANNED', 'not you')
+    this.state.events.push(`+${user}`)
+  }
+  protected override onMessage(_: Connection, message: unknown) {
+    this.connections.broadcast(message)
+  }
+  protected override onDisconnect({ user }: Connection, { code }: CloseReason) {
+    this.state.events.push(`-${user} ${code}`)
+  }
+  events() {
+    return this.state.events
+  }
+}
 
 export class Purse extends Actor {
   static readonly options = {

@@ -515,7 +515,7 @@ type Reject = (error: unknown, sent?: OutgoingCall) => void
 const executedBefore = (scope: CallScope | undefined): Executed => (scope?.calls ? 'unknown' : 'no')
 
 /** A reference that the app has got in a result is like one from `node.actor` [node-is-never-undone]. */
-const ofNode = (ref: AnyRef): AnyRef =>
+export const ofNode = (ref: AnyRef): AnyRef =>
   madeThrough(
     ref,
     through((start, awaited) => (awaited === undefined ? withoutScope(start) : asNode(start))),

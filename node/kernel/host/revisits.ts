@@ -4,9 +4,9 @@
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
-import type { HostParts, Resident } from './residents.ts'
-import type { DueActor } from '../storage/inventory/cold-segment-inventory.ts'
 import { sleep, within } from '../../ports/timing.ts'
+import type { DueActor } from '../storage/inventory/cold-segment-inventory.ts'
+import type { HostParts, Resident } from './residents.ts'
 
 /** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
 const PAUSE_MS = 50

@@ -1,9 +1,11 @@
-// What an actor's code uses: `this.connections`, each `connection`, and the calls of its three hooks. All of it works on the
-// running method's view of the table, and gives messages to that method's `emit`, so the kernel decides when they may leave.
+// What an actor's code uses: `this.connections`, each `connection`, and the calls of its three hooks. They are in the object's
+// thread, and do all through `RunConnections`. That is in the peer's thread: it has the running method's view of the table, and
+// gives messages to that method's `emit`, so the kernel decides when they may leave.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { frozen } from '../../../checkpoint/records/frozen.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import type { BroadcastOptions, Connection, Connections } from '../../api/connections.ts'
@@ -33,33 +35,121 @@ export interface ConnectionOutlet {
   send(ids: readonly string[], bytes: Uint8Array, gate: AnswerGate): void
 }
 
-export class ActorConnections implements Connections {
+/** The connections for one run. Arguments and results are plain data, so a worker can ask for them (../workers/requests.ts). */
+export interface RunConnections {
+  size(): number
+  get(id: string): ConnectionEntry | undefined
+  list(): readonly ConnectionEntry[]
+  /** Only for a run that may write. */
+  change(id: string, change: Pick<ConnectionEntry, 'data' | 'end'>): void
+  /** `to`: one connection's ID, or all others than some. */
+  send(bytes: Uint8Array, to: string | { readonly except: ReadonlySet<string> }): void
+}
+
+export class ScopeConnections implements RunConnections {
+  readonly #scope: CallScope
+  readonly #key: ActorKey
+  /** Undefined while the actor has no connections. */
+  readonly #outlet: ConnectionOutlet | undefined
+
+  constructor(scope: CallScope, key: ActorKey, outlet: ConnectionOutlet | undefined) {
+    // The body of a workflow is replayed, so it would see other connections each time, and send again.
+    if (scope.supervisor && !scope.emit && !scope.seen) throw scope.supervisor.cannot('use this.connections')
+    this.#scope = scope
+    this.#key = key
+    this.#outlet = outlet
+  }
+
+  size(): number {
+    return this.#seen.size
+  }
+  get(id: string): ConnectionEntry | undefined {
+    return this.#seen.get(id)
+  }
+  list(): readonly ConnectionEntry[] {
+    return [...this.#seen.values()]
+  }
+
+  change(id: string, change: Pick<ConnectionEntry, 'data' | 'end'>): void {
+    const draft = (this.#scope.seen as TaskQueueDraft).section(ConnectionsDraft)
+    const entry = draft.get(id)
+    if (entry !== undefined && !(entry.end && change.end)) draft.put({ ...entry, ...change })
+  }
+
+  send(bytes: Uint8Array, to: Parameters<RunConnections['send']>[1]): void {
+    const [scope, outlet, key] = [this.#scope, this.#outlet, this.#key]
+    if (scope.emit === undefined)
+      throw new StateError(
+        `${key} can't send to its connections in a watched method, or in a read of a transaction, which may run any number of times. Send from the method that makes the change`,
+      )
+    if (outlet !== undefined && outlet.gatedBytes > MAX_OUTPUT_BYTES)
+      throw new OverloadedError(
+        `${key} has ${outlet.gatedBytes} bytes of messages that wait for its replicas. Send less, or await this.checkpoint() in between`,
+      )
+    // A read that streams for long also reaches those who have connected since it began.
+    const entries = scope.seen instanceof TaskQueueDraft ? this.#seen : (outlet?.entries ?? NO_CONNECTIONS)
+    const chosen =
+      typeof to === 'string'
+        ? [entries.get(to) ?? []].flat()
+        : [...entries.values()].filter(({ id }) => !to.except.has(id))
+    const ids = chosen.flatMap(({ id, end }) => (end ? [] : id))
+    if (ids.length > 0 && !scope.isOver?.()) scope.emit((gate) => outlet?.send(ids, bytes, gate))
+  }
+
+  /** A read sees the table that belongs to its state. A step and `onDeactivate` see the newest. */
+  get #seen(): ConnectionEntries {
+    const { seen } = this.#scope
+    if (seen instanceof TaskQueueDraft) return seen.section(ConnectionsDraft)
+    const entries =
+      seen && 'sections' in seen ? seen.sections?.get(CONNECTION_SECTION.name) : this.#outlet?.entries
+    return (entries as ConnectionEntries | undefined) ?? NO_CONNECTIONS
+  }
+}
+
+type ConnectionsOfRun = (scope: CallScope, context: Context) => RunConnections
+
+/** Implements `ContextServices.connections`, in any thread. */
+export function connectionsByContext(
+  makeRef: MakeRef,
+  ofRun: ConnectionsOfRun,
+): (context: Context) => Connections {
+  const known = new WeakMap<Context, ActorConnections>()
+  return (context) => {
+    const connections = known.get(context) ?? new ActorConnections(context, makeRef, ofRun)
+    known.set(context, connections)
+    return connections
+  }
+}
+
+class ActorConnections implements Connections {
   readonly #context: Context
   readonly #makeRef: MakeRef
-  /** Undefined while the actor has no connections. */
-  readonly #outlet: () => ConnectionOutlet | undefined
+  readonly #ofRun: ConnectionsOfRun
   /** One object for each connection, so that the actor can use connections as the keys of a map. */
   readonly #known = new Map<string, Connection>()
   /** For the `data` of connections that are over. */
   readonly #lastEntries = new WeakMap<Connection, ConnectionEntry>()
 
-  constructor(context: Context, makeRef: MakeRef, outlet: () => ConnectionOutlet | undefined) {
+  constructor(context: Context, makeRef: MakeRef, ofRun: ConnectionsOfRun) {
     this.#context = context
     this.#makeRef = (referent) => context[OWN_REF](makeRef(referent) as AnyRef, undefined)
-    this.#outlet = outlet
+    this.#ofRun = ofRun
   }
 
   get size(): number {
-    return this.#seen().size
+    return this.#run().size()
   }
 
   get(id: string): Connection | undefined {
-    const entry = this.#seen().get(id)
+    const entry = this.#run().get(id)
     return entry && this.#connectionOf(entry)
   }
 
   [Symbol.iterator](): Iterator<Connection> {
-    return Array.from(this.#seen().values(), (entry) => this.#connectionOf(entry)).values()
+    return this.#run()
+      .list()
+      .map((entry) => this.#connectionOf(entry))
+      .values()
   }
 
   broadcast(message: unknown, options: BroadcastOptions = {}): void {
@@ -67,7 +157,7 @@ export class ActorConnections implements Connections {
     const except = new Set(
       [options.except ?? []].flat().map((each) => (typeof each === 'string' ? each : each.id)),
     )
-    this.#send(message, (entries) => [...entries.values()].filter(({ id }) => !except.has(id)))
+    this.#run().send(encodePart('message', message), { except })
   }
 
   /** The connection that has just left the table, for `onDisconnect`. */
@@ -82,7 +172,7 @@ export class ActorConnections implements Connections {
     const known = this.#known.get(id)
     if (known !== undefined) return known
     const decoded = (bytes: Uint8Array | undefined) => bytes && frozen(decodeArguments(bytes, this.#makeRef))
-    const data = () => decoded((this.#lastEntries.get(connection) ?? this.#seen().get(id))?.data)
+    const data = () => decoded((this.#lastEntries.get(connection) ?? this.#run().get(id))?.data)
     const connection: Connection = {
       id,
       user: decoded(user),
@@ -90,53 +180,21 @@ export class ActorConnections implements Connections {
         return data()
       },
       setData: (value) =>
-        this.#change(id, 'set the data of a connection', { data: encodePart('data', value) }),
-      send: (message) => this.#send(message, (entries) => [entries.get(id) ?? []].flat()),
-      close: (code, reason) => this.#change(id, 'close a connection', { end: closeReasonOf(code, reason) }),
+        this.#run('set the data of a connection').change(id, { data: encodePart('data', value) }),
+      send: (message) => this.#run().send(encodePart('message', message), id),
+      close: (code, reason) =>
+        this.#run('close a connection').change(id, { end: closeReasonOf(code, reason) }),
     }
     this.#known.set(id, connection)
     return connection
   }
 
-  get #scope(): CallScope {
+  /** `changing`: the intended change, if any, for the error in a run that may make none. */
+  #run(changing?: string): RunConnections {
     const scope = callFor({ context: this.#context }, 'this.connections') as CallScope
-    // The body of a workflow is replayed, so it would see other connections each time, and send again.
-    if (scope.supervisor && !scope.emit && !scope.seen) throw scope.supervisor.cannot('use this.connections')
-    return scope
-  }
-
-  /** A read sees the table that belongs to its state. A step and `onDeactivate` see the newest. */
-  #seen(scope = this.#scope): ConnectionEntries {
-    const { seen } = scope
     scope.draft?.reads?.addEverything() // A read set cannot name the table, so any change counts as a change of it.
-    if (seen instanceof TaskQueueDraft) return seen.section(ConnectionsDraft)
-    const entries =
-      seen && 'sections' in seen ? seen.sections?.get(CONNECTION_SECTION.name) : this.#outlet()?.entries
-    return (entries as ConnectionEntries | undefined) ?? NO_CONNECTIONS
-  }
-
-  #change(id: string, what: string, change: Pick<ConnectionEntry, 'data' | 'end'>): void {
-    const draft = (this.#scope.changing(what) as TaskQueueDraft).section(ConnectionsDraft)
-    const entry = draft.get(id)
-    if (entry !== undefined && !(entry.end && change.end)) draft.put({ ...entry, ...change })
-  }
-
-  #send(message: unknown, choose: (entries: ConnectionEntries) => readonly ConnectionEntry[]): void {
-    const [scope, outlet, { key }] = [this.#scope, this.#outlet(), this.#context]
-    if (scope.emit === undefined)
-      throw new StateError(
-        `${key} can't send to its connections in a watched method, or in a read of a transaction, which may run any number of times. Send from the method that makes the change`,
-      )
-    if (outlet !== undefined && outlet.gatedBytes > MAX_OUTPUT_BYTES)
-      throw new OverloadedError(
-        `${key} has ${outlet.gatedBytes} bytes of messages that wait for its replicas. Send less, or await this.checkpoint() in between`,
-      )
-    const bytes = encodePart('message', message)
-    // A read that streams for long also reaches those who have connected since it began.
-    const entries =
-      scope.seen instanceof TaskQueueDraft ? this.#seen(scope) : (outlet?.entries ?? NO_CONNECTIONS)
-    const ids = choose(entries).flatMap(({ id, end }) => (end ? [] : id))
-    if (ids.length > 0 && !scope.isOver?.()) scope.emit((gate) => outlet?.send(ids, bytes, gate))
+    if (changing !== undefined) scope.changing(changing)
+    return this.#ofRun(scope, this.#context)
   }
 }
 

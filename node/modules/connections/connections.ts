@@ -1,30 +1,24 @@
 // Connections: sockets to an actor, which outlive its host. See README.md.
 
 import { GRANTS } from '../../../mesh/grants.ts'
-import type { ActorKey, BootId, PeerId } from '../../../mesh/ids.ts'
+import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { isAmong } from '../../../mesh/registry/roles.ts'
-import type { CallOptions } from '../../api/call-options.ts'
-import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
-import { BadInputError, MeshUnavailableError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkCaller, tokenOf } from '../../driver/rights.ts'
 import type { Companion, CompanionParts, CompanionType } from '../../kernel/activation/actor-module.ts'
-import { timeoutOf } from '../../kernel/call/long-calls.ts'
-import { currentScope } from '../../kernel/call/scope.ts'
-import type { Target } from '../../kernel/call/target.ts'
+import type { CallScope } from '../../kernel/call/scope.ts'
 import type { Context } from '../../kernel/execute/context.ts'
 import type { Host } from '../../kernel/host/host.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import { PacedDebounce } from '../../ports/timing.ts'
-import { ActorConnections } from './actor-side.ts'
+import { connectionsByContext, type RunConnections, ScopeConnections } from './actor-side.ts'
 import { CONNECTION_SECTION, type ConnectionChange, connectionsIn } from './connection-table.ts'
-import { HeldSocket, identityOf } from './held-socket.ts'
-import { HeldStream, type HeldStreamParts } from './held-stream.ts'
+import { type HostPath, type PathParts, type PathRequest, PeerPath } from './host-path.ts'
 import { HostedConnections } from './hosted-connections.ts'
-import { CLOSED, MAX_STORED_BYTES } from './limits.ts'
+import { SocketHolder } from './socket-holder.ts'
 import { CONNECTION_SERVICE, readStreamFrame, type StreamFrame } from './stream-frames.ts'
 
 export class ConnectionsModule implements Module {
@@ -34,38 +28,54 @@ export class ConnectionsModule implements Module {
     isNeeded: ({ log }) => connectionsIn(log.taskQueue).size > 0,
     make: (actor) => this.#companionOf(actor),
   }
-  readonly #parts: HeldStreamParts
-  readonly #held = new Map<ActorKey, HeldStream>()
-  readonly #ofContexts = new WeakMap<Context, ActorConnections>()
+  readonly #parts: PathParts
+  /** The sockets of the peer's own references. Those of an app's node are in node/attach/, and outlast the peer. */
+  readonly #holder: SocketHolder
   readonly #sweep: PacedDebounce
   #knownHosted: HostedConnections | undefined
-  #sockets = 0
 
   constructor({ parts }: Kernel) {
     const { mesh, clock } = parts
+    const paths = new Set<PeerPath>()
     this.#parts = {
       ...parts,
-      inputs: { bytes: 0 },
+      paths,
       byToken: new Map(),
-      emptied: (key) => this.#held.delete(key),
       send: (to, frame, isLate) => this.#send(to, frame, isLate),
       queued: (to) => (to === mesh.self ? 0 : mesh.queued(to)),
     }
-    this.provides = {
-      connect: (target, given, options) => this.#connect(target, given, options),
-      connections: (context) => this.#connectionsOf(context),
-    }
-    this.#sweep = new PacedDebounce(clock, 0, () => {
-      for (const stream of [...this.#held.values()]) stream.look()
+    this.#holder = new SocketHolder({
+      ...parts,
+      checkOpen: () => {
+        parts.checkOpen()
+        checkCaller(mesh, 'a connection')
+      },
+      self: () => mesh.self,
+      newKey: () => parts.exchange.token(),
+      pathTo: (request) => this.pathTo(request),
     })
+    this.provides = {
+      connect: (target, given, options) => this.#holder.connect(target, given, options),
+      connections: connectionsByContext(parts.makeRef, (scope, context) => this.ofRun(scope, context)),
+    }
+    this.#sweep = new PacedDebounce(clock, 0, () => this.#lookAtPaths())
     mesh.onService(CONNECTION_SERVICE, (from, boot, body) => {
       const frame = readStreamFrame(body)
       if (frame !== undefined) this.#receive(from, boot, frame)
     })
     mesh.onWay((peer, way) => {
-      for (const stream of [...this.#held.values()]) stream.wayChanged(peer, way)
+      for (const path of [...paths]) if (path.peer === peer) path.tell({ kind: 'way', way })
       if (way === 'link') this.#hosted.resendTo(peer)
     })
+  }
+
+  pathTo(request: PathRequest): HostPath {
+    return new PeerPath(this.#parts, request)
+  }
+
+  /** The connections as the run with this scope may use them, whichever thread its code is in. */
+  ofRun(scope: CallScope, context: Context): RunConnections {
+    return new ScopeConnections(scope, context.key, this.#hosted.find(context))
   }
 
   host(parts: HostParts, host: Host): HostedConnections {
@@ -78,52 +88,22 @@ export class ConnectionsModule implements Module {
   }
 
   registryChanged(): void {
-    if (this.#held.size > 0) this.#sweep.ask()
+    if (this.#parts.paths.size > 0) this.#sweep.ask()
   }
 
-  /** Spares the actors the wait for connections that nobody can resume. */
   async beforeHandOver(): Promise<void> {
-    for (const { sockets } of [...this.#held.values()])
-      for (const socket of [...sockets.values()])
-        if (!socket.isResumable) socket.close(CLOSED.left.code, CLOSED.left.reason)
+    this.#holder.leave()
   }
 
   stop(): void {
-    const error = new MeshUnavailableError('this node was closed. Connect through another one')
     this.#sweep.stop()
-    for (const stream of [...this.#held.values()]) stream.finishAll({ ...CLOSED.left, error })
+    this.#holder.stop()
+    // The `moved` of this peer's own host is still under way. With it, sockets that outlast the peer lose no input.
+    outside(() => queueMicrotask(() => this.#lookAtPaths()))
   }
 
-  #connect(target: Target, given: ConnectOptions | undefined, options: CallOptions): ActorSocket {
-    if (currentScope() !== undefined)
-      throw new BadInputError(
-        'a method or a transaction cannot hold a connection, because it may run again elsewhere. Call the other actor, or use ref.send',
-      )
-    const parts = this.#parts
-    parts.checkOpen()
-    checkCaller(parts.mesh, 'a connection')
-    timeoutOf(options) // Throws for a bad `timeoutMs`, before there is a stream.
-    if (target.init.length > MAX_STORED_BYTES)
-      throw new TooLargeError(
-        `a connection can bring ${MAX_STORED_BYTES} bytes for the constructor of ${target.key}. Create the actor with createActor, and connect through a reference without arguments`,
-      )
-    options.signal?.throwIfAborted()
-    const identity = { ...identityOf(parts, given), n: ++this.#sockets }
-    const stream = this.#held.get(target.key) ?? new HeldStream(parts, target.key)
-    this.#held.set(target.key, stream)
-    return outside(() => {
-      const socket = new HeldSocket(parts, stream, target, options, identity)
-      stream.add(identity.n, socket)
-      return socket
-    })
-  }
-
-  #connectionsOf(context: Context): ActorConnections {
-    const known = this.#ofContexts.get(context)
-    if (known !== undefined) return known
-    const made = new ActorConnections(context, this.#parts.makeRef, () => this.#hosted.find(context))
-    this.#ofContexts.set(context, made)
-    return made
+  #lookAtPaths(): void {
+    for (const path of [...this.#parts.paths]) path.look()
   }
 
   /** Tells the host's side of a new object, and of each change of the table. */
@@ -154,14 +134,14 @@ export class ConnectionsModule implements Module {
 
   #receive(from: PeerId, boot: BootId, frame: StreamFrame): void {
     const { mesh, closed, byToken } = this.#parts
-    if (closed() || !isAmong(mesh.roleOf(from), GRANTS.frame.connection[frame.kind])) return
+    if (!isAmong(mesh.roleOf(from), GRANTS.frame.connection[frame.kind])) return
     const { token } = frame
-    if (frame.kind === 'up') return this.#hosted.receive(from, boot, frame)
-    if (frame.kind === 'end') return this.#hosted.end(tokenOf(from, token))
-    const stream = byToken.get(token)
-    if (!stream?.isServedBy(from))
-      return frame.kind === 'down' ? this.#send(from, { kind: 'end', token }) : undefined
-    if (frame.kind === 'down') stream.receive(frame)
-    else stream.refused(frame.why)
+    const path = byToken.get(token)
+    if (frame.kind === 'down' && path?.peer === from) return path.tell(frame)
+    if (closed()) return
+    if (frame.kind === 'up') this.#hosted.receive(from, boot, frame)
+    else if (frame.kind === 'end') this.#hosted.end(tokenOf(from, token))
+    else if (frame.kind === 'down') this.#send(from, { kind: 'end', token })
+    else if (path?.peer === from) path.wait(frame.why)
   }
 }

@@ -1,6 +1,7 @@
-// A socket, at the peer that holds it. It keeps its messages until the host has room for them, and those in flight until the host
+// A socket, in the process that holds it. It keeps its messages until the host has room for them, and those in flight until the host
 // reports them as taken. So after a planned move it can send the rest again.
 
+import type { PeerId } from '../../../mesh/ids.ts'
 import type {
   ActorSocket,
   CloseReason,
@@ -17,6 +18,7 @@ import type { Target } from '../../kernel/call/target.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import { weightOfCall } from '../../limits/runtime-limits.ts'
 import { Fifo } from '../../scheduling/fifo.ts'
+import type { HostPath, PathRequest } from './host-path.ts'
 import {
   CLOSED,
   closeReasonOf,
@@ -30,14 +32,20 @@ import { type HolderItem, idOfConnection, type JoinItem } from './stream-frames.
 
 const MIN_KEY_LENGTH = 16
 
-/** One message of an actor, decoded once for all sockets of this peer. */
+/** One message of an actor, decoded once for all sockets of this process. */
 export interface SharedMessage {
   readonly value: unknown
   readonly bytes: Uint8Array
 }
 
-export interface HolderParts extends KernelParts {
-  /** The weight of the inputs in all sockets of this peer. */
+export interface HolderParts extends Pick<KernelParts, 'clock' | 'makeRef' | 'checkOpen'> {
+  readonly logger: Pick<KernelParts['logger'], 'warn'>
+  readonly limits: { readonly pendingBytes: number }
+  readonly self: () => PeerId
+  /** A key that no other socket of this peer has, in any process. */
+  readonly newKey: () => string
+  readonly pathTo: (request: PathRequest) => HostPath
+  /** The weight of the inputs in all sockets of this process. */
   readonly inputs: { bytes: number }
 }
 
@@ -52,12 +60,12 @@ export interface SocketRoute {
 
 /** Throws BadInputError, TooLargeError or UnserialisableStateError. */
 export function identityOf(
-  { exchange }: KernelParts,
+  { newKey }: HolderParts,
   options: ConnectOptions = {},
 ): Pick<JoinItem, 'key' | 'user' | 'attempt' | 'wasOpen'> {
   checkNames(options, { user: true, resume: true }, 'options')
   const user = encodePart('user', options.user)
-  if (options.resume === undefined) return { key: exchange.token(), user, wasOpen: false }
+  if (options.resume === undefined) return { key: newKey(), user, wasOpen: false }
   const { key, attempt, wasOpen } = { ...options.resume }
   const isKey = typeof key === 'string' && key.length >= MIN_KEY_LENGTH && key.length <= MAX_KEY_LENGTH
   if (isKey && key.isWellFormed() && Number.isSafeInteger(attempt) && attempt >= 0)
@@ -107,7 +115,7 @@ export class HeldSocket implements ActorSocket {
     this.#route = route
     this.#options = options
     this.target = target
-    this.id = idOfConnection(parts.mesh.self, identity)
+    this.id = idOfConnection(parts.self(), identity)
     const mustExist = options.mustExist === true
     this.#join = { ...identity, kind: 'join', round: 0, mustExist, init: target.init }
     this.#opened.promise.catch(() => {}) // An app may look only at `ended`.
@@ -296,8 +304,9 @@ export class HeldSocket implements ActorSocket {
   /** Ends the socket for its app at once. If a host may have the connection, the stream keeps the socket until `closed`. */
   #abort(end: CloseReason, error?: Error): void {
     this.#leave ??= { end }
-    if (this.#join.round === 0) return this.finish({ ...end, ...(error && { error }) })
-    this.#settle({ ...end, ...(error && { error }) })
+    const ended = { ...end, ...(error && { error }) }
+    if (this.#join.round === 0) this.finish(ended)
+    else this.#settle(ended)
   }
 
   #settle(end: SocketEnd): void {

@@ -3,14 +3,14 @@
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../../../mesh/ids.ts'
 import { CALLERS, isAmong } from '../../../mesh/registry/roles.ts'
-import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
+import { UnknownMethodError } from '../../api/errors.ts'
 import { tokenOf } from '../../driver/rights.ts'
 import { isOver } from '../../kernel/activation/callers.ts'
 import { type Host, isValidKey } from '../../kernel/host/host.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
-import { type TypeInfo, takesConnections } from '../../kernel/type/type-info.ts'
+import { takesConnections } from '../../kernel/type/type-info.ts'
 import { ConnectedActor, type ConnectedParts } from './connected-actor.ts'
 import { CLOSED } from './limits.ts'
 import { ServedStream } from './served-stream.ts'
@@ -25,18 +25,6 @@ export interface StreamNetwork {
 interface StreamOfActor {
   readonly stream: ServedStream
   readonly actor: ConnectedActor
-}
-
-/** Why a class takes no connections; undefined if it does. */
-function refusalOf(info: TypeInfo): Error | undefined {
-  if (!takesConnections(info))
-    return new UnknownMethodError(
-      `${info.name} takes no connections. Give it onConnect, onMessage or onDisconnect; an empty onConnect() {} is enough`,
-    )
-  if (info.isolation === undefined) return undefined
-  return new BadInputError(
-    `${info.name} runs in a worker, and so takes no connections. Connect to a class without isolation`,
-  )
 }
 
 export class HostedConnections implements HostModule {
@@ -79,9 +67,12 @@ export class HostedConnections implements HostModule {
     if (items === undefined) return this.end(name)
     for (const item of items) {
       if (stream.isFinished) break
-      const error = item.kind === 'join' ? refusalOf(this.#parts.residents.typeOf(actor.key)) : undefined
-      if (error === undefined) actor.receive(stream, item)
-      else stream.closeSocket(item.n, { ...CLOSED.refused, error: toFrame(error) })
+      const info = item.kind === 'join' ? this.#parts.residents.typeOf(actor.key) : undefined
+      if (info === undefined || takesConnections(info)) actor.receive(stream, item)
+      else {
+        const why = `${info.name} takes no connections. Give it onConnect, onMessage or onDisconnect; an empty onConnect() {} is enough`
+        stream.closeSocket(item.n, { ...CLOSED.refused, error: toFrame(new UnknownMethodError(why)) })
+      }
     }
     if (stream.channel.bytes === 0 && (stream.isFinished || stream.sockets.size === 0)) this.end(name)
     else if (wasCongested && !stream.isCongested) actor.drained(stream)

@@ -8,14 +8,14 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { createNode } from '../../on-demand.ts'
-import { FieldsTrainer, Trainer } from './test-support/computing.ts'
+import { FieldsTrainer, Streamer, Trainer } from './test-support/computing.ts'
 
 let node: MeshNode
 let dir: string
 const warnings: string[] = []
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'computing-'))
-  node = await createNode({ dataDir: join(dir, 'data'), actors: { Trainer, FieldsTrainer } })
+  node = await createNode({ dataDir: join(dir, 'data'), actors: { Trainer, FieldsTrainer, Streamer } })
   node.on('warning', (warning) => warnings.push(JSON.stringify(warning)))
 })
 afterAll(async () => {
@@ -128,4 +128,53 @@ test.concurrent('[cancelled-thread-ends]: a step that computes beyond its time-o
   const actor = node.actor(Trainer, 'workflow').with(PATIENT)
   await actor.begin(newStep().file)
   for await (const done of actor.watch.step()) if (done === 1) break
+})
+
+async function connect(name: string, user: string) {
+  const [socket, heard] = [node.actor(Streamer, name).connect({ user }), [] as unknown[]]
+  socket.subscribe((message) => heard.push(message))
+  await socket.opened
+  const hears = (...all: unknown[]) => vi.waitFor(() => expect(heard).toEqual(all), { timeout: 30_000 })
+  return { socket, heard, hears }
+}
+
+test.concurrent('hooks, intervals and watches in a thread have its connections', async () => {
+  const actor = node.actor(Streamer, 'hooks')
+  const [ada, bob] = [await connect('hooks', 'ada'), await connect('hooks', 'bob')]
+  using who = actor.watch.who()
+  await who.fresh()
+  expect(who.value).toEqual([
+    ['ada', 1],
+    ['bob', 2],
+  ])
+  await expect(actor.mark()).rejects.toThrow("can't set the data")
+  await expect(actor.watch.tell()[Symbol.asyncIterator]().next()).rejects.toThrow('in a watched method')
+  for (const message of [new Uint8Array([7]), 'throw']) ada.socket.send(message)
+  await ada.socket.ended
+  bob.socket.send('tick')
+  await bob.hears(true, new Uint8Array([7]), 'ticked')
+  bob.socket.send('kick')
+  await bob.socket.ended
+  await who.fresh()
+  expect([ada.heard, who.value]).toEqual([[true], []])
+  expect(await actor.left()).toEqual([
+    ['ada', 1, 1011],
+    ['bob', 2, 4000],
+  ])
+})
+
+test.concurrent('[reader-sends-once]: a step streams while it computes, and so do the reads beside it', async () => {
+  const actor = node.actor(Streamer, 'streams').with(PATIENT)
+  const [ada, step] = [await connect('streams', 'ada'), newStep()]
+  await actor.begin(step.file)
+  await ada.hears(true, 'computing')
+  expect(await actor.who()).toEqual([['ada', 1]])
+  const again = Promise.all([actor.tellName(), actor.tellLater()])
+  await actor.tell()
+  await ada.hears(true, 'computing', 'told')
+  step.end()
+  await again
+  await actor.tell()
+  await vi.waitUntil(() => ada.heard.lastIndexOf('told') > 2)
+  expect(ada.heard.slice(3).sort()).toEqual(['later', 'named', 'told'])
 })

@@ -8,7 +8,12 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
 import type { Invocation, MethodOutcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import { ConnectionHooks } from '../connections/actor-side.ts'
+import { Flows } from '../workflows/flow.ts'
 import type { FlowScope } from '../workflows/flow-requests.ts'
+
+/** A class cannot cross threads, so a run names its `extension` by the position in this list. */
+export const EXTENSIONS: readonly Invocation['extension'][] = [undefined, Flows, ConnectionHooks]
 
 /** The `workerData` of a worker thread. */
 export interface WorkerStart {
@@ -54,6 +59,7 @@ export type ToWorker =
       readonly seed: Seed | undefined
       readonly chain: readonly ActorKey[]
       readonly hasTaskQueue: boolean
+      readonly extension: number
       readonly place: FlowScope['place'] | undefined
       /** Lets the peer's thread take the run back. Undefined if the worker has no other run that could hold this one up. */
       readonly claim: RunClaim | undefined

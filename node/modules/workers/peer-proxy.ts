@@ -1,5 +1,5 @@
-// Stands for the peer in a worker: references, indexes, the key-value store and the task queue. Each use is a message to the
-// thread that started the worker, in the name of the run that makes it. That thread carries it out as if the method ran there.
+// Stands for the peer in a worker: references, indexes, the key-value store, the task queue and connections. Each use is a
+// message to the thread that started the worker, in the name of its run. That thread carries it out as if the method ran there.
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
@@ -23,13 +23,14 @@ import type { Watch } from '../../api/watch.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Cancellation } from '../../kernel/call/cancellation.ts'
 import { makeRef } from '../../kernel/call/ref.ts'
-import { type Checkpoint, currentScope, type TaskQueueView } from '../../kernel/call/scope.ts'
+import { type CallScope, type Checkpoint, currentScope, type TaskQueueView } from '../../kernel/call/scope.ts'
 import { encodeArguments, makeTarget, NO_ARGUMENTS } from '../../kernel/call/target.ts'
 import { fromFrame } from '../../kernel/messages/remote-error.ts'
 import type { ActorTypes } from '../../kernel/type/known-types.ts'
 import { KV_TYPE, refuseReserved } from '../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { Clock } from '../../ports/ports.ts'
+import type { RunConnections } from '../connections/actor-side.ts'
 import { KeyValue } from '../kv/kv.ts'
 import { feedLoops } from '../queries/feed/feed-loops.ts'
 import type { Selection } from '../queries/query-requests.ts'
@@ -63,12 +64,6 @@ type NoticeHandlers = WorkerRequests['noticeHandlers']
 type AsyncName = keyof WorkerRequests['asyncHandlers']
 type AsyncArgs<Name extends AsyncName> =
   Parameters<WorkerRequests['asyncHandlers'][Name]> extends [number, ...infer Args] ? Args : never
-
-export function refuseConnections(): never {
-  throw new BadInputError(
-    'an actor in a worker can neither take nor hold connections. Use a class without isolation for them',
-  )
-}
 
 export class PeerProxy {
   readonly #init: PeerProxyInit
@@ -187,6 +182,18 @@ export class PeerProxy {
     return decodeUser(this.#ask('alarms', run), this.makeRef) as readonly ScheduledCall[]
   }
 
+  connections(scope: CallScope): RunConnections {
+    const ask = (name: keyof RunConnections, ...args: unknown[]) =>
+      this.#ask('connections', this.#runs.get(scope.chain), name, args) as never
+    return {
+      size: () => ask('size'),
+      get: (id) => ask('get', id),
+      list: () => ask('list'),
+      change: (id, change) => ask('change', id, change),
+      send: (bytes, to) => ask('send', ownOutput(bytes), to),
+    }
+  }
+
   taskQueue(run: number): TaskQueueView {
     const { info } = this.#init
     return {
@@ -221,7 +228,11 @@ export class PeerProxy {
         await (scope === undefined ? send() : scope.sending(send))
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
-      connect: refuseConnections,
+      connect: () => {
+        throw new BadInputError(
+          'code in a worker cannot hold a connection. Call the other actor, or use ref.send',
+        )
+      },
       history: async (options) =>
         (await this.#call(target, 'history', [options], {}, 'history')) as ActorHistory,
       status: () => this.#ask('status', target),

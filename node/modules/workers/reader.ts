@@ -7,6 +7,8 @@
 //   that state. So a read that has had to wait for the reader, or that changes threads, is issued again (`RunAgain`).
 // - [reader-never-guesses] The reader has no services, and no fields of the actor's object. A read that uses any runs again in
 //   the actor's own thread.
+// - [reader-sends-once] A read may have to run again, so its messages to connections wait until it has returned. An `async` read
+//   that sends may stream for long, and so runs in the actor's own thread instead.
 // - [reader-fails-alone] The loss of the reader ends only the reads that run there.
 
 import type { Cancellation } from '../../kernel/call/cancellation.ts'

@@ -1,5 +1,5 @@
-// Carries out the requests of a worker: calls, sends, watches, queries, and requests to a run's task queue. Each runs in the
-// scope of its run. That gives calls their IDs, gates and limits, as if the method ran here.
+// Carries out the requests of a worker: calls, sends, watches, queries, and uses of a run's task queue and connections.
+// Each runs in the scope of its run. That gives calls their IDs, gates and limits, as if the method ran here.
 
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
@@ -11,7 +11,9 @@ import { type AlarmTime, outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
+import type { Context } from '../../kernel/execute/context.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
+import type { RunConnections } from '../connections/actor-side.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import type { InvokeIndex } from '../queries/reads/index-ref.ts'
 import { type FlowRequest, flowOf } from '../workflows/flow-requests.ts'
@@ -28,10 +30,12 @@ export interface PeerCalls {
   changes(type: string, options: ChangesOptions): AsyncIterable<Change>
   history(target: Referent, options: HistoryOptions | undefined): Promise<ActorHistory>
   status(target: Referent): ActorStatus | undefined
+  connections(scope: CallScope, context: Context): RunConnections
 }
 
 export interface WorkerRequestsInit {
   readonly calls: PeerCalls
+  readonly context: Context
   /** Undefined if the run is over. */
   readonly scope: (run: number) => CallScope | undefined
   readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
@@ -150,6 +154,12 @@ export class WorkerRequests {
     startWorkflow: (run: number, id: string, method: string, args: Uint8Array) =>
       this.#taskQueue(run).workflows.start(id, method, decodeUser(args, asReference) as unknown[]),
     cancelWorkflow: (run: number, id: string) => this.#taskQueue(run).workflows.cancel(id),
+    connections: (run: number | undefined, name: keyof RunConnections, args: readonly unknown[]): unknown => {
+      const scope = run === undefined ? undefined : this.#init.scope(run)
+      if (scope?.open !== true) throw overText('this.connections')
+      const connections = this.#init.calls.connections(scope, this.#init.context)
+      return Reflect.apply(connections[name], connections, args)
+    },
   }
 
   hear(message: FromWorker): void {

@@ -9,7 +9,7 @@
 
 import { encodePieces } from '../../../checkpoint/records/pieces.ts'
 import { GRACE_MS } from '../../kernel/call/nested-calls.ts'
-import { CallScope } from '../../kernel/call/scope.ts'
+import { CallScope, type RunOutput } from '../../kernel/call/scope.ts'
 import {
   ACTIVATE_MS,
   type Executor,
@@ -33,6 +33,7 @@ import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
 import {
+  EXTENSIONS,
   type FromWorker,
   isClaimed,
   moved,
@@ -93,6 +94,8 @@ interface WorkerRun {
   cancelledAt?: number
   /** The run is a read that has returned a promise, so other runs can proceed beside it. */
   isDetached?: boolean
+  /** In a reader: what the read has sent so far [reader-sends-once]. */
+  outputs?: RunOutput[]
 }
 
 const isRead = ({ work: { kind } }: WorkerRun): boolean => kind === 'read' || kind === 'tracked'
@@ -137,6 +140,7 @@ class WorkerExecutor implements Executor {
     const { meshId, key, peer, boot, restarts, restored, epoch } = context
     this.#requests = new WorkerRequests({
       calls,
+      context,
       scope: (run) => this.#runs.get(run)?.scope,
       post: (message, buffers) => this.#post(message, buffers),
     })
@@ -192,7 +196,11 @@ class WorkerExecutor implements Executor {
     const run = this.#next++
     return new Promise((resolve, reject) => {
       // This scope is for the calls that the run makes. The method itself has another scope in the worker, with its state.
-      const scope = new CallScope(work.scope, this)
+      const emit = (output: RunOutput): void => this.#hold(run, output)
+      const scope = new CallScope(
+        this.#settings.isReader && work.scope.emit ? { ...work.scope, emit } : work.scope,
+        this,
+      )
       const claim = this.#runs.size > 0 ? newClaim() : undefined
       const running = { work, scope, claim, resolve, reject, issuedAt: this.#checks }
       this.#runs.set(run, running)
@@ -246,6 +254,7 @@ class WorkerExecutor implements Executor {
         method,
         args,
         closure,
+        extension: EXTENSIONS.indexOf(running.work.extension),
         ifAsync: running.work.ifAsync,
         place: flowOf(scope)?.place,
         claim: running.claim,
@@ -363,7 +372,7 @@ class WorkerExecutor implements Executor {
       case 'strayed':
         return this.#init.strayed(plainError(message.error))
       case 'detach':
-        return this.#detached(this.#runs.get(message.run))
+        return this.#detached(message.run)
       case 'needsObject':
         return this.#remove(message.run)?.reject(new NeedsObject())
       case 'done':
@@ -373,14 +382,30 @@ class WorkerExecutor implements Executor {
     }
   }
 
-  #detached(running: WorkerRun | undefined): void {
+  #detached(run: number): void {
+    const running = this.#runs.get(run)
     if (running === undefined) return
     running.isDetached = true
     running.work.detach?.()
+    if (running.outputs) this.#decline(run)
+  }
+
+  /** Keeps an output of a read in the reader until that read has ended [reader-sends-once]. */
+  #hold(run: number, output: RunOutput): void {
+    const running = this.#runs.get(run)
+    if (running === undefined || running.isDetached) return this.#decline(run)
+    running.outputs ??= []
+    running.outputs.push(output)
+  }
+
+  #decline(run: number): void {
+    this.#post({ t: 'cancel', run })
+    this.#remove(run)?.reject(new NeedsObject())
   }
 
   #done(run: number, outcome: MethodOutcome): void {
     const running = this.#remove(run)
+    for (const output of running?.outputs ?? []) running?.work.scope.emit?.(output)
     running?.resolve('error' in outcome ? outcome : { ...outcome, hasCalledOut: running.scope.hasCalledOut })
   }
 

@@ -21,10 +21,10 @@ import { UnfitState } from '../../kernel/execute/migration.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { connectionsByContext } from '../connections/actor-side.ts'
 import { declaredIndexes } from '../queries/rows/indexes.ts'
-import { Flows } from '../workflows/flow.ts'
-import { moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
-import { type ParentConnection, PeerProxy, refuseConnections } from './peer-proxy.ts'
+import { EXTENSIONS, moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
+import { type ParentConnection, PeerProxy } from './peer-proxy.ts'
 import type { WorkerSideStart } from './thread.ts'
 
 export interface WorkerSideInit extends ParentConnection {
@@ -80,7 +80,7 @@ export class WorkerSide {
       index,
       states,
       changes,
-      connections: refuseConnections,
+      connections: connectionsByContext(makeRef, (scope) => this.#peer.connections(scope)),
       get services() {
         return start.isReader ? needsObject() : services
       },
@@ -168,6 +168,7 @@ export class WorkerSide {
     args,
     hasTaskQueue,
     closure,
+    extension,
     ifAsync,
     place,
     seed,
@@ -184,7 +185,7 @@ export class WorkerSide {
       method,
       args,
       closure,
-      extension: place !== undefined || closure !== undefined ? Flows : undefined,
+      extension: EXTENSIONS[extension],
       ifAsync,
       detach: kind === 'tracked' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
       base: this.#version(),

@@ -4,6 +4,7 @@ import type { Referent } from '../../../checkpoint/records/reference.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
+import type { ConnectionsModule } from '../connections/connections.ts'
 import type { Queries } from '../queries/queries.ts'
 import type { PeerCalls } from './requests.ts'
 import { type StartThread, startWorkers } from './thread.ts'
@@ -14,7 +15,12 @@ export interface WorkersOptions {
   readonly startThread?: StartThread
 }
 
-export function workers(kernel: Kernel, queries: Queries, options: WorkersOptions): Module {
+export function workers(
+  kernel: Kernel,
+  queries: Queries,
+  connections: ConnectionsModule,
+  options: WorkersOptions,
+): Module {
   const { clock, pause, limits, client, types, checkOpen } = kernel.parts
   const { startThread = startWorkers(clock) } = options
   const target = (referent: Referent): Target => {
@@ -29,6 +35,7 @@ export function workers(kernel: Kernel, queries: Queries, options: WorkersOption
     states: (type, names, options) => queries.readStates(types.find(type)?.type ?? type, names, options),
     changes: (type, options) => queries.changes(type, options),
     history: (of, options) => kernel.provided.history(target(of), options),
+    connections: (scope, context) => connections.ofRun(scope, context),
     status: (of) => kernel.invokeOn(kernel.targetOf(of)).status(),
   }
   const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls }

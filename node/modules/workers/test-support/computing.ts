@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { threadId } from 'node:worker_threads'
 import type { OwnState } from '../../../api/actor.ts'
 import type { ActorOptions } from '../../../api/actor-options.ts'
-import { Actor, type Workflow } from '../../../index.ts'
+import { Actor, type CloseReason, type Connection, type Workflow } from '../../../index.ts'
 
 const isolation = { worker: import.meta.url }
 
@@ -79,6 +79,65 @@ export class Trainer extends Actor<{ step: number }> {
   }
   exit(): void {
     process.exit(1)
+  }
+}
+
+/** Streams its progress to its connections. */
+export class Streamer extends Actor<{ left: unknown[] }> {
+  static readonly options: ActorOptions = {
+    isolation,
+    readOnly: ['who', 'left', 'tell', 'tellName', 'tellLater', 'mark'],
+    intervals: { _tick: 50 },
+  }
+  override state = { left: [] as unknown[] }
+  protected name = 'a field'
+  readonly #awaitingTick = new Set<Connection>()
+
+  protected override onConnect(connection: Connection): void {
+    connection.setData(this.connections.size)
+    connection.send(threadId > 0)
+  }
+  protected override onMessage(connection: Connection, message: unknown): void {
+    if (message === 'tick') this.#awaitingTick.add(connection)
+    else if (message === 'kick') connection.close(4000)
+    else this.connections.broadcast(message, { except: connection })
+    if (message === 'throw') throw new RangeError('bad input')
+  }
+  protected override onDisconnect({ user, data }: Connection, { code }: CloseReason): void {
+    this.state.left.push([user, data, code])
+  }
+  _tick(): void {
+    for (const each of this.connections) if (this.#awaitingTick.delete(each)) each.send('ticked')
+  }
+  begin(file: string): void {
+    this.workflows.start('work', this._work, file)
+  }
+  async _work(flow: Workflow, file: string): Promise<void> {
+    await flow.step('compute', () => {
+      this.connections.broadcast('computing')
+      computeUntil(file)
+    })
+  }
+
+  who(): unknown[] {
+    return Array.from(this.connections, ({ user, data }) => [user, data])
+  }
+  left(): unknown[] {
+    return this.state.left
+  }
+  mark(): void {
+    for (const each of this.connections) each.setData(0)
+  }
+  tell(): void {
+    this.connections.broadcast('told')
+  }
+  tellName(): string {
+    this.connections.broadcast('named')
+    return this.name
+  }
+  async tellLater(): Promise<void> {
+    await null
+    this.connections.broadcast('later')
   }
 }
 

@@ -1,0 +1,60 @@
+// All sockets of one process. It needs no peer, only paths to the hosts: the module gives its own, and node/attach/ gives paths
+// through whichever process holds the data directory.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { CallOptions } from '../../api/call-options.ts'
+import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
+import { BadInputError, MeshUnavailableError, TooLargeError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import { timeoutOf } from '../../kernel/call/long-calls.ts'
+import { currentScope } from '../../kernel/call/scope.ts'
+import type { Target } from '../../kernel/call/target.ts'
+import { HeldSocket, type HolderParts, identityOf } from './held-socket.ts'
+import { HeldStream } from './held-stream.ts'
+import { CLOSED, MAX_STORED_BYTES } from './limits.ts'
+
+export class SocketHolder {
+  readonly #parts: HolderParts
+  readonly #streams = new Map<ActorKey, HeldStream>()
+  #sockets = 0
+
+  constructor(parts: Omit<HolderParts, 'inputs'>) {
+    this.#parts = { ...parts, inputs: { bytes: 0 } }
+  }
+
+  connect(target: Target, given: ConnectOptions | undefined, options: CallOptions): ActorSocket {
+    if (currentScope() !== undefined)
+      throw new BadInputError(
+        'a method or a transaction cannot hold a connection, because it may run again elsewhere. Call the other actor, or use ref.send',
+      )
+    const [parts, { key }] = [this.#parts, target]
+    parts.checkOpen()
+    timeoutOf(options) // Throws for a bad `timeoutMs`, before there is a stream.
+    if (target.init.length > MAX_STORED_BYTES)
+      throw new TooLargeError(
+        `a connection can bring ${MAX_STORED_BYTES} bytes for the constructor of ${key}. Create the actor with createActor, and connect through a reference without arguments`,
+      )
+    options.signal?.throwIfAborted()
+    const identity = { ...identityOf(parts, given), n: ++this.#sockets }
+    const stream = this.#streams.get(key) ?? new HeldStream(parts, () => this.#streams.delete(key))
+    this.#streams.set(key, stream)
+    return outside(() => {
+      const socket = new HeldSocket(parts, stream, target, options, identity)
+      stream.add(identity.n, socket)
+      return socket
+    })
+  }
+
+  /** Spares the actors the wait for connections that nobody can resume. Returns the sockets that it has closed. */
+  leave(): readonly ActorSocket[] {
+    const all = [...this.#streams.values()].flatMap(({ sockets }) => [...sockets.values()])
+    const closing = all.filter(({ isResumable }) => !isResumable)
+    for (const socket of closing) socket.close(CLOSED.left.code, CLOSED.left.reason)
+    return closing
+  }
+
+  stop(): void {
+    const error = new MeshUnavailableError('this node was closed. Connect through another one')
+    for (const stream of [...this.#streams.values()]) stream.finishAll({ ...CLOSED.left, error })
+  }
+}
