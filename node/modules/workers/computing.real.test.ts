@@ -142,8 +142,10 @@ test.concurrent('hooks, intervals and watches in a thread have its connections',
   const actor = node.actor(Streamer, 'hooks')
   const [ada, bob] = [await connect('hooks', 'ada'), await connect('hooks', 'bob')]
   using who = actor.watch.who()
+  let shown: unknown
+  who.subscribe(({ value }) => (shown = value))
   await who.fresh()
-  expect(who.value).toEqual([
+  expect(shown).toEqual([
     ['ada', 1],
     ['bob', 2],
   ])
@@ -156,7 +158,7 @@ test.concurrent('hooks, intervals and watches in a thread have its connections',
   bob.socket.send('kick')
   await bob.socket.ended
   await who.fresh()
-  expect([ada.heard, who.value]).toEqual([[true], []])
+  expect([ada.heard, shown]).toEqual([[true], []])
   expect(await actor.left()).toEqual([
     ['ada', 1, 1011],
     ['bob', 2, 4000],
