@@ -31,14 +31,14 @@ async function machine(shared: Partial<NodeOptions> = {}) {
   return {
     dataDir,
     async start(options: Partial<NodeOptions> = {}) {
-      const node = await createNode({ dataDir, actors: { Purse, Lobby }, ...shared, ...options })
+      const node = await createNode({ dataDir, actors: { Purse }, ...shared, ...options })
       onTestFinished(() => node[CLOSE]())
       return node
     },
-    async spawn() {
+    async spawn(...flags: 'lobby'[]) {
       const child = fork(
         join(import.meta.dirname, 'test-support/server.ts'),
-        [JSON.stringify({ dataDir, ...shared })],
+        [JSON.stringify({ dataDir, ...shared }), ...flags],
         { execArgv: [] },
       )
       const ended = once(child, 'exit')
@@ -374,8 +374,9 @@ test('a busy attached node loses no call to an edit, and leaves without one in d
 
 test('sockets outlast the holder, the take-over by their own process, and its reload', async () => {
   const { start, spawn, dataDir } = await machine()
-  const holder = await spawn()
-  const node = (await start()) as ReloadableNode
+  const options = { dataDir, actors: { Purse, Lobby } }
+  const holder = await spawn('lobby')
+  const node = (await start(options)) as ReloadableNode
   const lobby = node.actor(Lobby, 'a')
   const [ada, bob] = [lobby.connect({ user: 'ada' }), lobby.connect({ user: 'bob' })]
   await expect(lobby.connect({ user: 'mallory' }).opened).rejects.toMatchObject({ code: 'BANNED' })
@@ -394,7 +395,6 @@ test('sockets outlast the holder, the take-over by their own process, and its re
 
   await holder.end()
   await soon(() => [holds(node), ada.live, ada.resumes > 0]).toEqual([true, true, true])
-  const options = { dataDir, actors: { Purse, Lobby } }
   await Promise.all([node.reload(options, options), talk(500)])
   await soon(() => heard.at(-1)).toBe(999)
   expect(heard).toEqual(Array.from({ length: 1000 }, (_, n) => n))
@@ -402,7 +402,7 @@ test('sockets outlast the holder, the take-over by their own process, and its re
 })
 
 test('the connections of an attached process end with it, unless they are resumed', async () => {
-  const { start } = await machine()
+  const { start } = await machine({ actors: { Lobby } })
   const [holder, leaving, dying] = [await start(), await start(), await start()]
   const key = crypto.randomUUID()
   const connect = (node: MeshNode, user: string, attempt?: number) =>
