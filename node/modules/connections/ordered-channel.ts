@@ -109,6 +109,9 @@ export class OrderedChannel<Out extends StreamItem, In extends StreamItem> {
     this.#acked = ack
     this.#backoff.reset()
     if (this.#sent.items < this.#items.length) this.#transmitSoon()
+    if (this.#items.length > 0) return
+    this.#resendTimer.stop() // [quiet-stream-is-free]
+    this.#ackedBefore = undefined
   }
 
   #transmitSoon(): void {

@@ -47,10 +47,13 @@ export class ServedStream {
   isFinished = false
   readonly #unreported = new Map<number, { inputs: number; bytes: number; costMs: number }>()
   readonly #reports: Debounce
+  readonly #clock: Clock
+  #reportedAt = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock, peer: PeerId, boot: BootId, route: ChannelRoute<HostItem>) {
     this.peer = peer
     this.boot = boot
+    this.#clock = clock
     this.channel = new OrderedChannel(clock, route)
     this.#reports = new Debounce(clock, REPORT_MS, () => this.#report())
   }
@@ -60,7 +63,10 @@ export class ServedStream {
   }
 
   send(item: HostItem): void {
-    if (!this.isFinished) this.channel.send(item)
+    if (this.isFinished) return
+    // In a quiet room, `taken` travels with the answer, and so needs no frame and no acknowledgement of its own.
+    if (this.#unreported.size > 0 && this.#clock.now() - this.#reportedAt >= REPORT_MS) this.#report()
+    this.channel.send(item)
   }
 
   /** Counts inputs of this weight as taken, and the time of a hook as spent. */
@@ -96,7 +102,11 @@ export class ServedStream {
   }
 
   #report(): void {
-    for (const [n, { inputs, costMs }] of this.#unreported) this.send({ kind: 'taken', n, inputs, costMs })
+    this.#reportedAt = this.#clock.now()
+    this.#reports.stop()
+    if (!this.isFinished)
+      for (const [n, { inputs, costMs }] of this.#unreported)
+        this.channel.send({ kind: 'taken', n, inputs, costMs })
     this.#unreported.clear()
   }
 }

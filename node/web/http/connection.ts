@@ -100,7 +100,7 @@ export class ServedClient {
   }
 
   #beat(): void {
-    const isCutOff = Streams.of(this.#guard.node).route.isCutOff()
+    const { isCutOff } = Streams.of(this.#guard.node)
     this.#socket.send({ kind: 'beat', ...(isCutOff && { isCutOff }) })
   }
 

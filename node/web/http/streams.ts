@@ -58,6 +58,8 @@ export class Streams {
     { readonly socket: StreamSocket; readonly user: () => string | undefined }
   >()
 
+  #isCutOff: boolean | undefined
+
   /** All gateways of a node share one. */
   static of(node: object): Streams {
     const route: StreamRoute | undefined = Reflect.get(node, ROUTE)
@@ -69,6 +71,16 @@ export class Streams {
   private constructor(route: StreamRoute) {
     this.route = route
     route.onBatch((batch) => this.#receive(batch))
+  }
+
+  /** One timer sends the heartbeats of many sockets, which share one look at the members. */
+  get isCutOff(): boolean {
+    if (this.#isCutOff === undefined)
+      queueMicrotask(() => {
+        this.#isCutOff = undefined
+      })
+    this.#isCutOff ??= this.route.isCutOff()
+    return this.#isCutOff
   }
 
   async #receive({ stream, user, n, messages }: MessageBatch): Promise<BatchReceipt> {
