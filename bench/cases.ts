@@ -10,6 +10,7 @@ import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
 import { indexes } from './cases/indexes.ts'
 import { largeCalls } from './cases/large-calls.ts'
+import { live } from './cases/live.ts'
 import { liveLists } from './cases/live-lists.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
@@ -42,6 +43,7 @@ export const allCases = (
   shapes,
   gateway,
   watchers,
+  live(dayOptions.hostFlags),
   liveLists,
   workflows,
   indexes(dayOptions.size),

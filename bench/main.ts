@@ -14,7 +14,8 @@
 // --beside <checkout>      `start` and `stack` also measure another checkout, which must be built
 //
 // docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
-// `stack` shares most of them, with defaults of its own. --phases and --systems apply to it if it is the only case.
+// `stack` shares most of them, with defaults of its own. `live` takes --host-flag.
+// --phases and --systems apply to `stack` if it is the only case.
 //
 // The tables show the median of the rounds, with their range in brackets.
 // Exits with 1 if a case failed.
