@@ -12,7 +12,7 @@ export const realClock: Clock = {
   now: () => performance.now(),
   wall: () => Date.now(),
   setTimer: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs)
+    const timer = setTimeout(callback, Math.max(0, delayMs)) // Node prints a warning for a deadline that has just passed.
     return { cancel: () => clearTimeout(timer) }
   },
 }
