@@ -21,6 +21,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'calls',
     'transactions',
     'watches',
+    'rooms',
     'sends-and-alarms',
     'workflows',
     'lists',
