@@ -111,7 +111,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       .option(
         '--busy-timeout <duration>',
         'how long a silent peer keeps its actors while its process is there; give all peers the same (default: 10s)',
-        (text) => parseDuration(text, '--busy-timeout'),
+        (text) => (/^0(ms|s)?$/.test(text) ? 0 : parseDuration(text, '--busy-timeout')),
       )
       .option('--secret-file <file>', 'a file with the secret of the mesh')
       .option(

@@ -65,7 +65,9 @@ const leadMsIn = (frames: readonly SeenFrame[]) => Math.max(...frames.map(({ at,
 test.skipIf(CHROMIUM === undefined)(
   '16 players play on through a kill and a freeze of their host, and through a deployment',
   async ({ annotate }) => {
-    const net = await startProject(await buildProjects(['arena'], onTestFinished), 'arena')
+    const net = await startProject(await buildProjects(['arena'], onTestFinished), 'arena', {
+      peer: () => ({ settings: { busyTimeoutMs: 0 } }), // as the guide advises for a game
+    })
     const browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'] })
     onTestFinished(() => browser.close())
     const page = await browser.newPage({ viewport: { width: 400, height: 400 } })

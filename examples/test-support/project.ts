@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, onTestFinished } from 'vitest'
 import { install, ROOT } from '../../test/package/install.ts'
-import type { createTestnet, Testnet } from '../../testnet/index.ts'
+import type { createTestnet, Testnet, TestnetOptions } from '../../testnet/index.ts'
 
 const MADE_BY_A_START = ['node_modules', 'dist', 'mesh-testnet']
 
@@ -46,11 +46,16 @@ export async function buildProjects(
 }
 
 /** Starts three peers behind `front.url`. */
-export async function startProject(folder: string, name: string): Promise<Testnet> {
+export async function startProject(
+  folder: string,
+  name: string,
+  options: TestnetOptions = {},
+): Promise<Testnet> {
   const testnet: { createTestnet: typeof createTestnet } = await import(
     join(folder, 'node_modules/actor-mesh/dist/testnet/index.js')
   )
   return testnet.createTestnet(3, {
+    ...options,
     actors: pathToFileURL(join(folder, name, 'server.ts')).href,
     http: { page: join(folder, name, 'page/dist') },
     teardown: onTestFinished,
