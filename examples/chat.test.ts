@@ -77,6 +77,14 @@ test.skipIf(CHROMIUM === undefined)(
       (host) => front.sockets.find((peer) => peer !== host) ?? host,
     )
 
+    // The connections have outlived both kills.
+    const [ada, bob] = users
+    await ada.page.getByLabel('Message').fill('so')
+    await bob.page.getByText('Ada is typing').waitFor()
+    await ada.page.locator('header').getByTitle('Bob').waitFor()
+    await ada.page.getByLabel('Message').fill('')
+    await bob.page.getByText('Ada is typing').waitFor({ state: 'detached' })
+
     const stored = (await net.call(front.sockets[0]!, 'Room', 'lobby', 'view')) as {
       messages: { text: string }[]
     }
@@ -91,6 +99,8 @@ test.skipIf(CHROMIUM === undefined)(
       expect(length).toBe(all.length)
     }
 
+    await bob.page.close()
+    await ada.page.locator('header').getByTitle('Bob').waitFor({ state: 'detached' })
     expect(errors).toEqual([])
   },
   180_000, // it packs the package, and starts four peers and a browser

@@ -1,12 +1,14 @@
 import { hash } from 'node:crypto'
-import { Actor } from 'actor-mesh'
+import { Actor, type Connection } from 'actor-mesh'
 import { defineGateway, USER } from 'actor-mesh/http'
 import { z } from 'zod'
 
 type User = { id: string; nickname: string }
 type Message = { n: number; from: string; text: string; at: Date }
+/** Each open page has a connection, on which it says whether its user is typing. */
+type Tab = { user: User; receives: { typing: boolean }; data: { typing: boolean } }
 
-export class Room extends Actor<{ messages: Message[] }> {
+export class Room extends Actor<{ messages: Message[] }, Tab> {
   static readonly options = { readOnly: ['view'] } as const
   override state = { messages: [] as Message[] }
 
@@ -15,8 +17,13 @@ export class Room extends Actor<{ messages: Message[] }> {
     messages.push({ n: messages.length, from: user.nickname, text, at: new Date() })
   }
 
+  protected override onMessage(tab: Connection<Tab>, status: Tab['receives']) {
+    tab.setData(status)
+  }
+
   view() {
-    return { messages: this.state.messages.slice(-200) }
+    const here = [...this.connections].map(({ user, data }) => ({ nickname: user.nickname, ...data }))
+    return { messages: this.state.messages.slice(-200), here }
   }
 }
 
@@ -33,6 +40,7 @@ export const gateway = defineGateway({
     Room: expose(Room, {
       allow: (_user, { name }) => /^[\w-]{1,30}$/.test(name),
       methods: { say: [USER, z.string().trim().min(1).max(2000)], view: [] },
+      connect: z.object({ typing: z.boolean() }),
     }),
   }),
 })

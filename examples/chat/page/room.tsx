@@ -1,8 +1,8 @@
-// One room. It has no code for lost connections or peers: the client sends again, and the watch continues.
+// One room. If a peer is lost, the client sends its calls again, and the watch and the connection continue.
 
 import type { Client } from 'actor-mesh/client'
-import { useWatch } from 'actor-mesh/react'
-import { type SubmitEvent, useState } from 'react'
+import { useConnection, useWatch } from 'actor-mesh/react'
+import { type SubmitEvent, useEffect, useState } from 'react'
 import type { Api } from '../server.ts'
 
 export function Room({ client, name, user }: { client: Client<Api>; name: string; user: string }) {
@@ -12,6 +12,10 @@ export function Room({ client, name, user }: { client: Client<Api>; name: string
 
   const room = client.actor('Room', name)
   const { value, live, error } = useWatch(room.watch.view())
+  const tab = useConnection(room)
+  const isTyping = draft !== ''
+  // Also after a failover, which can lose a message, and for a new connection, which has no data yet.
+  useEffect(() => void tab.send({ typing: isTyping }), [isTyping, tab.send, tab.resumes, tab.restarts])
 
   async function send(event: SubmitEvent) {
     event.preventDefault()
@@ -22,11 +26,21 @@ export function Room({ client, name, user }: { client: Client<Api>; name: string
     setSending((count) => count - 1)
   }
 
+  // One user can have several tabs.
+  const here = [...new Set(value?.here.map(({ nickname }) => nickname))].sort()
+  const typing = here.filter(
+    (who) => who !== user && value?.here.some((each) => each.nickname === who && each.typing),
+  )
+  const news = sending > 0 ? 'Sending…' : typing.map((who) => `${who} is typing…`).join(' ')
+
   return (
     <main>
       <header>
         <h2># {name}</h2>
         <span className={live ? 'status live' : 'status'}>{live ? 'live' : 'connecting'}</span>
+        {here.map((who) => (
+          <Avatar key={who} user={who} />
+        ))}
       </header>
       <div className="history" role="log">
         {value?.messages.length === 0 && <p className="empty">Nobody has said anything yet.</p>}
@@ -44,7 +58,7 @@ export function Room({ client, name, user }: { client: Client<Api>; name: string
           ))}
         </ol>
       </div>
-      <output>{(error ?? failure)?.message ?? (sending > 0 && 'Sending…')}</output>
+      <output>{(error ?? failure)?.message ?? news}</output>
       <form onSubmit={send}>
         <input
           aria-label="Message"
