@@ -85,6 +85,10 @@ test('the site has pages for linked examples, and none of the marks for tests', 
   expect(pages.get('guide/lifecycle.md')).not.toMatch(/run=|file=/)
 })
 
+test('yjs.md shows the server that its example tests', () => {
+  expect(read('docs/guide/yjs.md')).toContain(`file=server.ts\n${read('examples/yjs/server.ts')}\`\`\`\n`)
+})
+
 const CITED = /`([\w./-]+\.test\.ts)` ((?:“[^”]+”[,\s]*)+)/g
 
 test('from-ray.md cites tests by the titles they have', () => {
