@@ -7,6 +7,8 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
+import { z } from 'zod'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
 import { CLOSE } from '../api/close.ts'
 import type { Transaction } from '../api/transactions.ts'
@@ -413,6 +415,29 @@ test('the connections of an attached process end with it, unless they are resume
   await connect(holder, 'bob', 1).opened
   const events = ['+ada', '+bob', '+cid', '-ada 1001', '-cid 1006']
   await soon(() => holder.actor(Lobby, 'a').events()).toEqual(events)
+})
+
+test('an attached process serves raw sockets, and "mesh leave" ends their connections before the peer', async () => {
+  const { start, dataDir } = await machine({ actors: { Lobby }, control: true })
+  const [holder, node] = [await start(), await start()]
+  const server = createServer()
+  createGateway(node, {
+    user: () => ({ id: 'ada' }),
+    actors: (expose) => ({
+      Lobby: expose(Lobby, { allow: () => true, methods: {}, connect: { raw: z.string() } }),
+    }),
+  }).attach(server)
+  const socket = new WebSocket(`${(await listening(server)).url}/Lobby/a`)
+  await once(socket, 'open')
+  socket.send('hello')
+  expect(String((await once(socket, 'message'))[0])).toBe('hello')
+  await holder.actor(Lobby, 'a').connect({ user: 'bob' }).opened
+  const closed = once(socket, 'close')
+  const control = new ControlSocket(dataDir, { what: 'the node', notRunning: 'no node' })
+  await Promise.all([control.send('POST /v1/leave', {}, 20_000), holder.closed, node.closed])
+  expect((await closed)[0]).toBe(1001)
+  const events = await (await start()).actor(Lobby, 'a').events()
+  expect(events.filter((event) => event.endsWith(' 1001'))).toHaveLength(2)
 })
 
 test('nodes that start together found one mesh, and "mesh leave" ends them all', async () => {

@@ -9,6 +9,9 @@ import { type Channel, ChannelClosed, type IncomingRequest } from './channel.ts'
 import type { Forwarder } from './forwarder.ts'
 import type { AttachRequests } from './protocol.ts'
 
+/** How long a leave waits for the actors to take the ends of its sockets. */
+export const LAST_SOCKETS_MS = 1000
+
 /** The holder's side of a path. It is in `served` until the process aborts its request, or ends. */
 export function servePath(
   { runtime, channel, served }: { runtime: Runtime; channel: Channel; served: Map<number, HostPath> },

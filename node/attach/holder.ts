@@ -14,10 +14,13 @@ import type { DashServer } from '../ops/dash/serve-dash.ts'
 import type { MetricsResponse } from '../ops/metrics/server.ts'
 import { isView, OPERATION_NAMES } from '../ops/operations.ts'
 import type { Node } from '../peer/node.ts'
+import { realClock } from '../ports/real-world.ts'
+import { within } from '../ports/timing.ts'
 import type { BatchReceipt } from '../web/http/stream-socket.ts'
 import { type MessageBatch, routeOf } from '../web/http/streams.ts'
 import { Attachment, detach } from './attachment.ts'
 import { Channel } from './channel.ts'
+import { LAST_SOCKETS_MS } from './connections.ts'
 import {
   type AttachKind,
   type Envelope,
@@ -93,8 +96,11 @@ export class DirectoryHolder {
     await this.#releases.read()
     this.#releases.meet(hello.candidate)
     const control = isControlled ? await import('../ops/control/routes.ts') : undefined
-    const routes = control?.controlRoutes(peer, fileOf(options.actors ?? {}), (...backup) =>
-      runningRows(peer.runtime.parts, ...backup),
+    const routes = control?.controlRoutes(
+      peer,
+      fileOf(options.actors ?? {}),
+      (...backup) => runningRows(peer.runtime.parts, ...backup),
+      () => this.#closeSockets(),
     )
     try {
       this.#server = await serveNode(dataDir, routes, (socket) => this.#accept(socket))
@@ -136,6 +142,12 @@ export class DirectoryHolder {
     await this.#releases.close()
     await unlock()
     for (const channel of this.#channels) channel.close()
+  }
+
+  /** A frozen process must not keep the peer from leaving. */
+  async #closeSockets(): Promise<void> {
+    const answers = Array.from(this.#attachments.keys(), (channel) => tell(channel, 'leaving', undefined))
+    await within(realClock, Promise.all(answers), LAST_SOCKETS_MS, undefined)
   }
 
   #accept(socket: Duplex): void {

@@ -56,7 +56,7 @@ import { within } from '../ports/timing.ts'
 import { tracing } from '../ports/tracing.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type Channel, ChannelClosed } from './channel.ts'
-import { pathThrough } from './connections.ts'
+import { LAST_SOCKETS_MS, pathThrough } from './connections.ts'
 import { Forwarder, type HolderRequest, nodeClosed } from './forwarder.ts'
 import type { AttachKind, Queried, WatchSource } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
@@ -64,9 +64,6 @@ import { currentRun, forwardTransaction } from './transactions.ts'
 import { type Holders, LastingWatch } from './watches.ts'
 
 type Type = string | ActorClass
-
-/** How long a leave waits for the actors to take the ends of its sockets. */
-const LAST_SOCKETS_MS = 1000
 
 export type ReloadableNode = MeshNode & Pick<ProcessNode, 'reload'>
 
@@ -142,6 +139,7 @@ class ProcessNode {
       makeRef,
       lock: new HolderLock(this.dataDir),
       receive: (batch) => this.#receive(batch),
+      closeSockets: () => this.#closeSockets(),
     }
     this.#tenancy = new Tenancy(options, this.#forTenancy)
     this.#shown = this.#tenancy
@@ -162,8 +160,8 @@ class ProcessNode {
   }
 
   async leave(): Promise<LeaveOutcome> {
-    const ends = this.#sockets.leave().map(({ ended }) => ended)
-    if (ends.length > 0) await within(realClock, Promise.all(ends), LAST_SOCKETS_MS, undefined)
+    const closing = this.#closeSockets()
+    if (closing) await closing
     const outcome = await this.#tenancy.leave()
     await this.#finish()
     return outcome
@@ -193,6 +191,13 @@ class ProcessNode {
       )
       throw error
     }
+  }
+
+  /** Undefined if no socket has to be closed. */
+  #closeSockets(): Promise<void> | undefined {
+    const ends = this.#sockets.leave().map(({ ended }) => ended)
+    if (ends.length === 0) return undefined
+    return within(realClock, Promise.all(ends), LAST_SOCKETS_MS, undefined).then(() => {})
   }
 
   async #begin(): Promise<void> {

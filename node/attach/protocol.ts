@@ -43,6 +43,8 @@ export interface Notices {
   readonly place: number
   /** `process`: the holder ends on purpose. `member`: an operator has ended the peer, so all its processes go. */
   readonly ending: 'process' | 'member'
+  /** `mesh leave` is about to end the peer. The answer comes when the actors have the ends of the sockets that nobody can resume. */
+  readonly leaving: undefined
   readonly batch: MessageBatch
 }
 

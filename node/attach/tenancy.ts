@@ -65,6 +65,8 @@ export interface TenancyInit {
   readonly makeRef: MakeRef
   /** Gives a POST to an event stream of this process. */
   readonly receive: (batch: MessageBatch) => BatchReceipt | Promise<BatchReceipt>
+  /** Closes the sockets of this process that nobody can resume. */
+  readonly closeSockets: () => Promise<void> | undefined
 }
 
 type TenancyPhase =
@@ -330,7 +332,7 @@ export class Tenancy {
   }
 
   #listen(channel: Channel): void {
-    const { forwarder, receive } = this.#init
+    const { forwarder, receive, closeSockets } = this.#init
     const handlers: { readonly [Name in keyof Notices]: (notice: Notices[Name]) => unknown } = {
       view: (view) => {
         this.view = view
@@ -344,6 +346,7 @@ export class Tenancy {
         // A process that has not started yet was not meant, and `createNode` must not resolve with a closed node.
         if (who === 'member' && this.#hasStarted) this.#end = 'close'
       },
+      leaving: closeSockets,
       batch: receive,
     }
     channel.handler = (name, notice) => handlers[name as keyof Notices](notice as never)

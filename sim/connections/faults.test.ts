@@ -315,3 +315,39 @@ test.each([
   await run(3000)
   expect(ada.code).toBe(code)
 })
+
+test('with a full disk, a hook can read another actor, but not write to it [full-disk-splits-no-work]', async () => {
+  const { at, host, holder, connect, run } = await begin()
+  await at.call(holder, 'y', 'note', 'made')
+  const ada = connect('ada')
+  await run(1000)
+  const outcomes: unknown[] = []
+  const callOut = async (room: Room): Promise<void> => {
+    const other = room.context.actor(Room, 'y')
+    outcomes.push(await other.note('more').catch(({ code }) => code), await other.events())
+  }
+  hooks = { after: (event, room) => event === 'call' && callOut(room) }
+  at.mesh.peers.get(host)!.driver.diskChanged('full')
+  await run(2000)
+  ada.socket.send('call')
+  await run(1000)
+  expect(outcomes).toEqual(['DISK_FULL', ['made']])
+})
+
+test('a socket ends with its own code if the host dies before it has confirmed the close', async () => {
+  const { at, host, holder, connect, run } = await begin({}, {}, 5)
+  const other = at.others(host).find((peer) => peer !== holder)!
+  const ada = connect('ada', other)
+  await run(1000)
+  const { network } = at.mesh
+  network.chaos = (_from, to, what) => (to === other && what === 'frame' ? { lost: true } : undefined)
+  ada.socket.close(4000)
+  await run(200)
+  // The next host has loaded the room before it hears of the socket.
+  network.chaos = (from, _to, what) => (from === other && what === 'frame' ? { lost: true } : undefined)
+  at.mesh.kill(host)
+  expect([await at.call(holder, 'x', 'who'), ada.code]).toEqual([[], undefined])
+  network.chaos = () => undefined
+  await run(3000)
+  expect(ada.code).toBe(4000)
+})

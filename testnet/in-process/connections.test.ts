@@ -392,3 +392,18 @@ test('a class with getState keeps its connections when a throw replaces its obje
   await mesh.settle()
   expect(messages).toEqual([1, 2])
 })
+
+test('nobody can call a hook that lacks `protected`, and a hook in a field runs', async () => {
+  class Careless extends Actor {
+    override onConnect(): void {}
+    override onMessage = (connection: Connection, message: unknown): void => connection.send(message)
+  }
+  const { mesh } = await begin({ actors: { Careless }, peers: 1 })
+  const forged = mesh.node.call('Careless', 'x', 'onConnect', [{ id: 'forged', user: 'admin' }])
+  await expect(forged).rejects.toMatchObject({ code: 'UNKNOWN_METHOD' })
+  const socket = mesh.actor(Careless, 'x').connect()
+  const messages = heard(socket)
+  socket.send('hello')
+  await mesh.advance('1s')
+  expect(messages).toEqual(['hello'])
+})

@@ -522,6 +522,7 @@ export class Execution {
       isOver,
       taskQueue: draft,
       waits,
+      isShortOfDisk: own && call.fullDisk !== undefined,
       span,
       lists,
       emit: draft ? (output) => hold(call, output) : joined ? undefined : emittingBehind(gate),

@@ -19,7 +19,7 @@ import { NO_LIMIT_MS, PacedDebounce, sleep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import { typeOfError } from '../messages/remote-error.ts'
-import { CONSUMERS_TYPE, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
+import { CONSUMERS_TYPE, isBookkeeping, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type InvokedAs } from '../type/type-info.ts'
 import {
   about,
@@ -233,6 +233,10 @@ export class CallClient {
     const chain = scope?.chain ?? []
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)
       throw tooDeep(chain, target.key)
+    if (scope?.isShortOfDisk && how === 'call' && !target.info?.readOnly.has(method)) {
+      const { quota } = this.#services.mesh
+      if (quota.isFull && !isBookkeeping(target.type)) throw quota.error() // [full-disk-splits-no-work]
+    }
     checkDurability(options.durability)
     const isAborted =
       scope !== undefined && (scope.signal.aborted || this.#services.clock.now() >= scope.deadline)

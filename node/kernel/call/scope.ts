@@ -207,6 +207,8 @@ export interface CallScopeInit {
   readonly isOver?: () => boolean
   /** Undefined for reads of a copy, and in a worker, whose calls the peer's thread makes. */
   readonly waits?: Waits
+  /** An own run that began while a disk was full. Its calls have independent IDs, so `permitFor` would let them write. */
+  readonly isShortOfDisk?: boolean | undefined
   readonly span?: RunSpan | undefined
   /** Undefined in read-only methods, which write no record. */
   readonly taskQueue: TaskQueueView | undefined
@@ -275,6 +277,10 @@ export class CallScope implements RunningCall {
   /** When the caller stops waiting, as far as that is known now. */
   get deadline(): number {
     return Math.max(this.#init.deadline, this.#init.lease?.deadline ?? Number.NEGATIVE_INFINITY)
+  }
+
+  get isShortOfDisk(): boolean {
+    return this.#init.isShortOfDisk === true
   }
 
   get emit(): CallScopeInit['emit'] {

@@ -217,9 +217,8 @@ export class ConnectionHooks implements Extension {
     const scope = must(currentScope(), 'the scope of a hook')
     const actor = scope.owner as AnyActor
     const connections = actor.connections as ActorConnections
-    const hook = info.hooks.has(method)
-      ? (Reflect.get(actor, method) as (...args: unknown[]) => unknown)
-      : undefined
+    // Not by `info.hooks`, which lacks a hook that is written as a field with an arrow function.
+    const hook = Reflect.get(actor, method) as ((...args: unknown[]) => unknown) | undefined
     if (method === 'onMessage' && hook === undefined)
       throw new UnknownMethodError(`${info.name} takes no messages. Give it onMessage(connection, message)`)
     const connection =

@@ -32,6 +32,11 @@ import { type HolderItem, idOfConnection, type JoinItem } from './stream-frames.
 
 const MIN_KEY_LENGTH = 16
 
+/** An option of the socket's reference: hears the weight of the messages that the actor has not taken yet. It may hear a number twice. */
+export const ON_INPUT_BYTES = Symbol('on input bytes')
+
+export type SocketOptions = InternalOptions & { readonly [ON_INPUT_BYTES]?: (bytes: number) => void }
+
 /** One message of an actor, decoded once for all sockets of this process. */
 export interface SharedMessage {
   readonly value: unknown
@@ -82,7 +87,7 @@ export class HeldSocket implements ActorSocket {
   resumes = 0
   readonly #parts: HolderParts
   readonly #route: SocketRoute
-  readonly #options: InternalOptions
+  readonly #options: SocketOptions
   readonly #opened = Promise.withResolvers<void>()
   readonly #ended = Promise.withResolvers<SocketEnd>()
   readonly #listeners = new Set<(message: unknown, shared: object) => void>()
@@ -107,7 +112,7 @@ export class HeldSocket implements ActorSocket {
     parts: HolderParts,
     route: SocketRoute,
     target: Target,
-    options: InternalOptions,
+    options: SocketOptions,
     identity: Pick<JoinItem, 'n' | 'key' | 'user' | 'attempt' | 'wasOpen'>,
   ) {
     const timeoutMs = timeoutOf(options)
@@ -252,7 +257,8 @@ export class HeldSocket implements ActorSocket {
     this.#stage = 'over'
     this.#leave ??= { end }
     this.#route.remove(this.#join.n)
-    this.#settle(end)
+    // A new host does not know a connection whose `close` the former host has carried out.
+    this.#settle((end.code === CLOSED.forgotten.code && this.#leave.end) || end)
   }
 
   readonly #closeBySignal = (): void => this.close()
@@ -287,6 +293,7 @@ export class HeldSocket implements ActorSocket {
       this.#stage = 'left'
       this.#route.send({ kind: 'leave', n, ...(this.#leave.end && { end: this.#leave.end }) })
     }
+    this.#options[ON_INPUT_BYTES]?.(this.#bytes.waiting + this.#bytes.inFlight)
     if (!this.#hasRoom) return
     this.#drained?.resolve()
     this.#drained = undefined

@@ -70,7 +70,7 @@ export class HostedConnections implements HostModule {
       const info = item.kind === 'join' ? this.#parts.residents.typeOf(actor.key) : undefined
       if (info === undefined || takesConnections(info)) actor.receive(stream, item)
       else {
-        const why = `${info.name} takes no connections. Give it onConnect, onMessage or onDisconnect; an empty onConnect() {} is enough`
+        const why = `${info.name} takes no connections. Give it onConnect, onMessage or onDisconnect as a method, not as a field; an empty onConnect() {} is enough`
         stream.closeSocket(item.n, { ...CLOSED.refused, error: toFrame(new UnknownMethodError(why)) })
       }
     }

@@ -17,6 +17,7 @@ export class SocketHolder {
   readonly #parts: HolderParts
   readonly #streams = new Map<ActorKey, HeldStream>()
   #sockets = 0
+  #isLeaving = false
 
   constructor(parts: Omit<HolderParts, 'inputs'>) {
     this.#parts = { ...parts, inputs: { bytes: 0 } }
@@ -41,12 +42,14 @@ export class SocketHolder {
     return outside(() => {
       const socket = new HeldSocket(parts, stream, target, options, identity)
       stream.add(identity.n, socket)
+      if (this.#isLeaving && !socket.isResumable) socket.close(CLOSED.left.code, CLOSED.left.reason)
       return socket
     })
   }
 
-  /** Spares the actors the wait for connections that nobody can resume. Returns the sockets that it has closed. */
+  /** Spares the actors the wait for connections that nobody can resume, also for later ones. Returns the sockets that it has closed. */
   leave(): readonly ActorSocket[] {
+    this.#isLeaving = true
     const all = [...this.#streams.values()].flatMap(({ sockets }) => [...sockets.values()])
     const closing = all.filter(({ isResumable }) => !isResumable)
     for (const socket of closing) socket.close(CLOSED.left.code, CLOSED.left.reason)

@@ -25,6 +25,7 @@ import {
 import { MAX_NAME } from '../../kernel/call/target.ts'
 import { GATEWAY } from '../../kernel/type/reserved.ts'
 import { describeType, type TypeInfo, takesConnections } from '../../kernel/type/type-info.ts'
+import { ON_INPUT_BYTES, type SocketOptions } from '../../modules/connections/held-socket.ts'
 import { asRelay } from '../../modules/watches/reader.ts'
 import { Accounts, accountOf } from './accounts.ts'
 import { ANSWER_BYTES, answerBytesOf, type Budget, BYTES_OF, type MethodEstimate } from './budget.ts'
@@ -327,10 +328,15 @@ export class GatewayGuard {
   connect(
     admitted: Admitted,
     resume: ConnectOptions['resume'],
+    onInputBytes: (bytes: number) => void,
   ): { readonly socket: ActorSocket; readonly explain: (error: Error) => Error } {
     const { login, budget, wish, mustExist } = admitted
     const isUnpaid = wish.mayCreate && !mustExist && !resume?.wasOpen && !this.#payForActor(admitted)
-    const options: InternalOptions = { mustExist: mustExist || isUnpaid, [ON_COST]: budget.callMs.payHost }
+    const options: SocketOptions = {
+      mustExist: mustExist || isUnpaid,
+      [ON_COST]: budget.callMs.payHost,
+      [ON_INPUT_BYTES]: onInputBytes,
+    }
     const ref = this.node.actor(wish.type, wish.name).with(options)
     return {
       socket: ref.connect({ user: login.user, ...(resume && { resume }) }),
@@ -657,6 +663,8 @@ function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
       `actors.${name}.connect needs a Standard Schema for the messages of clients, or { raw: schema } for text and bytes as they are`,
     )
   if (!takesConnections(info))
-    throw new BadInputError(`${name} takes no connections: give it onConnect, onMessage or onDisconnect`)
+    throw new BadInputError(
+      `${name} takes no connections: give it the method onConnect, onMessage or onDisconnect`,
+    )
   return info
 }

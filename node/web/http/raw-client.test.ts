@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { Arena, play } from '../client/test-support/arena.ts'
+import { Arena, Echo, play } from '../client/test-support/arena.ts'
 
 const SOON = { timeout: 20_000, interval: 10 }
 const WELCOME = '{"type":"welcome"}'
@@ -90,4 +91,31 @@ test('the socket stays open when the host of its actor dies', async () => {
   await mesh.advance('5 seconds')
   socket.send('{"say":"still here"}')
   await expect.poll(() => heard, SOON).toEqual([WELCOME, '{"type":"said","text":"still here"}'])
+})
+
+test('[inputs-are-held]: messages that wait for an actor use up the budget of their user, and all arrive', async () => {
+  const { rawSocket, mesh } = await play({ peers: 3, budget: { heldBytes: 1e6 } })
+  const sockets = await Promise.all([0, 1, 2].map(() => rawSocket('Echo/a?as=eve')))
+  for (const { socket } of sockets) socket.send('open')
+  await expect.poll(() => sockets.flatMap(({ heard }) => heard), SOON).toHaveLength(3)
+  await mesh.partition(mesh.hostOf(mesh.actor(Echo, 'a')))
+  for (const { socket } of sockets) {
+    socket.send('x'.repeat(250_000))
+    socket.ping()
+    await once(socket, 'pong')
+  }
+  await expect(rawSocket('Echo/a?as=eve')).rejects.toThrow('429')
+  await rawSocket('Echo/a?as=ada')
+  for (const { socket } of sockets) socket.send('last')
+  await mesh.advance('5 seconds')
+  await expect.poll(() => sockets.map(({ heard }) => heard.at(-1)), SOON).toEqual(['last', 'last', 'last'])
+  await rawSocket('Echo/a?as=eve')
+})
+
+test('beyond the budget for new actors, a socket is asked to come back, and creates nothing', async () => {
+  const { rawSocket, mesh } = await play({ budget: { newActorsPerMinute: 1 } })
+  await rawSocket('Arena/a?as=eve')
+  const { closed } = await rawSocket('Arena/b?as=eve')
+  expect(await closed).toBe('1013 You have used up your budget of newActorsPerMinute.')
+  expect(await mesh.node.hasActor('Arena', 'b')).toBe(false)
 })

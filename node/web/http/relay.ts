@@ -3,6 +3,8 @@
 //
 // - [inputs-wait] A client's message is never dropped or refused for a budget, because its protocol might not notice the gap.
 //   The message waits, and so does the rest of its socket.
+// - [inputs-are-held] A message counts in its user's `heldBytes` until the actor has taken it. Each connection has a window of its
+//   own, so otherwise one user with hundreds of connections to a slow actor could fill the memory that all sockets share.
 
 import { types } from 'node:util'
 import type { ActorSocket, CloseReason, ConnectOptions, SocketStatus } from '../../api/connections.ts'
@@ -36,6 +38,8 @@ export class ConnectionRelay {
   readonly #guard: GatewayGuard
   readonly #init: RelayInit
   readonly #socket: ActorSocket
+  /** Defined while `#socket` has messages that the actor has not taken. */
+  #taken: PromiseWithResolvers<void> | undefined
   #isOver = false
 
   /** Throws RequestRefused, or like `ref.connect`. */
@@ -44,8 +48,14 @@ export class ConnectionRelay {
     this.#guard = guard
     this.#init = init
     const leave = guard.keep(admitted, (error) => this.fail(error))
+    const holding = admitted.budget.hold(0)
+    const onInputBytes = (bytes: number): void => {
+      holding(bytes) // [inputs-are-held]
+      if (bytes === 0) this.#taken?.resolve()
+      this.#taken = bytes === 0 ? undefined : (this.#taken ?? Promise.withResolvers())
+    }
     try {
-      const { socket, explain } = visit.reach(() => guard.connect(admitted, resume))
+      const { socket, explain } = visit.reach(() => guard.connect(admitted, resume, onInputBytes))
       this.#socket = socket
       socket.subscribe((message, shared) => this.#deliver(message, shared))
       socket.onStatus((status) => {
@@ -54,7 +64,9 @@ export class ConnectionRelay {
       })
       void socket.ended.then(({ code, reason, error }) => {
         leave()
-        this.#end({ code, reason }, error && explain(error))
+        const cause = error && explain(error)
+        const isPutOff = code === CLOSE_CODES.refused && cause && isPassing(problemOf(cause, 'no'))
+        this.#end({ code: isPutOff ? CLOSE_CODES.later : code, reason }, cause)
         visit.answered()
       })
     } catch (error) {
@@ -98,8 +110,11 @@ export class ConnectionRelay {
   }
 
   #pass(message: unknown): Promise<void> | undefined {
-    if (this.#socket.send(message)) return undefined
-    return this.#init.paced.waitFor(this.#socket.drained()) // [inputs-wait]
+    const { paced, admitted } = this.#init
+    const hasRoom = this.#socket.send(message)
+    const isOverBudget = admitted.budget.holdings.refusalOf('request') !== undefined
+    if (isOverBudget && this.#taken) return paced.waitFor(this.#taken.promise) // [inputs-are-held]
+    return hasRoom ? undefined : paced.waitFor(this.#socket.drained()) // [inputs-wait]
   }
 
   #deliver(message: unknown, shared: object): void {
