@@ -37,6 +37,8 @@ const GROUP_MS_PER_CALL = { usual: 3, short: 50 } as const
 export const RESERVED_SHARE = 0.25
 /** What a message for an actor counts in `requestsPerSecond`. It runs no `allow`, and has no answer and no record of its own. */
 const REQUESTS_PER_MESSAGE = 0.1
+/** A user may have one connection to the same actor for this much of `heldBytes`, which is 32 by default, but at least `least`. */
+const SAME_ACTOR = { bytes: 512 * KIB, least: 8 } as const
 /** A call may wait for a later one, which must get its turn. */
 const RESERVED_MS = 250
 /** Less than the time for a `hello`, which may be the next message. */
@@ -227,6 +229,8 @@ export class Budget {
   readonly #fairQueue: FairQueue
   readonly #lane: FairQueueLane
   readonly #turns = new Fifo<BudgetWaiter>()
+  /** The number of this user's connections, by actor. */
+  readonly #connections = new Map<string, number>()
   #timer: NodeJS.Timeout | undefined
   #reserved = 0
   #reservations = 0
@@ -325,6 +329,18 @@ export class Budget {
 
   hold(first: number): SetHeldBytes {
     return this.holdings.hold(first)
+  }
+
+  /**
+   * Throws RequestRefused, or returns the function to call when the connection has ended. Nobody pays for a broadcast, so a user with
+   * hundreds of connections to one room could otherwise have each of their messages sent hundreds of times.
+   */
+  countConnection(actor: string): () => void {
+    const count = (): number => this.#connections.get(actor) ?? 0
+    if (count() >= Math.max(SAME_ACTOR.least, this.#limits.heldBytes / SAME_ACTOR.bytes))
+      throw beyond(this.#limits, 'heldBytes')
+    this.#connections.set(actor, count() + 1)
+    return () => (count() > 1 ? this.#connections.set(actor, count() - 1) : this.#connections.delete(actor))
   }
 
   /** [answers-are-reserved]. Returns the function to call when the answer is paid. */

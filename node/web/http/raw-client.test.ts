@@ -119,3 +119,19 @@ test('beyond the budget for new actors, a socket is asked to come back, and crea
   expect(await closed).toBe('1013 You have used up your budget of newActorsPerMinute.')
   expect(await mesh.node.hasActor('Arena', 'b')).toBe(false)
 })
+
+test('a user can have only so many connections to one actor, because each multiplies its broadcasts', async () => {
+  const { rawSocket, log } = await play({ budget: { heldBytes: 2e6 } })
+  const sockets = await Promise.all(Array.from({ length: 8 }, () => rawSocket('Arena/a?as=eve')))
+  expect(await (await rawSocket('Arena/a?as=eve')).closed).toBe(
+    '1013 You have used up your budget of heldBytes.',
+  )
+  const elsewhere = await rawSocket('Arena/b?as=eve')
+  await expect.poll(() => elsewhere.heard, SOON).toEqual([WELCOME])
+  await rawSocket('Arena/a?as=ada')
+  await expect.poll(log, SOON).toHaveLength(9)
+  sockets[0]!.socket.close()
+  await expect.poll(log, SOON).toHaveLength(10)
+  await rawSocket('Arena/a?as=eve')
+  await expect.poll(log, SOON).toHaveLength(11)
+})

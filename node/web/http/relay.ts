@@ -47,7 +47,10 @@ export class ConnectionRelay {
     const { admitted, visit, resume } = init
     this.#guard = guard
     this.#init = init
-    const leave = guard.keep(admitted, (error) => this.fail(error))
+    const releases = [admitted.budget.countConnection(`${admitted.wish.type}/${admitted.wish.name}`)]
+    const leave = (): void => {
+      for (const release of releases) release()
+    }
     const holding = admitted.budget.hold(0)
     const onInputBytes = (bytes: number): void => {
       holding(bytes) // [inputs-are-held]
@@ -55,6 +58,7 @@ export class ConnectionRelay {
       this.#taken = bytes === 0 ? undefined : (this.#taken ?? Promise.withResolvers())
     }
     try {
+      releases.push(guard.keep(admitted, (error) => this.fail(error)))
       const { socket, explain } = visit.reach(() => guard.connect(admitted, resume, onInputBytes))
       this.#socket = socket
       socket.subscribe((message, shared) => this.#deliver(message, shared))

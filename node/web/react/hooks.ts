@@ -43,9 +43,11 @@ export function useConnection<Input, Output>(
   actor: { readonly '~key': string; connect(): ClientConnection<Input, Output> } | undefined,
   onMessage?: (message: Output) => void,
 ): ClientConnectionStatus & { readonly send: (message: Input) => boolean } {
-  const listener = useRef(onMessage)
+  const key = actor?.['~key']
+  // Between a render for another actor and its subscription, the old connection must not reach the new `onMessage`.
+  const listener = useRef({ key, onMessage })
   useInsertionEffect(() => {
-    listener.current = onMessage
+    listener.current = { key, onMessage }
   })
   const store = useMemo(() => {
     let connection: ClientConnection<Input, Output> | undefined
@@ -55,7 +57,7 @@ export function useConnection<Input, Output>(
       subscribe(onChange: () => void) {
         const own = actor?.connect()
         connection = own
-        own?.subscribe((message) => listener.current?.(message))
+        own?.subscribe((message) => listener.current.key === key && listener.current.onMessage?.(message))
         own?.onStatus(onChange)
         return () => {
           connection = undefined
@@ -63,6 +65,6 @@ export function useConnection<Input, Output>(
         }
       },
     }
-  }, [actor?.['~key']])
+  }, [key])
   return { ...useSyncExternalStore(store.subscribe, store.status, () => NOT_CONNECTED), send: store.send }
 }
