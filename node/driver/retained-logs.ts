@@ -7,7 +7,8 @@
 // - [retain-before-drop] The store drops a retired log only when it is retained, or will never be. The core repeats the drop
 //   after a crash, so the work begins again. And whoever looks first into the store and then here misses no log.
 // - [retain-only-committed] A journal is retained up to its committed end at most. Blocks beyond it have changes that never
-//   took effect, under numbers that other records have got since.
+//   took effect, under numbers that other records have got since. A peer knows that end only in memory until it retires the
+//   journal. So if all replicas crash just as a journal is retired, none retains it, and an archive that is behind gets a gap.
 // - [retention-never-harms] No failure here reaches the peer: a log that cannot be retained is dropped all the same.
 
 import type { ByteRange, ObjectStore } from '../../checkpoint/archive/object-store.ts'

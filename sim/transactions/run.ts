@@ -115,10 +115,12 @@ class TransactionsRun extends AppRun {
     while (!archived().some((status) => status?.newest !== undefined && status.newest > end))
       await this.pause(500)
     const near = pick(this.random, [...this.#answeredAt.values(), ...this.#beganAt.values()])
-    const wanted = near + this.random() * SKEW_MS
+    let wanted = near + this.random() * SKEW_MS
+    // The archive names its gaps, in which it has no moments (see `RetainedLogs`).
+    for (const { from, to } of archived().flatMap((status) => status?.gaps ?? []))
+      if (from < EPOCH + wanted && EPOCH + wanted <= to) wanted = to + 1 - EPOCH
     const at = await this.restoreArchive(wanted)
-    const isInGap = archived().some((status) => status?.gaps.length)
-    if (at < wanted - 2 * SKEW_MS && !isInGap) this.#wrong.push(`the restore to ${wanted} has got ${at}`)
+    if (at < wanted - 2 * SKEW_MS) this.#wrong.push(`the restore to ${wanted} has got ${at}`)
     const lists = await this.#checkRestored((each) => this.#answeredAt.get(each)! + SKEW_MS < at)
     for (const [{ id }, beganAt] of this.#beganAt)
       if (beganAt > at + 1 && lists.values().some((list) => list.includes(id)))
