@@ -368,6 +368,37 @@ test('a connection needs a hook and a creator, and finds the release that has th
   expect((await socket.ended).error?.message).toContain('Give it onMessage')
 })
 
+test('a message has the parts of the state as they are when it is sent', async () => {
+  class Board extends Actor {
+    override state = {
+      players: new Map([['ada', { x: 0 }]]),
+      teams: {} as Record<string, Record<string, unknown>>,
+      round: { at: new Date(0), tiles: new Uint8Array(2) },
+    }
+    protected override onConnect(connection: Connection): void {
+      const { players, teams, round } = this.state
+      const ada = players.get('ada')!
+      connection.send(players)
+      ada.x = 1
+      teams.red = {}
+      teams.red.first = ada
+      this.connections.broadcast({ players, teams })
+      ada.x = 2
+      round.at.setTime(5)
+      round.tiles[1] = 7
+      connection.send(round)
+    }
+  }
+  const { mesh } = await begin({ actors: { Board } })
+  const messages = heard(mesh.actor(Board, 'x').connect())
+  await mesh.advance('1s')
+  expect(messages).toEqual([
+    new Map([['ada', { x: 0 }]]),
+    { players: new Map([['ada', { x: 1 }]]), teams: { red: { first: { x: 1 } } } },
+    { at: new Date(5), tiles: Uint8Array.of(0, 7) },
+  ])
+})
+
 test('a class with getState keeps its connections when a throw replaces its object', async () => {
   class Tally extends Actor {
     count = 0

@@ -40,6 +40,8 @@ export class Draft implements CallState, DraftContext {
   #borrowed: Map<Binary, Binary> | undefined
   /** The call is read-only: any change will fail it, so nothing in this draft is ever stored. */
   isRead = false
+  /** The method has got a copy of a Date or of binary data. `plain` misses changes of such a copy until `#checks` have run. */
+  hasLeafCopies = false
   adopt: DraftContext['adopt']
   /** The call to which the references in the state belong. */
   call: Pick<CallScope, 'own'> | undefined
@@ -75,6 +77,7 @@ export class Draft implements CallState, DraftContext {
       return new ObjectPart(stored as never, this, parent, key).view
     // A proxy cannot stand in for a Date or a typed array. So the method gets a copy, which is compared at the end.
     const copy = this.isRead && isLargeBinary(stored) ? this.#borrow(stored) : leafCopy(stored)
+    this.hasLeafCopies = true
     this.beforePatch(() => {
       const isSame = types.isDate(stored)
         ? Object.is((copy as Date).getTime(), stored.getTime())
@@ -90,8 +93,7 @@ export class Draft implements CallState, DraftContext {
     spareCopies.delete(stored)
     const isIntact = spare?.length === stored.length && areEqual(stored, spare)
     const copy = isIntact ? spare : (leafCopy(stored) as Binary)
-    this.#borrowed ??= new Map()
-    this.#borrowed.set(stored, copy)
+    this.#borrowed = (this.#borrowed ?? new Map()).set(stored, copy)
     return copy
   }
 
@@ -156,8 +158,7 @@ export class Draft implements CallState, DraftContext {
     this.shield.lift()
     if (!this.isOver) this.#base.letGo()
     this.isOver = true
-    if (this.#borrowed === undefined) return
-    for (const [stored, copy] of this.#borrowed) spareCopies.set(stored, new WeakRef(copy))
+    for (const [stored, copy] of this.#borrowed ?? []) spareCopies.set(stored, new WeakRef(copy))
     this.#borrowed = undefined
   }
 }

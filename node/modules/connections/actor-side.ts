@@ -13,6 +13,8 @@ import { OverloadedError, StateError, UnknownMethodError } from '../../api/error
 import { checkNames } from '../../api/option-names.ts'
 import { callFor } from '../../api/running-call.ts'
 import { type CallScope, currentScope, OWN_REF } from '../../kernel/call/scope.ts'
+import { Draft } from '../../kernel/draft/draft.ts'
+import { plain } from '../../kernel/draft/draft-part.ts'
 import type { Context } from '../../kernel/execute/context.ts'
 import type { Extension, ExtensionInit, Invocation } from '../../kernel/execute/executor.ts'
 import type { AnswerGate } from '../../kernel/messages/frames.ts'
@@ -157,7 +159,7 @@ class ActorConnections implements Connections {
     const except = new Set(
       [options.except ?? []].flat().map((each) => (typeof each === 'string' ? each : each.id)),
     )
-    this.#run().send(encodePart('message', message), { except })
+    this.#run().send(this.#encode(message), { except })
   }
 
   /** The connection that has just left the table, for `onDisconnect`. */
@@ -181,12 +183,18 @@ class ActorConnections implements Connections {
       },
       setData: (value) =>
         this.#run('set the data of a connection').change(id, { data: encodePart('data', value) }),
-      send: (message) => this.#run().send(encodePart('message', message), id),
+      send: (message) => this.#run().send(this.#encode(message), id),
       close: (code, reason) =>
         this.#run('close a connection').change(id, { end: closeReasonOf(code, reason) }),
     }
     this.#known.set(id, connection)
     return connection
+  }
+
+  /** A message is often a part of `this.state`, and encoding that through the draft's views takes ten times as long. */
+  #encode(message: unknown): Uint8Array {
+    const { draft } = callFor({ context: this.#context }, 'this.connections') as CallScope
+    return encodePart('message', draft instanceof Draft && !draft.hasLeafCopies ? plain(message) : message)
   }
 
   /** `changing`: the intended change, if any, for the error in a run that may make none. */
