@@ -93,7 +93,8 @@ export class Draft implements CallState, DraftContext {
     spareCopies.delete(stored)
     const isIntact = spare?.length === stored.length && areEqual(stored, spare)
     const copy = isIntact ? spare : (leafCopy(stored) as Binary)
-    this.#borrowed = (this.#borrowed ?? new Map()).set(stored, copy)
+    this.#borrowed ??= new Map()
+    this.#borrowed.set(stored, copy)
     return copy
   }
 

@@ -80,8 +80,9 @@ export class Shield {
         this.#skipped ??= new Set()
         return isNewIn(this.#skipped, container)
       }
-      const known = this.#proxies?.get(prototype) ?? { proxy: this.#proxyFor(prototype), covered: [] }
-      this.#proxies = (this.#proxies ?? new Map()).set(prototype, known)
+      this.#proxies ??= new Map()
+      const known = this.#proxies.get(prototype) ?? { proxy: this.#proxyFor(prototype), covered: [] }
+      this.#proxies.set(prototype, known)
       known.covered.push(Object.setPrototypeOf(container, known.proxy))
       return true
     })

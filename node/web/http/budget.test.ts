@@ -62,10 +62,7 @@ describe('a budget', () => {
       usedMs += processorMs
     }
     pass(3_600_000, 0) // Any earlier reading is old now.
-    for (let n = 0; n < 10; n++) {
-      callMs.time(() => {})
-      pass(2, 0) // The inputs of a game come one by one.
-    }
+    for (let n = 0; n < 100; n++) callMs.time(() => {})
     expect(cpuUsage).toHaveBeenCalledTimes(1)
     pass(50, 50) // Others work.
     callMs.time(() => pass(200, 7)) // The process is mostly paused.

@@ -47,17 +47,14 @@ const TURN_MS = 5000
 const LATE_FACTOR = 8
 /** The peak rate in multiples of `callMsPerSecond`, and how many seconds of it may be spent at once, or be owed. The bursts of a group's members even out. */
 const PEAK = { times: { user: 6, group: 1.5 }, burstSeconds: 0.1, debtSeconds: 0.5 } as const
-/**
- * Reading the processor time is a system call that costs more than most work. So short work is paid by the clock, and the reading
- * before longer work may be old. A user whose work the system has paused pays also what the process has used since that reading.
- */
-const CPU_READING = { afterWorkMs: 1, maxAgeMs: 20 } as const
+/** Reading the processor time is a system call that costs more than most work. So a reading serves all users this long. */
+const CPU_READING_MS = 1
 
 let cpuReading = { at: performance.now(), usage: process.cpuUsage() }
 
 function recentCpuUsage(): NodeJS.CpuUsage {
   const at = performance.now()
-  if (Math.abs(at - cpuReading.at) > CPU_READING.maxAgeMs) cpuReading = { at, usage: process.cpuUsage() }
+  if (Math.abs(at - cpuReading.at) > CPU_READING_MS) cpuReading = { at, usage: process.cpuUsage() }
   return cpuReading.usage
 }
 
@@ -153,7 +150,7 @@ class Rate {
       return work()
     } finally {
       const ms = performance.now() - since
-      const spent = ms > CPU_READING.afterWorkMs ? process.cpuUsage(used) : undefined
+      const spent = ms > CPU_READING_MS ? process.cpuUsage(used) : undefined
       this.pay(spent ? Math.min(ms, (spent.user + spent.system) / 1000) : ms)
     }
   }
