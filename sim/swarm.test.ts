@@ -36,6 +36,10 @@ test('20 seeds in which a minority of the disks is damaged at any moment', { tim
   )
 })
 
+test('an alarm that joins its own run from a checkpoint hears its end, so later alarms run', async () => {
+  await run([426, 1295])
+})
+
 /** A hash of all events of a run, with their virtual times. */
 async function trace(seed: number, wire: boolean): Promise<{ hash: string; lines: number }> {
   const hash = createHash('sha256')

@@ -474,7 +474,9 @@ export class LiveActor {
       await sleep(services.clock, MOVE_PAUSE_MS)
       return { kind: 'retry', why: elsewhere }
     }
-    return new Promise((reply) => {
+    return new Promise((resolve) => {
+      // `running` only renews a caller's lease. Taken for the answer, it would leave nobody to hear the real one.
+      const reply: Reply = (answer) => void (answer.kind !== 'running' && resolve(answer))
       if (!this.#mayBegin(frame, alarm)) reply(MOVING)
       // The alarm is pending already if the actor has resumed it from a checkpoint.
       else if (!this.#pending.attach(frame, reply)) this.#accept(this.#pending.insert(frame, reply, alarm))
