@@ -94,10 +94,10 @@ export class Attachment {
       },
       changes: async ({ type, end, ...from }, options, { back }) => {
         const [own, version] = typeAt(runtime, type, true)
-        const pass = { end }
-        for await (const change of queries.changes(own, { ...from, ...options }, version, pass)) {
-          await back([change, end ? undefined : pass.end])
-          end = pass.end
+        const batches = queries.relayedChanges(own, { ...from, ...options }, version, end)
+        for await (const [changes, itsEnd] of batches) {
+          await back([changes, end ? undefined : itsEnd])
+          end = itsEnd
         }
       },
       transaction: (_, options, asked) => this.#transaction(options, asked),

@@ -40,7 +40,7 @@ import { SocketHolder } from '../modules/connections/socket-holder.ts'
 import { KeyValue } from '../modules/kv/kv.ts'
 import type { PassEnd } from '../modules/queries/feed/change-feed.ts'
 import { cursorOf } from '../modules/queries/feed/cursor.ts'
-import { feedLoops, type OpenFeed, onceEach } from '../modules/queries/feed/feed-loops.ts'
+import { feedLoops, onceEach, type ReadBatch } from '../modules/queries/feed/feed-loops.ts'
 import type { Selection } from '../modules/queries/query-requests.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
 import { WatchReader } from '../modules/watches/reader.ts'
@@ -464,18 +464,18 @@ class ProcessNode {
   }) as MeshNode['changes']
 
   /** The holder reads on when the app asks for more. The next holder begins after the last change that has arrived [finite-pass-keeps-cut]. */
-  #feed(given: Type, { after, follow }: ChangesOptions, signal: AbortSignal): ReturnType<OpenFeed> {
-    const changes = new TransformStream<Change, Change>()
+  #feed(given: Type, { after, follow }: ChangesOptions, signal: AbortSignal): ReadBatch {
+    const changes = new TransformStream<readonly Change[], readonly Change[]>()
     const [writer, reader] = [changes.writable.getWriter(), changes.readable.getReader()]
     let end: PassEnd | undefined
     const reading = this.#forwarder.ask({
       kind: 'changes',
       what: 'a feed',
       body: (channel) => ({ type: this.#queried(given, channel), after, follow, end }),
-      back: ([change, itsEnd]) => {
+      back: ([batch, itsEnd]) => {
         end ??= itsEnd
-        after = change.cursor
-        return writer.write(change)
+        after = batch.at(-1)!.cursor
+        return writer.write(batch)
       },
       options: { signal },
       lasts: 'for ever',

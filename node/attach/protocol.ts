@@ -108,7 +108,7 @@ export interface AttachRequests {
   /** The first change of a finite pass comes with the end of that pass. */
   readonly changes: [
     { readonly type: Queried; readonly end: PassEnd | undefined } & Pick<ChangesOptions, 'after' | 'follow'>,
-    readonly [Change, PassEnd | undefined],
+    readonly [readonly Change[], PassEnd | undefined],
   ]
   /** Asks back for a run of the function, by its number, and for the commit. */
   readonly transaction: [undefined, number | Commit]

@@ -52,6 +52,27 @@ test('when the calls have ceased, work does not rest', async () => {
 })
 
 test.each([
+  [200, true],
+  [10, false],
+])(
+  '[awaited-work-fills-gaps]: beside a call every %i ms, awaited work ends early: %s',
+  async (gapMs, endsEarly) => {
+    const { clock, background } = stage()
+    let doneMs = 0
+    const work = async (): Promise<void> => {
+      for (; doneMs < 500; doneMs++) await background.spendAwaited('backup', 0, BYTES_OF_ONE_MS)
+    }
+    background.called()
+    void work()
+    for (let ms = 0; ms < 1000; ms += gapMs) {
+      await clock.run(gapMs)
+      background.called()
+    }
+    expect(doneMs).toBeCloseTo(endsEarly ? 500 : 100, -1)
+  },
+)
+
+test.each([
   [2, 0.11],
   [8, 0.33],
   [16, 1],

@@ -9,6 +9,8 @@
 //   filling memory and disk.
 // - [redundancy-comes-next] Copying never rests, because a second loss may come at any time. It only lets the event loop
 //   come round between its steps. Meanwhile all other kinds rest as they do for calls.
+// - [awaited-work-fills-gaps] Somebody waits for a backup, a restore or a new index. Such work rests only while a call may be
+//   under way. Otherwise one call a second would make it take ten times as long, on an idle event loop.
 // - [migration-is-awaited] A deployment waits for a migration, and so may sign-ups. So the share is larger while states are converted.
 
 import type { BackgroundMetrics, BackgroundWork } from '../api/metrics.ts'
@@ -44,6 +46,8 @@ const MIGRATION_SHARE = 0.4
 const MOST_JOURNALS = 16
 /** After this time without a call, there is nobody to rest for. */
 const IDLE_MS = 1000
+/** Most calls are answered within this time. */
+const CALL_MS = 25
 /** One huge state must not stop all other work. */
 const MOST_REST_MS = 1000
 
@@ -76,6 +80,7 @@ export class Background {
   #copyTimer: { cancel(): void } | undefined
   #copiedAt = Number.NEGATIVE_INFINITY
   #convertedAt = Number.NEGATIVE_INFINITY
+  #awaitedAt = Number.NEGATIVE_INFINITY
   #stopped = false
 
   constructor(clock: Clock, journalBytes: number) {
@@ -118,6 +123,12 @@ export class Background {
     })
   }
 
+  /** Like {@link spend}, for work that somebody waits for [awaited-work-fills-gaps]. */
+  spendAwaited(work: BackgroundWork, items: number, bytes = 0): Promise<void> | undefined {
+    this.#awaitedAt = this.#clock.now()
+    return this.spend(work, items, bytes)
+  }
+
   /** Lets all work go on, so that it finds its store closed. */
   stop(): void {
     this.#stopped = true
@@ -154,10 +165,11 @@ export class Background {
     if (this.#timer !== undefined) return
     const { since, usedMs } = this.#slice
     const now = this.#clock.now()
-    const isIdle = now - this.#calledAt >= IDLE_MS && now - this.#copiedAt >= IDLE_MS
-    const restMs = isIdle
-      ? 0
-      : Math.ceil(Math.max(0, since + Math.min(usedMs / this.share, MOST_REST_MS) - now))
+    const isQuietFor = (ms: number): boolean => now - this.#calledAt >= ms && now - this.#copiedAt >= IDLE_MS
+    const isIdle = isQuietFor(IDLE_MS)
+    const isGap = now - this.#awaitedAt < IDLE_MS && isQuietFor(CALL_MS) // [awaited-work-fills-gaps]
+    const restMs =
+      isIdle || isGap ? 0 : Math.ceil(Math.max(0, since + Math.min(usedMs / this.share, MOST_REST_MS) - now))
     const begin = (): void => {
       this.#timer = undefined
       if (this.#slice.usedMs > usedMs && !isIdle) return this.#rest() // The slice has gone on meanwhile.

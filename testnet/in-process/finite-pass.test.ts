@@ -4,6 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { Change } from '../../node/api/indexes.ts'
 import { PastLogs } from '../../node/modules/past/index.ts'
+import { Background } from '../../node/scheduling/background.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Account extends Actor {
@@ -38,6 +39,30 @@ async function stage(): Promise<TestMesh> {
   for (const name of NAMES) await setAll(mesh, [name], 1)
   return mesh
 }
+
+test.each([1, 3])(
+  '[scan-is-awaited]: with %i peers, a scan is no background work, and can be resumed',
+  async (peers) => {
+    const mesh = await createTestMesh({ peers, actors: { Account } })
+    onTestFinished(() => mesh.close())
+    const many = Array.from({ length: 600 }, (_, n) => `a${n}`).sort()
+    await setAll(mesh, many, 1)
+    const spend = vi.spyOn(Background.prototype, 'spend')
+    onTestFinished(() => spend.mockRestore())
+    const { names, changes } = await pass(mesh)
+    expect(names).toEqual(many)
+    const rest = changes.slice(150).map(({ name }) => name)
+    expect((await pass(mesh, changes[149]!.cursor)).names).toEqual(rest.sort())
+    expect(spend.mock.calls.map(([work]) => work)).not.toContain('backfill')
+  },
+)
+
+test('overlapping calls of next get each change once', async () => {
+  const changes = (await stage()).node.changes('Account', { follow: false })[Symbol.asyncIterator]()
+  const steps = await Promise.all(NAMES.map(() => changes.next()))
+  expect(steps.map(({ value }) => value.name).sort()).toEqual(NAMES)
+  expect((await changes.next()).done).toBe(true)
+})
 
 describe('[finite-pass-keeps-cut], [finite-pass-names-once]', () => {
   const FAULTS = {

@@ -415,6 +415,7 @@ describe('the change feed', () => {
     const { mesh, node, set } = await stage(0, { Ticket: Plain }, 1)
     const all = ['a', 'b', 'c', 'd', 'e']
     for (const name of all) await set(name, { text: 'x'.repeat(2_200_000) })
+    await mesh.advance('5 seconds') // The type's migration makes a pass of its own, whose lookups must not count.
     const { cursor: after } = (await changes(mesh)).at(-1)!
     await Promise.all(all.map((name) => set(name, { at: 1 })))
     const lookUps = vi.spyOn(Residents.prototype, 'with')

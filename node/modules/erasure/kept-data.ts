@@ -40,6 +40,7 @@ export async function eraseKeptData({ mesh, client, types }: KernelParts, querie
   for await (const { change } of receipts.pass({
     follow: false,
     flush: false,
+    isAwaited: true,
     signal: new AbortController().signal,
   })) {
     if (hasResult(change.state as Receipt['state'] | undefined)) names.push(change.name)

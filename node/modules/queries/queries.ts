@@ -22,7 +22,15 @@ import type { WatchFollower } from '../watches/subscription.ts'
 import { CHANGES } from '../watches/watch-frames.ts'
 import type { Watches } from '../watches/watches.ts'
 import { BootRequests } from './boot-requests.ts'
-import { type ChangeReader, changesOf, type Followed, type RelayedPass, readerOf } from './feed/changes.ts'
+import type { PassEnd } from './feed/change-feed.ts'
+import {
+  type ChangeReader,
+  changesOf,
+  type Followed,
+  type RelayedBatch,
+  readerOf,
+  relayedChangesOf,
+} from './feed/changes.ts'
 import { cursorOf } from './feed/cursor.ts'
 import { FeedService } from './feed/feed-service.ts'
 import { JournalTails } from './feed/journal-tails.ts'
@@ -127,13 +135,17 @@ export class Queries implements Module {
   }
 
   /** Throws BadInputError. */
-  changes(
+  changes(given: string | ActorClass, options: ChangesOptions = {}): AsyncIterable<Change> {
+    return changesOf(this.#parts, this.#followed(given), options)
+  }
+
+  relayedChanges(
     given: string | ActorClass,
-    options: ChangesOptions = {},
+    options: ChangesOptions,
     version?: number,
-    relayed?: RelayedPass,
-  ): AsyncIterable<Change> {
-    return changesOf(this.#parts, inVersion(this.#followed(given), version), options, relayed)
+    end?: PassEnd,
+  ): AsyncIterable<RelayedBatch> {
+    return relayedChangesOf(this.#parts, inVersion(this.#followed(given), version), options, end)
   }
 
   async readStates(

@@ -114,6 +114,8 @@ export interface StatesRequest {
   readonly unless?: { readonly cut: JournalCut; readonly at: BlockPosition } | undefined
   readonly want: WantedState
   readonly isBackground: boolean
+  /** The reader is going through all actors of the type. */
+  readonly isFirstPass?: boolean | undefined
 }
 
 const actors: ShapeReader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
@@ -126,6 +128,7 @@ export const STATES = requestType(
     unless: optional(object<NonNullable<StatesRequest['unless']>>({ cut, at: place })),
     want: wanted,
     isBackground: flag,
+    isFirstPass: optional(flag),
   }),
   bytes,
 )

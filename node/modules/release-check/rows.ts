@@ -96,7 +96,7 @@ export async function* runningRows(
   const spend = (records: number, bytes: number): unknown => {
     checkOpen()
     signal.throwIfAborted()
-    return mesh.background.spend('backfill', records, bytes)
+    return mesh.background.spendAwaited('backfill', records, bytes)
   }
   const isWanted = (type: string): boolean => indexed.has(type)
   for await (const [actor, stored] of actorsIn(backup, { makeRef, pause, spend, isWanted })) {

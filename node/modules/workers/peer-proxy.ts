@@ -32,7 +32,7 @@ import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { RunConnections } from '../connections/actor-side.ts'
 import { KeyValue } from '../kv/kv.ts'
-import { feedLoops } from '../queries/feed/feed-loops.ts'
+import { feedLoops, onceEach } from '../queries/feed/feed-loops.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../queries/reads/index-ref.ts'
 import { isSyncedWatch, WatchReader, type WatchReaderInit } from '../watches/reader.ts'
@@ -141,10 +141,11 @@ export class PeerProxy {
     return feedLoops(type, all, (signal) => {
       const feed = this.#next++
       signal.addEventListener('abort', () => this.#notify('close', feed))
-      return async () => {
-        const change = await this.#request('nextChange', [feed, type, options])
-        return decodeUser(change!, this.makeRef) as Change | undefined
+      const next = async () => {
+        const changes = await this.#request('nextChanges', [feed, type, options])
+        return decodeUser(changes!, this.makeRef) as readonly Change[] | undefined
       }
+      return all.follow === false ? onceEach(next) : next
     })
   }
 

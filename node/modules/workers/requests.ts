@@ -6,7 +6,7 @@ import { type MakeRef, Reference, type Referent } from '../../../checkpoint/reco
 import type { CallOptions } from '../../api/call-options.ts'
 import { StateError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
-import type { Change, ChangesOptions, QueryOptions } from '../../api/indexes.ts'
+import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { type AlarmTime, outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
@@ -14,6 +14,7 @@ import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import type { Context } from '../../kernel/execute/context.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import type { RunConnections } from '../connections/actor-side.ts'
+import type { RelayedBatch } from '../queries/feed/changes.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import type { InvokeIndex } from '../queries/reads/index-ref.ts'
 import { type FlowRequest, flowOf } from '../workflows/flow-requests.ts'
@@ -27,7 +28,7 @@ export interface PeerCalls {
   watch(target: Referent, method: string, args: Uint8Array, options: CallOptions): Watch<unknown>
   index(type: string, name: string): InvokeIndex
   states(type: string, names: readonly string[], options: QueryOptions): Promise<unknown>
-  changes(type: string, options: ChangesOptions): AsyncIterable<Change>
+  changes(type: string, options: ChangesOptions): AsyncIterable<RelayedBatch>
   history(target: Referent, options: HistoryOptions | undefined): Promise<ActorHistory>
   status(target: Referent): ActorStatus | undefined
   connections(scope: CallScope, context: Context): RunConnections
@@ -72,7 +73,7 @@ export class WorkerRequests {
   readonly #init: WorkerRequestsInit
   readonly #aborts = new Map<number, AbortController>()
   readonly #watches = new Map<number, RelayedWatch>()
-  readonly #feeds = new Map<number, AsyncIterator<Change>>()
+  readonly #feeds = new Map<number, AsyncIterator<RelayedBatch>>()
 
   constructor(init: WorkerRequestsInit) {
     this.#init = init
@@ -110,12 +111,12 @@ export class WorkerRequests {
         encode(await this.#init.calls.states(type, names, this.#abortable(call, options))),
       ),
     /** The first request opens the feed. No scope is needed, because the worker closes a feed or a watch when its run ends. */
-    nextChange: (_: number, feed: number, type: string, options: Omit<ChangesOptions, 'signal'>) =>
+    nextChanges: (_: number, feed: number, type: string, options: Omit<ChangesOptions, 'signal'>) =>
       outside(async () => {
         const changes =
           this.#feeds.get(feed) ?? this.#init.calls.changes(type, options)[Symbol.asyncIterator]()
         this.#feeds.set(feed, changes)
-        return encode((await changes.next()).value)
+        return encode((await changes.next()).value?.[0])
       }),
     /** The next state of a watch. With `isFresh`: a state that is as fresh as a read. */
     nextState: (_: number, watch: number, isFresh: boolean) =>

@@ -33,7 +33,7 @@ export function workers(
     watch: (to, ...watched) => kernel.provided.watch(target(to), ...watched),
     index: (type, name) => queries.index(type, name),
     states: (type, names, options) => queries.readStates(types.find(type)?.type ?? type, names, options),
-    changes: (type, options) => queries.changes(type, options),
+    changes: (type, options) => queries.relayedChanges(type, options),
     history: (of, options) => kernel.provided.history(target(of), options),
     connections: (scope, context) => connections.ofRun(scope, context),
     status: (of) => kernel.invokeOn(kernel.targetOf(of)).status(),

@@ -112,7 +112,7 @@ export class WorkflowCensus {
       const some = Array.from({ length: READS_AT_A_TIME }).flatMap(() => left.next().value ?? [])
       if (this.#counted !== counted) return 'its count was interrupted'
       if (some.length === 0) return doubt
-      await mesh.background.spend('backfill', some.length)
+      await mesh.background.spendAwaited('backfill', some.length)
       await Promise.all(some.map(read))
     }
   }
@@ -170,7 +170,7 @@ export class WorkflowCensus {
       { ...written!, incarnation: last.incarnation },
       true,
     )
-    await this.#init.mesh.background.spend('backfill', 0, bytes)
+    await this.#init.mesh.background.spendAwaited('backfill', 0, bytes)
     return { ...found, workflows: openIn(key, taskQueue) }
   }
 }

@@ -116,10 +116,10 @@ export class JournalReader {
     this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
   }
 
-  /** Resolves with the blocks of these links, in order. */
-  async read(links: readonly Pick<ChainLink, 'journal' | 'blocks'>[]): Promise<readonly Uint8Array[]> {
+  /** Resolves with the blocks of these links, in order. A scan paces itself, and must not use up the turns of calls. */
+  async read(links: readonly Pick<ChainLink, 'journal' | 'blocks'>[], isScan = false): Promise<Uint8Array[]> {
     const blocks = (await Promise.all(links.map((link) => this.blocksAt(link.journal, link.blocks)))).flat()
-    await this.#pace.wait()
+    if (!isScan) await this.#pace.wait()
     return blocks
   }
 

@@ -153,7 +153,7 @@ export async function restore(
 ): Promise<ReplayedActor> {
   const { journal, incarnation, epoch, sequence } = last
   const cached = reader.records.get(actor, last)
-  const blocks = cached ?? (await reader.read(linksOf(last)))
+  const blocks = cached ?? (await reader.read(linksOf(last), isScan))
   const restored = await inSlices(replaying({ actor, incarnation, epoch }, blocks, makeRef), slicing.pause)
   if (restored?.sequence !== sequence)
     throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)

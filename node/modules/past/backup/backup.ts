@@ -111,7 +111,7 @@ export class Backups {
     let length = 0
     for await (const blocks of blocksOf(this.#init, journal.key, 0, lengthOf(journal))) {
       void lease.renew()
-      await mesh.background.spend(
+      await mesh.background.spendAwaited(
         'backup',
         blocks.length,
         blocks.reduce((sum, block) => sum + block.length, 0),

@@ -240,7 +240,11 @@ export class PastActors {
             reading.blocks.set(`${log} ${blockNumber}`, { log, blockNumber, block })
             this.bytes += block.length
           }
-          return this.#parts.mesh.background.spend('backup', byBlock.get(blockNumber)!.length, whole.length)
+          return this.#parts.mesh.background.spendAwaited(
+            'backup',
+            byBlock.get(blockNumber)!.length,
+            whole.length,
+          )
         },
       )
     })
@@ -252,7 +256,7 @@ export class PastActors {
     const isAll = unread.length === 0
     const reached = isAll ? shard : { ...shard, segments: shard.segments.slice(0, depth), losses: 0 }
     const blocks = [...reading.blocks.values()].sort((a, b) => a.blockNumber - b.blockNumber)
-    await this.#parts.mesh.background.spend('backup', blocks.length)
+    await this.#parts.mesh.background.spendAwaited('backup', blocks.length)
     reading.found = await lastIn(blocks, actor, reached, this.#parts).catch(
       (cause: unknown) => new Error(reasonOf(cause), { cause }),
     )

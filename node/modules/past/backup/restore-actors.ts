@@ -426,7 +426,7 @@ class Restore {
     const { parts } = this.#init
     await inParallel(writes, AT_ONCE, async (write) => {
       parts.checkOpen()
-      await parts.mesh.background.spend('backup', 1, 'sent' in write ? write.sent.state.length : 0)
+      await parts.mesh.background.spendAwaited('backup', 1, 'sent' in write ? write.sent.state.length : 0)
       const error = await this.#adminCall(write, { partners })
       if (error instanceof TakenError) return void this.#conflicts.set(write, error)
       this.#conflicts.delete(write)

@@ -57,7 +57,7 @@ import {
   offsetOf,
   reachOf,
 } from './cursor.ts'
-import { decodeStates, type Latest, scan, scannedIn } from './feed-service.ts'
+import { decodeStates, isBulk, type Latest, scan, scannedIn } from './feed-service.ts'
 
 /** Large states take long to load, so the time-out doubles after each miss, up to this. */
 const STATES_MOST_MS = 60_000
@@ -86,6 +86,8 @@ export interface PassOptions {
   readonly flush?: boolean
   /** Makes the pass finite: after a failure, the next call of `pass` reads to the same cut [finite-pass-keeps-cut]. */
   readonly keepsCut?: boolean
+  /** Even the first pass is no background work [scan-is-awaited]. */
+  readonly isAwaited?: boolean | undefined
 }
 
 /** What a pass has to read. */
@@ -137,7 +139,7 @@ export class ChangeFeed {
     this.#written = new Signal(parts.clock)
   }
 
-  /** Whether a pass has ever been completed. Until then, reading is background work. */
+  /** Whether a pass has ever been completed. Until then, a pass without `isAwaited` is background work. */
   get hasAllStates(): boolean {
     return this.cursor !== undefined && this.cursor.first === undefined
   }
@@ -145,7 +147,8 @@ export class ChangeFeed {
   /** Reads up to a new cut; one pass at a time. Throws CursorExpiredError, or another error after which the next pass resumes. */
   async *pass(how: PassOptions): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
-    const { want } = how
+    const isFirstPass = !this.hasAllStates
+    const asking = { want: how.want, isFirstPass, isBackground: isFirstPass && !how.isAwaited }
     const goal = await (this.end && !this.#lastInCut ? this.#sameGoal(this.end) : this.#goal(how))
     if (how.keepsCut) this.end ??= { cut: goal.cut, journals: goal.journals }
     const early = this.#statesIn(goal.tails)
@@ -155,9 +158,9 @@ export class ChangeFeed {
         const scanned = recent
           ? { to, mentions: recent }
           : await this.#scan({ journal, type: this.#type, from, to })
-        if (!this.hasAllStates) await mesh.background.spend('backfill', (scanned.to - from) / 2)
+        if (asking.isBackground) await mesh.background.spendAwaited('backfill', (scanned.to - from) / 2)
         const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention))
-        yield* this.#batches(mentions, { cut: goal.cut, at: [ordinal, scanned.to] }, want, early)
+        yield* this.#batches(mentions, { cut: goal.cut, at: [ordinal, scanned.to] }, asking, early)
         from = scanned.to
         this.cursor = {
           ...this.cursor!,
@@ -383,7 +386,7 @@ export class ChangeFeed {
   async *#batches(
     mentions: readonly Mention[],
     unless: { readonly cut: JournalCut; readonly at: BlockPosition },
-    want: WantedState,
+    asking: Omit<StatesRequest, 'actors'>,
     early: Early,
   ): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
@@ -396,12 +399,20 @@ export class ChangeFeed {
     // A shard may have moved since the catch-up. Catch up again, or we would ask its former owner, which lacks that record.
     if (mentions.some(([actor, epoch]) => (mesh.registry!.shards.of(actor)?.epoch ?? 0) < epoch))
       await mesh.catchUp(ANSWER_MS)
+    const statesFrom = (from: number) => {
+      const some = mentions.slice(from, from + NAMES_PER_BATCH)
+      const actors = some.map(([actor]) => actor)
+      return begun(this.latest(actors, { ...asking, unless }, take(early, some)))
+    }
+    let next: ReturnType<typeof statesFrom> | undefined
     for (let from = 0; from < mentions.length; from += NAMES_PER_BATCH) {
       const left = mentions.slice(from, from + NAMES_PER_BATCH)
-      const actors = left.map(([actor]) => actor)
-      const how = { unless, want, isBackground: !this.hasAllStates }
-      for await (const found of this.latest(actors, how, take(early, left))) {
+      const portions = next ?? statesFrom(from)
+      next = undefined
+      for await (const found of portions) {
         const some = left.splice(0, found.length)
+        // The owner makes the next answer while the reader decodes this one. No name is in both [feed-never-goes-back].
+        if (isBulk(asking) && left.length === 0) next = statesFrom(from + NAMES_PER_BATCH)
         const ahead: (readonly [ActorKey, Latest])[] = []
         const items = some.flatMap((mention, n): readonly FeedItem[] => {
           const [actor, , incarnation, sequence, block, , changedAt] = mention
@@ -421,6 +432,15 @@ export class ChangeFeed {
       }
     }
   }
+}
+
+/** Starts `generator` now, instead of when its first value is wanted. */
+function begun<Value>(generator: AsyncGenerator<Value>): AsyncIterable<Value> {
+  const first = generator.next()
+  first.catch(() => {}) // The reader may leave before it comes to this value.
+  return (async function* () {
+    for (let step = await first; !step.done; step = await generator.next()) yield step.value
+  })()
 }
 
 /** Takes the early states for `mentions`, except those older than their mention, which lack a change [feed-misses-nothing]. */

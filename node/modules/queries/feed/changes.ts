@@ -1,5 +1,7 @@
-// The change feed as an app reads it: one change at a time, through all faults.
+// The change feed as an app reads it, through all faults.
 //
+// - [scan-is-awaited] The loop of an app is no background work, because a request may be waiting for it. So its pass never
+//   rests. It lets the event loop come round after each batch, so a call beside it waits for one batch at a time.
 // - [feed-fits-class] A reader that has named a class gets only stored states that this class can use. If a state is still at an
 //   older host, the reader waits and has its shard moved. A state that cannot be converted is skipped until it is repaired.
 
@@ -19,15 +21,17 @@ import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
 import { NAMES_PER_BATCH, type WantedState } from '../query-requests.ts'
-import { ChangeFeed, type FeedItem, type PassEnd } from './change-feed.ts'
+import { ChangeFeed, type FeedItem, type PassEnd, type PassOptions } from './change-feed.ts'
 import { cursorOf, type FeedCursor, textOfCursor } from './cursor.ts'
-import { feedLoops, onceEach } from './feed-loops.ts'
+import { feedLoops, onceEach, type ReadBatch } from './feed-loops.ts'
 import { decodeState, whyStranded } from './feed-service.ts'
 
 /** After failures for this long, a feed with `follow` logs a warning, and any other gives up. */
 const PATIENCE_MS = 30_000
 /** The pause between two passes, so that a busy type is read in batches. */
 export const PACE_MS = 20
+/** A batch ends once its states have this size, so that decoding them takes about a millisecond. */
+const BATCH_BYTES = 64 * 1024
 
 export interface Followed {
   readonly type: string
@@ -42,7 +46,9 @@ export interface SizedChange {
   readonly bytes: number
 }
 
-interface ChangePassOptions {
+type PassedChange = SizedChange & Pick<Change, 'cursor'>
+
+interface ChangePassOptions extends Pick<PassOptions, 'isAwaited'> {
   readonly follow: boolean
   readonly flush: boolean
   readonly signal: AbortSignal
@@ -54,50 +60,69 @@ export interface ChangeReader {
   /** The cursor after the last complete pass. */
   readonly cursor: string
   /** Yields all changes from before the pass began, each with the cursor after it. */
-  pass(how: ChangePassOptions): AsyncGenerator<SizedChange & Pick<Change, 'cursor'>>
+  pass(how: ChangePassOptions): AsyncGenerator<PassedChange>
+  /** Like {@link pass}, in batches that are not empty. */
+  batches(how: ChangePassOptions): AsyncGenerator<readonly PassedChange[]>
   /** The present states of these actors, changed or not, except those that cannot be converted. Does not retry. */
   present(actors: readonly ActorKey[]): AsyncGenerator<SizedChange>
   /** Resolves when another pass may bring something. */
   changed(): Promise<void>
 }
 
-/** For a reader in an attached process, whose finite pass may have begun at another holder [finite-pass-keeps-cut]. */
-export interface RelayedPass {
-  /** Set before the first change is yielded. To resume a pass, give its `end`, and the cursor of its last change as `after`. */
-  end: PassEnd | undefined
-}
+/** To resume a finite pass at another peer, give its `end`, and the last cursor as `after` [finite-pass-keeps-cut]. */
+export type RelayedBatch = readonly [changes: readonly Change[], end: PassEnd | undefined]
 
 /** Throws BadInputError. */
 export function changesOf(
   parts: QueryParts,
   followed: Followed,
   options: ChangesOptions,
-  relayed?: RelayedPass,
 ): AsyncIterable<Change> {
-  const { type, info } = followed
-  const { after, follow = true } = options
-  refuseInTransaction()
-  const start = after === undefined || after === null ? undefined : cursorOf(after)
+  const start = startOf(options)
+  return feedLoops(followed.type, options, (signal) => {
+    const next = batchesOf(parts, followed, readerOf(parts, followed, start), { ...options, signal })
+    return options.follow === false ? onceEach(next) : next
+  })
+}
 
-  async function* read(signal: AbortSignal): AsyncGenerator<Change, undefined> {
+/** Like {@link changesOf}, for a reader in another process or thread, which applies `onceEach` itself. */
+export function relayedChangesOf(
+  parts: QueryParts,
+  followed: Followed,
+  options: ChangesOptions,
+  end: PassEnd | undefined,
+): AsyncIterable<RelayedBatch> {
+  const start = startOf(options)
+  return feedLoops<RelayedBatch>(followed.type, options, (signal) => {
     const reader = readerOf(parts, followed, start)
-    reader.feed.end = relayed?.end
+    reader.feed.end = end
+    const next = batchesOf(parts, followed, reader, { ...options, signal })
+    return () => next().then((changes) => changes && [[changes, reader.feed.end]])
+  })
+}
+
+function startOf({ after }: ChangesOptions): FeedCursor | undefined {
+  refuseInTransaction()
+  return after === undefined || after === null ? undefined : cursorOf(after)
+}
+
+function batchesOf(
+  parts: QueryParts,
+  { type, info }: Followed,
+  reader: ChangeReader,
+  { follow = true, signal }: ChangesOptions & { readonly signal: AbortSignal },
+): ReadBatch {
+  async function* read(): AsyncGenerator<readonly Change[], undefined> {
     for (let flush = true; !signal.aborted; flush = false) {
-      for await (const { change, cursor } of reader.pass({ follow, flush, signal })) {
-        if (relayed) relayed.end = reader.feed.end
-        yield { ...change, cursor }
-      }
+      for await (const batch of reader.batches({ follow, flush, signal, isAwaited: true }))
+        yield batch.map(({ change, cursor }) => Object.assign(change, { cursor }))
       if (info === undefined) checkKnown(parts, type)
       if (!follow) return
       await Promise.all([parts.readers.waiting(reader.changed()), sleep(parts.clock, PACE_MS)])
     }
   }
-
-  return feedLoops(type, options, (signal) => {
-    const changes = read(signal)
-    const next = async () => (await parts.readers.reading(changes.next())).value
-    return follow || relayed ? next : onceEach(next)
-  })
+  const batches = read()
+  return async () => (await parts.readers.reading(batches.next())).value
 }
 
 export function readerOf(
@@ -110,11 +135,18 @@ export function readerOf(
   const own = isUntyped ? undefined : info
   const want: WantedState = { kind: 'states', version: own?.version }
 
-  async function* usableItems({ flush, follow }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
-    for await (const { items } of feed.pass({ want, flush, keepsCut: !follow })) {
+  async function* usableItems({
+    flush,
+    follow,
+    isAwaited,
+  }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
+    for await (const { items } of feed.pass({ want, flush, isAwaited, keepsCut: !follow })) {
       const usable: FeedItem[] = []
-      for (const item of items) if (await isUsable(parts, own, item)) usable.push(item)
-      const skipped = items.find((item) => !usable.includes(item))
+      for (const item of items) {
+        const canUse = isUsable(parts, own, item)
+        if (canUse === true || (await canUse)) usable.push(item)
+      }
+      const skipped = items.find((item, n) => item !== usable[n])
       if (skipped !== undefined)
         parts.logger.warn(
           { actor: skipped.actor, skipped: items.length - usable.length },
@@ -140,6 +172,21 @@ export function readerOf(
     return { change, bytes: content?.state?.[0].length ?? 0 }
   }
 
+  /** Takes the first few of `items`. A state that throws begins a batch, so that the reader gets all changes before it. */
+  function takeBatch(items: FeedItem[]): readonly PassedChange[] {
+    const batch: PassedChange[] = []
+    try {
+      for (let total = 0; items[0] && total < BATCH_BYTES; items.shift()) {
+        const { change, bytes } = changeOf(items[0])
+        batch.push({ change, bytes, cursor: textOfCursor(items[0].cursor()) })
+        total += bytes
+      }
+    } catch (error) {
+      if (batch.length === 0) throw error
+    }
+    return batch
+  }
+
   return {
     feed,
     get cursor() {
@@ -147,15 +194,21 @@ export function readerOf(
     },
     changed: () => feed.changed(),
     async *pass(how) {
+      for await (const batch of this.batches(how)) yield* batch
+    },
+    async *batches(how) {
       // Hold each item back, so that the last one gets the pass's final cursor, with which compaction causes no repeats. A finite
       // pass yields each item at once and the last one again, and `onceEach` joins those two.
       let held: FeedItem | undefined
-      for await (const item of wholePass(parts, type, how, () => usableItems(how))) {
-        const due = how.follow ? held : item
-        if (due) yield { ...changeOf(due), cursor: textOfCursor(due.cursor()) }
-        held = item
+      for await (const items of wholePass(parts, type, how, () => usableItems(how))) {
+        const due = how.follow && held ? [held, ...items] : [...items]
+        held = how.follow ? due.pop() : (due.at(-1) ?? held)
+        do {
+          if (due.length > 0) yield takeBatch(due)
+          await parts.pause() // [scan-is-awaited]
+        } while (due.length > 0)
       }
-      if (held) yield { ...changeOf(held), cursor: this.cursor }
+      if (held) yield [{ ...changeOf(held), cursor: this.cursor }]
     },
     async *present(actors) {
       await parts.mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
@@ -228,7 +281,7 @@ async function* wholePass(
   type: string,
   { follow, signal }: ChangePassOptions,
   pass: () => AsyncIterable<readonly FeedItem[]>,
-): AsyncGenerator<FeedItem> {
+): AsyncGenerator<readonly FeedItem[]> {
   const { clock, logger } = parts
   const pause = new Backoff(...RETRY_MS)
   for (let failedAt: number | undefined; ; await sleep(clock, pause.next())) {
@@ -236,7 +289,7 @@ async function* wholePass(
     checkReader(parts, 'reading changes')
     try {
       for await (const items of pass()) {
-        yield* items
+        yield items
         failedAt = undefined
         pause.reset()
       }

@@ -13,49 +13,66 @@ import { about } from '../../../kernel/call/call-errors.ts'
 import { anySignal, unlessAborted } from '../../../kernel/call/cancellation.ts'
 import { currentScope } from '../../../kernel/call/scope.ts'
 
-/** Begins a reader, which lasts until the signal. Returns the function that gives its next change, or undefined at the end. */
-export type OpenFeed = (signal: AbortSignal) => ReadNextChange
+/** Gives a reader's next batch, or undefined at the end. A single change would cost more on its way than its state does. */
+export type ReadBatch<Item = Change> = () => Promise<readonly Item[] | undefined>
 
-type ReadNextChange = () => Promise<Change | undefined>
+/** Begins a reader, which lasts until the signal. */
+type OpenFeed<Item> = (signal: AbortSignal) => ReadBatch<Item>
 
 const OVER = { done: true, value: undefined } as const
 
 /** Throws BadInputError. Each loop over the result is a reader of its own. */
-export function feedLoops(type: string, options: ChangesOptions, open: OpenFeed): AsyncIterable<Change> {
+export function feedLoops<Item>(
+  type: string,
+  options: ChangesOptions,
+  open: OpenFeed<Item>,
+): AsyncIterable<Item> {
   checkNames(options, { after: true, follow: true, signal: true }, 'options')
   return { [Symbol.asyncIterator]: () => loop(type, options, open) }
 }
 
-/** Drops repeated names [finite-pass-names-once]. Reads one ahead, so the last change gets the cursor of the repeats after it. */
-export function onceEach(next: ReadNextChange): ReadNextChange {
+/** Drops repeated names [finite-pass-names-once]. Holds the last change back, which gets the cursor of the repeats after it. */
+export function onceEach(next: ReadBatch): ReadBatch {
   const seen = new Set<string>()
-  let held: Change | undefined
+  const held: Change[] = []
   return async () => {
-    for (;;) {
-      const [before, change] = [held, await next()]
-      const isRepeat = change !== undefined && seen.has(change.name)
-      held = isRepeat ? { ...before!, cursor: change.cursor } : change
-      if (change !== undefined) seen.add(change.name)
-      if (change === undefined || (before !== undefined && !isRepeat)) return before
+    const changes = await next()
+    if (changes === undefined) return held.length > 0 ? held.splice(0) : undefined
+    for (const change of changes) {
+      held.push(seen.has(change.name) ? { ...held.pop()!, cursor: change.cursor } : change)
+      seen.add(change.name)
     }
+    return held.splice(0, held.length - 1)
   }
 }
 
-function loop(type: string, options: ChangesOptions, open: OpenFeed): AsyncIterator<Change> {
+function loop<Item>(type: string, options: ChangesOptions, open: OpenFeed<Item>): AsyncIterator<Item> {
   const scope = currentScope()
   const left = new AbortController()
   const signal = anySignal(anySignal(options.signal, scope?.signal), left.signal)!
   const cancelled = (): Error => new CallCancelledError(`the feed of ${type} was cancelled by its signal`)
-  let fetch: ReturnType<OpenFeed> | undefined
+  let read: ReadBatch<Item> | undefined
+  /** The rest of the current batch. Undefined at the end of the feed. */
+  let items: Item[] | undefined = []
+  /** Overlapping calls of `next` share one read, or a second batch would replace the first. */
+  let refilling: Promise<void> | undefined
+  const refill = async (): Promise<void> => {
+    read ??= open(left.signal)
+    items = (await unlessAborted(signal, outside(read), cancelled))?.slice()
+    refilling = undefined
+  }
   const leave = (): typeof OVER => {
     left.abort()
     return OVER
   }
-  const next = async (): Promise<IteratorResult<Change>> => {
+  const next = async (): Promise<IteratorResult<Item>> => {
     if (scope?.open) await scope.pass()
     if (signal.aborted) throw cancelled()
-    fetch ??= open(left.signal)
-    const value = await unlessAborted(signal, outside(fetch), cancelled)
+    while (items?.length === 0) {
+      refilling ??= refill()
+      await refilling
+    }
+    const value = items?.shift()
     if (scope?.open === false)
       throw new StateError(
         `a feed of ${type} was still read when the method that began it had returned. Keep the cursor in the state, and read on from it with this.schedule.every`,

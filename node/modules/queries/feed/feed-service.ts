@@ -123,6 +123,10 @@ const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +
   (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
+/** Whether the request is part of a scan that somebody waits for. Its actors are neighbours on disk, so they load together. */
+export const isBulk = ({ isFirstPass, isBackground }: Omit<StatesRequest, 'actors'>): boolean =>
+  isFirstPass === true && !isBackground
+
 /** Decodes the answer to `STATES`. Null stands for an actor that `unless` has left out. */
 export const decodeStates = (answer: Uint8Array) => answers(decode(answer))
 
@@ -271,7 +275,7 @@ export class FeedService {
       const type = typeOfActor(asked.actors[0]![0])
       const expected = this.#expected.get(type) ?? ANSWER_BYTES
       const fitting = Math.min(
-        asked.isBackground ? BACKGROUND_LOADS : LOADS_AT_A_TIME,
+        asked.isBackground ? BACKGROUND_LOADS : isBulk(asked) ? NAMES_PER_BATCH : LOADS_AT_A_TIME,
         Math.floor((ANSWER_BYTES - total) / expected),
       )
       if (fitting < 1 && found.length > 0) break
@@ -286,13 +290,15 @@ export class FeedService {
         left: new Set(),
       }
       if (asked.isBackground)
-        await mesh.background.spend(
+        await mesh.background[asked.isFirstPass ? 'spendAwaited' : 'spend'](
           'backfill',
           actors.length * LOAD_COST,
           actors.length * (this.#expected.get(type) ?? 0),
         )
       const loaded = await Promise.all(actors.map(([actor, epoch]) => this.#lookUp(actor, epoch, wave)))
-      this.#expected.set(type, Math.max(wave.largest, expected / 2))
+      // A wave without any state says nothing about sizes, so it must not lead to a wave of many large states.
+      const seen = wave.largest > 1 ? wave.largest : Math.min(expected, ANSWER_BYTES / BACKGROUND_LOADS)
+      this.#expected.set(type, Math.max(seen, expected / 2))
       for (const [n, newest] of loaded.entries()) {
         if (wave.left.has(actors[n]![0])) return encode(found)
         total += newest?.[2] ? sizeOf(newest[2]) : 0
@@ -392,8 +398,8 @@ export class FeedService {
     const stored = absence ? undefined : (instead ?? log ?? (await this.#loads.run(asked.expected, load)))
     if (stored && !log && !instead && kind === 'read') reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
-      // Converting for a new index would write every state again, and leave no room for the deletions that free the disk.
-      if (asked.isBackground && mesh.quota.isExhausted) throw mesh.quota.error()
+      // Converting for a new index or a scan would write every state again, and leave no room for the deletions that free the disk.
+      if ((asked.isBackground || asked.isFirstPass) && mesh.quota.isExhausted) throw mesh.quota.error()
       const { host } = this.#parts.hosting()
       const { conversion: made } = await host.residents.with(key, (now) =>
         host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
