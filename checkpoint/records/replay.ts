@@ -48,7 +48,7 @@ export interface ReplayedActor extends StateAndInit, Pick<Tags, 'absence' | 'end
   /** Undefined if the actor has no idempotency keys or sessions. */
   readonly keys?: KeyTable | undefined
   /** Answers of calls that changed nothing, if a record has them. */
-  readonly unrecorded?: CallTable
+  readonly unrecorded?: CallTable | undefined
   /** Sequence of the last record. */
   readonly sequence: number
   readonly kind: RecordKind
@@ -156,7 +156,7 @@ export function* replaying(
     calls,
     taskQueue,
     keys,
-    ...(unrecorded && { unrecorded: CallTable.from(unrecorded) }),
+    unrecorded: unrecorded && CallTable.from(unrecorded),
     version: snapshot.version,
     fields,
     sequence: last.sequence,
@@ -246,8 +246,8 @@ function isWrittenForCall({ sequence, note }: BlockEntry): boolean {
 }
 
 function decodeSmall(body: Uint8Array, makeRef: MakeRef | undefined): LargeSnapshot {
-  const { state, ...rest } = decodeSnapshot(body)
-  return { ...rest, state: decodeUser(state, makeRef) as object }
+  const snapshot = decodeSnapshot(body)
+  return { ...snapshot, state: decodeUser(snapshot.state, makeRef) as object }
 }
 
 const joined = (parts: readonly Uint8Array[]): Uint8Array =>

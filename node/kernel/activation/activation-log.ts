@@ -3,6 +3,7 @@
 //
 // - [no-segment-skipped] A name is absent only if all segments of its shard say so. An unreadable one blocks the load.
 
+import { isDeepStrictEqual } from 'node:util'
 import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions, type LogContents } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
@@ -16,11 +17,12 @@ import {
   isTombstone,
   NEVER,
 } from '../../../checkpoint/records/records.ts'
-import type { StateAndInit } from '../../../checkpoint/records/replay.ts'
+import type { ReplayedActor, StateAndInit } from '../../../checkpoint/records/replay.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, sleep, within } from '../../ports/timing.ts'
+import type { Executor } from '../execute/executor.ts'
 import { SegmentUnreachable } from '../storage/read/journal-reader.ts'
 import { isExpired, type PassiveActor } from '../storage/read/passive.ts'
 import { deltasAfter, type NewestRecords, type RestoredFrom, restore } from '../storage/read/restore.ts'
@@ -40,11 +42,23 @@ const RETRY_MOST_MS = 5000
 /** After this long, a forced deletion goes ahead without the log, so that an unreadable actor can be deleted. */
 const LAST_READ_MS = 10_000
 
+/** What an activation takes over from the reader of its actor (sleeping-reader.ts). */
+export interface Inheritance {
+  readonly pending: PendingCalls
+  /** The object, if the reader has made one. */
+  executor: Executor | undefined
+  /** The replay of the chain that ends with `of`. Nobody has changed its result. */
+  replay: { readonly of: ChainLink; readonly actor: Promise<ReplayedActor> } | undefined
+  /** The reader has just found that the name has no record. */
+  isAbsent: boolean
+}
+
 export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'staysAwake' | 'owner'>> {
   readonly services: HostServices
   /** Looks for the name's newest records. Rejects if a segment cannot be read. */
   readonly find: () => Promise<PassiveActor | NewestRecords | undefined>
   readonly pending: Pick<PendingCalls, 'report' | 'waiting'>
+  readonly inherited?: Inheritance | undefined
 }
 
 /** The parts of an activation that work with or without an object. */
@@ -276,7 +290,6 @@ export class ActivationLog {
     contents.unrecorded?.forget(isGone)
     // Always snapshots: a backup leaves out only what came before an actor's last snapshot [backup-omits-deleted].
     const isAlwaysWhole = isTombstone(contents) || entry.key === DEAD_LETTERS
-    const taskQueue = contents.taskQueue ?? new TaskQueue(services.sections)
     const options: ActorLogOptions = {
       life: { actor: entry.key, incarnation, epoch: entry.epoch },
       owner: this.#init.owner,
@@ -292,7 +305,10 @@ export class ActivationLog {
       onChange: services.onChange,
       observe: (log) => services.ranges?.observe(entry.key, log),
     }
-    return new ActorLog({ ...contents, taskQueue }, options)
+    return new ActorLog(
+      contents.taskQueue ? contents : { ...contents, taskQueue: new TaskQueue(services.sections) },
+      options,
+    )
   }
 
   async #load(): Promise<void> {
@@ -319,17 +335,19 @@ export class ActivationLog {
   }
 
   async #read(): Promise<void> {
-    const { services, find } = this.#init
-    const { key } = this.entry
+    const { services, find, inherited } = this.#init
+    const replay = inherited?.replay
+    if (inherited) inherited.replay = undefined
     const found = await find()
-    const read = found && (await restore(services, key, found))
+    // Compaction may have given the actor other records since the reader's replay.
+    const isReplayed = replay !== undefined && isDeepStrictEqual(replay.of, found)
+    const read = found && (await (isReplayed ? replay.actor : restore(services, this.entry.key, found)))
     read?.taskQueue.sections.readAll(services.sections)
     if (this.#failure !== undefined) throw this.#failure.error
     this.isLoaded = true
     if (found === undefined || read === undefined) return
     const segment = 'segment' in found ? found.segment : undefined
-    const { endsWithCall, kind, ...contents } = read
-    const { sequence, wakeAt } = read
+    const { endsWithCall, kind, sequence, wakeAt } = read
     const forgotten = isTombstone(read) &&
       isExpired(read, services.clock.wall()) && {
         calls: new CallTable(),
@@ -337,7 +355,9 @@ export class ActivationLog {
         keys: undefined,
       }
     const changedAt = read.changedAt ?? this.#placeOf(found)
-    this.#replace(this.#make(found.incarnation, { ...contents, ...forgotten, changedAt, written: found }))
+    this.#replace(
+      this.#make(found.incarnation, Object.assign(read, forgotten, { changedAt, written: found })),
+    )
     this.#loadedAt = sequence
     if ('segment' in found) this.found = found
     if (segment === undefined || segment.epoch >= this.entry.epoch) return

@@ -9,6 +9,7 @@ import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { within } from '../../ports/timing.ts'
 import { killedForGood } from '../call/call-errors.ts'
+import { Cancellation } from '../call/cancellation.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { deliverLastSends } from '../task-queue/last-sends.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -27,6 +28,7 @@ import type { LiveActor } from './live-actor.ts'
 import { Outcomes } from './outcomes.ts'
 import { frameOfRun, type OwnRun } from './own-runs.ts'
 import { MOVING, type PendingCall, PendingCalls } from './pending-calls.ts'
+import type { SleepingReader } from './sleeping-reader.ts'
 import { expectSuspect } from './suspects.ts'
 import { deletionOf, isAdminCall } from './system-calls.ts'
 
@@ -35,12 +37,15 @@ const PROVISIONAL_MS = 30_000
 
 const REPLACING: Answer = { kind: 'retry', why: 'its object is being replaced' }
 
+/** What has a name's calls and its object. */
+export type CallRecipient = Activation | SleepingReader
+
 /** Keeps account of the actors in memory. */
 export interface ActivationUse {
   /** The actor is in use, and its size may have changed. */
-  used(activation: Activation): void
+  used(recipient: CallRecipient): void
   /** The actor is on its way out of memory, unless it is used again. */
-  leaves(activation: Activation): void
+  leaves(recipient: CallRecipient): void
 }
 
 const OUTGOING: ReadonlySet<LifePhase> = new Set([
@@ -55,7 +60,7 @@ const OUTGOING: ReadonlySet<LifePhase> = new Set([
 const UNATTENDED: ReadonlySet<LifePhase> = new Set(['administering', 'ending', 'pausing', 'broken'])
 
 export interface ActivationInit
-  extends Pick<ActivationLogInit, 'find'>,
+  extends Pick<ActivationLogInit, 'find' | 'inherited'>,
     Omit<AbsentParts, 'log' | 'pending'> {
   readonly use: ActivationUse
   /** The actor has left memory, and this activation is over. */
@@ -89,7 +94,7 @@ export class Activation {
   #life = ASLEEP
   /** An effect can cause further events, which wait here until all effects of the current event have begun. */
   readonly #events: LifeEvent[] = []
-  #task: AbortController | undefined
+  #task: Cancellation | undefined
   /** Defined in the phases `serving` and `stopping`. */
   #live: LiveActor | undefined
   /** The log's sequence number when the latest object began to serve. Undefined if none has. */
@@ -105,15 +110,26 @@ export class Activation {
   #copying: CopyRequest | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
-    const { info, services, find, modules } = init
-    const pending = new PendingCalls(services, this)
+    const { info, services, find, modules, inherited } = init
+    const pending = inherited?.pending ?? new PendingCalls(services, this)
+    pending.owner = this
     this.pending = pending
     this.info = info
     this.#init = init
-    this.log = new ActivationLog(entry, { services, find, pending, owner: this, staysAwake: info.staysAwake })
+    this.log = new ActivationLog(entry, {
+      services,
+      find,
+      pending,
+      inherited,
+      owner: this,
+      staysAwake: info.staysAwake,
+    })
     const parts = { info, services, modules, log: this.log, pending }
     this.#converter = new Converter(parts, () => this.#outcomes.resolved())
-    this.#activator = new Activator({ ...parts, converter: this.#converter, delegate: this })
+    this.#activator = new Activator(
+      { ...parts, converter: this.#converter, delegate: this },
+      inherited?.executor,
+    )
   }
 
   get #parts(): AbsentParts {
@@ -181,6 +197,11 @@ export class Activation {
       pending.queued === 0 ? expectSuspect(this.entry, this.#init.services, frame, reply) : reply
     const call = pending.add(frame, wrapped)
     if (call !== undefined) pending.queue(call)
+    this.#send('call')
+  }
+
+  /** Attends to the calls that a reader has left in the mailbox. */
+  resume(): void {
     this.#send('call')
   }
 
@@ -393,23 +414,24 @@ export class Activation {
     invariant(!this.#live || this.phase === 'serving' || this.phase === 'stopping', '[one-object]')
     if (UNATTENDED.has(this.phase) || this.log.now?.isHalted)
       this.#init.services.taskQueue.sleepers.drop(this.entry.key)
+    if (this.phase !== 'loading' && this.phase !== 'starting') this.#activator.dropInherited()
     this.used()
-    this.#task?.abort()
-    const task = new AbortController()
+    this.#task?.cancel()
+    const task = new Cancellation() // Most phases need no signal, which is dear.
     const ended = (event: LifeEvent | undefined): void => {
-      if (task.signal.aborted) return
+      if (task.isCancelled) return
       this.#task = undefined
       this.#send(event ?? 'done')
     }
-    const running = this.#begin(this.phase, task.signal)
+    const running = this.#begin(this.phase, task)
     this.#task = running && task
     running?.then(ended, (error: unknown) => {
-      if (!task.signal.aborted) this.fail(error)
+      if (!task.isCancelled) this.fail(error)
     })
   }
 
   /** Begins the task of the phase, which resolves with the next event (`done` by default). Undefined if there is no task. */
-  #begin(phase: LifePhase, signal: AbortSignal): Promise<LifeEvent | undefined> | undefined {
+  #begin(phase: LifePhase, task: Cancellation): Promise<LifeEvent | undefined> | undefined {
     switch (phase) {
       case 'loading':
         return this.#load()
@@ -418,19 +440,19 @@ export class Activation {
       case 'answering':
         return answerQueued(this.#parts, () => this.#outcomes.delivered())
       case 'administering':
-        return runAdminCall(this.#first, this.#parts, signal)
+        return runAdminCall(this.#first, this.#parts, task.signal)
       case 'starting':
-        return this.#activator.start(signal)
+        return this.#activator.start(task.signal)
       case 'pausing':
-        return this.#activator.pause(signal)
+        return this.#activator.pause(task.signal)
       case 'serving':
         return void this.#serve()
       case 'stopping':
-        return this.#stop(signal)
+        return this.#stop(task)
       case 'ending':
-        return this.#end(signal)
+        return this.#end(task.signal)
       case 'saving':
-        return this.#save(signal)
+        return this.#save(task.signal)
       case 'handing over':
         return this.#handOver()
       case 'handed over':
@@ -497,7 +519,7 @@ export class Activation {
     this.#tellWakers()
   }
 
-  async #stop(signal: AbortSignal): Promise<undefined> {
+  async #stop(task: Cancellation): Promise<undefined> {
     const { services } = this.#init
     const live = this.#live ?? this.#activator.take() // The object has never served if `onActivate` deleted the actor.
     const { log } = live
@@ -514,16 +536,20 @@ export class Activation {
     if (reason === 'passivated') live.taskQueue.sleep()
     else await live.drain()
     const { changed } = log
-    if (!live.isSpoiled && !live.isBlocked && !signal.aborted && !log.taskQueue.prepared)
+    const mayRunHook = !live.isSpoiled && !live.isBlocked && !task.isCancelled && !log.taskQueue.prepared
+    if (mayRunHook && this.info.hooks.has('onDeactivate'))
       await live
-        .runHook({ name: 'onDeactivate', argument: reason }, { signal, goesOn: () => !signal.aborted })
+        .runHook(
+          { name: 'onDeactivate', argument: reason },
+          { signal: task.signal, goesOn: () => !task.isCancelled },
+        )
         .catch((error: unknown) => {
-          if (!signal.aborted)
+          if (!task.isCancelled)
             services.warn(this.entry, 'onDeactivate failed, and its changes are discarded', error)
         })
     // Observers must read the hook's change from this object. Waking another object for them would run the hooks again.
     if (log.changed > changed) await observed()
-    signal.throwIfAborted()
+    if (task.isCancelled) return
     live.end()
     this.#live = undefined
     this.#hasPausedWork = live.taskQueue.hasPausedWork

@@ -74,9 +74,18 @@ export class Activator {
   #failure: StartFailure | undefined
   #streak: { count: number; readonly pause: Backoff } | undefined
   #servedAt = Number.POSITIVE_INFINITY
+  /** The object of the actor's reader, until the first start uses it. */
+  #inherited: Executor | undefined
 
-  constructor(init: ActivatorInit) {
+  constructor(init: ActivatorInit, inherited: Executor | undefined) {
     this.#init = init
+    this.#inherited = inherited
+  }
+
+  /** Ends the reader's object if something else than a start follows the load, such as a restart or a deletion. */
+  dropInherited(): void {
+    this.#inherited?.end()
+    this.#inherited = undefined
   }
 
   /** The serving object was lost, and {@link pause} has not counted that yet. */
@@ -119,7 +128,7 @@ export class Activator {
       signal.throwIfAborted()
       void services.reports.fit(entry)
       what = 'onActivate'
-      await this.#activate(live, signal)
+      if (this.#init.info.hooks.has('onActivate')) await this.#activate(live, signal)
       this.#ready(live, since, signal)
       return undefined
     } catch (error) {
@@ -256,7 +265,9 @@ export class Activator {
     let executor: Executor | undefined
     const opened = (): Executor => must(executor, 'the executor of a start')
     const construct = async (init: Uint8Array = NO_ARGUMENTS): Promise<object> => {
-      executor = await services.openExecutor({ info, context, init, signal, lost, strayed })
+      executor =
+        this.#inherited ?? (await services.openExecutor({ info, context, init, signal, lost, strayed }))
+      this.#inherited = undefined
       signal.throwIfAborted()
       const initial = decodeUser(executor.initial, services.makeRef) as object
       if (services.shapes.digestOf(info) === undefined) services.shapes.learn(info, initial)

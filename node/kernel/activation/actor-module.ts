@@ -2,7 +2,7 @@
 // To follow an actor beyond one object, a module adds an observer instead (observers.ts).
 // A companion that runs code of the app brings an `Extension` (../execute/executor.ts) and a `Supervisor` (../call/scope.ts).
 
-import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
@@ -47,7 +47,9 @@ export function systemMethodOf(
 /** Each live actor has at most one companion of a type. `LiveActor.companion` also makes one on demand. */
 export interface CompanionType<Made extends Companion = Companion> {
   /** Asked when the object is made, and after each record that changes the task queue. */
-  isNeeded?(actor: Pick<LiveActorInit, 'entry' | 'info' | 'log'>): boolean
+  isNeeded?(
+    actor: Pick<LiveActorInit, 'entry' | 'info'> & { readonly log: { taskQueue: TaskQueue } },
+  ): boolean
   make(actor: CompanionParts): Made
 }
 

@@ -87,6 +87,8 @@ export function payloadOf(answer: Answer): number {
 export const rememberedBytes = ({ calls, unrecorded }: ActorLog, caller?: CallerId): number =>
   calls.largeBytes(caller) + (unrecorded?.largeBytes(caller) ?? 0)
 
+type CallTables = Pick<ActorLog, 'calls'> & Partial<Pick<ActorLog, 'unrecorded'>>
+
 export interface RememberedAnswer {
   readonly answer: Answer
   /** The sequence number of the answer's record, if it has one. */
@@ -94,7 +96,10 @@ export interface RememberedAnswer {
 }
 
 /** The answer that the log has for the call's ID, with or without a record. Undefined if the call is new. */
-export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): RememberedAnswer | undefined {
+export function rememberedAnswer(
+  log: CallTables | undefined,
+  frame: CallFrame,
+): RememberedAnswer | undefined {
   if (log === undefined) return undefined
   const unrecorded = log.unrecorded?.lookup(attemptOf(frame))
   // A duplicate must not run after its caller had an answer [cache-unwritten-answers].
@@ -111,7 +116,7 @@ export function rememberedAnswer(log: ActorLog | undefined, frame: CallFrame): R
 }
 
 /** The recorded error of a nested call that has run before [step-calls-finish], [earlier-tries-are-stored]. */
-export function storedError(log: ActorLog | undefined, frame: CallFrame): Answer | undefined {
+export function storedError(log: CallTables | undefined, frame: CallFrame): Answer | undefined {
   const threw = log?.calls.lookup(errorIdOf(frame.id))
   return threw?.kind === 'settled' ? answerIn(threw.result, frame) : undefined
 }

@@ -356,9 +356,18 @@ export class Execution {
     const { log, gate } = this.#init
     const base = log.sequence
     const unchanged = once(gate.unchanged(call.frame, base))
-    const outcome = this.#execute('read', call, versionOf(log), () => gate.confirmed(base), undefined)
+    const outcome = call.begun
+      ? this.#takeOver(call, call.begun)
+      : this.#execute('read', call, versionOf(log), () => gate.confirmed(base), undefined)
     const read = after(outcome, (done) => this.#hasRead(call, base, unchanged, done))
     return this.#init.info.isolation ? read?.catch((error) => this.#readFailed(call, error)) : read
+  }
+
+  /** Waits for a read that began while the actor slept (sleeping-reader.ts), as if the read had begun here. */
+  async #takeOver(call: PendingCall, begun: MethodOutcome | Promise<MethodOutcome>): Promise<MethodOutcome> {
+    call.begun = undefined
+    call.runsSince = this.#init.services.clock.now()
+    return this.#busy(() => this.#unlessDropped(call, Promise.resolve(begun)), call, false)
   }
 
   /** A read in a worker may have to run again in another thread, or lose the thread that only reads (workers/reader.ts). */

@@ -9,7 +9,7 @@ import { type MethodOutcome, RunAgain } from '../execute/executor.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import { typeOfFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import type { ActorParts } from './live-actor-init.ts'
+import type { HostedActor } from './live-actor-init.ts'
 import type { PendingCall } from './pending-calls.ts'
 
 type ActorOnPeer = ActorName & { readonly peer: string }
@@ -33,7 +33,7 @@ export class RunMeter {
   readonly #labels: ActorOnPeer
   readonly #clock: Clock
 
-  constructor({ entry, info, services }: ActorParts) {
+  constructor({ entry, info, services }: HostedActor) {
     this.#labels = { ...actorHere(entry, services.mesh.self), type: info.name }
     this.#clock = services.clock
   }

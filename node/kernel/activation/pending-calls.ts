@@ -28,6 +28,7 @@ import { GRACE_MS, type NestedCalls } from '../call/nested-calls.ts'
 import type { RunOutput } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
 import { QueuePatience } from '../call/window.ts'
+import type { MethodOutcome } from '../execute/executor.ts'
 import type { Answer, AnswerGate, CallFrame, CancelFrame, PollFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { compareAges, type TransactionAttempt } from '../messages/transaction-frames.ts'
@@ -75,6 +76,8 @@ export interface PendingCall {
   /** What the method has emitted since its last checkpoint. */
   outputs?: RunOutput[]
   isQueued: boolean
+  /** The run that a reader has begun while the call was queued (sleeping-reader.ts). */
+  begun?: MethodOutcome | Promise<MethodOutcome> | undefined
   /** When the method began. Undefined before the method begins, and again after it has ended. */
   runsSince: number | undefined
   /** The milliseconds that the method ran before it returned or awaited, plus the time of the guards. */
@@ -185,7 +188,7 @@ const NO_CALLS: readonly PendingCall[] = []
 
 type PendingCallServices = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
-/** An activation, or a stand-in. */
+/** An activation, a reader, or a stand-in. */
 interface PendingCallsOwner {
   /** Whether a live actor takes the calls out of the mailbox. */
   readonly hasObject: boolean
@@ -194,7 +197,8 @@ interface PendingCallsOwner {
 }
 
 export class PendingCalls {
-  readonly owner: PendingCallsOwner
+  /** Changes when an activation takes over from a reader. */
+  owner: PendingCallsOwner
   readonly #services: PendingCallServices
   readonly clock: Clock
   /** Undefined while it is empty: a host has many idle actors. */
@@ -588,6 +592,7 @@ export class PendingCalls {
   answer(call: PendingCall, answer: Answer): void {
     if (!this.drop(call)) return
     unwatch(call)
+    if (call.begun && !call.hasReturned) call.cancellation.cancel() // No live actor has taken the run over, so none would end it.
     call.endPoisonCheck?.()
     tell(call, answer)
   }

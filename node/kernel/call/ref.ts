@@ -48,36 +48,55 @@ const passing = (invoke: Invoke, key: ActorKey, through: OwnerScope): Invoke => 
   watch: (...watch) => through.watch(() => invoke.watch(...watch), key),
 })
 
-export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions = {}): AnyRef {
-  const key = actorKey(referent.type, referent.name)
-  const methods = new Map<string, unknown>([
-    ['with', (more?: CallOptions) => makeRef(referent, invoke, { ...options, ...checkedOptions(more) })],
-    ['connect', (given?: ConnectOptions) => invoke.connect(given, options)],
-    ['status', () => invoke.status()],
-    ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
-    ['toString', () => `[actor ${key}]`],
-    ['send', makeWay('send', invoke, options)],
-    ['watch', makeWay('watch', invoke, options)],
-  ])
-  return new Proxy(new Reference(referent), {
-    get(target, name) {
-      if (name === Symbol.toStringTag) return `actor ${key}`
-      if (name === Symbol.toPrimitive) return () => `[actor ${key}]`
-      if (name === THROUGH)
-        return (through: OwnerScope) => makeRef(referent, passing(invoke, key, through), options)
-      if (typeof name === 'symbol') return Reflect.get(target, name)
-      if (NOT_METHODS.has(name)) return undefined
-      let method = methods.get(name)
-      if (method === undefined) {
-        method = (...args: unknown[]) => invoke.call(name, args, options)
-        methods.set(name, method)
-      }
-      return method
-    },
-    set(_target, name) {
-      throw new TypeError(`${String(name)} can't be set on a reference to ${key}. Call a method that sets it`)
-    },
-  }) as unknown as AnyRef
+export const makeRef = (referent: Referent, invoke: Invoke, options: CallOptions = {}): AnyRef =>
+  new Proxy(new Reference(referent), new RefHandler(referent, invoke, options)) as unknown as AnyRef
+
+/** Most references serve one call, so each member is made when it is first used. */
+class RefHandler implements ProxyHandler<Reference> {
+  readonly #referent: Referent
+  readonly #invoke: Invoke
+  readonly #options: CallOptions
+  readonly #members = new Map<string, unknown>()
+
+  constructor(referent: Referent, invoke: Invoke, options: CallOptions) {
+    this.#referent = referent
+    this.#invoke = invoke
+    this.#options = options
+  }
+
+  get #key(): ActorKey {
+    return actorKey(this.#referent.type, this.#referent.name)
+  }
+
+  get(target: Reference, name: string | symbol): unknown {
+    if (name === Symbol.toStringTag) return `actor ${this.#key}`
+    if (name === Symbol.toPrimitive) return this.#make('toString')
+    if (name === THROUGH)
+      return (through: OwnerScope) =>
+        makeRef(this.#referent, passing(this.#invoke, this.#key, through), this.#options)
+    if (typeof name === 'symbol') return Reflect.get(target, name)
+    if (NOT_METHODS.has(name)) return undefined
+    if (!this.#members.has(name)) this.#members.set(name, this.#make(name))
+    return this.#members.get(name)
+  }
+
+  set(_target: Reference, name: string | symbol): never {
+    throw new TypeError(
+      `${String(name)} can't be set on a reference to ${this.#key}. Call a method that sets it`,
+    )
+  }
+
+  #make(name: string): unknown {
+    const [invoke, options] = [this.#invoke, this.#options]
+    if (name === 'with')
+      return (more?: CallOptions) => makeRef(this.#referent, invoke, { ...options, ...checkedOptions(more) })
+    if (name === 'connect') return (given?: ConnectOptions) => invoke.connect(given, options)
+    if (name === 'status') return () => invoke.status()
+    if (name === 'history') return (more?: HistoryOptions) => invoke.history(more ?? {})
+    if (name === 'toString') return () => `[actor ${this.#key}]`
+    if (name === 'send' || name === 'watch') return makeWay(name, invoke, options)
+    return (...args: unknown[]) => invoke.call(name, args, options)
+  }
 }
 
 const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {

@@ -18,7 +18,7 @@ export type FieldValues = Readonly<Record<string, unknown>>
 export const hasFields = (value: unknown): value is FieldValues => isObject(value) && isPlain(value)
 
 export const pathOf = (parent: string, name: string): string =>
-  `${parent}/${name.replaceAll('~', '~0').replaceAll('/', '~1')}`
+  `${parent}/${/[~/]/.test(name) ? name.replaceAll('~', '~0').replaceAll('/', '~1') : name}`
 export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/'))
 
 /** Marks the path of a field that the last class did not declare. The fields inside it need no mark. */
@@ -45,11 +45,15 @@ function valueAt(state: unknown, path: string): unknown {
 const has = (state: unknown, path: string): boolean => valueAt(state, path) !== ABSENT
 
 /** The JSON pointers of a state's fields, at every depth. */
-export const fieldsOf = (value: unknown, path = ''): readonly string[] =>
-  Object.entries(hasFields(value) ? value : {}).flatMap(([name, inner]) => [
-    pathOf(path, name),
-    ...fieldsOf(inner, pathOf(path, name)),
-  ])
+export function fieldsOf(value: unknown, parent = '', found: string[] = []): readonly string[] {
+  if (!hasFields(value)) return found
+  for (const name of Object.keys(value)) {
+    const path = pathOf(parent, name)
+    found.push(path)
+    fieldsOf(value[name], path, found)
+  }
+  return found
+}
 
 /** The `fields` of a converted state. A field that the conversion has dropped is forgotten, so it can be initialised again. */
 export const fieldsAfter = ({ state, fields }: StoredState, converted: object): readonly string[] =>
@@ -61,8 +65,10 @@ export const fieldsAfter = ({ state, fields }: StoredState, converted: object): 
  */
 export function withNewFields(stored: StoredState, initial: object): StoredState {
   const { state, version, fields } = stored // An `ActorLog` has these as getters, which a spread would leave out.
+  const paths = fieldsOf(initial)
+  if (paths.length === fields.length && paths.every((path, n) => path === fields[n])) return stored // As at nearly each start.
   const known = new Map(fields.map((entry) => [pathIn(entry), entry]))
-  const declared = new Set(fieldsOf(initial))
+  const declared = new Set(paths)
   const added = [...declared].filter((path) => !known.has(path))
   if (added.length === 0 && fields.every((entry) => declared.has(entry))) return stored
 

@@ -38,7 +38,7 @@ export function makeInstance(info: TypeInfo, context: ActorContext, make: () => 
  * `this.game = new Game(this.state.board)` in a constructor, methods would read and change an object that nothing stores.
  */
 function refuseAliases(type: string, actor: AnyActor, initial: object): void {
-  const fields = objectsIn(actor).filter(([name]) => name !== 'state' && name !== 'context')
+  const fields = objectsIn(actor, ['state', 'context'])
   if (fields.length === 0) return
   const parts = new Set([initial])
   for (const part of parts)
@@ -56,9 +56,13 @@ function refuseAliases(type: string, actor: AnyActor, initial: object): void {
 }
 
 /** The properties whose values are objects. Runs no getter and no trap, and leaves out the items of lists. */
-function objectsIn(holder: object): (readonly [name: string, value: object])[] {
+function objectsIn(
+  holder: object,
+  except: readonly string[] = [],
+): (readonly [name: string, value: object])[] {
   if (types.isProxy(holder) || Array.isArray(holder) || ArrayBuffer.isView(holder)) return []
-  return Object.keys(holder).flatMap((name) => {
+  const names = Object.keys(holder).filter((name) => !except.includes(name))
+  return names.flatMap((name) => {
     const value: unknown = Object.getOwnPropertyDescriptor(holder, name)?.value
     return isObject(value) ? [[name, value] as const] : []
   })

@@ -16,7 +16,7 @@ import { registryOf } from '../../driver/mesh-handle.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 import { Debounce, within } from '../../ports/timing.ts'
 import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
-import { Activation } from '../activation/activation.ts'
+import type { Activation, CallRecipient } from '../activation/activation.ts'
 import type { SaveProgress } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
 import type { ActorModule, Companion } from '../activation/actor-module.ts'
@@ -25,6 +25,7 @@ import type { Conversion } from '../activation/converter.ts'
 import { outcomeOf } from '../activation/outcomes.ts'
 import type { PendingCalls } from '../activation/pending-calls.ts'
 import { START } from '../activation/poison-checks.ts'
+import { isForReader } from '../activation/sleeping-reader.ts'
 import { callerGone, inCycle, leavesWithCaller, noSuchActor } from '../call/call-errors.ts'
 import type { BlockingRun } from '../call/cycles.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, RefuseFrame, Reply } from '../messages/frames.ts'
@@ -230,7 +231,7 @@ export class Host {
     if (ended !== undefined) return reply(ended)
     const decision = this.#route(frame)
     if (decision === 'hold') this.#early.hold(frame, reply)
-    else if (decision instanceof Activation) this.#deliver(decision, frame, reply)
+    else if ('pending' in decision) this.#deliver(decision, frame, reply)
     else reply(decision)
   }
 
@@ -427,6 +428,7 @@ export class Host {
       for (const module of this.#modules) module.close?.()
       this.#stopWaking()
       this.standIns.stop(CLOSING)
+      for (const reader of this.residents.readers) reader.end(CLOSING)
       await Promise.all([this.#init.poisonChecks.close(), close([...this.#activations.values()])])
     }
     await within(clock, closeAll(), CLOSE_MS, undefined)
@@ -439,7 +441,7 @@ export class Host {
     if (first === undefined) return
     const more = others.length === 0 ? '' : ` (and that of ${others.length} more)`
     const why =
-      'too few of the peers that keep its copies answered. If peers stop one after the other, call leave() instead of close()'
+      'too few of the peers that keep its copies answered. Stop peers one after the other, and let each finish its leave()'
     const text = `its last change${more} may be lost, because this peer closed before it was saved`
     this.#init.warn(first.entry, text, new Error(why))
   }
@@ -474,12 +476,12 @@ export class Host {
 
   /** The calls of the actor, and those of its stand-ins. */
   #pendingOf(actor: ActorKey): readonly PendingCalls[] {
-    const own = this.#activations.get(actor)?.pending
+    const own = (this.#activations.get(actor) ?? this.residents.findReader(actor))?.pending
     return [...(own ? [own] : []), ...this.standIns.pending(actor)]
   }
 
   /** Checks the shard and the caller. activation/life.ts decides all that depends on the actor itself. */
-  #route(frame: CallFrame): Activation | Answer | 'hold' {
+  #route(frame: CallFrame): CallRecipient | Answer | 'hold' {
     const { actor: key, epoch, id, asOf = 0 } = frame
     const { mesh, boot, elsewhere } = this.#init
     const { registry } = mesh
@@ -499,7 +501,10 @@ export class Host {
     const info = this.residents.typeOf(key)
     const why =
       elsewhere.moveFor(shard, info, frame.method) ?? elsewhere.moveForVersion(shard, info, frame.version)
-    return why === undefined ? this.residents.activationOf({ key, shard }) : { kind: 'retry', why }
+    if (why !== undefined) return { kind: 'retry', why }
+    return isForReader(frame, info, shard)
+      ? this.residents.readerOf(key, shard)
+      : this.residents.activationOf({ key, shard })
   }
 
   /** A deadlock: the call would wait for its shard to move, and the move waits for the `onDeactivate` that made the call. */
@@ -515,9 +520,9 @@ export class Host {
     return caller?.isLeaving === true && caller.pending.hook?.actors.includes(actor) === true
   }
 
-  #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
+  #deliver(recipient: CallRecipient, frame: CallFrame, reply: Reply): void {
     this.#seen.add(frame) // From now on, a refusal must not say that the call never ran [new-id-only-if-unexecuted].
-    activation.receive(frame, (answer) => {
+    recipient.receive(frame, (answer) => {
       if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)
       reply(answer)
     })

@@ -58,7 +58,7 @@ test('[sleep-only-saved]: an idle actor leaves memory, and the next call reads i
   expect(made).toBe(1)
   const { epoch } = mesh.registry.shards.of('Sleeper/x' as ActorKey)!
   expect(await mesh.await(ref.peek())).toBe(7)
-  await asleep(mesh, 'x')
+  await mesh.untilTrue(() => host(mesh, 'x').host.actorMemory.used === 0)
   expect(await mesh.await(ref.increment(1))).toBe(8)
   expect(made).toBe(3)
   expect(mesh.registry.shards.of('Sleeper/x' as ActorKey)).toMatchObject({ epoch, restarts: 0 })

@@ -6,9 +6,10 @@
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 import { Debounce } from '../../ports/timing.ts'
-import type { Activation, ActivationUse } from '../activation/activation.ts'
+import type { ActivationUse, CallRecipient } from '../activation/activation.ts'
 import type { Companion } from '../activation/actor-module.ts'
 import { rememberedBytes } from '../activation/answered-calls.ts'
+import { SleepingReader } from '../activation/sleeping-reader.ts'
 import { Lru } from '../storage/read/lru.ts'
 import type { HostParts } from './residents.ts'
 
@@ -37,8 +38,10 @@ const KEPT_OF_FULL_HEAP = 0.75
 
 const addBytes = (sum: number, { bytes = 0 }: Companion): number => sum + bytes
 
-/** The estimated memory of an awake actor, in bytes. */
-function weightOf({ info, live, log: { now: log } }: Activation): number {
+/** The estimated memory of an awake actor or a reader, in bytes. */
+function weightOf(recipient: CallRecipient): number {
+  if (recipient instanceof SleepingReader) return ACTOR_BYTES / 2 + recipient.bytes * DECODED
+  const [{ info, live }, log] = [recipient, recipient.log.now]
   const fixed = info.isolation === undefined ? ACTOR_BYTES : THREAD_BYTES
   if (log === undefined) return fixed
   const { bytes, keys, taskQueue } = log
@@ -52,7 +55,7 @@ export class Passivator implements ActivationUse {
   readonly #init: HostParts
   readonly #idle: Debounce
   readonly #room: Debounce
-  readonly #lru = new Lru<Activation>()
+  readonly #lru = new Lru<CallRecipient>()
   #isMakingRoom = false
   #stopped = false
 
@@ -75,17 +78,17 @@ export class Passivator implements ActivationUse {
     return activation ? weightOf(activation) : ACTOR_BYTES
   }
 
-  used(activation: Activation): void {
+  used(recipient: CallRecipient): void {
     if (this.#stopped) return
     const { limits, clock } = this.#init
     const most = Math.ceil(limits.actorBytes * GIANT_SHARE)
-    this.#lru.use(activation, Math.min(weightOf(activation), most), clock.now())
+    this.#lru.use(recipient, Math.min(weightOf(recipient), most), clock.now())
     this.#idle.ask()
     this.#room.ask()
   }
 
-  leaves(activation: Activation): void {
-    this.#lru.delete(activation)
+  leaves(recipient: CallRecipient): void {
+    this.#lru.delete(recipient)
   }
 
   stop(): void {
@@ -97,13 +100,13 @@ export class Passivator implements ActivationUse {
   /** Thousands of actors may fall idle together, so each passivation spends background budget [calls-come-first]. */
   async #endIdle(): Promise<void> {
     const { mesh, residents } = this.#init
-    for (const activation of [...residents.awake.values()]) {
-      if (!activation.mayRest(false)) continue
+    for (const recipient of [...residents.awake.values(), ...residents.readers]) {
+      if (!recipient.mayRest(false)) continue
       await mesh.background.spend('passivation', 1)
       if (this.#stopped) return
-      activation.passivate()
+      recipient.passivate()
     }
-    if (residents.awake.size > 0) this.#idle.ask()
+    if (residents.awake.size + this.#lru.size > 0) this.#idle.ask()
   }
 
   /** Passivates actors until the rest fit. Checks each actor at most once, the least recently used first. */
@@ -130,16 +133,17 @@ export class Passivator implements ActivationUse {
     const { limits } = this.#init
     const { oldest, weight, size } = this.#lru
     if (oldest === undefined || oldest.usedAt >= now) return false
-    const { item: activation, usedAt } = oldest
+    const { item: recipient, usedAt } = oldest
     const isShort = weight > limits.actorBytes || (weight > forHeap && now - usedAt > ROOM_LOOK_MS)
     const isCrowded = size > limits.crowd && now - usedAt >= CROWD_IDLE_MS
     if (!isShort && !isCrowded) return false
-    const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(activation) / ACTOR_BYTES)
-    const isIdle = activation.info.idleMs === undefined && now - activation.pending.usedAt >= idleMs
-    if (isShort || isIdle) activation.passivate(true)
-    if (isShort) for (const companion of activation.live?.companions ?? []) companion.shed?.()
+    const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(recipient) / ACTOR_BYTES)
+    const isIdle = recipient.info.idleMs === undefined && now - recipient.pending.usedAt >= idleMs
+    if (isShort || isIdle) recipient.passivate(true)
+    if (isShort && 'live' in recipient)
+      for (const companion of recipient.live?.companions ?? []) companion.shed?.()
     // An actor that stays becomes the newest, or the next check would find it again and never reach the others.
-    if (this.#lru.oldest === oldest) this.used(activation)
+    if (this.#lru.oldest === oldest) this.used(recipient)
     return true
   }
 }

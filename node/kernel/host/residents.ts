@@ -1,5 +1,5 @@
-// What an owner has in memory of its shards: an activation for each name that is in use, and a position for each that fell
-// asleep in a recent journal. Any other name is looked up in the segments of its shard.
+// What an owner has in memory of its shards: an activation or a reader for each name in use, and a position for each that
+// fell asleep in a recent journal. Any other name is looked up in the segments of its shard.
 //
 // - [one-activation] A name has at most one activation, and only that writes its records. While it has none,
 //   compaction can lock it to write one. Lookups and the shard's hand-over wait for that.
@@ -15,8 +15,10 @@ import { invariant, must } from '../../../mesh/invariant.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
-import { Activation, type ActivationInit } from '../activation/activation.ts'
+import { Activation, type ActivationInit, type CallRecipient } from '../activation/activation.ts'
+import { MOVING } from '../activation/pending-calls.ts'
 import type { HostServices } from '../activation/services.ts'
+import { type ReaderDelegate, SleepingReader } from '../activation/sleeping-reader.ts'
 import { type Answer, MOVED } from '../messages/frames.ts'
 import type { RewrittenActor, StoredName } from '../storage/compaction/parts.ts'
 import { type PassiveActor, passiveOf } from '../storage/read/passive.ts'
@@ -51,6 +53,7 @@ export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use
 interface Tenure {
   readonly epoch: number
   readonly awake: Map<ActorKey, Activation>
+  readonly readers: Map<ActorKey, SleepingReader>
   readonly passive: Map<ActorKey, PassiveActor>
   /** The names that `rewrite` has locked. Each promise resolves when its name is free again [one-activation]. */
   readonly locked: Map<ActorKey, Promise<void>>
@@ -62,6 +65,10 @@ interface Tenure {
   arrivedAt: number | undefined
 }
 
+function endReaders({ readers }: Tenure): void {
+  for (const reader of [...readers.values()]) reader.end(MOVING)
+}
+
 export class Residents {
   readonly #init: HostInit
   readonly #delegate: ResidentsDelegate
@@ -70,15 +77,52 @@ export class Residents {
   readonly #awake = new Map<ActorKey, Activation>()
   /** The journals of this boot, and whether memory still has their names ([memory-has-own-records]). */
   readonly #journals = new Map<LogKey, boolean>()
+  readonly #forReaders: ReaderDelegate
   #stopped = false
 
   constructor(init: HostInit, delegate: ResidentsDelegate) {
     this.#init = init
     this.#delegate = delegate
+    this.#forReaders = {
+      services: init,
+      modules: delegate.modules,
+      find: ({ entry: { key } }, work) =>
+        this.with(key, ({ newest, shard }) => work(newest ?? this.#findTenure(shard)?.passive.get(key))),
+      used: delegate.use.used,
+      wake: (reader) => {
+        const { key, epoch } = reader.entry
+        const shard = this.shardOf(key)
+        if (shard?.epoch === epoch) this.activationOf({ key, shard }).resume()
+        else reader.end(MOVED)
+      },
+      gone: (reader) => {
+        this.#tenures.get(reader.shard)?.readers.delete(reader.entry.key)
+        delegate.use.leaves(reader)
+      },
+    }
   }
 
   get awake(): ReadonlyMap<ActorKey, Activation> {
     return this.#awake
+  }
+
+  get readers(): readonly SleepingReader[] {
+    return [...this.#tenures.values()].flatMap(({ readers }) => [...readers.values()])
+  }
+
+  findReader(key: ActorKey, shard = this.shardOf(key)): SleepingReader | undefined {
+    return shard && this.#findTenure(shard)?.readers.get(key)
+  }
+
+  /** Who gets a read for which `isForReader` is true: the name's activation if it has one [reader-yields-to-activation]. */
+  readerOf(key: ActorKey, shard: ShardEntry): CallRecipient {
+    const tenure = this.#tenureOf(shard)
+    this.#followLosses(tenure, shard)
+    const known = tenure.awake.get(key) ?? tenure.readers.get(key)
+    if (known !== undefined) return known
+    const reader = new SleepingReader(key, shard, this.typeOf(key), this.#forReaders)
+    tenure.readers.set(key, reader)
+    return reader
   }
 
   /** The shard of the name, if this boot owns it. */
@@ -131,7 +175,9 @@ export class Residents {
   }
 
   shut(shard: ShardEntry): void {
-    this.#tenureOf(shard).isShut = true
+    const tenure = this.#tenureOf(shard)
+    tenure.isShut = true
+    endReaders(tenure)
   }
 
   /** Resolves when the names of the shard that are locked now are free. */
@@ -264,11 +310,14 @@ export class Residents {
     const tenure = this.#tenureOf(shard)
     const known = tenure.awake.get(key)
     if (known !== undefined) return known
-    const hints = newest ? [newest] : []
+    const inherited = tenure.readers.get(key)?.bequeath() // [reader-yields-to-activation]
+    const hints = newest || inherited?.isAbsent ? [newest] : []
     const activation = new Activation(entryIn(shard, key, NO_INCARNATION), {
       info: this.typeOf(key),
       services: this.#init,
-      find: async () => hints.pop() ?? this.with(key, (found) => found.newest ?? tenure.passive.get(key)),
+      find: async () =>
+        hints.length > 0 ? hints.pop() : this.with(key, (found) => found.newest ?? tenure.passive.get(key)),
+      inherited,
       modules: this.#delegate.modules,
       use: this.#delegate.use,
       standIn: this.#delegate.standIn,
@@ -276,6 +325,7 @@ export class Residents {
     })
     tenure.awake.set(key, activation)
     this.#awake.set(key, activation)
+    if (activation.pending.queued > 0) activation.resume()
     return activation
   }
 
@@ -325,6 +375,7 @@ export class Residents {
   #followLosses(tenure: Tenure, { losses }: ShardEntry): void {
     if (tenure.losses === losses) return
     tenure.losses = losses
+    endReaders(tenure)
     for (const [key, record] of tenure.passive) this.#remember(tenure, key, record)
     for (const each of tenure.awake.values()) each.vacate(this.#init.journals.isLost).catch(() => {}) // The actor has left.
   }
@@ -345,6 +396,7 @@ export class Residents {
 
   stop(answer: Answer, error: unknown): void {
     this.#stopped = true
+    for (const reader of this.readers) reader.end(answer)
     for (const activation of this.#awake.values()) activation.evict(answer, error)
     this.#awake.clear()
     this.#tenures.clear()
@@ -364,6 +416,7 @@ export class Residents {
     const tenure: Tenure = {
       epoch,
       awake: new Map(),
+      readers: new Map(),
       passive: new Map(),
       locked: new Map(),
       losses,
@@ -374,9 +427,11 @@ export class Residents {
     return tenure
   }
 
-  #drop(shard: ActorKey, { epoch, awake, passive }: Tenure): void {
+  #drop(shard: ActorKey, tenure: Tenure): void {
+    const { epoch, awake, passive } = tenure
     const { wakeUps, events, taskQueue, mesh } = this.#init
     const error = new MeshUnavailableError(`${shard} is not hosted here any more`)
+    endReaders(tenure)
     this.#tenures.delete(shard)
     taskQueue.sleepers.dropAll((actor) => (registryOf(mesh).shards.of(actor)?.key ?? shard) === shard)
     for (const actor of new Set([...awake.keys(), ...passive.keys()])) {

@@ -15,7 +15,7 @@ import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import { kept } from '../../../../checkpoint/records/kept.ts'
 import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'
-import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
+import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
 import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
@@ -30,6 +30,8 @@ const OVERHEAD = { actor: 250, block: 200, state: 400 }
 
 export interface EncodedState extends Omit<StateAndInit, 'state'> {
   readonly state: Uint8Array
+  /** The task queue has nothing that a read could see, or would have to wait for. */
+  readonly hasNoTasks: boolean
 }
 
 interface CachedRecord {
@@ -71,10 +73,16 @@ export class RecordCache {
   }
 
   /** Also caches the state at the end of the chain, if the chain's records are cached. */
-  keepState(actor: ActorKey, last: ChainLink, { state, version, fields, init }: StateAndInit): void {
+  keepState(
+    actor: ActorKey,
+    last: ChainLink,
+    from: StateAndInit & Partial<Pick<ReplayedActor, 'taskQueue'>>,
+  ): void {
     const cached = this.#use(actor, last)
     if (cached === undefined || cached.state !== undefined) return
-    const encoded = { state: kept(encode(state)), version, fields: this.#shared(fields), init }
+    const { state, version, fields, init, taskQueue } = from
+    const hasNoTasks = taskQueue?.onlyWaits === true && taskQueue.alarmCount === 0
+    const encoded = { state: kept(encode(state)), version, fields: this.#shared(fields), init, hasNoTasks }
     this.#set(actor, { ...cached, state: encoded })
   }
 
