@@ -116,6 +116,9 @@ export class Sections {
     return this.#read && new Map(Array.from(this.#read, ([name, section]) => [name, section.view?.()]))
   }
 
+  get hasUnread(): boolean {
+    return this.#unread?.[0] !== undefined
+  }
   get dueAt(): number | undefined {
     const all = this.#all
     const times = all === NONE ? NONE : all.flatMap(({ dueAt }) => dueAt ?? NONE)

@@ -441,10 +441,10 @@ export class TaskQueue {
   get hasOnlyAlarms(): boolean {
     return this.sendCount + this.callCount + this.sections.size === 0 && !this.hasCommits
   }
-  /** Whether the actor has never failed, and has nothing to do until an alarm is due. */
+  /** Whether the actor has never failed, and has nothing to do until an alarm is due. An unread section may have work. */
   get onlyWaits(): boolean {
     const { failures, kills, haltedBy } = this.health
-    return this.hasOnlyAlarms && failures + kills === 0 && haltedBy === ''
+    return !this.sections.hasUnread && this.hasOnlyAlarms && failures + kills === 0 && haltedBy === ''
   }
   get prepared(): PreparedEntry | undefined {
     return this.#prepared

@@ -227,6 +227,9 @@ export class Activation {
     // A deletion fails the running calls for good, because their retries would create the actor anew, and hang it again.
     this.#killed =
       method === DELETE ? errorAnswer(killedForGood(actor)) : { kind: 'lost', why: 'the actor was killed' }
+    // The reads that a reader has begun run without a live actor, so killing the live actor would miss them.
+    for (const read of event === 'kill' ? this.pending.all() : [])
+      if (read.begun && !read.hasReturned) this.pending.answer(read, this.#killed)
     this.#send(event)
   }
 

@@ -202,7 +202,7 @@ export class Execution {
   /** Whether to refuse a method with large answers [large-answers-are-bounded]. Half-done work and sends always run. */
   lacksRoomFor(call: PendingCall): boolean {
     const { method, id, system, transaction, dropsResult } = call.frame
-    if (dropsResult || !this.#largeMethods?.has(method)) return false
+    if (dropsResult || call.begun || !this.#largeMethods?.has(method)) return false
     if (system || transaction || !hasCaller(call) || isSend(id) || this.#hasEntered(call)) return false
     const { log, info, pending, services } = this.#init
     if (isForRuntime(info.name)) return false

@@ -6,7 +6,7 @@
 // - [shed-largest-caller] If the mailbox is full, the caller with most waiting calls loses its newest one, to make room
 //   for another caller.
 
-import { invariant } from '../../../mesh/invariant.ts'
+import { invariant, must } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -68,11 +68,12 @@ export class Mailbox<Call> {
   }
 
   /** Sheds the newest call of the caller with most calls. Undefined if `caller`, with one more call, would have as many. */
-  giveWay(caller: string): Call | undefined {
+  giveWay(caller: string, stays?: (call: Call) => boolean): Call | undefined {
     let most: Call[] = []
     for (const waiting of this.#callers?.values() ?? []) if (waiting.length > most.length) most = waiting
     const own = this.#callers?.get(caller)?.length ?? 0
     if (most.length <= own + 1) return undefined // [shed-largest-caller]
+    if (stays?.(must(most.at(-1), 'the newest call'))) return undefined
     this.#size--
     return most.pop()
   }

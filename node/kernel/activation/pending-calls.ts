@@ -467,7 +467,8 @@ export class PendingCalls {
     // A send behind another send can wait at its sender, so it leaves half of the mailbox to calls, which would fail.
     if (frame.after !== undefined) return this.size < this.#services.limits.mailboxLimit / 2
     if (this.size < this.#services.limits.mailboxLimit) return true
-    const giving = this.#mailbox.giveWay(callerOf(frame))
+    // A read that a reader has begun stays, because a refusal tells the caller that the method has not run.
+    const giving = this.#mailbox.giveWay(callerOf(frame), ({ begun }) => begun !== undefined)
     if (giving !== undefined) this.answer(giving, this.#ifUnchecked(this.#full(giving.frame)))
     return giving !== undefined
   }

@@ -7,7 +7,9 @@ import { Actor } from '../../api/actor.ts'
 import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
 import { Host } from '../host/host.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
+import { JournalWriter } from '../storage/write/journal-writer.ts'
 import { STEP } from '../type/reserved.ts'
+import { ActivationLog } from './activation-log.ts'
 
 const IDLE_MS = 1000
 
@@ -216,4 +218,39 @@ test('after a deployment, a read wakes the actor for a new field or a new hook',
     },
   )
   expect(await read()).toBe(7)
+})
+
+test('a full mailbox sheds no read that has run', async () => {
+  const { mesh, purse, script, sleep, moveTo } = await stage('abc', { mailboxLimit: 4 })
+  await moveTo('a')
+  await sleep()
+  await mesh.await(purse().coins())
+  const confirmed = Promise.withResolvers<void>()
+  const slow = vi.spyOn(JournalWriter.prototype, 'confirm').mockReturnValue(confirmed.promise)
+  onTestFinished(() => slow.mockRestore())
+  const runs = vi.fn()
+  const reads = Promise.allSettled([...'aaaab'].map((at) => purse('x', at).look(script(runs))))
+  await mesh.clock.run(200)
+  confirmed.resolve()
+  const refused = (await mesh.await(reads)).filter(({ status }) => status === 'rejected')
+  expect(refused).toMatchObject([{ reason: { code: 'MAILBOX_FULL', executed: 'no' } }])
+  expect(runs).toHaveBeenCalledTimes(4)
+})
+
+test('a forced restart interrupts a read that no live actor has taken over yet', async () => {
+  const { mesh, purse, script } = await stage()
+  await mesh.await(purse().coins())
+  const hangsOnce = vi.fn<() => unknown>(() => 'again').mockReturnValueOnce(new Promise(() => {}))
+  const loaded = Promise.withResolvers<void>()
+  const { load } = ActivationLog.prototype
+  const slow = vi.spyOn(ActivationLog.prototype, 'load').mockImplementation(function (this: ActivationLog) {
+    return loaded.promise.then(() => load.call(this))
+  })
+  onTestFinished(() => slow.mockRestore())
+  const read = purse().look(script(hangsOnce))
+  const restarted = mesh.node('a').runtime.restart('Purse', 'x', { force: true })
+  await mesh.clock.run(200)
+  loaded.resolve()
+  await mesh.await(restarted)
+  expect(await mesh.await(read)).toBe('again')
 })

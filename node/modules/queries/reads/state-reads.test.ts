@@ -1,9 +1,11 @@
 // Many states in one go, with changes and faults in the middle of a read.
 
-import { expect, expectTypeOf, test, vi } from 'vitest'
+import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, type ActorClass } from '../../../api/actor.ts'
 import { index } from '../../../api/indexes.ts'
+import type { Workflow } from '../../../api/workflow-types.ts'
+import { Compactor } from '../../../kernel/storage/compaction/compactor.ts'
 import { sleep } from '../../../ports/timing.ts'
 import { STATES } from '../query-requests.ts'
 
@@ -269,3 +271,33 @@ test.each([
     }
   },
 )
+
+test('[unread-section-is-kept]: a new host gives the state of a sleeping actor that has a workflow', async () => {
+  class Order extends Actor {
+    static readonly options = { idleMs: 1000, readOnly: ['flows'] }
+    override state = { cents: 5 }
+    place() {
+      this.workflows.start('wait', this._wait)
+    }
+    flows() {
+      return this.workflows.list().length
+    }
+    async _wait(flow: Workflow) {
+      await flow.sleep('day', 86_400_000)
+    }
+  }
+  const mesh = runtimeMesh()
+  for (const name of 'abc') await mesh.add(name, [Order])
+  const { runtime } = mesh.node('a')
+  await mesh.await(runtime.ref(Order, 'x').place())
+  await mesh.clock.run(5000)
+  const next = mesh.hostOf('Order/x') === 'a' ? 'b' : 'a'
+  // Among many actors, the new host would revisit or copy this one only much later.
+  const look = vi.spyOn(Compactor.prototype, 'look').mockReturnValue()
+  onTestFinished(() => look.mockRestore())
+  vi.spyOn(mesh.node(next).runtime.host.residents, 'wake').mockResolvedValue()
+  void mesh.move('Order/x', next)
+  await mesh.untilTrue(() => mesh.hostOf('Order/x') === next)
+  expect(await mesh.await(runtime.queries.states(Order, ['x']))).toEqual([{ cents: 5 }])
+  expect(await mesh.await(runtime.ref(Order, 'x').flows())).toBe(1)
+})
