@@ -17,7 +17,7 @@ import type { Warnings } from '../ops/observe/warnings.ts'
 import { addOperations, OF_REAL_PEER } from '../ops/operations.ts'
 import { realClock } from '../ports/real-world.ts'
 import type { Runtime } from '../runtime.ts'
-import { onBlock } from '../scheduling/blocked-loop.ts'
+import { onLook } from '../scheduling/blocked-loop.ts'
 import { BaseNode, type BaseParts } from './base-node.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
 
@@ -45,7 +45,9 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   readonly readiness: Readiness
   readonly #parts: NodeParts
   readonly #looking: NodeJS.Timeout
-  readonly #unwatchLoop = onBlock((block) => this.#parts.warnings.blocked(block, performance.now()))
+  readonly #unwatchLoop = onLook(
+    (_, block) => block && this.#parts.warnings.blocked(block, performance.now()),
+  )
   readonly #gaps = new LastingGaps(({ to }) =>
     this.#parts.driver.warning('NO_LINK', `over: this peer does not miss its link to ${to.name} any more`),
   )

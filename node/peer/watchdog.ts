@@ -6,9 +6,9 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { isMainThread, Worker } from 'node:worker_threads'
 import { isCalledDirectly, isSharable, running } from '../api/running-call.ts'
+import { onLook } from '../scheduling/blocked-loop.ts'
 
 const CHANNEL = 'actor-mesh:watchdog'
-const BEAT_MS = 100
 /** A process that exits resets its connections. The other ends can lose what they have not read by then. */
 const LINGER_MS = 250
 
@@ -18,7 +18,8 @@ type Listener = () => boolean
 /** With the time after which a blocked event loop counts as hung. */
 const listeners = new Map<Listener, number>()
 const shared = {
-  beats: new Int32Array(new SharedArrayBuffer(4)),
+  /** When the event loop should run its next timer, by `process.hrtime`, which all threads share. */
+  dueAt: new BigInt64Array(new SharedArrayBuffer(8)),
   hangMs: new Int32Array(new SharedArrayBuffer(4)),
 }
 let stop: (() => void) | undefined
@@ -47,16 +48,16 @@ const tell = (): boolean => [...listeners.keys()].map((listener) => listener()).
  */
 function exiting(): void {
   const isEvidence = isCalledDirectly() || !isSharable()
-  if (isEvidence && tell()) Atomics.wait(shared.beats, 0, shared.beats[0]!, LINGER_MS)
+  if (isEvidence && tell()) Atomics.wait(shared.hangMs, 0, shared.hangMs[0]!, LINGER_MS)
 }
 
 function start(failed: (error: unknown) => void): () => void {
   /** What ran at the last interrupt, if the event loop has not turned since. */
   let seen: object | undefined
-  const timer = setInterval(() => {
-    Atomics.add(shared.beats, 0, 1)
+  const unwatchLoop = onLook((nextInMs) => {
+    Atomics.store(shared.dueAt, 0, process.hrtime.bigint() + BigInt(nextInMs * 1e6))
     seen = undefined
-  }, BEAT_MS).unref()
+  })
   // One interrupt can hit a short call that merely follows the code that blocked the loop.
   const interrupted = (): void => {
     if (seen === running.getStore()) tell()
@@ -78,7 +79,7 @@ function start(failed: (error: unknown) => void): () => void {
     failed(error)
   }
   return () => {
-    clearInterval(timer)
+    unwatchLoop()
     process.off('exit', exiting)
     unsubscribe(CHANNEL, interrupted)
     void thread?.terminate()
@@ -86,23 +87,29 @@ function start(failed: (error: unknown) => void): () => void {
 }
 
 /**
- * The thread interrupts a blocked event loop after each quarter of `hangMs`, from the third on. It counts its own ticks, so
- * that a pause of the whole process is no hang.
+ * The thread interrupts a blocked event loop after each quarter of `hangMs`, from the third on. It adds up its own sleeps, so
+ * that a pause of the whole process counts as one quarter at most.
  */
 const PROGRAM = `
-  const { beats, hangMs } = process.getBuiltinModule('node:worker_threads').workerData
+  const { dueAt, hangMs } = process.getBuiltinModule('node:worker_threads').workerData
   const { Session } = process.getBuiltinModule('node:inspector')
   const expression = "process.getBuiltinModule('node:diagnostics_channel').channel('${CHANNEL}').publish()"
   let block = {}
-  setInterval(() => {
-    const beat = Atomics.load(beats, 0)
-    if (beat !== block.beat) block = { beat, ms: 0, quarters: 3 }
-    else block.ms += ${BEAT_MS}
-    if (block.ms < (block.quarters * Atomics.load(hangMs, 0)) / 4) return
-    block.quarters++
-    const session = new Session()
-    session.connectToMainThread()
-    session.post('Runtime.evaluate', { expression })
-    session.disconnect()
-  }, ${BEAT_MS})
+  function look(sleptMs) {
+    const quarterMs = Math.ceil(Atomics.load(hangMs, 0) / 4)
+    const due = Atomics.load(dueAt, 0)
+    const lateMs = Number((process.hrtime.bigint() - due) / 1000000n)
+    if (due !== block.due) block = { due, ms: Math.min(lateMs, sleptMs), quarters: 3 }
+    else block.ms += sleptMs
+    if (block.ms >= block.quarters * quarterMs) {
+      block.ms = block.quarters++ * quarterMs
+      const session = new Session()
+      session.connectToMainThread()
+      session.post('Runtime.evaluate', { expression })
+      session.disconnect()
+    }
+    const sleepMs = Math.min(quarterMs, block.quarters * quarterMs - block.ms)
+    setTimeout(look, sleepMs, sleepMs)
+  }
+  look(0)
 `

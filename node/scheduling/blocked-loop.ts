@@ -3,11 +3,14 @@
 //
 // All peers of a process share the marks, as they share the event loop.
 
+import { performance } from 'node:perf_hooks'
 import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 
 /** Other peers begin to suspect this one after about this time. */
 const BLOCKED_MS = 1000
 const LOOK_MS = 100
+/** While the event loop is idle for this share of the time, the timer is slower, because each wake-up costs processor time. */
+const REST = { idleShare: 0.9, lookMs: 500 } as const
 
 export interface LoopBlock {
   readonly ms: number
@@ -25,9 +28,15 @@ export interface Stretch {
   readonly ownWork?: string
 }
 
-const listeners = new Set<(block: LoopBlock) => void>()
+/** Hears that the event loop has turned, when the next look is due, and of the block that has just ended, if any. */
+type LookListener = (nextInMs: number, block?: LoopBlock) => void
+
+const listeners = new Set<LookListener>()
 let timer: NodeJS.Timeout | undefined
+let lookMs = LOOK_MS
 let lookedAt = 0
+/** For how long the event loop had been idle in all, at `lookedAt`. */
+let idleBeforeMs = 0
 let markedAt = 0
 let longest: Stretch = { ms: 0 }
 
@@ -50,23 +59,31 @@ export function markOwn(ownWork: string): void {
 
 function look(): void {
   mark()
-  const block = { ms: markedAt - lookedAt, longest }
-  lookedAt = markedAt
-  longest = { ms: 0 }
-  if (block.ms >= BLOCKED_MS + LOOK_MS) for (const listener of listeners) listener(block)
+  const passedMs = markedAt - lookedAt
+  const idleMs = performance.nodeTiming.idleTime - idleBeforeMs
+  // The longer sleep at rest is no block. Further idle time is one: a pause of the whole process.
+  const block = { ms: passedMs - Math.min(idleMs, lookMs - LOOK_MS), longest }
+  lookIn(idleMs >= REST.idleShare * passedMs ? REST.lookMs : LOOK_MS)
+  for (const listener of listeners) listener(lookMs, block.ms >= BLOCKED_MS + LOOK_MS ? block : undefined)
 }
 
-/** Calls the listener after each block. Returns the function that ends this. */
-export function onBlock(listener: (block: LoopBlock) => void): () => void {
-  if (timer === undefined) {
-    lookedAt = markedAt = performance.now()
-    timer = setInterval(look, LOOK_MS).unref()
-  }
+function lookIn(ms: number): void {
+  lookMs = ms
+  lookedAt = markedAt = performance.now()
+  idleBeforeMs = performance.nodeTiming.idleTime
+  longest = { ms: 0 }
+  timer = setTimeout(look, ms).unref()
+}
+
+/** Calls the listener now, and at each look. Returns the function that ends this. */
+export function onLook(listener: LookListener): () => void {
+  if (timer === undefined) lookIn(LOOK_MS)
   listeners.add(listener)
+  listener(lookMs)
   return () => {
     listeners.delete(listener)
     if (listeners.size > 0) return
-    clearInterval(timer)
+    clearTimeout(timer)
     timer = undefined
   }
 }

@@ -54,8 +54,9 @@ export class Gossip {
       globalSignaturePolicy: 'StrictSign',
       tagMeshPeers: false,
       maxInboundDataLength: MAX_GOSSIP_BYTES * 2,
-      // All peers are members. Many of them on one machine are normal, and a busy one is no attacker.
-      scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0 },
+      // All peers are members. Many of them on one machine are normal, and a busy one is no attacker. So there are no scores
+      // whose decay would be worth a wake-up in every second.
+      scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0, decayInterval: 60_000 },
     })({
       privateKey: components.privateKey,
       peerId: components.peerId,

@@ -48,6 +48,7 @@ export class Authorizer implements Trust, Door {
   readonly #self: PeerId
   readonly #ownKey: SigningKey
   #running: { readonly driver: MeshDriver; readonly network: LibP2pNetwork } | undefined
+  #isStopped = false
   #looking: NodeJS.Timeout | undefined
   #followed: MeshAccess | undefined
   readonly #guests = new Map<PeerId, Applicant & { readonly role: Role }>()
@@ -70,11 +71,12 @@ export class Authorizer implements Trust, Door {
       this.#look()
     })
     driver.onWay((peer, way) => way === 'link' && this.#witnesses.delete(peer))
-    this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS).unref()
+    this.#lookAgain()
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#looking)
+    this.#isStopped = true
+    clearTimeout(this.#looking)
     await this.credentials.idle()
   }
 
@@ -166,6 +168,7 @@ export class Authorizer implements Trust, Door {
 
   #welcome(applicant: Applicant, role: Role): undefined {
     this.#guests.set(applicant.peer, { ...applicant, role })
+    this.#lookAgain()
   }
 
   /** Rejects without a head. */
@@ -206,11 +209,19 @@ export class Authorizer implements Trust, Door {
     if (credentials.meshKey !== meshKey) network.useMeshKey()
   }
 
+  /** Only open matters need a timer. Whatever else `#look` depends on changes with the registry. */
+  #lookAgain(): void {
+    if (this.#isStopped) return
+    this.#looking ??= setTimeout(() => this.#look(), LOOK_EVERY_MS).unref()
+    this.#looking.refresh()
+  }
+
   #look(): void {
     if (this.#running === undefined) return
     const { driver, network } = this.#running
     if (this.#isExpelled) return driver.fail(new WrongSecretError(refusalText.EXPELLED))
     const command = driver.registry && this.#ownCommand(driver.registry, driver.admitted)
+    if (command || this.#guests.size + this.#witnesses.size > 0) this.#lookAgain()
     if (command) this.#ask(this.#self, () => driver.command(command, ASK_MS))
     for (const [peer, guest] of this.#isInTouch ? this.#guests : [])
       this.#ask(peer, async () => {
@@ -251,7 +262,7 @@ export class Authorizer implements Trust, Door {
     return own && { kind: 'redeem', key: own.publicKey, proof: own.proofFor(peer), peer, name, at: 0 }
   }
 
-  /** One request at a time about each peer. If it fails, the next tick retries. */
+  /** One request at a time about each peer. If it fails, the next look retries. */
   #ask(peer: PeerId, request: () => Promise<unknown>): void {
     if (this.#asking.has(peer)) return
     this.#asking.add(peer)
