@@ -39,6 +39,7 @@ import type { RegistryState } from './registry/types.ts'
 import type { CallRelays } from './relays.ts'
 import { believed, believedFacts } from './senders.ts'
 import type { MeshSettings } from './settings.ts'
+import { TickSchedule } from './ticks.ts'
 import { retireUnneededLogs } from './unneeded-logs.ts'
 
 export interface CoreInit {
@@ -83,10 +84,10 @@ export class MeshCore {
   readonly #admission: Admission
   readonly #divergence: Divergence
   readonly #clocks: Clocks
+  readonly #ticks: TickSchedule
   /** The node's description, before this peer's role restricts it. */
   #offer: PeerDescription
   #role: Role = 'admin'
-  #tickedAt: number | undefined
 
   constructor(init: CoreInit) {
     const { self, boot, startedAt, description, hardState, settings, random } = init
@@ -144,6 +145,12 @@ export class MeshCore {
     this.#leaving = new Leaving({ ...parts, leadership: this.#leadership, journals: this.#journals })
     this.#addresses = new Addresses(parts, hardState.peers)
     this.#clocks = new Clocks(membership, () => this.#describe())
+    this.#ticks = new TickSchedule(settings, {
+      isAlone: () =>
+        env.connected.size === 0 && this.isHead && this.hearsHead && membership.live().length === 1,
+      nextDeadline: () =>
+        Math.min(membership.nextTickAt(), this.#leadership.heartbeatDueAt, this.#journals.roundDueAt),
+    })
     this.#divergence = new Divergence(parts, () => this.#leadership.hearsHead)
     this.#admission = new Admission(
       {
@@ -191,10 +198,6 @@ export class MeshCore {
   /** The head had its majority a moment ago. */
   get hearsHead(): boolean {
     return this.#parts.follower.hearsHead
-  }
-  /** Monotonic time of the last sign of a head that has its majority. */
-  get headHeardAt(): number {
-    return this.#parts.follower.progressAt
   }
   /** As this peer sees it, no other choice of replicas would let the registry survive the loss of more peers. */
   get registrySafe(): boolean {
@@ -265,6 +268,11 @@ export class MeshCore {
     return this.#clocks
   }
 
+  /** If so, tick before any other input. Otherwise the input finds an old heartbeat, and the sleep counts as a stall. */
+  owesTick(now: number): boolean {
+    return this.#ticks.owesTick(now)
+  }
+
   step(input: MeshInput, now: number, wall: number): Effect[] {
     const env = this.#env
     env.now = now
@@ -274,7 +282,11 @@ export class MeshCore {
     this.#drainLocal()
     this.#leadership.work()
     this.#drainLocal()
-    return env.takeEffects()
+    const effects = env.takeEffects()
+    const inMs = this.#ticks.after(input, effects, now)
+    // The timer comes first, so that ticks go on even if a listener of another effect throws.
+    if (inMs !== undefined) effects.unshift({ type: 'setTimer', inMs })
+    return effects
   }
 
   #drainLocal(): void {
@@ -477,11 +489,13 @@ export class MeshCore {
 
   #member(input: MembershipInput): void {
     const env = this.#env
-    for (const effect of this.#parts.membership.step(input, env.now)) {
+    if (input.type === 'connected' || input.type === 'disconnected') this.#ticks.alert(env.now)
+    for (const effect of this.#parts.membership.step(input, env.now, this.#ticks.aloneUntil)) {
       if (effect.type === 'send') env.send(effect.to, this.#clocks.sending(effect.to, effect.message))
       else if (effect.type === 'publish' || effect.type === 'relink') env.emit(effect)
       else if (effect.type === 'tcpProbe') env.emit({ ...effect, type: 'probe' })
       else {
+        this.#ticks.alert(env.now)
         this.#leadership.touch()
         const boot = this.#parts.membership.get(effect.peer)?.boot
         if (boot && effect.before !== effect.after)
@@ -506,6 +520,7 @@ export class MeshCore {
   }
 
   #registryMoved(): void {
+    this.#ticks.alert(this.#env.now)
     this.#leadership.touch()
     const own = this.#parts.follower.state?.boots.get(this.#env.boot)
     const isOver = own !== undefined && own.status !== 'live'
@@ -548,10 +563,11 @@ export class MeshCore {
   #tick(): void {
     const env = this.#env
     // If this peer's own event loop was blocked, it heard nothing because it did not listen. That says nothing about the others.
-    const stalled = this.#tickedAt !== undefined && env.now - this.#tickedAt > env.settings.headTimeoutMs / 2
-    this.#tickedAt = env.now
+    // A sleep counts too, because the block may have begun at its start. Only a head sleeps this long [sleep-is-bounded].
+    const stalled = this.#ticks.sinceTickMs(env.now) > env.settings.headTimeoutMs / 2
     if (stalled) this.#parts.follower.progressed()
-    for (const boot of env.relays.avoided()) this.#parts.membership.asks(boot)
+    for (const boot of env.relays.avoided()) if (this.#parts.membership.asks(boot)) this.#ticks.alert(env.now)
+    if (this.#leaving.active) this.#ticks.alert(env.now)
     this.#dismissExpelled()
     this.#followRole()
     this.#clocks.tick(this.admitted)

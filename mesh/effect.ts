@@ -79,6 +79,8 @@ export type MeshEvent =
 
 export type Effect =
   | StoreEffect
+  /** Sets the one timer, for the input `tick`. Replaces the earlier setting. */
+  | { readonly type: 'setTimer'; readonly inMs: number }
   | { readonly type: 'send'; readonly to: PeerId; readonly message: MeshMessage }
   /** The route to that peer has changed, to a relay or back to the direct link. Unanswered messages may be lost. */
   | { readonly type: 'forwarding'; readonly peer: PeerId }

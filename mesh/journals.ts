@@ -71,6 +71,10 @@ export class Journals {
     return [...this.#written.values()].flatMap(({ writer }) => writer.behind)
   }
 
+  get roundDueAt(): number {
+    return Math.min(...this.#written.values().map(({ writer }) => writer.roundDueAt))
+  }
+
   /** Answers `token` with the current journal of the class, and opens one if there is none. */
   want(journalClass: JournalClass, token: number): void {
     const current = this.#current(journalClass)

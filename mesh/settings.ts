@@ -11,7 +11,7 @@ export interface MeshSettings {
    * below the default time limit of calls, so that they outlast a process that never wakes. 0: no extra time.
    */
   readonly busyTimeoutMs: number
-  /** The driver's tick. A tenth of the shortest time-out, so that a time-out is late by 10 % at most. */
+  /** The tick of a peer at work (ticks.ts). A tenth of the shortest time-out, so that a time-out is late by 10 % at most. */
   readonly tickMs: number
   /** The head's heartbeat and confirmation round. */
   readonly heartbeatMs: number

@@ -77,6 +77,9 @@ export class Head {
   get startedAt(): number {
     return this.#term?.startedAt ?? 0
   }
+  get heartbeatDueAt(): number {
+    return (this.#term?.heartbeatAt ?? Number.POSITIVE_INFINITY) + this.#env.settings.heartbeatMs
+  }
   /** All submitted commands are committed. */
   get idle(): boolean {
     return this.#queue.length === 0 && this.#term?.blocks.size === 0 && this.#term.writer.appending === 0

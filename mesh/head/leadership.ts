@@ -86,6 +86,11 @@ export class Leadership {
     const { boot, cause } = membership.verdict(peerOfBoot(writer))
     return boot !== writer || cause !== 'exited'
   }
+  /** When this peer has to send a heartbeat, or begins to miss those of the head. */
+  get heartbeatDueAt(): number {
+    const { env, follower } = this.#parts
+    return Math.min(this.#head.heartbeatDueAt, follower.heardAt + env.settings.headTimeoutMs / 2)
+  }
   /** The registry's lagging replicas. Only the head knows them. */
   get behind(): Head['behind'] {
     return this.#head.behind

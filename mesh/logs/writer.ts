@@ -157,6 +157,11 @@ export class LogWriter {
     return this.#done ? [] : this.#behind.map(({ replica }) => ({ log: this.key, peer: replica.peer }))
   }
 
+  /** When a tick has to repeat or widen the open confirmation round. */
+  get roundDueAt(): number {
+    return this.#done || this.#roundWaiting.length === 0 ? Number.POSITIVE_INFINITY : this.#roundDueAt
+  }
+
   /** Appends one block. `then` receives its number once it is written here, before it is acknowledged. */
   append(block: Uint8Array, then: (blockNumber: number) => void): void {
     this.#appending++
@@ -263,7 +268,7 @@ export class LogWriter {
       progress.stall = undefined
       this.#ask(progress)
     }
-    if (this.#roundWaiting.length > 0 && now >= this.#roundDueAt) this.#sendRound()
+    if (now >= this.roundDueAt) this.#sendRound()
   }
 
   /** Replicas that have not acknowledged everything appended. */

@@ -168,12 +168,12 @@ export class Membership {
     return Math.min(rounds, this.#own.nextAt(), this.#prober.nextAt(), this.#view.nextAt())
   }
 
-  /** The one way in. `now` is monotonic milliseconds. */
-  step(input: MembershipInput, now: number): MembershipEffect[] {
+  /** The one way in. `now` is monotonic milliseconds. Ticks before `sleepsUntil` are left out on purpose, which is no stall. */
+  step(input: MembershipInput, now: number, sleepsUntil = Number.NEGATIVE_INFINITY): MembershipEffect[] {
     const env = this.#env
     env.now = Math.max(now, env.now)
     if (!this.#started) this.#start()
-    this.#noticeStall()
+    this.#noticeStall(sleepsUntil)
     this.#handle(input)
     return env.takeEffects()
   }
@@ -189,9 +189,9 @@ export class Membership {
   }
 
   /** Extends the time-outs by a stall of this peer's own event loop. Each stall counts once. */
-  #noticeStall(): void {
+  #noticeStall(sleepsUntil: number): void {
     const { now, health } = this.#env
-    const lateness = health.notice(now, Math.max(this.nextTickAt(), this.#lateAt))
+    const lateness = health.notice(now, Math.max(this.nextTickAt(), this.#lateAt, sleepsUntil))
     if (lateness.kind === 'none') return
     this.#lateAt = now
     this.#tcpProbes.extend(lateness.ms)

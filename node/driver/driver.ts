@@ -23,6 +23,7 @@ import { classKey } from '../../mesh/registry/class.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
+import { outside } from '../api/running-call.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports/ports.ts'
 import { NO_LIMIT_MS, within } from '../ports/timing.ts'
 import { Background } from '../scheduling/background.ts'
@@ -180,7 +181,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#input({ type: 'start' })
     for (const input of this.#early.splice(0)) this.#input(input)
     this.quota.follow(this.members())
-    this.#tick()
   }
 
   /** Stops at once, like a crash: nothing more is sent, stored or answered. */
@@ -275,10 +275,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   get admitted(): boolean {
     return this.#core?.admitted === true
-  }
-  /** Monotonic time of the last sign of a head with its majority; see MeshCore. */
-  get headHeardAt(): number {
-    return this.#core?.headHeardAt ?? Number.NEGATIVE_INFINITY
   }
   /** The registry has as many live replicas as possible; see MeshCore. */
   get registrySafe(): boolean {
@@ -515,14 +511,17 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     })
   }
 
-  #tick(): void {
-    this.#timer = this.#options.clock.setTimer(this.#options.settings.tickMs, () => {
-      this.#input({ type: 'tick' })
-      this.quota.follow(this.members())
-      if (this.isHead) this.#recordClockStep()
-      if (this.admitted) this.retained.expire()
-      if (!this.#stopped) this.#tick()
-    })
+  #setTimer(inMs: number): void {
+    this.#timer?.cancel()
+    // Any call can end a sleep. The timer would pass the context of that call on to all later ticks.
+    if (!this.#stopped) this.#timer = outside(() => this.#options.clock.setTimer(inMs, this.#tick))
+  }
+
+  readonly #tick = (): void => {
+    this.#input({ type: 'tick' })
+    this.quota.follow(this.members())
+    if (this.isHead) this.#recordClockStep()
+    if (this.admitted) this.retained.expire()
   }
 
   #recordClockStep(): void {
@@ -545,6 +544,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       this.#inputs.push(input)
       return
     }
+    if (input.type !== 'tick' && this.#core.owesTick(this.now)) this.#tick()
     this.#stepping = true
     try {
       for (let next: MeshInput | undefined = input; next && !this.#stopped; next = this.#inputs.shift()) {
@@ -561,6 +561,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   #perform(effect: Effect): void {
     switch (effect.type) {
+      case 'setTimer':
+        return this.#setTimer(effect.inMs)
       case 'send':
         return this.#send(effect.to, effect.message)
       case 'publish':
