@@ -23,6 +23,7 @@
 import { cpus, loadavg, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { youngGenerationFlags } from '../node/ports/young-generation.ts'
 import { STACK_PHASES } from './cases/stack.ts'
 import { allCases } from './cases.ts'
 import { PHASES } from './day/phases.ts'
@@ -109,6 +110,8 @@ async function main(): Promise<void> {
   })
   const chosen = { phases: values.phases, systems: values.systems }
   const [ofStack, ofDay] = positionals.join() === 'stack' ? [chosen, undefined] : [undefined, chosen]
+  // As docs/operating/production.md tells apps to start. A later flag overrides an earlier one.
+  const hostFlags = [...youngGenerationFlags(), ...values['host-flag']]
   const cases = allCases(
     {
       size: wholeNumber('size', values.size ?? '100000'),
@@ -117,14 +120,14 @@ async function main(): Promise<void> {
       phases: namesIn('phases', ofDay?.phases, PHASES),
       systems: namesIn('systems', ofDay?.systems, SYSTEMS),
       plot: values.plot,
-      hostFlags: values['host-flag'],
+      hostFlags,
     },
     {
       size: wholeNumber('size', values.size ?? '30000'),
       seconds: wholeNumber('seconds', values.seconds ?? '8'),
       phases: namesIn('phases', ofStack?.phases, STACK_PHASES),
       systems: namesIn('systems', ofStack?.systems, STACKS),
-      hostFlags: values['host-flag'],
+      hostFlags,
     },
     wholeNumber('stored-mb', values['stored-mb']) * 1e6,
   )

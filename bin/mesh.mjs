@@ -6,9 +6,6 @@
 // biome-ignore-all lint/style/useNodejsImportProtocol: Node 12 does not know it
 import * as modules from 'module'
 
-const built = new URL('../dist/cli/main.js', import.meta.url)
-const sources = new URL('../cli/main.ts', import.meta.url)
-
 const require = modules.createRequire(import.meta.url)
 
 let tooOld = ''
@@ -23,7 +20,11 @@ if (tooOld !== '') {
   process.exitCode = 9
 } else {
   // An installed package has only the build. A clone runs its sources.
-  import((require('fs').existsSync(sources) ? sources : built).href)
+  const isClone = require('fs').existsSync(new URL('../cli/main.ts', import.meta.url))
+  const load = (name) => import(isClone ? `../cli/${name}.ts` : `../dist/cli/${name}.js`)
+  load('helpers/node-flags')
+    .then((flags) => flags.restartWithPeerFlags())
+    .then(() => load('main'))
     .then((cli) => cli.main(process.argv.slice(2)))
     .catch((error) => {
       process.stderr.write(`mesh: ${(error instanceof Error && error.stack) || error}\n`)

@@ -59,6 +59,21 @@ test('no compiled code is kept in the temporary directory, where other users cou
   expect(readdirSync(TMPDIR)).toEqual([])
 })
 
+test.skipIf(process.platform === 'win32').each([
+  ['bounds the young generation', '', [], ['--max-semi-space-size=8']],
+  ['keeps the size in NODE_OPTIONS', '--max_semi_space_size=32', [], []],
+  ['keeps the flags that Node.js was given', '', ['--no-warnings'], ['--no-warnings']],
+])('mesh node %s', async (_, NODE_OPTIONS, execArgv, expected) => {
+  const cwd = tempDir()
+  writeFileSync(
+    join(cwd, 'app.mjs'),
+    'console.log(JSON.stringify([process.ppid, process.execArgv])); process.exit()',
+  )
+  const env = { ...process.env, NODE_OPTIONS }
+  const { out } = await mesh(['node', '--actors', 'app.mjs'], { cwd, execArgv, env })
+  expect(out).toContain(JSON.stringify([process.pid, expected]))
+})
+
 test('exit codes and output reach the shell', async () => {
   const nowhere = await mesh(['status', '--data-dir', join(tempDir(), 'none')])
   expect(nowhere).toMatchObject({ code: 3, out: '' })

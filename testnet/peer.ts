@@ -10,6 +10,7 @@ import type { LeaveOutcome } from '../node/api/node.ts'
 import { entryUrl } from '../node/entries.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { IN_A_BUNDLE } from '../node/peer/platform/system.ts'
+import { youngGenerationFlags } from '../node/ports/young-generation.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { compileCache } from './compile-cache.ts'
 import {
@@ -103,7 +104,7 @@ export class Peer {
     const [execPath, ...execArgv] = [...command, process.execPath] // without the arguments of a test runner
     const child = fork(PROGRAM, [], {
       execPath: execPath!,
-      execArgv,
+      execArgv: [...execArgv, ...youngGenerationFlags()],
       env: { ...process.env, NODE_COMPILE_CACHE: compileCache() },
       serialization: 'advanced',
       windowsHide: true, // In the background, each peer would open a console.

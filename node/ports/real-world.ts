@@ -7,6 +7,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Random } from '../../mesh/env.ts'
 import type { MemoryLimits } from '../limits/memory-budget.ts'
 import type { Clock } from './ports.ts'
+import { givenSemiSpaceMiB } from './young-generation.ts'
 
 export const realClock: Clock = {
   now: () => performance.now(),
@@ -20,8 +21,8 @@ export const realClock: Clock = {
 /** Lets other work run, and no more. A timer would give up the processor, which can take long on a busy machine. */
 export const realPause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Of the heap's limit, this much is for young objects only. */
-const YOUNG_BYTES = 192 * 1024 * 1024
+/** Of the heap's limit, this much is for young objects only: three semi-spaces, by default of up to 64 MiB. */
+const YOUNG_BYTES = 3 * (givenSemiSpaceMiB(process.execArgv) || 64) * 2 ** 20
 
 const oldLimitOf = (limit: number): number => Math.max(limit - YOUNG_BYTES, limit / 3)
 
