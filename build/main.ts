@@ -17,6 +17,12 @@ execFileSync(process.execPath, [compiler, '-p', join(ROOT, 'tsconfig.build.json'
   stdio: 'inherit',
 })
 
+// For each import, Node.js parses the `exports` of the nearest package.json again, which would take a twelfth of a peer's start.
+// Folders with entries get no such file, because it would hide `#node-version` from them.
+const inNode = ['api', 'attach', 'driver', 'kernel', 'modules', 'net', 'ops/observe', 'peer', 'ports']
+for (const folder of ['mesh', 'checkpoint', ...inNode.map((name) => `node/${name}`)])
+  writeFileSync(join(dist, folder, 'package.json'), '{ "type": "module" }\n')
+
 writeFileSync(
   join(target, 'llms.txt'),
   llmsText(contentsOf(readFileSync(join(ROOT, 'docs/README.md'), 'utf8'))),

@@ -6,6 +6,7 @@ import { resolve } from 'node:path'
 import { shortId, withNames } from '../mesh/peer-names.ts'
 import { loadEnvFiles } from '../node/adapters/env-files.ts'
 import { dataDirIn } from '../node/adapters/environment.ts'
+import type { TransportFactory } from '../node/net/transport/libp2p-node.ts'
 import { createNode } from '../node/on-demand.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { printable } from '../node/ops/observe/printable.ts'
@@ -22,10 +23,17 @@ import { parseAndRun } from './helpers/program.ts'
 const EXIT_GRACE_MS = 1_000
 
 const realServices: CliServices = {
-  // Any invite may name a WebSocket. Commands that start no peer do not load the transport.
-  createNode: async (options) =>
-    createNode({ ...options, transports: [(await import('@libp2p/websockets')).webSockets()] }),
+  createNode: (options) => createNode({ ...options, transports: [webSocketsOnDemand()] }),
   control: (dataDir) => new ControlClient(dataDir, sayWaiting),
+}
+
+/** Any invite may name a WebSocket. The transport is loaded together with libp2p, which a peer alone does not need. */
+function webSocketsOnDemand(): TransportFactory {
+  let factory: TransportFactory
+  const load = async (): Promise<void> => {
+    factory = (await import('@libp2p/websockets')).webSockets()
+  }
+  return Object.assign((components: never) => factory(components), { load })
 }
 
 function sayWaiting(): void {

@@ -118,6 +118,36 @@ test('a module of actors loads no other package', async () => {
   expect(await loadedBy('actors.js')).toEqual({ code: 0, packages: ['actor-mesh'] })
 })
 
+test('a peer alone, with the gateway’s code, loads only the dependencies that it uses [libp2p-on-first-contact]', async () => {
+  writeFileSync(
+    join(app, 'alone.js'),
+    `import { createNode } from 'actor-mesh'
+    import 'actor-mesh/http'
+    import { Notes } from './actors.js'
+    for (const start of ['founding', 'return']) {
+      const node = await createNode({ dataDir: 'alone', actors: { Notes } })
+      await node.actor(Notes, 'a').add(start)
+      await node.leave()
+    }`,
+  )
+  const { code, packages } = await loadedBy('alone.js')
+  expect(code).toBe(0)
+  expect(packages.filter((name) => manifestOf(installed).dependencies?.[name])).toEqual([
+    '@libp2p/crypto',
+    '@libp2p/interface',
+    '@multiformats/multiaddr',
+    'corestore',
+    'devalue',
+    'fd-lock',
+    'hypercore',
+    'hypercore-storage',
+    'it-pipe',
+    'limiter',
+    'rocksdb-native',
+    'sodium-native',
+  ])
+})
+
 test('a command loads libp2p and hypercore only when it runs a peer', async () => {
   // The help imports every command.
   for (const [command, exitCode] of [
@@ -128,7 +158,8 @@ test('a command loads libp2p and hypercore only when it runs a peer', async () =
     expect([code, packages.filter(isHeavy)], command).toEqual([exitCode, []])
   }
   const { packages } = await loadedBy(MESH, 'node', '--join', '127.0.0.1:1') // ends, because it has no secret
-  expect(packages).toEqual(expect.arrayContaining(['hypercore', 'libp2p']))
+  expect(packages).toEqual(expect.arrayContaining(['hypercore']))
+  expect(packages).not.toContain('@libp2p/websockets')
 })
 
 test('it declares the packages that it imports, and no others', () => {

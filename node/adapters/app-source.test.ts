@@ -8,7 +8,8 @@ import { project } from './test-support/project.ts'
 /** Prints the result of `Probe.see`, and the digest. */
 const MAIN = `import { resolve } from 'node:path'
 import { AppSource } from '${import.meta.resolve('./app-source.ts')}'
-import { sourceDigestOf, whyNotImported } from '${import.meta.resolve('../kernel/type/actors-module.ts')}'
+import { sourceDigestOf } from '${import.meta.resolve('../loader/source-digest.ts')}'
+import { whyNotImported } from '${import.meta.resolve('../kernel/type/actors-module.ts')}'
 const result = await new AppSource(resolve('src/mesh.ts')).load().then(
   async (app) => ({ digest: sourceDigestOf({ ...app }), seen: await app.actors.Probe.see() }),
   (error) => ({ error: whyNotImported(error) }),

@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { list, object, text } from '../../checkpoint/shapes.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { NodeOptions } from '../api/node.ts'
-import { sourceDigestOf } from '../kernel/type/actors-module.ts'
+import { sourceDigestOf } from '../loader/source-digest.ts'
 import { readOrDiscard, writeCheckedFile } from '../net/transport/checked-file.ts'
 
 /** A process, as far as succession is concerned. */

@@ -28,7 +28,7 @@ import { declaredIntervals } from '../modules/intervals/declaration.ts'
 import { checkJobs } from '../modules/jobs/declared-jobs.ts'
 import { declaredIndexes } from '../modules/queries/rows/indexes.ts'
 import { RecheckLog } from '../modules/rechecks/recheck-log.ts'
-import { decodeInvite } from '../net/transport/index.ts'
+import { decodeInvite, loadLibp2p } from '../net/transport/index.ts'
 import { handOver } from '../ops/control/hand-over.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
 import { ControlError } from '../ops/control/wire.ts'
@@ -37,6 +37,7 @@ import { type MetricsPages, type MetricsResponse, pagesOf, unavailablePage } fro
 import { NOT_ADMITTED } from '../ops/observe/readiness.ts'
 import { readOptions, startPeer } from '../peer/create-node.ts'
 import type { HolderLock } from '../peer/directory/holder-lock.ts'
+import { readMembership } from '../peer/directory/peer-file.ts'
 import { JOIN_TIMEOUT_MS } from '../peer/joining.ts'
 import type { Node } from '../peer/node.ts'
 import { realClock, until } from '../ports/real-world.ts'
@@ -225,6 +226,7 @@ export class Tenancy {
     for (; this.#end === undefined; await sleep(realClock, LOOK_EVERY_MS)) {
       const waitedMs = performance.now() - began
       if (waitedMs >= this.#place * TURN_MS && (await this.#init.lock.take())) return 'lock' // [lock-makes-holder]
+      if (!this.#hasStarted) await prepareTakeOver(dataDir)
       try {
         return await new ControlSocket(dataDir, { what, notRunning: silent }).upgrade()
       } catch (cause) {
@@ -380,4 +382,10 @@ const REFUSALS: Readonly<Record<Refusal, (dataDir: string) => Error>> = {
       'DATA_DIR_OTHER_MESH',
       `${dataDir} belongs to another mesh than the invite. Use another data directory to join that mesh`,
     ),
+}
+
+/** Loads libp2p now if the peer of `dataDir` needs it. During a take-over, the requests of all processes would wait for that. */
+async function prepareTakeOver(dataDir: string): Promise<void> {
+  const membership = await readMembership(dataDir, () => {}).catch(() => undefined) // The holder reports bad files.
+  if (membership?.hasOthers) await loadLibp2p()
 }

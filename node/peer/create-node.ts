@@ -233,6 +233,7 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
           trust: authorizer,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
           mdns: options.mdns === true,
+          isAlone: joining.addresses.length === 0 && neighbours.every((peer) => peer === self),
           name,
           logger,
         },

@@ -1,9 +1,12 @@
 // The times of alarms that repeat: at a fixed interval, or by the calendar of a time zone.
 
-import { Cron } from 'croner'
+import { createRequire } from 'node:module'
 import type { Rhythm } from '../../../checkpoint/records/task-queue.ts'
 import { BadInputError } from '../../api/errors.ts'
+import { PACKAGE_ROOT } from '../../entries.ts'
 import { textOf } from '../messages/remote-error.ts'
+
+const require = createRequire(PACKAGE_ROOT)
 
 export const isSameRhythm = (a: Rhythm, b: Rhythm): boolean => String(a) === String(b)
 
@@ -15,6 +18,7 @@ export function nextTime(every: Rhythm, last: number, wall: number): number | un
   if (every === 0) return undefined
   if (typeof every === 'number') return last + (Math.max(0, Math.floor((wall - last) / every)) + 1) * every
   const [expression, timezone] = every
+  const { Cron }: typeof import('croner') = require('croner') // on demand: most apps have no calendar
   try {
     return new Cron(expression, { timezone }).nextRun(new Date(Math.max(last, wall)))?.getTime()
   } catch (error) {

@@ -4,14 +4,12 @@ import type { ActorClass } from '../../api/actor.ts'
 import { definitionOf, type MeshDefinition } from '../../api/definition.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { importModule } from '../../loader/import-module.ts'
+import { SOURCE_DIGEST } from '../../loader/source-digest.ts'
 import { withSourceLines } from '../../loader/source-lines.ts'
 import { rememberModule } from './class-origins.ts'
 import { namedExports } from './type-names.ts'
 
 export type App = MeshDefinition<Readonly<Record<string, ActorClass>>>
-
-/** A symbol, so that the check of option names ignores it, and yet it survives when the app is spread into options. */
-const SOURCE_DIGEST = Symbol('source digest')
 
 /** Like `importModule`. The app may have no classes. Rejects with errors of the module itself, or with BadInputError. */
 export async function importApp(...[url, ...how]: Parameters<typeof importModule>): Promise<App> {
@@ -20,9 +18,6 @@ export async function importApp(...[url, ...how]: Parameters<typeof importModule
   for (const type of Object.values(app.actors)) rememberModule(type, url)
   return app
 }
-
-/** Equal for two apps whose own files have the same contents, wherever they lie. Undefined unless `importApp` made the app. */
-export const sourceDigestOf = (app: object): string | undefined => Reflect.get(app, SOURCE_DIGEST)
 
 /** The error of a failed import in one line, with its file and line number. */
 export function whyNotImported(error: unknown): string {

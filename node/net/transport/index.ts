@@ -11,7 +11,13 @@ export { createIdentity, loadIdentity, type PeerPrivateKey, peerIdOf } from './i
 export { decodeInvite, encodeInvite, type Invite } from './invite.ts'
 export { MAX_FRAME_BYTES, MAX_QUEUED_BYTES } from './limits.ts'
 export type { DialOutcome } from './links/meeting.ts'
-export { DEFAULT_LISTEN, type LibP2pNetwork, type NetworkOptions, startNetwork } from './network.ts'
+export {
+  DEFAULT_LISTEN,
+  type LibP2pNetwork,
+  loadLibp2p,
+  type NetworkOptions,
+  startNetwork,
+} from './network.ts'
 export {
   createSecret,
   formatSecret,

@@ -30,16 +30,24 @@ const MANY_CONNECTIONS = {
   maxConnections: 4_000,
 }
 
+export interface TransportFactory {
+  (components: never): object
+  /** Imports the transport's library, before the factory is called. */
+  readonly load?: () => Promise<void>
+}
+
 export interface NodeInit {
   readonly identity: PeerPrivateKey
   readonly listen: readonly Multiaddr[]
+  /** Is called just before each listener binds its port. */
+  beforeListening?(): void
   readonly gossip: Gossip
   readonly gate: SocketGate
   /** Default: every address may be dialled. */
   readonly filter?: AddressFilter
   readonly circuits?: Circuits
   /** Besides TCP. */
-  readonly transports?: readonly ((components: never) => object)[]
+  readonly transports?: readonly TransportFactory[]
   /** Undefined if mDNS is off. */
   readonly mdns?: { readonly serviceTag: string; found(peer: PeerInfo): void }
 }
@@ -71,11 +79,15 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
   const discovery = init.mdns && (await mdnsDiscovery(init.mdns))
   let transports: Transports | undefined // made by createLibp2p
   const { gate, circuits, filter = new AddressFilter({}), transports: added = [] } = init
+  for (const { load } of added) await load?.()
   const listeners = new Map<string, () => readonly Multiaddr[]>()
   const guards: Guards = {
     gate,
     filter,
-    listens: (address, actual) => listeners.set(address.toString(), actual),
+    listens: (address, actual) => {
+      init.beforeListening?.()
+      listeners.set(address.toString(), actual)
+    },
   }
   // In a worker of node:cluster, the port would otherwise belong to the primary, and say nothing about this process.
   const listenOpts = { exclusive: true } as object

@@ -9,9 +9,11 @@
 //   or after `stop`.
 // - [network-never-throws] No listener and no peer can make anything here throw.
 // - [no-listener-reentry] The listener is never called during a call of a method, so a driver is not re-entered.
+// - [libp2p-on-first-contact] A peer that is alone only holds its ports. It loads and starts libp2p when it first dials,
+//   or when a socket greets it. Its addresses stay the same, and that socket is served.
 
 import { isIP } from 'node:net'
-import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { type BootId, type PeerId, peerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
@@ -35,9 +37,10 @@ import {
 import { decodeFacts, decodePlain, encodeFacts } from './codec.ts'
 import { Discovery } from './discovery.ts'
 import { NO_TRANSPORT, TransportError } from './errors.ts'
-import { Gossip } from './gossip.ts'
-import type { PeerPrivateKey } from './identity.ts'
-import { type NodeInit, type StartedNode, startLibp2p } from './libp2p-node.ts'
+import type { Gossip } from './gossip.ts'
+import { type HeldPorts, holdPorts, withoutWildcard } from './held-ports.ts'
+import { type PeerPrivateKey, peerIdOf } from './identity.ts'
+import type { NodeInit, StartedNode } from './libp2p-node.ts'
 import {
   DIAL_TIMEOUT_MS,
   GOSSIP_FACTS,
@@ -46,7 +49,8 @@ import {
   STOP_FLUSH_MS,
   TICK_MS,
 } from './limits.ts'
-import { Circuits } from './links/circuits.ts'
+import type { Circuits } from './links/circuits.ts'
+import type { Dial } from './links/dialling.ts'
 import type { StreamEnd } from './links/framed-stream.ts'
 import { SocketGate } from './links/gate.ts'
 import type { Link } from './links/link.ts'
@@ -89,10 +93,16 @@ export interface NetworkOptions extends AddressLists {
   meshId(): string | undefined
   /** Looks for members on the local network. Default false. */
   readonly mdns?: boolean
+  /** This peer knows of no other peer [libp2p-on-first-contact]. Default false. */
+  readonly isAlone?: boolean
   /** The name that people see. */
   readonly name: string
   readonly logger?: Record<'debug' | 'warn' | 'error', (fields: object, text: string) => void>
 }
+
+/** The files that import libp2p and its services. No other file imports them for more than types. */
+export const loadLibp2p = () =>
+  Promise.all([import('./libp2p-node.ts'), import('./gossip.ts'), import('./links/circuits.ts')])
 
 /**
  * Listens and starts. Throws TransportError PORT_IN_USE, BAD_ADDRESS or BAD_SECRET. `listener` can be called before the
@@ -111,15 +121,13 @@ export class LibP2pNetwork implements Network {
   readonly self: PeerId
   readonly #options: NetworkOptions
   readonly #listener: NetworkListener
-  readonly #node: Libp2p
-  readonly #listening: StartedNode['listening']
-  readonly #canDial: StartedNode['canDial']
-  readonly #renameService: StartedNode['renameService']
+  readonly #listen: readonly Multiaddr[]
+  #held: HeldPorts | undefined
+  #starting: Promise<StartedNode> | undefined
+  #libp2p: (StartedNode & { readonly gossip: Gossip; readonly circuits: Circuits }) | undefined
   #renaming: Promise<void> | undefined
-  readonly #gossip: Gossip
   readonly #gate: SocketGate
   readonly #filter: AddressFilter
-  readonly #circuits: Circuits
   readonly #relaySearch: RelaySearch
   readonly #peerPorts: PeerPorts
   readonly #links: LinkTable
@@ -141,66 +149,34 @@ export class LibP2pNetwork implements Network {
     listen: readonly Multiaddr[],
     listener: NetworkListener,
   ): Promise<LibP2pNetwork> {
-    // The gossip comes before libp2p, which needs it. It reports to the network, which in turn needs libp2p.
-    let network: LibP2pNetwork | undefined
-    const gossip = new Gossip({
-      receive: (from, bytes) => {
-        if (network !== undefined) network.#gossiped(from, bytes)
-      },
-      debug: (text, error) => options.logger?.debug({ error }, text),
-    })
-    const circuits = new Circuits({
-      direct: (peer) => (network === undefined ? undefined : network.#links.direct(peer)?.connection),
-      isMember: (peer) => options.trust.standing(peer) === 'member',
-    })
-    const filter = new AddressFilter(options)
-    const gate = new SocketGate({
-      isAllowed: filter.allows,
-      warn: (code, text) => {
-        if (network !== undefined) network.#warnings.warn(code, ANY_UNAUTHENTICATED, text)
-      },
-    })
-    const parts = { gossip, gate, filter, circuits }
-    const started = await startLibp2p({
-      identity: options.identity,
-      listen,
-      transports: options.transports ?? [],
-      ...parts,
-      ...(options.mdns === true
-        ? {
-            mdns: {
-              serviceTag: serviceTagOf(options.trust.meshKey),
-              found: (peer) => {
-                if (network !== undefined)
-                  network.lookFor(peerId(peer.id.toString()), peer.multiaddrs.map(String))
-              },
-            },
-          }
-        : {}),
-    })
-    network = new LibP2pNetwork(options, listener, started, parts)
-    await network.#meeting.listen()
+    const network = new LibP2pNetwork(options, listen, listener)
+    // mDNS is a service of libp2p, and a mistake in one of the app's transports should fail the start.
+    const canWait = options.mdns !== true && (options.transports ?? []).every(({ load }) => load)
+    const greeted = (): void => void network.#started()
+    try {
+      if (options.isAlone === true && canWait)
+        network.#held = await holdPorts(listen, (server) => network.#gate.hold(server, greeted))
+      if (network.#held === undefined) await network.#started()
+    } catch (error) {
+      await network.stop()
+      throw error
+    }
     return network
   }
 
-  private constructor(
-    options: NetworkOptions,
-    listener: NetworkListener,
-    { node, listening, connect, canDial, renameService }: StartedNode,
-    { gossip, gate, filter, circuits }: Required<Pick<NodeInit, 'gossip' | 'gate' | 'filter' | 'circuits'>>,
-  ) {
+  private constructor(options: NetworkOptions, listen: readonly Multiaddr[], listener: NetworkListener) {
     this.#options = options
+    this.#listen = listen
     this.#listener = listener
-    this.#node = node
-    this.#listening = listening
-    this.#renameService = renameService
-    this.#gossip = gossip
-    this.#gate = gate
+    const filter = new AddressFilter(options)
     this.#filter = filter
-    this.#circuits = circuits
-    this.#canDial = canDial
+    this.#gate = new SocketGate({
+      isAllowed: filter.allows,
+      warn: (code, text) => this.#warnings.warn(code, ANY_UNAUTHENTICATED, text),
+    })
+    const connect: Dial = async (target, how) => (await this.#started()).connect(target, how)
     this.#peerPorts = new PeerPorts(connect)
-    this.self = peerId(node.peerId.toString())
+    this.self = peerIdOf(options.identity)
     this.#warnings = new WarningThrottle((code, text) => this.#notify((to) => to.warning(code, text)))
     this.#discovery = new Discovery((peer, addresses) => void this.#meeting.dial(peer, addresses))
     this.#links = new LinkTable({
@@ -213,7 +189,6 @@ export class LibP2pNetwork implements Network {
       (targets) => probe(targets, filter),
     )
     this.#meeting = new Meeting({
-      node,
       connect,
       links: this.#links,
       self: this.self,
@@ -250,7 +225,55 @@ export class LibP2pNetwork implements Network {
     })
     this.#ticker = setInterval(() => this.#tick(), TICK_MS)
     this.#ticker.unref()
+  }
+
+  /** Starts libp2p at the first call [libp2p-on-first-contact]. */
+  #started(): Promise<StartedNode> {
+    if (this.#starting !== undefined) return this.#starting
+    this.#starting = this.#startLibp2p()
+    this.#starting.catch((err: unknown) => {
+      if (this.#held === undefined || this.#stopped !== undefined) return // `start` throws, or nobody cares.
+      this.#options.logger?.error({ err }, 'no other peer can connect until this peer is restarted')
+    })
+    return this.#starting
+  }
+
+  async #startLibp2p(): Promise<StartedNode> {
+    const [{ startLibp2p }, { Gossip }, { Circuits }] = await loadLibp2p()
+    if (this.#stopped !== undefined) throw new TransportError('STOPPED', 'this peer is stopping')
+    const options = this.#options
+    const gossip = new Gossip({
+      receive: (from, bytes) => this.#gossiped(from, bytes),
+      debug: (text, error) => options.logger?.debug({ error }, text),
+    })
+    const circuits = new Circuits({
+      direct: (peer) => this.#links.direct(peer)?.connection,
+      isMember: (peer) => options.trust.standing(peer) === 'member',
+    })
+    const started = await startLibp2p({
+      identity: options.identity,
+      listen: this.#held?.bound ?? this.#listen,
+      beforeListening: () => this.#held?.release(),
+      transports: options.transports ?? [],
+      gossip,
+      circuits,
+      gate: this.#gate,
+      filter: this.#filter,
+      ...(options.mdns === true && {
+        mdns: {
+          serviceTag: serviceTagOf(options.trust.meshKey),
+          found: (peer) => this.lookFor(peerId(peer.id.toString()), peer.multiaddrs.map(String)),
+        },
+      }),
+    })
+    this.#libp2p = { ...started, gossip, circuits }
     gossip.start()
+    await this.#meeting.listen(started.node)
+    return started
+  }
+
+  #listening(): readonly (readonly Multiaddr[])[] {
+    return this.#libp2p?.listening() ?? this.#held?.bound.map(withoutWildcard) ?? []
   }
 
   addresses(): readonly string[] {
@@ -301,7 +324,7 @@ export class LibP2pNetwork implements Network {
     if (this.#stopped !== undefined) return
     for (let from = 0; from < facts.length; from += GOSSIP_FACTS) {
       const bytes = encodeFacts(facts.slice(from, from + GOSSIP_FACTS))
-      if (bytes !== undefined) this.#gossip.publish(bytes)
+      if (bytes !== undefined) this.#libp2p?.gossip.publish(bytes)
     }
   }
 
@@ -343,7 +366,8 @@ export class LibP2pNetwork implements Network {
     }: { timeoutMs?: number; inMesh?: () => boolean } & Pick<SeedsInit, 'onListed'> = {},
   ): Promise<PeerId> {
     const targets = addresses.map(parseAddress)
-    if (targets.length > 0 && !targets.some(this.#canDial))
+    const { canDial } = this.#libp2p ?? (await this.#started())
+    if (targets.length > 0 && !targets.some(canDial))
       throw new TransportError(
         'BAD_ADDRESS',
         `cannot dial ${targets.map(inWords).join(', ')}: ${NO_TRANSPORT}`,
@@ -403,11 +427,11 @@ export class LibP2pNetwork implements Network {
   /** The mesh has a new secret, from whose public key the name for mDNS follows. */
   useMeshKey(): void {
     if (this.#stopped !== undefined) return
-    this.#renaming = this.#renameService(serviceTagOf(this.#options.trust.meshKey)).catch(
-      (error: unknown) => {
+    this.#renaming = this.#libp2p
+      ?.renameService(serviceTagOf(this.#options.trust.meshKey))
+      .catch((error: unknown) => {
         this.#options.logger?.warn({ error }, 'mDNS did not start again')
-      },
-    )
+      })
   }
 
   /** Ends links and handshakes with peers that do not belong any more. */
@@ -417,7 +441,7 @@ export class LibP2pNetwork implements Network {
     this.#meeting.abortAll(end, isOutsider)
     for (const link of this.#links.all()) if (isOutsider(link.peer)) link.close(end)
     // A connection can outlive its handshake, and has no limits for unauthenticated peers then.
-    for (const connection of this.#node.getConnections())
+    for (const connection of this.#libp2p?.node.getConnections() ?? [])
       if (isOutsider(peerId(connection.remotePeer.toString()))) abort(connection)
   }
 
@@ -432,7 +456,7 @@ export class LibP2pNetwork implements Network {
   async #meetAgain(peer: PeerId, connection: Connection): Promise<void> {
     const attempt = await this.#meeting.meet(connection, NEGOTIATION_TIMEOUT_MS)
     if (attempt.kind === 'linked') return
-    this.#gossip.dismiss(connection)
+    this.#libp2p?.gossip.dismiss(connection)
     abort(connection)
     this.#redialer.lost(peer)
   }
@@ -457,16 +481,19 @@ export class LibP2pNetwork implements Network {
       await link.verify(STOP_FLUSH_MS)
     })
     await Promise.all([...farewells, this.#meeting.farewells(), this.#renaming])
-    this.#gossip.stop()
+    await this.#starting?.catch(() => {}) // Otherwise libp2p could begin to listen after the stop.
+    this.#held?.release()
+    this.#gate.clear()
+    this.#libp2p?.gossip.stop()
     this.#meeting.stop()
-    const stopped = Promise.resolve(this.#node.stop()).catch((error: unknown) => {
+    const stopped = Promise.resolve(this.#libp2p?.node.stop()).catch((error: unknown) => {
       this.#options.logger?.debug({ error }, 'libp2p did not stop cleanly')
     })
     await Promise.race([deadline, stopped])
     const end: StreamEnd = { kind: 'local', detail: 'this peer stopped' }
     this.#meeting.abortAll(end)
     this.#links.closeAll(end)
-    for (const connection of this.#node.getConnections()) abort(connection)
+    for (const connection of this.#libp2p?.node.getConnections() ?? []) abort(connection)
   }
 
   async #redial(peer: PeerId, addresses: readonly string[], patience: number): Promise<DialOutcome> {
@@ -491,7 +518,7 @@ export class LibP2pNetwork implements Network {
       this.#redialer.lost(link.peer)
     }
     this.#discovery.drop(link.peer)
-    this.#gossip.admit(link.connection)
+    this.#libp2p?.gossip.admit(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, relay: link.relay }, 'link opened')
     this.#notify((to) => to.connected(link.peer, link.boot, link.relay))
   }
@@ -501,13 +528,13 @@ export class LibP2pNetwork implements Network {
     if (host !== undefined) this.#gate.metMemberAt(host)
     const announced = withLoopback(link.remote.addresses, host, this.#listening().flat())
     this.#introduced.set(link.peer, [...announced, ...dialledAt(link)])
-    this.#circuits.reserve(link.connection)
+    this.#libp2p?.circuits.reserve(link.connection)
   }
 
   #closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void {
-    this.#circuits.unreserve(link.connection)
+    this.#libp2p?.circuits.unreserve(link.connection)
     const abandoned = replacedBy?.connection !== link.connection
-    if (abandoned) this.#gossip.dismiss(link.connection)
+    if (abandoned) this.#libp2p?.gossip.dismiss(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')
     for (const frame of link.unsent()) this.#notify((to) => to.unsent?.(frame))
     this.#notify((to) => to.disconnected(link.peer, link.boot, false))
@@ -557,7 +584,7 @@ export class LibP2pNetwork implements Network {
       if (hasLostAddress(link.connection))
         link.close({ kind: 'local', detail: 'this machine has lost its address' })
       else link.tick(now, stalledMs)
-    this.#gossip.tick()
+    this.#libp2p?.gossip.tick()
     this.#discovery.tick(now)
   }
 

@@ -4,7 +4,7 @@ import type { EventEmitter } from 'node:events'
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import { Server as NetServer } from 'node:net'
 import { type Duplex, pipeline, Readable } from 'node:stream'
-import { WebSocketServer } from 'ws'
+import type { WebSocketServer } from 'ws'
 import { BadInputError } from '../../api/errors.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { BYTES_OF } from './budget.ts'
@@ -27,10 +27,14 @@ const LINGER_BYTES = 2 * 2 ** 20
 /** One listener for all gateways of a server. Node.js emits `upgrade` only if there is one. */
 const wantUpgrades = (): void => {}
 
+/** Loaded for the first WebSocket. */
+let ws: typeof import('ws') | undefined
+
 /** A raw client gets the first subprotocol that it offers, because a browser gives up without one. */
-function socketServerOf(guard: GatewayGuard, isRaw: boolean): WebSocketServer {
+async function socketServerOf(guard: GatewayGuard, isRaw: boolean): Promise<WebSocketServer> {
+  ws ??= await import('ws')
   const { maxMessageBytes } = guard.settings.limits
-  return new WebSocketServer({
+  return new ws.WebSocketServer({
     noServer: true,
     clientTracking: false,
     autoPong: false, // they would pile up for a client that does not read
@@ -175,10 +179,11 @@ async function upgrade(
     const free = (): void => seats.free(taken)
     raw.once('close', free) // ws may refuse the handshake
     if (!isRaw) seats.awaitHello(taken)
+    const socketServer = await socketServerOf(guard, isRaw)
     const admitted = isRaw ? await admitRawClient(guard, taken, request, visit) : undefined
     seats.checkOpen()
     if (taken.evicted) throw taken.evicted
-    socketServerOf(guard, isRaw).handleUpgrade(incoming, raw, head, (socket) => {
+    socketServer.handleUpgrade(incoming, raw, head, (socket) => {
       raw.off('close', free)
       if (admitted) serveRawClient(guard, taken, admitted, visit, socket, raw)
       else new ServedClient(guard, taken, () => requestOf(incoming), socket, raw)

@@ -14,7 +14,7 @@
 // - [handshake-byte-limit] So is one that has brought UNAUTHENTICATED_SOCKET_BYTES. A WebSocket would collect 100 MB before
 //   libp2p sees any of it.
 
-import type { Server, Socket } from 'node:net'
+import type { AddressInfo, Server, Socket } from 'node:net'
 import { type TcpTarget, unmapped } from '../addresses.ts'
 import {
   ADDRESS_BUDGET,
@@ -78,12 +78,14 @@ interface Entrance {
   readonly server: Server
   readonly listeners: readonly ((socket: Socket) => void)[]
   readonly greetingCost: number
+  /** Only for a server that holds a port for libp2p. */
+  readonly startLibp2p?: () => void
 }
 
 /** A socket without a proof of the secret. */
 interface Visitor {
   readonly socket: Socket
-  readonly entrance: Entrance
+  entrance: Entrance
   readonly address: RemoteHost
   readonly greeting: Buffer[]
   /** Gives the socket to libp2p. */
@@ -95,6 +97,7 @@ interface Visitor {
 }
 
 const hasGreeted = ({ greeting }: Visitor): boolean => greeting.length > 0
+const portOf = (server: Server): number | undefined => (server.address() as AddressInfo | null)?.port
 
 export class SocketGate {
   readonly #init: SocketGateInit
@@ -103,6 +106,7 @@ export class SocketGate {
   readonly #addresses = new Map<string, RemoteHost>()
   readonly #memberHosts = new Set<string>()
   readonly #visitors = new Set<Visitor>()
+  readonly #entrances: Entrance[] = []
   #waiting = 0
   #timer: NodeJS.Timeout | undefined
 
@@ -114,7 +118,15 @@ export class SocketGate {
   guard(server: Server, greetingCost = GREETING_COST): void {
     const listeners = server.listeners('connection') as ((socket: Socket) => void)[]
     server.removeAllListeners('connection')
-    server.on('connection', (socket) => this.#arrive(socket, { server, listeners, greetingCost }))
+    const entrance = { server, listeners, greetingCost }
+    this.#entrances.push(entrance)
+    server.on('connection', (socket) => this.#arrive(socket, entrance))
+  }
+
+  /** The sockets of `server` wait until a guarded server has taken over their port [libp2p-on-first-contact]. */
+  hold(server: Server, startLibp2p: () => void): void {
+    const entrance = { server, listeners: [], greetingCost: GREETING_COST, startLibp2p }
+    server.on('connection', (socket) => this.#arrive(socket, entrance))
   }
 
   /** Whether a connection from there may come in. Warns if not. */
@@ -164,9 +176,9 @@ export class SocketGate {
       socket.off('data', receive).off('close', close)
     }
     const accept = (): void => {
-      if (!entrance.server.listening) return void socket.destroy()
+      if (!visitor.entrance.server.listening) return void socket.destroy()
       socket.off('data', receive)
-      for (const listener of entrance.listeners) listener(socket)
+      for (const listener of visitor.entrance.listeners) listener(socket)
       socket.on('data', receive) // An HTTP server reads past the listeners that came before it.
     }
     const visitor: Visitor = { socket, entrance, address, greeting: [], accept, unwatch, paidBy: [], cost: 0 }
@@ -223,6 +235,12 @@ export class SocketGate {
   #letIn(visitor: Visitor): void {
     const { socket, address, greeting } = visitor
     if (!socket.readable) return this.#close(visitor)
+    if (visitor.entrance.startLibp2p !== undefined) {
+      visitor.entrance.startLibp2p()
+      const successor = this.#entrances.find(({ server }) => portOf(server) === socket.localPort)
+      if (successor === undefined) return this.#lookSoon()
+      visitor.entrance = successor
+    }
     this.#endWait(visitor)
     visitor.paidBy = this.#budgetsOf(address)
     for (const budget of visitor.paidBy) budget.add(-DEPOSIT)

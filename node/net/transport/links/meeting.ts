@@ -42,7 +42,6 @@ const MAX_STREAMS = 8
 const CIRCUIT_PATIENCE = 2
 
 export interface MeetingInit {
-  readonly node: Libp2p
   readonly connect: Dial
   readonly links: LinkTable
   readonly self: PeerId
@@ -78,8 +77,7 @@ export class Meeting {
     this.#dialler = new Dialler(init.connect, (target) => this.#linkTo(target) !== undefined)
   }
 
-  async listen(): Promise<void> {
-    const { node } = this.#init
+  async listen(node: Libp2p): Promise<void> {
     node.addEventListener('connection:open', (event) => this.#watch(event.detail))
     await node.handle(
       STREAM_PROTOCOL,

@@ -10,6 +10,7 @@
 import type { StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { UNAUTHENTICATED_STREAMS } from '../limits.ts'
+import { trustedMuxers } from './strangers.ts'
 
 /** All frames of yamux 8 leave through this method. It is not part of the interface, so its presence is checked. */
 interface YamuxSender {
@@ -43,20 +44,12 @@ interface YamuxStreamOpener {
   incomingStream?: (id: number) => void
 }
 
-const trusted = new WeakSet<object>()
-
-/** Ends the limit, because a member opens a stream for each circuit. The muxer is a private field of the connection. */
-export function allowStreams(connection: object): void {
-  const { muxer } = connection as { readonly muxer?: object }
-  if (muxer !== undefined) trusted.add(muxer)
-}
-
 function limitStreams(muxer: YamuxStreamOpener): void {
   const { incomingStream } = muxer
   if (incomingStream === undefined) return
   let opened = 0
   muxer.incomingStream = (id) => {
-    if (++opened > UNAUTHENTICATED_STREAMS && !trusted.has(muxer)) throw new Error('too many streams')
+    if (++opened > UNAUTHENTICATED_STREAMS && !trustedMuxers.has(muxer)) throw new Error('too many streams')
     incomingStream.call(muxer, id)
   }
 }

@@ -10,7 +10,6 @@ import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
 import { PACKET_COST, UNAUTHENTICATED_BYTES, UNAUTHENTICATED_TURN_BYTES } from '../limits.ts'
-import { allowStreams } from './muxer.ts'
 
 const SLICE_BYTES = UNAUTHENTICATED_TURN_BYTES / 4
 
@@ -36,6 +35,9 @@ const watchers = new WeakMap<Socket, () => void>()
 const backlogs = new Set<UnreadData>()
 let readInTurn = 0
 
+/** muxer.ts does not limit their streams, because a member opens a stream for each circuit. */
+export const trustedMuxers = new WeakSet<object>()
+
 /** Calls back when the peer at this socket has proven the secret. */
 export const whenTrusted = (socket: Socket, trusted: () => void): void => void watchers.set(socket, trusted)
 
@@ -44,7 +46,8 @@ export const costOf = (packet: Uint8Array): number => Math.max(PACKET_COST, pack
 
 /** The connection's peer has proven the secret. */
 export function trust(connection: Connection): void {
-  allowStreams(connection)
+  const { muxer } = connection as { readonly muxer?: object } // a private field
+  if (muxer !== undefined) trustedMuxers.add(muxer)
   limited.get(connection.timeline)?.()
 }
 
