@@ -14,7 +14,7 @@ import { Founding, type FoundingStage } from './founding.ts'
 import { Leadership } from './head/leadership.ts'
 import { Plan } from './head/plan.ts'
 import type { WaitingRecovery } from './head/recovery.ts'
-import { type BootId, type LogKey, type PeerId, peerOfBoot } from './ids.ts'
+import { type BootId, type LogKey, type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import type { MeshInput } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leaving } from './leaving.ts'
@@ -233,6 +233,9 @@ export class MeshCore {
   }
   get logsOnDisk(): readonly LogHardState[] {
     return this.#parts.logs.onDisk()
+  }
+  mostAcknowledged(log: LogKey, store: StoreId): number {
+    return this.#replica.mostAcknowledged(log, store)
   }
   /** The copies on which a take-over or a recovery could rely, with their lengths. */
   get soundCopies(): readonly (readonly [LogKey, number])[] {

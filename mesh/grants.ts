@@ -149,6 +149,7 @@ export const GRANTS = {
     // States, the change feed and unique values.
     scan: HOSTS,
     tail: HOSTS,
+    vouch: HOSTS,
     states: HOSTS,
     shape: HOSTS,
     claim: HOSTS,

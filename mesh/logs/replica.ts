@@ -22,7 +22,7 @@
 //   one. A damaged copy reports its former length.
 
 import type { Env } from '../env.ts'
-import type { PeerId } from '../ids.ts'
+import type { LogKey, PeerId, StoreId } from '../ids.ts'
 import { invariant } from '../invariant.ts'
 import { areLarge } from '../large-messages.ts'
 import type { LogMessage } from '../messages.ts'
@@ -62,6 +62,15 @@ export class LogReplica {
     const early = this.#early
     this.#early = undefined
     for (const handle of early ?? []) handle()
+  }
+
+  /** An upper bound for the length that `store` has ever acknowledged. Infinity if this store cannot tell [lost-data-never-votes]. */
+  mostAcknowledged(key: LogKey, store: StoreId): number {
+    const log = this.#logs.get(key)
+    const mayVote = store === this.#env.store && this.#early === undefined && !this.#env.copied
+    return mayVote && log && !log.sealing && log.hardState.retired !== true
+      ? formerLength(log)
+      : Number.POSITIVE_INFINITY
   }
 
   handle(from: PeerId, message: LogMessage): void {

@@ -11,7 +11,15 @@ import type { FoundingStage } from '../../mesh/founding.ts'
 import type { Service } from '../../mesh/grants.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
-import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import {
+  type ActorKey,
+  type BootId,
+  bootId,
+  type LogKey,
+  type PeerId,
+  peerOfBoot,
+  type StoreId,
+} from '../../mesh/ids.ts'
 import type { MeshInput } from '../../mesh/input.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
 import type { Ancestor, DamagedCopy, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
@@ -232,6 +240,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   get logsOnDisk(): readonly LogHardState[] {
     return this.#core?.logsOnDisk ?? []
+  }
+  mostAcknowledged(log: LogKey, store: StoreId): number {
+    return this.#core?.mostAcknowledged(log, store) ?? Number.POSITIVE_INFINITY
   }
   roll(journal: LogKey): void {
     this.#input({ type: 'rollJournal', journal })

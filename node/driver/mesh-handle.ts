@@ -3,7 +3,7 @@
 
 import type { ShapeReader } from '../../checkpoint/shapes.ts'
 import type { RequestKind, Service } from '../../mesh/grants.ts'
-import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
+import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../../mesh/ids.ts'
 import type { Stoppable } from '../../mesh/invariant.ts'
 import { must } from '../../mesh/invariant.ts'
 import type { Ancestor, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
@@ -83,6 +83,8 @@ export interface MeshHandle extends Stoppable {
   readonly registryBlocks: readonly Uint8Array[]
   /** The logs whose blocks this store has not deleted. */
   readonly logsOnDisk: readonly LogHardState[]
+  /** `store` has never acknowledged more blocks of the log. Infinity unless that is this peer's store, and may vote on the log. */
+  mostAcknowledged(log: LogKey, store: StoreId): number
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
   readonly settings: MeshSettings

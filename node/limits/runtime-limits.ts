@@ -24,7 +24,7 @@ export interface RuntimeLimits {
   readonly actorBytes: number
   /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
   readonly crowd: number
-  /** For the blocks from which actors are restored. */
+  /** For the blocks from which actors are restored. The states of pages get as much again. */
   readonly cacheBytes: number
   /** For the records of small actors, which wake from them without a read of the store. */
   readonly recordBytes: number

@@ -194,6 +194,8 @@ class IndexesRun extends AppRun {
         ? this.#rowsWithStates()
         : this.ask(async (runtime) => (await runtime.index('User', 'tags').page()).rows))
       const own = rows.filter((row) => row.name === name)
+      for (const row of own)
+        if ('state' in row) this.#compare(`the state of ${name} in a page after its call`, row.state, state)
       this.#compare(`the rows of ${name} after its call`, realRows(own), wantedRows('tags', [[name, state]]))
     }
   }

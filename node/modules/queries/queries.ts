@@ -23,6 +23,7 @@ import { CHANGES } from '../watches/watch-frames.ts'
 import type { Watches } from '../watches/watches.ts'
 import { BootRequests } from './boot-requests.ts'
 import type { PassEnd } from './feed/change-feed.ts'
+import { ChangedRows } from './feed/changed-rows.ts'
 import {
   type ChangeReader,
   changesOf,
@@ -128,7 +129,7 @@ export class Queries implements Module {
   index(given: string | ActorClass, index: string, version?: number): IndexClient {
     const nextId = (): string => `${this.#parts.mesh.boot} ${this.#watches++}`
     return new IndexClient(
-      { ...this.#parts, ranges: this.#ranges },
+      { ...this.#parts, ranges: this.#ranges, shown: this.replicas.shown },
       inVersion(queriedIndex(this.#parts.types, given, index), version),
       nextId,
     )
@@ -231,6 +232,7 @@ export class Queries implements Module {
   }
 
   host(parts: HostParts): HostModule {
+    this.#feed.rows = new ChangedRows(this.#parts, parts)
     this.#feed.tails = new JournalTails(parts)
     return this.#feed.tails
   }

@@ -16,7 +16,7 @@ import {
   tuple,
   variants,
 } from '../../../checkpoint/shapes.ts'
-import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
+import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Ballot } from '../../../mesh/log-types.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
@@ -151,9 +151,13 @@ export interface JournalTail {
   readonly length: number
   /** No block from this one on has a record of the type. */
   readonly ofType: number
+  /** The writer's class has a relaxed checkpoint, so a `flush` may bring changes that no block has yet. */
+  readonly defers?: boolean | undefined
   /** For `changes`, if the writer has them in memory: what a {@link SCAN} would give. */
   readonly mentions?: readonly Mention[] | undefined
-  /** With `mentions`: the first few actors that have changed, and the answer to a {@link STATES} for them. */
+  /** For an index: the rows of each of `mentions`, or null, encoded like the answer to a {@link STATES} (changed-rows.ts). */
+  readonly rows?: Uint8Array | undefined
+  /** With `mentions`: the first few changed actors without `rows`, and the answer to a {@link STATES} for them. */
   readonly states?: readonly [actors: StatesRequest['actors'], answer: Uint8Array] | undefined
 }
 
@@ -170,9 +174,20 @@ export const TAIL = requestType(
   object<JournalTail>({
     length: count,
     ofType: count,
+    defers: optional(flag),
     mentions: optional(mentions),
+    rows: optional(bytes),
     states: optional(tuple<NonNullable<JournalTail['states']>>(actors, bytes)),
   }),
+)
+
+export type VouchRequest = readonly (readonly [journal: LogKey, store: StoreId, length: number])[]
+
+/** To a replica of open journals: for each, whether that store has certainly acknowledged no more than `length` blocks. */
+export const VOUCH = requestType(
+  'vouch',
+  list(tuple<VouchRequest[number]>(log, text<StoreId>(), count)),
+  list(flag),
 )
 
 /** To an owner of the type's shards: a digest of the fields of its class. */

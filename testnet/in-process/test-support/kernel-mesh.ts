@@ -61,6 +61,8 @@ export class KernelMesh<Made extends Kernel = Kernel, Options = KernelPeerOption
   latencyMs = 4
   /** The labels of the peers that start from now on. */
   labels: Readonly<Record<string, string>> = {}
+  /** The names of the peers that are no replicas. Add a name before its peer starts. */
+  readonly withoutCopies = new Set<string>()
   readonly #given = new Map<PeerId, Pick<KernelInit, 'types'>>()
   readonly #Kernel: new (
     init: KernelInit,
@@ -77,6 +79,7 @@ export class KernelMesh<Made extends Kernel = Kernel, Options = KernelPeerOption
       describe: (id) => ({
         types: this.node(id).runtime.parts.types.names,
         labels: this.labels,
+        canKeep: !this.withoutCopies.has(id),
       }),
       capabilities: (id) => this.node(id).runtime.capabilities,
     })

@@ -54,7 +54,7 @@ export interface Watermark {
   readonly stalled: readonly LogKey[]
 }
 
-type BlockListener = (journal: LogKey, blockNumber: number, parts: readonly RecordPart[]) => void
+type BlockListener = (journal: LogKey, parts: readonly RecordPart[]) => (blockNumber: number) => void
 
 type WrittenBlocks = Pick<ChainLink, 'journal' | 'blocks'>
 
@@ -159,8 +159,8 @@ export class JournalWriter {
     return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
   }
 
-  /** The listener hears of each block of this boot, right after its acknowledgement. It must not throw. */
-  onAcknowledged(listener: BlockListener): void {
+  /** `listener` hears of each block as it is formed, and the function that it returns of the acknowledgement. Neither may throw. */
+  onBlock(listener: BlockListener): void {
     this.#listeners.push(listener)
   }
 
@@ -241,16 +241,16 @@ export class JournalWriter {
     invariant(!this.#stopped, 'a boot that is over appends nothing')
     this.#reportDeletions(parts)
     written.stamps.push(stamp)
-    const bytes = block.length
-    written.bytes += bytes
+    written.bytes += block.length
+    const waiting = this.#listeners.map((listener) => listener(journal.key, parts))
     const since = blockAppended.hasSubscribers ? clock.now() : undefined
     const blockNumber = await journal.append(block, recordBytes)
     if (since !== undefined)
-      blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
+      blockAppended.publish({ peer: mesh.self, bytes: block.length, durationMs: clock.now() - since })
     written.stamps.shift()
     written.acknowledged = Math.max(written.acknowledged, blockNumber + 1)
     this.#init.records.written(journal.key, blockNumber, parts)
-    for (const listener of this.#listeners) listener(journal.key, blockNumber, parts)
+    for (const acknowledged of waiting) acknowledged(blockNumber)
     return blockNumber
   }
 

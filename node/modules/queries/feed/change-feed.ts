@@ -14,7 +14,8 @@
 // batch only when the reader asks for the next one, so a reader that fails gets that batch again.
 //
 // For a reader that is nearly up to date, all that takes one round trip: the writers of the open journals send the names and the
-// states together with their lengths, while a quorum confirms that there are no other writers.
+// states together with their lengths, while a quorum confirms that there are no other writers. An index gets the rows that were
+// made with each change instead (changed-rows.ts). A writer with nothing new is not asked at all (quiet-journals.ts).
 //
 // - [feed-misses-nothing] After a pass, the reader has every change that was acknowledged before it began. A journal that
 //   no shard of the type needs is passed over, because its actors were copied before the cut. If one is retired during the
@@ -58,6 +59,7 @@ import {
   reachOf,
 } from './cursor.ts'
 import { decodeStates, isBulk, type Latest, scan, scannedIn } from './feed-service.ts'
+import { QuietJournals } from './quiet-journals.ts'
 
 /** Large states take long to load, so the time-out doubles after each miss, up to this. */
 const STATES_MOST_MS = 60_000
@@ -84,6 +86,13 @@ export interface PassOptions {
   readonly want: WantedState
   /** Also reads changes that a relaxed checkpoint has answered, but not written. */
   readonly flush?: boolean
+  /**
+   * Also asks the writers of quiet journals. The pass then fails if a writer has given up on a record that a recovery may still
+   * count, as the claim of a unique value requires [intent-outlasts-write].
+   */
+  readonly asksAllWriters?: boolean
+  /** Hears of each actor with a record in the pass, even if the record changes nothing. */
+  readonly onMention?: (actor: ActorKey) => void
   /** Makes the pass finite: after a failure, the next call of `pass` reads to the same cut [finite-pass-keeps-cut]. */
   readonly keepsCut?: boolean
   /** Even the first pass is no background work [scan-is-awaited]. */
@@ -130,6 +139,7 @@ export class ChangeFeed {
   /** The journals for which `#poll` is waiting at their writers. */
   readonly #polled = new Set<LogKey>()
   readonly #written: Signal
+  readonly #quiet: QuietJournals
   #statesMs = ANSWER_MS
 
   constructor(parts: QueryParts, type: string, cursor: FeedCursor | undefined) {
@@ -137,6 +147,7 @@ export class ChangeFeed {
     this.#type = type
     this.cursor = cursor
     this.#written = new Signal(parts.clock)
+    this.#quiet = new QuietJournals(parts.mesh)
   }
 
   /** Whether a pass has ever been completed. Until then, a pass without `isAwaited` is background work. */
@@ -159,6 +170,7 @@ export class ChangeFeed {
           ? { to, mentions: recent }
           : await this.#scan({ journal, type: this.#type, from, to })
         if (asking.isBackground) await mesh.background.spendAwaited('backfill', (scanned.to - from) / 2)
+        for (const [actor] of scanned.mentions) how.onMention?.(actor)
         const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention))
         yield* this.#batches(mentions, { cut: goal.cut, at: [ordinal, scanned.to] }, asking, early)
         from = scanned.to
@@ -326,35 +338,46 @@ export class ChangeFeed {
 
   async #tails(
     journals: readonly JournalEntry[],
-    { want, flush = false, keepsCut }: PassOptions,
+    { want, flush = false, keepsCut, asksAllWriters }: PassOptions,
   ): Promise<ReadonlyMap<LogKey, JournalTail>> {
     const { read, known } = this.cursor ?? {}
-    const tailOf = ({
-      key: journal,
-      boot,
-      status,
-      ordinal,
-    }: JournalEntry): JournalTail | Promise<JournalTail> => {
-      if (status.kind !== 'open') return { length: status.length, ofType: status.length }
+    const quiet = this.#quiet.tails(asksAllWriters ? [] : journals, flush)
+    const ask = async ({ key: journal, boot, ordinal }: JournalEntry): Promise<JournalTail> => {
       // Ask for no states in a finite pass: one that comes with a tail may be older than the cut, and no newer one may follow.
       const from =
         this.hasAllStates && !keepsCut ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
       const changes = Number.isFinite(from) ? { from, known: known!, want } : undefined
-      return this.#parts.requests.ask(boot, TAIL, { journal, type: this.#type, flush, changes }, ANSWER_MS)
+      const asked = { journal, type: this.#type, flush, changes }
+      const tail = await this.#parts.requests.ask(boot, TAIL, asked, ANSWER_MS)
+      this.#quiet.heard(journal, tail)
+      return tail
+    }
+    const tailOf = (journal: JournalEntry): JournalTail | Promise<JournalTail> => {
+      const { key, status } = journal
+      if (status.kind !== 'open') return { length: status.length, ofType: status.length }
+      return quiet.get(key)?.then((tail) => tail ?? ask(journal)) ?? ask(journal)
     }
     const tails = await Promise.all(journals.map(tailOf))
     return new Map(journals.map(({ key }, n) => [key, tails[n]!]))
   }
 
-  /** The states in `tails` whose shards are still in the same epoch after the catch-up [feed-never-goes-back]. */
+  /** The rows and states in `tails` whose shards are still in the same epoch after the catch-up [feed-never-goes-back]. */
   #statesIn(tails: ReadonlyMap<LogKey, JournalTail>): Early {
     const { shards } = this.#parts.mesh.registry!
     const early: Early = new Map()
-    for (const { states: [actors, answer] = [] } of tails.values())
-      for (const [n, latest] of (actors ? decodeStates(answer!) : []).entries()) {
-        const [actor, epoch] = actors![n]!
+    const add = (
+      actors: readonly (readonly [ActorKey, epoch: number, ...unknown[]])[],
+      answer: Uint8Array,
+    ) => {
+      for (const [n, latest] of decodeStates(answer).entries()) {
+        const [actor, epoch] = actors[n]!
         if (latest && shards.of(actor)?.epoch === epoch) early.set(actor, latest)
       }
+    }
+    for (const { mentions, rows, states } of tails.values()) {
+      if (mentions && rows) add(mentions, rows)
+      if (states) add(...states)
+    }
     return early
   }
 
@@ -370,6 +393,7 @@ export class ChangeFeed {
     } catch {
       // The next pass finds out what is wrong.
     }
+    this.#quiet.forget(journal)
     this.#polled.delete(journal)
     this.#written.raise()
   }

@@ -22,7 +22,6 @@ import {
 } from '../../../../checkpoint/shapes.ts'
 import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../../mesh/ids.ts'
-import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { downgradeTarget, liveHostsOf } from '../../../../mesh/registry/migrations.ts'
 import type { ShardEntry } from '../../../../mesh/registry/types.ts'
 import { TooLargeError } from '../../../api/errors.ts'
@@ -37,7 +36,6 @@ import { ByteSemaphore } from '../../../scheduling/byte-semaphore.ts'
 import type { QueryParts } from '../parts.ts'
 import {
   type JournalTail,
-  type Mention,
   NAMES_PER_BATCH,
   type RowMoves,
   rowMoves,
@@ -49,13 +47,17 @@ import {
   TAIL,
   TAIL_WAIT_MS,
   type TailRequest,
+  VOUCH,
+  type WantedState,
 } from '../query-requests.ts'
 import { PREPARED_WAIT_MS } from '../rows/held-rows.ts'
-import { type ActorRows, rowsOf } from '../rows/index-entries.ts'
+import { type ActorRows, rowsOf, shapeOf } from '../rows/index-entries.ts'
 import { indexesOf } from '../rows/indexes.ts'
 import { keptEntriesOf } from '../rows/kept-entries.ts'
+import type { ChangedRows } from './changed-rows.ts'
 import { covers } from './cursor.ts'
 import { type JournalTails, lastOfEach, mentionsIn } from './journal-tails.ts'
+import { vouchFor } from './quiet-journals.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
@@ -82,7 +84,7 @@ export interface Content {
     | undefined
   /** One entry for each index that was asked for. Null if the owner's class lacks that index. */
   readonly rows?: readonly (ActorRows | null)[] | undefined
-  /** With `rows`: a hash of the state's version and fields. If the hash changes, a release is the cause of any new keys. */
+  /** With `rows`: see {@link shapeOf}. */
   readonly shape?: number | undefined
   /** Without `rows`: the boot that has answered as the owner. The shard may have another one by now. */
   readonly owner?: string | undefined
@@ -206,6 +208,8 @@ function addTo(wave: Wave, content: Content): Content {
 export class FeedService {
   /** The tails of the journals that the current boot writes. */
   tails: JournalTails | undefined
+  /** The rows of the current boot's last changes. */
+  rows: ChangedRows | undefined
   /** By type: the assumed size of its next state. The estimate halves with each wave of smaller states. */
   readonly #expected = new Map<string, number>()
   readonly #parts: QueryParts
@@ -217,6 +221,7 @@ export class FeedService {
     this.#parts = parts
     this.#loads = new ByteSemaphore(parts.limits.readBytes)
     mesh.answer(TAIL, (asked) => this.#tail(asked))
+    mesh.answer(VOUCH, (asked) => vouchFor(mesh, asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
     const reads = new UnsentAnswers(parts)
     // Only a `read` needs flow control: a feed has just one request in flight.
@@ -232,7 +237,8 @@ export class FeedService {
     const tails = this.tails ?? refuse('hosts no actors yet')
     const info = this.#parts.types.find(type)
     const { checkpoint, checkpointPerMethod } = info ? optionsOf(info.type) : {}
-    if (flush && (checkpoint ?? checkpointPerMethod) !== undefined) {
+    const defers = (checkpoint ?? checkpointPerMethod) !== undefined
+    if (flush && defers) {
       await host.written(type)
       // The changes may have gone into a journal that the reader does not know.
       if (journals.isRolled(journal)) refuse('has begun another journal')
@@ -240,22 +246,27 @@ export class FeedService {
     const tail = (): JournalTail =>
       tails.tail(journal, type) ?? refuse('does not write that journal at present')
     if (after !== undefined && tail().ofType <= after) await tails.nextRecord(type, TAIL_WAIT_MS)
-    const found = tail()
+    const found = { ...tail(), defers }
     const mentions = changes && tails.recent(journal, type, changes.from)
     if (!changes || !mentions?.length) return found
-    return { ...found, mentions, states: await this.#statesWith(mentions, changes) }
+    const { known, want } = changes
+    const withoutRows: ActorKey[] = []
+    const rows = mentions.map(([actor, , , , , , changedAt]) => {
+      if (changedAt !== undefined && covers(known, changedAt)) return null // [copies-are-no-changes]
+      const latest = this.rows?.latest(actor, want)
+      if (latest === undefined) withoutRows.push(actor)
+      return latest ?? null
+    })
+    const states = await this.#statesWith(withoutRows, want)
+    return { ...found, mentions, rows: rows.some(Boolean) ? encode(rows) : undefined, states }
   }
 
   /** Adds the mentioned states to a tail, to save a round trip. A writer usually still owns the actors that it has changed. */
-  async #statesWith(
-    mentions: readonly Mention[],
-    { known, want }: NonNullable<TailRequest['changes']>,
-  ): Promise<JournalTail['states']> {
+  async #statesWith(changed: readonly ActorKey[], want: WantedState): Promise<JournalTail['states']> {
     const { mesh, clock } = this.#parts
-    const actors = mentions
+    const actors = changed
       .values()
-      .filter(([, , , , , , changedAt]) => changedAt === undefined || !covers(known, changedAt))
-      .flatMap(([actor]) => {
+      .flatMap((actor) => {
         const shard = mesh.registry!.shards.of(actor)
         return shard?.owner === mesh.boot ? [[actor, shard.epoch] as const] : []
       })
@@ -314,6 +325,9 @@ export class FeedService {
     const { mesh, reader, makeRef } = this.#parts
     const shard = mesh.registry?.shards.of(key)
     if (shard?.epoch !== epoch) return refuse(`does not have the shard of ${key} at present`)
+    // No tail has the last changes of a rolled journal, so their rows are asked for here.
+    const withChange = !asked.isBackground && this.rows?.latest(key, asked.want)
+    if (withChange) return withChange
     if (shard.owner !== null) return this.#withResident(key, asked, (resident) => this.#read(resident, asked))
     const newest = await newestOf(reader, key, shard.segments, shard)
     const isRead = asked.want.kind === 'read'
@@ -546,7 +560,7 @@ export class FeedService {
       return kept ? [index.definition, kept] : rowsOf(shapes, index, key, stored.state)
     })
     const areAlike = want.indexes.every(([, definition], n) => rows[n]?.[0] === definition)
-    const made = { version, rows, shape: hash53(`${version} ${stored.fields}`) }
+    const made = { version, rows, shape: shapeOf(stored) }
     return addTo(wave, areAlike || version !== want.version ? made : { ...made, state: encoded() })
   }
 }

@@ -74,7 +74,7 @@ export class JournalTails implements HostModule {
 
   constructor(parts: HostParts) {
     this.#parts = parts
-    parts.journals.onAcknowledged((journal, block, records) => {
+    parts.journals.onBlock((journal, records) => (block) => {
       for (const type of new Set(records.map(({ actor }) => typeOfActor(actor)))) {
         const tail = this.#tailOf(journal, type)
         tail.length = Math.max(tail.length, block + 1)

@@ -32,6 +32,7 @@ import {
 } from '../query-requests.ts'
 import { digestOfResult } from '../replica/index-service.ts'
 import type { StoredPage } from '../replica/index-table.ts'
+import type { ShownStates } from '../replica/shown-states.ts'
 import { rankedHosts, replicasFor } from '../rows/index-hosts.ts'
 import { indexesOf } from '../rows/indexes.ts'
 import { coveredBy } from '../rows/selection.ts'
@@ -50,7 +51,7 @@ type ReplicaAnswer = QueryAnswer & { readonly by?: BootId }
 /** The answer of the replica that is furthest ahead, or why none has answered. */
 type ReplicaAnswerOrReason = ReplicaAnswer | string
 
-type IndexClientParts = QueryParts & { readonly ranges: RangeReads }
+type IndexClientParts = QueryParts & { readonly ranges: RangeReads; readonly shown: ShownStates }
 
 export class IndexClient implements InvokeIndex {
   readonly #parts: IndexClientParts
@@ -145,6 +146,8 @@ export class IndexClient implements InvokeIndex {
     const followed = { type, info, isUntyped: info === undefined }
     const reading = currentReading()
     const read: PageSource['read'] = async () => {
+      const { shown, mesh } = this.#parts
+      const query = { shown, position: shown.position }
       const answer = reading ? undefined : await this.#query(selection, options)
       const page = (
         answer ? this.#resultOf(answer) : await this.select({ ...selection, states: undefined }, options)
@@ -152,7 +155,7 @@ export class IndexClient implements InvokeIndex {
       const names = [...new Set(page.rows.map(({ name }) => name))]
       const actors = names.map((name) => actorKey(type, name))
       const attempt = () =>
-        attemptStates(this.#parts, followed, actors, options, answer?.by === this.#parts.mesh.boot)
+        attemptStates(this.#parts, followed, actors, options, answer?.by === mesh.boot ? query : undefined)
       const states = await (reading
         ? watchedStates(this.#parts, reading, followed, actors)
         : persist(this.#parts, { title: this.#title, options, attempt }))

@@ -2,7 +2,8 @@
 //
 // Say that a page shows open tickets, and that ticket 7 is closed in that moment. Its row would say "open" beside a state that says
 // "closed". So the reader runs the index function on each state. If that gives other rows within the page, they replace the old
-// ones. If it gives none, the page is read again, so that it stays full.
+// ones. If it gives none, the page is read again, so that it stays full. A state that this peer has kept from an earlier page
+// needs no such check (shown-states.ts).
 //
 // A row may also differ because a release has changed the function. That shows when a second read gives the same row and the same
 // record of its actor. The row then stays, as it would in a page without states.
@@ -37,13 +38,15 @@ export async function pageWithStates(selection: Selection, source: PageSource): 
   let earlier: ReadonlyMap<string, ReadState> | undefined
   for (let reads = 1; ; reads++) {
     const [page, states] = await source.read()
+    if (states.values().every(({ hasMadeRows }) => hasMadeRows))
+      return { ...page, rows: page.rows.map((row) => ({ ...row, state: states.get(row.name)!.state })) }
     const placed = placing(selection, page)
     const rows: SortedRow<IndexRow & { readonly state: object }>[] = []
     let isShort = false
     for (const [name, stored] of Map.groupBy(page.rows, (row) => row.name)) {
-      const { state, unfit, record } = states.get(name)!
+      const { state, unfit, record, hasMadeRows } = states.get(name)!
       if (unfit !== undefined) continue // As in the feed, one such state stops nobody else.
-      const isUnchanged = earlier?.get(name)?.record === record
+      const isUnchanged = hasMadeRows || earlier?.get(name)?.record === record
       const isTrusted = isUnchanged || (source.index === undefined && reads === MOST_READS)
       const its = isTrusted ? placed(stored) : inPlaceOf(placed(stored), placed(rowsOf(source, name, state)))
       isShort ||= its.length < stored.length

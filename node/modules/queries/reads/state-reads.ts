@@ -20,6 +20,7 @@ import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction }
 import { type Content, decodeState, type Latest } from '../feed/feed-service.ts'
 import { ANSWER_MS, type QueryParts } from '../parts.ts'
 import { NAMES_PER_BATCH } from '../query-requests.ts'
+import type { ShownStates } from '../replica/shown-states.ts'
 import { persist } from './attempts.ts'
 import { namesIn } from './index-ref.ts'
 
@@ -35,6 +36,14 @@ export interface ReadState {
   readonly record: string
   /** Tells which transactions the state has (watches/recent-commits.ts). */
   readonly committed?: number
+  /** The rows of the page were made of this very state. */
+  readonly hasMadeRows?: boolean
+}
+
+/** A query that this peer's own replica has answered. `position` is that of `shown` when the query began. */
+interface LocalQuery {
+  readonly shown: ShownStates
+  readonly position: number
 }
 
 /** With `cut`, the states are wanted as they were before the transactions from that stamp on. */
@@ -85,17 +94,23 @@ export async function attemptStates(
   followed: FollowedAtCut,
   actors: readonly ActorKey[],
   { [ON_COST]: onCost }: InternalOptions,
-  /** This peer has caught up with the registry since the read began. */
-  isCaughtUp = false,
+  query?: LocalQuery,
 ): Promise<readonly ReadState[] | string> {
   const { mesh } = parts
   checkReader(parts, 'reading states')
   const own = followed.isUntyped ? undefined : followed.info
   const epochs = () => actors.map((actor) => mesh.registry?.shards.of(actor)?.epoch).join()
-  const before = epochs()
+  const isCaughtUp = query !== undefined // The replica has caught up with the registry for that query.
+  const before = isCaughtUp || epochs()
+  const shown = new Map<ActorKey, Latest>()
+  for (const actor of actors) {
+    const latest = query?.shown.get(actor, query.position)
+    if (latest && latest[2]!.version === own?.version) shown.set(actor, latest)
+  }
   let found: ReadonlyMap<ActorKey, Latest>
   try {
-    ;[found] = await Promise.all([fetch(parts, followed, actors), isCaughtUp || mesh.catchUp(ANSWER_MS)])
+    const fetching = fetch(parts, followed, actors, shown, query?.shown)
+    ;[found] = await Promise.all([fetching, isCaughtUp || mesh.catchUp(ANSWER_MS)])
     if (!isCaughtUp && epochs() !== before) return 'its actors are moving' // [states-are-fresh]
     for (const [actor, latest] of found) {
       const usable = latest[2]?.wasConverted || isUsable(parts, own, { actor, latest })
@@ -113,16 +128,19 @@ export async function attemptStates(
     const unfit = own && content && whyUnfit(actor, content, own)
     costMs += COST_MS.state + COST_MS.byte * (content?.state?.[0].length ?? 0)
     const state = content && unfit === undefined ? decodeState(parts, actor, content).state : undefined
-    return { state, unfit, record: `${incarnation}.${sequence}`, committed }
+    return { state, unfit, record: `${incarnation}.${sequence}`, committed, hasMadeRows: shown.has(actor) }
   })
   onCost?.(costMs)
   return read
 }
 
+/** Asks the owners for the states that are not `known`, and adds those to `cache`. */
 async function fetch(
   parts: QueryParts,
   { type, info, isUntyped, cut }: FollowedAtCut,
   actors: readonly ActorKey[],
+  known: ReadonlyMap<ActorKey, Latest>,
+  cache: ShownStates | undefined,
 ): Promise<ReadonlyMap<ActorKey, Latest>> {
   const { maxBytes } = parts.limits
   const feed = new ChangeFeed(parts, type, undefined)
@@ -132,18 +150,24 @@ async function fetch(
   } as const
   const found = new Map<ActorKey, Latest>()
   let bytes = 0
+  const add = (actor: ActorKey, latest: Latest): void => {
+    found.set(actor, latest)
+    bytes += latest[2]?.state?.[0].length ?? 0
+    if (bytes <= maxBytes && latest[2]?.state?.[0].length !== 0) return
+    throw new TooLargeError(
+      `these states of ${type} have more than ${maxBytes} bytes together. Read fewer at a time`,
+    )
+  }
   const fetchSome = async (some: ActorKey[]): Promise<void> => {
+    const keep = some.map((actor) => cache?.expect(actor))
     for await (const portion of feed.latest([...some], how))
       for (const latest of portion) {
-        found.set(some.shift()!, latest!)
-        bytes += latest![2]?.state?.[0].length ?? 0
-        if (bytes <= maxBytes && latest![2]?.state?.[0].length !== 0) continue
-        throw new TooLargeError(
-          `these states of ${type} have more than ${maxBytes} bytes together. Read fewer at a time`,
-        )
+        add(some.shift()!, latest!)
+        keep.shift()?.(latest!)
       }
   }
-  const left = [...new Set(actors)]
+  for (const [actor, latest] of known) add(actor, latest)
+  const left = [...new Set(actors)].filter((actor) => !known.has(actor))
   const fetching: Promise<void>[] = []
   while (left.length > 0) fetching.push(fetchSome(left.splice(0, NAMES_PER_BATCH)))
   await Promise.all(fetching)

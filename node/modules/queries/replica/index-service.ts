@@ -57,6 +57,7 @@ import {
 import { Indexer, type IndexerQuery, type IndexReplica } from './indexer.ts'
 import { RangeWaiters } from './range-waiters.ts'
 import { rowsAtOnce } from './selected-rows.ts'
+import { ShownStates } from './shown-states.ts'
 
 /** The pause before the table is opened again after a failure. */
 const AGAIN_MS = 1000
@@ -138,6 +139,7 @@ function whyKeysAreUncertain(replica: IndexReplica, definition: string): string 
 export const digestOfResult = (result: Uint8Array): string => hash('sha256', result, 'base64url')
 
 export class IndexService {
+  readonly shown: ShownStates
   readonly #parts: QueryParts
   readonly #sorted: SortedTable
   readonly #types: readonly TypeInfo[]
@@ -160,6 +162,7 @@ export class IndexService {
   constructor(parts: QueryParts, sorted: SortedTable) {
     this.#parts = parts
     this.#sorted = sorted
+    this.shown = new ShownStates(parts.mesh, parts.limits.cacheBytes)
     this.#reads = new ByteSemaphore(parts.limits.readBytes)
     this.#types = parts.types.all.filter((info) => indexesOf(info).length > 0)
     this.#reload = new Debounce(parts.clock, AGAIN_MS, () => void this.#load())
@@ -323,7 +326,7 @@ export class IndexService {
       )
     }
     for (const alike of Map.groupBy(added, ({ stored }) => JSON.stringify(stored.cursor)).values())
-      new Indexer({ ...this.#parts, table, type, serving, doubled, rebuild }, alike)
+      new Indexer({ ...this.#parts, shown: this.shown, table, type, serving, doubled, rebuild }, alike)
   }
 
   #drop(stored: StoredIndex, after?: Promise<unknown>): void {
@@ -452,7 +455,7 @@ export class IndexService {
       if (!indexer.isServing) return this.#notServing(replica)
       if (!isFresh || tries > 0 || indexer.problem !== '')
         await indexer
-          .catchUp(flush)
+          .catchUp({ flush, asksAllWriters: transaction !== undefined })
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
       const [wasWhole, wasUncertain] = [isWhole(stored), whyUncertain()]
       const { orders: earlier, held } = stored

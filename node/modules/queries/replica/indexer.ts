@@ -39,6 +39,7 @@ import {
   WRITE_BYTES,
 } from './index-table.ts'
 import type { RangeWaiters } from './range-waiters.ts'
+import type { ShownStates } from './shown-states.ts'
 import type { Made } from './stored-entries.ts'
 import { type Verified, Verifier } from './verifier.ts'
 
@@ -78,6 +79,7 @@ type RowsAt = (cut: number) => Promise<readonly ActorUpdate[] | undefined>
 
 export interface IndexerInit extends QueryParts {
   readonly table: IndexTable
+  readonly shown: ShownStates
   readonly type: TypeInfo
   /** The indexer of the type that serves, if there is one. */
   readonly serving: () => Indexer | undefined
@@ -112,6 +114,7 @@ export class Indexer {
   /** The number of turns that run or wait. */
   #turns = 0
   #mustFlush = false
+  #mustAskAllWriters = false
   #savedAt: number
   #stopped = false
 
@@ -155,7 +158,8 @@ export class Indexer {
    * Resolves when the rows have every call that was answered before; without `flush`, except those that a relaxed policy has
    * deferred. Rejects if that cannot be known at present.
    */
-  async catchUp(flush = true): Promise<void> {
+  async catchUp({ flush = true, asksAllWriters = true } = {}): Promise<void> {
+    this.#mustAskAllWriters ||= asksAllWriters
     this.#mustFlush ||= flush
     await this.#catchUps.request()
   }
@@ -347,12 +351,18 @@ export class Indexer {
 
   /** Reads the feed up to now into the table. Resolves with the number of changes. */
   async #pass(): Promise<number> {
-    const { mesh, clock } = this.#init
-    const [flush, isFilling] = [this.#mustFlush, !this.#feed.hasAllStates]
+    const { mesh, clock, shown } = this.#init
+    const [flush, asksAllWriters, isFilling] = [
+      this.#mustFlush,
+      this.#mustAskAllWriters,
+      !this.#feed.hasAllStates,
+    ]
+    const onMention = (actor: ActorKey): void => shown.drop(actor) // [shown-state-is-current]
+    const how = { want: this.#wanted, flush, asksAllWriters, onMention }
     let changes = 0
-    this.#mustFlush = false
+    this.#mustFlush = this.#mustAskAllWriters = false
     try {
-      for await (const { items, cursor } of this.#feed.pass({ want: this.#wanted, flush })) {
+      for await (const { items, cursor } of this.#feed.pass(how)) {
         if (isFilling) await mesh.background.spend('backfill', items.length)
         await this.#committed.write(items, clock.now(), async () => {
           let done = 0
@@ -366,6 +376,7 @@ export class Indexer {
       }
     } catch (error) {
       this.#mustFlush ||= flush // The query that has asked for the flush may be waiting for the next pass.
+      this.#mustAskAllWriters ||= asksAllWriters
       if (error instanceof CursorExpiredError)
         this.#giveUp(this.#replicas, 'it may have missed deletions, or have records that were lost')
       throw error

@@ -2,7 +2,10 @@
 // takes longer for a larger state.
 
 import { encode } from '../../../../checkpoint/records/codec.ts'
+import { kept } from '../../../../checkpoint/records/kept.ts'
+import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { hash53 } from '../../../../mesh/placement/hash.ts'
 import type { Attribution } from '../../../api/running-call.ts'
 import { runAppCode } from '../../../kernel/call/app-code.ts'
 import { viewOf } from '../../../kernel/draft/draft.ts'
@@ -33,8 +36,11 @@ export const storedEntries = (
   state: object,
 ): Entries | Error => shapes.reading(actor, (by) => entriesIn(index, state, nameOfActor(actor), by))
 
+/** A hash of the state's version and fields. If the hash changes, a release is the cause of any new keys. */
+export const shapeOf = ({ version, fields }: StateAndInit): number => hash53(`${version} ${fields}`)
+
 /** A list of keys with their values. */
-export const encodeEntries = (entries: Entries): Uint8Array => encode([...entries.values()])
+export const encodeEntries = (entries: Entries): Uint8Array => kept(encode([...entries.values()]))
 
 /** An encoded list of keys with their values, or why there is none. With the definition of the index that has made it. */
 export type ActorRows = readonly [definition: string, entries: Uint8Array | string]

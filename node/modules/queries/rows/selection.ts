@@ -9,6 +9,7 @@
 //
 // One actor can have the same rest under two prefixes, as an article has under two tags. Then the prefixes decide.
 
+import { placeOf } from '../../../../checkpoint/store/sorted-table.ts'
 import type { IndexRow } from '../../../api/indexes.ts'
 import type { ReadRange, RowMoves, RowPosition, Selection } from '../query-requests.ts'
 import { END, patternOf, sortable } from './index-keys.ts'
@@ -51,10 +52,20 @@ export function hasRest(selection: Selection, prefix: string, rest: string): boo
 export const textOfPosition = ([rest, prefix]: RowPosition): string =>
   rest.replaceAll(END, `${END}\x01`) + END + END + prefix
 
+const sortedPrefixes = new WeakMap<readonly string[], readonly string[]>()
+
+/** The prefix with which `text` begins. No prefix begins with another, so only the last one up to `text` can. */
+function prefixOf({ prefixes }: Selection, text: string): string | undefined {
+  if (prefixes.length > 1 && !sortedPrefixes.has(prefixes)) sortedPrefixes.set(prefixes, prefixes.toSorted())
+  const sorted = sortedPrefixes.get(prefixes) ?? prefixes
+  const prefix = sorted[placeOf(sorted, text + END) - 1]
+  return prefix !== undefined && text.startsWith(prefix) ? prefix : undefined
+}
+
 /** The text by which the row sorts in the selection, in ascending order. Undefined if the row is not selected. */
 export function placeIn(selection: Selection, row: Pick<IndexRow, 'key' | 'name'>): string | undefined {
   const text = textOfRow(row)
-  const prefix = selection.prefixes.find((each) => text.startsWith(each))
+  const prefix = prefixOf(selection, text)
   if (prefix === undefined) return undefined
   const rest = text.slice(prefix.length)
   return hasRest(selection, prefix, rest) ? textOfPosition([rest, prefix]) : undefined
@@ -79,7 +90,7 @@ export function affects(moves: RowMoves, name: string, { index, definition, sele
   const [, , addedOrRemoved, updated] = listed
   const keys = selection.kind === 'page' ? [...addedOrRemoved, ...updated] : addedOrRemoved
   return keys.some((key) => {
-    const prefix = selection.prefixes.find((each) => key.startsWith(each))
+    const prefix = prefixOf(selection, key)
     return prefix !== undefined && hasRest(selection, prefix, key.slice(prefix.length) + END + name)
   })
 }

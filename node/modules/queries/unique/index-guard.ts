@@ -11,7 +11,7 @@ import { encodeEntries, entriesIn } from '../rows/index-entries.ts'
 import type { Entries, IndexInfo } from '../rows/indexes.ts'
 import { expectEntries, type KeptEntries, keepEntries, MANY_ENTRIES, sparedBy } from '../rows/kept-entries.ts'
 
-/** The cost that is charged for three replicas to fetch and store rows. An estimate, because they work in batches. */
+/** The cost that is charged for three replicas to receive and store rows. An estimate, because they work in batches. */
 const ROW_MS_PER_BYTE = 0.00004
 
 /** The sortable keys that a change adds to a unique index. */
@@ -55,7 +55,7 @@ interface IndexKeys {
 }
 
 /**
- * Leaves out the indexes in `kept`, which are known not to change, and adds to `kept` the others that have many entries. Indexes
+ * Leaves out the indexes in `kept`, which are known not to change, and adds the entries of the others to `kept`. Indexes
  * that are not unique may be left out, too.
  */
 function keysOf(
@@ -70,8 +70,8 @@ function keysOf(
     const reads = kept && new Footprint()
     const has = entriesOf(index, after, reads)
     if (!(has instanceof Error)) onCost?.((has.bytes ?? 0) * ROW_MS_PER_BYTE)
-    if (reads && has instanceof Map && has.size >= MANY_ENTRIES)
-      kept.set(index, { encoded: encodeEntries(has), reads })
+    if (reads && has instanceof Map)
+      kept.set(index, { encoded: encodeEntries(has), reads: has.size >= MANY_ENTRIES ? reads : undefined })
     return { index, has }
   }
   const made = indexes.filter((index) => !kept?.has(index)).map(make)

@@ -75,12 +75,12 @@ test.each(['nothing', 'crash', 'restart', 'fence', 'isolate', 'roll', 'move'] as
   },
 )
 
-/** The kinds of the requests that peers send each other from now on, apart from the long polls of the feed. */
+/** The kinds of the requests that peers send each other from now on, apart from those of the feed. */
 function requestsIn(mesh: RuntimeMesh): readonly string[] {
   const kinds: string[] = []
   mesh.network.traceService = (_from, _to, { service, body }) => {
     const { kind } = body as { kind: string }
-    if (service === 'ask' && kind !== 'tail') kinds.push(kind)
+    if (service === 'ask' && kind !== 'tail' && kind !== 'vouch') kinds.push(kind)
   }
   return kinds
 }
