@@ -1,6 +1,6 @@
 // What a passivation and a move write, and what wakes an actor afterwards (ADR 0055).
 
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { livingIn } from '../mesh/registry/shard-table.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
@@ -199,20 +199,27 @@ test('[few-shards-at-a-time]: the last turn leaves slow calls the time to finish
   expect(runs).toBe(calls.length)
 })
 
-test('[few-shards-at-a-time]: a crowded shard stops only when the one before it has moved', async () => {
-  const at = await stage({ settings: { shards: 2, journalMaxBytes: 256 * JOURNAL_BYTES } })
-  const names = await fill(at, 600)
-  const owner = at.owner(names[0]!)
-  for (const name of names) if (at.owner(name) !== owner) await at.move(name, owner)
-  await expectFilled(at, names)
-  const { driver } = at.mesh.peers.get(owner)!
-  const shards = [...new Set(names.map((name) => at.entry(name)!.key))]
-  const stillHere = new Set<number>()
-  onStop = () =>
-    stillHere.add(shards.filter((key) => driver.registry!.shards.get(key)!.owner === driver.boot).length)
-  await stop(at, owner)
-  expect([...stillHere]).toEqual([2, 1])
-})
+test.each([0, 800])(
+  '[few-shards-at-a-time]: a crowded shard stops only when the one before it has moved, with a head that takes %i ms',
+  async (headMs) => {
+    const at = await stage({ settings: { shards: 2, journalMaxBytes: 256 * JOURNAL_BYTES } })
+    const names = await fill(at, 600)
+    const owner = at.owner(names[0]!)
+    for (const name of names) if (at.owner(name) !== owner) await at.move(name, owner)
+    await expectFilled(at, names)
+    const { driver, clock } = at.mesh.peers.get(owner)!
+    const shards = [...new Set(names.map((name) => at.entry(name)!.key))]
+    const command = driver.command.bind(driver)
+    vi.spyOn(driver, 'command').mockImplementation((...args) =>
+      sleep(clock, headMs).then(() => command(...args)),
+    )
+    const stillHere = new Set<number>()
+    onStop = () =>
+      stillHere.add(shards.filter((key) => driver.registry!.shards.get(key)!.owner === driver.boot).length)
+    await stop(at, owner)
+    expect([...stillHere]).toEqual([2, 1])
+  },
+)
 
 async function crowd(count: number) {
   const at = await stage({ settings: { shards: 6 } })

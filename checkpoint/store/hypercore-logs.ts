@@ -1,5 +1,5 @@
-// One corestore. All calls to it and to its hypercores are in this file. Callers make sure that the calls for one log
-// do not overlap.
+// One corestore. All calls to it and to its hypercores are in this file. Callers make sure that of the calls for one log,
+// only reads overlap.
 //
 // - [writer-key-never-stored] corestore stores the secret of any key pair that it gets, so it never gets ours: a log is
 //   opened by key and manifest, and blocks are signed here.

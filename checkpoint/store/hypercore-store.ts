@@ -2,7 +2,10 @@
 // (write-ahead-file.ts), a file for each log that has ended (segments.ts), one with all lengths (lengths-file.ts), and a journal
 // with the hard state. opening.ts compares them.
 //
-// - [serial-log-operations] Operations on one log are serialized (turns.ts). Every promise about a log depends on this.
+// - [serial-log-operations] An operation that changes a log overlaps no other on that log (turns.ts). Every promise about a
+//   log depends on this.
+// - [reads-overlap] A read waits neither for other reads, nor for the copying of its log into a file. Each of those takes several
+//   rounds of the event loop, so in single file a busy peer would wake only some dozens of actors a second.
 // - [blocks-before-hard-state] Hard state is written after the logs are synced, so a seal becomes durable together with the
 //   blocks that it counts.
 // - [store-fails-for-good] After a failed write or sync, the content of the disk is uncertain and the store answers
@@ -82,6 +85,8 @@ class HypercoreStore implements LogStore {
   readonly #segments: Segments
   readonly #garbage: Garbage
   readonly #turns = new Turns<LogKey>()
+  /** Keeps two calls of `moveToFile` from writing the same draft. */
+  readonly #moves = new Turns<LogKey>()
   /** Least recently used first. */
   readonly #open = new Map<LogKey, OpenLog>()
   /** New logs without a block [log-created-lazily]. */
@@ -213,15 +218,18 @@ class HypercoreStore implements LogStore {
   }
 
   length(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => (this.#segments.get(log) ?? (await this.#find(log)))?.length ?? 0)
+    return this.#besideReads(
+      log,
+      async () => (this.#segments.get(log) ?? (await this.#find(log)))?.length ?? 0,
+    )
   }
 
   size(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => (await this.#readable(log))?.byteLength ?? 0)
+    return this.#besideReads(log, async () => (await this.#readable(log))?.byteLength ?? 0)
   }
 
   hash(log: LogKey, length: number): Promise<string> {
-    return this.#inTurn(log, async () => {
+    return this.#besideReads(log, async () => {
       const open = await this.#readable(log)
       const held = open?.length ?? 0
       if (!Number.isSafeInteger(length) || length < 0 || length > held)
@@ -236,7 +244,7 @@ class HypercoreStore implements LogStore {
     to: number,
     maxBytes = Number.POSITIVE_INFINITY,
   ): Promise<readonly Uint8Array[]> {
-    return this.#inTurn(log, async () =>
+    return this.#besideReads(log, async () =>
       isRange(from, to) ? ((await (await this.#readable(log, to))?.read(from, to, maxBytes)) ?? []) : [],
     )
   }
@@ -247,7 +255,7 @@ class HypercoreStore implements LogStore {
     to: number,
     maxBytes = Number.POSITIVE_INFINITY,
   ): Promise<readonly Uint8Array[]> {
-    return this.#inTurn(log, async () =>
+    return this.#besideReads(log, async () =>
       isRange(from, to) ? ((await (await this.#readable(log))?.prove(from, to, maxBytes)) ?? []) : [],
     )
   }
@@ -271,24 +279,34 @@ class HypercoreStore implements LogStore {
   }
 
   moveToFile(log: LogKey, end: number): Promise<MoveOutcome> {
-    return this.#inTurn(log, async () => {
-      this.#new.delete(log)
-      const open = this.#segments.get(log) ? undefined : await this.#settled(log)
-      if (open === undefined) return 'done'
-      if (!(await this.#segments.hasRoomFor(log, open))) {
-        await this.#segments.discardDraft(log)
-        return 'no room'
-      }
-      const file = await this.#segments.copyStep(log, open, Math.max(1, end)).catch((error: unknown) => {
-        if (!isNoRoom(error)) throw error
-        return 'no room' as const
-      })
-      if (file === 'no room') return file
-      if (file === undefined) return 'more'
-      await this.#leaveCorestore(log, open)
-      await file.finishIfFull() // [finished-file-is-only-copy]
-      return 'done'
+    return this.#moves.take(log, async () => {
+      const outcome = await this.#besideReads(log, () => this.#copyStep(log, end))
+      return outcome === 'copied' ? this.#inTurn(log, () => this.#switchToFile(log)) : outcome
     })
+  }
+
+  /** Writes only the draft, which no read sees [reads-overlap]. */
+  async #copyStep(log: LogKey, end: number): Promise<MoveOutcome | 'copied'> {
+    this.#new.delete(log)
+    const open = this.#segments.get(log) ? undefined : await this.#settled(log)
+    if (open === undefined) return 'done'
+    if (!(await this.#segments.hasRoomFor(log, open))) {
+      await this.#segments.discardDraft(log)
+      return 'no room'
+    }
+    const copying = this.#segments.copyStep(log, open, Math.max(1, end))
+    return copying.then((isWhole) => (isWhole ? 'copied' : 'more'), onlyNoRoom)
+  }
+
+  async #switchToFile(log: LogKey): Promise<MoveOutcome> {
+    const open = await this.#find(log)
+    // Since `#copyStep`, the log may have been dropped, or have got blocks that the draft lacks.
+    if (open === undefined || this.#segments.draftLength(log) !== open.length) return 'more'
+    const file = await this.#segments.commitDraft(log).catch(onlyNoRoom)
+    if (file === 'no room') return file
+    await this.#leaveCorestore(log, open)
+    await file.finishIfFull() // [finished-file-is-only-copy]
+    return 'done'
   }
 
   drop(log: LogKey): Promise<void> {
@@ -386,6 +404,13 @@ class HypercoreStore implements LogStore {
     return this.#turns.take(log, () => this.#guard('The disk failed', work))
   }
 
+  /** [reads-overlap]. A log that is not open yet needs a turn of its own, or `#find` would open it twice. */
+  async #besideReads<Result>(log: LogKey, work: () => Promise<Result>): Promise<Result> {
+    if (!this.#open.has(log) && !this.#segments.get(log)) return this.#inTurn(log, work)
+    this.#assertOpen()
+    return this.#turns.share(log, () => this.#guard('The disk failed', work))
+  }
+
   /** [store-fails-for-good]: refusals go to the caller. Any other error means that the disk failed. */
   async #guard<Result>(what: string, work: () => Promise<Result>): Promise<Result> {
     if (this.#failure !== undefined) throw this.#failure
@@ -450,6 +475,11 @@ class HypercoreStore implements LogStore {
     }
     return opened
   }
+}
+
+function onlyNoRoom(error: unknown): 'no room' {
+  if (!isNoRoom(error)) throw error
+  return 'no room'
 }
 
 function decodeAll(proofs: readonly Uint8Array[]): Proof[] {

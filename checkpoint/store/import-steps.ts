@@ -1,7 +1,10 @@
 // What both stores check of the blocks of an import, and how they divide them.
 
 import { BlockTooLargeError } from './errors.ts'
-import { MAX_BLOCK_BYTES, MOVE_STEP_BYTES, STEP_BLOCKS } from './port.ts'
+import { MAX_BLOCK_BYTES, MOVE_STEP_BYTES } from './port.ts'
+
+/** Signing so many tiny blocks takes some milliseconds of the event loop. */
+const STEP_BLOCKS = 256
 
 /** Runs of blocks that each take a few milliseconds. Throws as `LogStore.importLog` rejects. */
 export async function* importSteps(

@@ -1,7 +1,7 @@
 // The port between the protocol and a disk. One LogStore is one replica's disk: its replicated logs and its hard state.
 //
 // The contract, which the acceptance suite (conformance.ts) checks for each implementation:
-//  - Operations on one log take effect in the order of their calls. Operations on different logs may overlap.
+//  - Operations on one log take effect in the order of their calls. Reads, and operations on different logs, may overlap.
 //  - `append` and `ingest` resolve when the operating system has the bytes; they do not sync. `persist` always syncs.
 //  - `sync` resolves when everything written before its call will survive a power failure. Of later writes, each log
 //    keeps a part from its beginning, independently of other logs. Calls made while a sync runs share the next one. A
@@ -86,6 +86,7 @@ export interface LogStore {
   /**
    * Moves a log that has ended with `end` blocks to a file, where it causes no more writes. Each call is one step of about
    * {@link MOVE_STEP_BYTES}. After `no room` or DamagedCopy, the log is as it was before the first step.
+   * Later operations on the log may overtake a step.
    */
   moveToFile(log: LogKey, end: number): Promise<MoveOutcome>
   /** Deletes all blocks of a log here, for good. */
@@ -100,5 +101,3 @@ export interface LogStore {
 /** Hypercore takes blocks of up to 15 MB, including the frame around the batch. */
 export const MAX_BLOCK_BYTES = 14 * 1024 * 1024
 export const MOVE_STEP_BYTES = 1024 * 1024
-/** So many tiny blocks take as long as a full step of large ones: a few milliseconds of the event loop. */
-export const STEP_BLOCKS = 256

@@ -76,7 +76,7 @@ interface SegmentEntry {
 
 type Signed = SegmentEntry & Pick<Proof, 'stored' | 'signature'>
 
-/** Calls must not overlap. Those that meet damage throw {@link DamagedCopyError}. */
+/** Only reads may overlap. Calls that meet damage throw {@link DamagedCopyError}. */
 export class SegmentFile {
   readonly log: LogKey
   /** The number of blocks for which the table has room. */
@@ -88,6 +88,8 @@ export class SegmentFile {
   #bytes: number
   /** Only while the file grows. */
   #head: TreeHead | undefined
+  /** The descriptor of the reads that are running, and their number. */
+  #readers: { readonly file: Promise<FileHandle>; count: number } | undefined
 
   /** Touches no file. `bytes`: the size of a finished one. */
   constructor(directory: string, log: LogKey, capacity: number, stage: SegmentStage, bytes?: number) {
@@ -144,7 +146,7 @@ export class SegmentFile {
   /** [unfinished-segment-is-checked] */
   async #recoverFrom(from: number): Promise<void> {
     try {
-      await this.#use('r', async (file) => {
+      await this.#reading(async (file) => {
         for await (const { blockNumber, end } of this.#signed(file, from, this.capacity, () => true)) {
           this.#length = blockNumber + 1
           this.#bytes = end
@@ -178,7 +180,7 @@ export class SegmentFile {
   /** Takes a run of proofs that begins at the current length, and fits. Takes nothing if one is wrong. */
   ingest(run: readonly Proof[]): Promise<void> {
     if (this.#length + run.length > this.capacity) throw new Error('a segment has no room for these blocks')
-    return this.#use('r+', async (file) => {
+    return this.#writing(async (file) => {
       // Writing behind the end of a file that was cut would leave a hole, and hide the loss from the next start.
       if (this.#length > 0 && (await file.stat()).size < this.#bytes)
         throw new DamagedCopyError(this.log, this.#length - 1)
@@ -226,7 +228,7 @@ export class SegmentFile {
       at += block.byteLength + SIGNATURE_BYTES
     }
     await untilRoom(() =>
-      this.#use('r+', async (file) => {
+      this.#writing(async (file) => {
         await writeAll(file, data.subarray(seam), this.#bytes)
         await writeAll(file, entries, this.#length * ENTRY_BYTES)
       }),
@@ -246,7 +248,7 @@ export class SegmentFile {
     const { entries, pieces, start } = this.#laidOut(headBefore(first), run)
     // The seam of the first block is the signature of the one before it.
     const seam = seamOf(first.blockNumber, first.stored)
-    await this.#use('r+', async (file) => {
+    await this.#writing(async (file) => {
       // A file that was cut is repaired from its beginning, because a hole would hide the loss.
       if (first.blockNumber > 0 && (await file.stat()).size < start) throw new DamagedCopyError(this.log, 0)
       await writePages(file, Buffer.concat([seam, ...pieces]), start - seam.byteLength)
@@ -274,7 +276,7 @@ export class SegmentFile {
 
   async hash(length: number): Promise<string> {
     if (length === 0) return ''
-    const roots = await this.#use('r', (file) => this.#rootsAt(file, length))
+    const roots = await this.#reading((file) => this.#rootsAt(file, length))
     return treeOf(roots, length).hash().toString('hex')
   }
 
@@ -284,7 +286,7 @@ export class SegmentFile {
       bytes += blockBytes
       return bytes >= maxBytes
     }
-    return this.#use('r', async (file) => {
+    return this.#reading(async (file) => {
       const blocks: Buffer[] = []
       const wanted = this.#signed(file, from, Math.min(to, this.#length), (entry) => !isLast(entry) || 'last')
       // Copied, also because a cache that keeps one block must not keep all that was read with it.
@@ -301,7 +303,7 @@ export class SegmentFile {
       bytes += proofBytes(blockNumber, blockBytes)
       return blockNumber === from || bytes <= maxBytes
     }
-    return this.#use('r', async (file) => {
+    return this.#reading(async (file) => {
       const proofs: Buffer[] = []
       const roots = await this.#rootsAt(file, from)
       for await (const signed of this.#signed(file, from, Math.min(to, this.#length), fits)) {
@@ -413,8 +415,23 @@ export class SegmentFile {
   }
 
   /** The file is open only meanwhile, because there may be more segments than file descriptors. */
-  async #use<Result>(mode: 'r' | 'r+', work: (file: FileHandle) => Promise<Result>): Promise<Result> {
-    const file = await this.#open(mode)
+  async #reading<Result>(work: (file: FileHandle) => Promise<Result>): Promise<Result> {
+    this.#readers ??= { file: this.#open('r'), count: 0 }
+    const readers = this.#readers
+    readers.count++
+    try {
+      return await work(await readers.file)
+    } finally {
+      if (--readers.count === 0) {
+        this.#readers = undefined
+        // Nothing was written, so the caller need not wait for another round of the event loop.
+        readers.file.then((file) => file.close()).catch(() => {})
+      }
+    }
+  }
+
+  async #writing<Result>(work: (file: FileHandle) => Promise<Result>): Promise<Result> {
+    const file = await this.#open('r+')
     return work(file).finally(() => file.close())
   }
 

@@ -135,6 +135,67 @@ it.runIf(process.platform === 'linux')(
   },
 )
 
+describe('[reads-overlap]', () => {
+  /** Holds up the next call of that method until `release`. */
+  function holdUp(method: 'read' | 'ingest') {
+    const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const original = SegmentFile.prototype[method]
+    vi.spyOn(SegmentFile.prototype, method).mockImplementationOnce(function (
+      this: SegmentFile,
+      ...args: unknown[]
+    ) {
+      reached.resolve()
+      return released.promise.then(() => Reflect.apply(original, this, args))
+    })
+    return { reached: reached.promise, release: released.resolve }
+  }
+
+  it('a read passes a slow read, but a drop does not, nor a read after the drop', async () => {
+    const { store, log } = await oneLog()
+    await moveToFile(store, log)
+    const { release } = holdUp('read')
+    const slow = store.read(log, 0, 3)
+    expect(await store.read(log, 5, 7)).toHaveLength(2)
+    const remove = vi.spyOn(Segments.prototype, 'remove')
+    const [dropped, late] = [store.drop(log), store.read(log, 0, 3)]
+    await written(store, 3, 10)
+    expect(remove).not.toHaveBeenCalled()
+    release()
+    expect([(await slow).length, await dropped, await late]).toEqual([3, undefined, []])
+  })
+
+  it('a read passes the last step of a move, and a block that comes during that step is kept', async () => {
+    const { directory, store, log, proofs } = await oneLog()
+    const { reached, release } = holdUp('ingest')
+    const moves = [moveToFile(store, log), moveToFile(store, log)]
+    await reached
+    expect(await store.read(log, 5, 7)).toHaveLength(2)
+    const appended = store.append(log, randomBytes(10))
+    release()
+    await Promise.all(moves)
+    await expectWhole(store, log, [...proofs, Buffer.from((await appended).proof)])
+    expect(await segmentsOf(directory)).toHaveLength(1)
+  })
+
+  it('a drop during the last step of a move leaves no file', async () => {
+    const { directory, store, log } = await oneLog()
+    const { reached, release } = holdUp('ingest')
+    const moved = moveToFile(store, log)
+    await reached
+    await Promise.all([store.drop(log), release(), moved])
+    expect([await store.length(log), await segmentsOf(directory)]).toEqual([0, []])
+  })
+
+  it('the first reads after a start open their log once', async () => {
+    const { directory, store, log } = await oneLog()
+    await store.close()
+    const next = await open(directory)
+    const find = vi.spyOn(HypercoreLogs.prototype, 'find')
+    await Promise.all([next.read(log, 0, 1), next.read(log, 5, 6)])
+    expect(find).toHaveBeenCalledOnce()
+  })
+})
+
 describe('a move to a file that is interrupted', () => {
   it('[file-before-removal], [finished-file-is-only-copy]: leaves one whole copy, wherever that was', async () => {
     const stop = () => {

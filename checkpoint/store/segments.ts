@@ -11,12 +11,14 @@ import type { LogKey } from '../mesh-types.ts'
 import { DamagedCopyError } from './errors.ts'
 import { syncDirectory } from './files.ts'
 import { decodeProof, type Signer } from './hypercore-proof.ts'
-import { MOVE_STEP_BYTES, STEP_BLOCKS } from './port.ts'
+import { MOVE_STEP_BYTES } from './port.ts'
 import { untilRoom } from './room.ts'
 import { SegmentFile } from './segment-file.ts'
 
 /** A draft leaves this much of the disk to the writes that calls wait for. */
 const SPARE_BYTES = 16 * 1024 * 1024
+/** So many tiny blocks take as long to copy as `MOVE_STEP_BYTES` of large ones, which is what the background budget counts. */
+const STEP_BLOCKS = 64
 
 type SegmentSource = Pick<SegmentFile, 'length' | 'byteLength' | 'prove'>
 
@@ -63,8 +65,8 @@ export class Segments {
     return bavail * bsize >= source.byteLength - (this.#drafts.get(log)?.byteLength ?? 0) + SPARE_BYTES
   }
 
-  /** Copies the next blocks. Returns the file once it has them all, and has taken the place of `source`. */
-  async copyStep(log: LogKey, source: SegmentSource, end: number): Promise<SegmentFile | undefined> {
+  /** Copies the next blocks. True once the draft has them all. */
+  async copyStep(log: LogKey, source: SegmentSource, end: number): Promise<boolean> {
     const capacity = Math.max(end, source.length)
     if (this.#drafts.get(log)?.capacity !== capacity) {
       await this.discardDraft(log)
@@ -78,10 +80,19 @@ export class Segments {
     } catch (error) {
       await this.discardDraft(log)
       // Only the draft is lost, so the next step begins anew. A report of damage would have the sound source repaired.
-      if (proofs !== undefined && error instanceof DamagedCopyError) return undefined
+      if (proofs !== undefined && error instanceof DamagedCopyError) return false
       throw error
     }
-    if (draft.length < source.length) return undefined
+    return draft.length === source.length
+  }
+
+  draftLength(log: LogKey): number | undefined {
+    return this.#drafts.get(log)?.length
+  }
+
+  /** Makes the draft the store's copy of the log, durably. */
+  commitDraft(log: LogKey): Promise<SegmentFile> {
+    const draft = this.#drafts.get(log)!
     this.#drafts.delete(log)
     return this.#commit(draft)
   }
@@ -108,10 +119,8 @@ export class Segments {
 
   /** Rewrites a file for more blocks. A writer may have sent some beyond the end, and a rescue can make them count. */
   async enlarge(file: SegmentFile, capacity: number): Promise<SegmentFile> {
-    for (;;) {
-      const larger = await this.copyStep(file.log, file, capacity)
-      if (larger !== undefined) return larger
-    }
+    while (!(await this.copyStep(file.log, file, capacity)));
+    return this.commitDraft(file.log)
   }
 
   async discardDraft(log: LogKey): Promise<void> {

@@ -111,6 +111,8 @@ export class HandOvers {
     this.#actorsInTurn += size
     const handedOver = this.#drainAndHandOver(shard)
     await within(clock, handedOver, TURN_MS, undefined).catch(() => {})
+    // If the head is what takes so long, the next shards would only stop and wait for the head, too.
+    if (this.#isPending(shard)) await Promise.race([handedOver, this.#headAnswers()]).catch(() => {})
     if (this.#turnSize < ACTORS_AT_A_TIME) await sleep(clock, WARM_UP_MS)
     this.#actorsInTurn -= size
     this.#actorsMoved += size

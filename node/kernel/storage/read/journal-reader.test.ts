@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { cut, encodeBlock, PART_BYTES } from '../../../../checkpoint/records/records.ts'
 import { MemoryDisk } from '../../../../checkpoint/store/memory-disk.ts'
 import { openMemoryStore } from '../../../../checkpoint/store/memory-store.ts'
@@ -206,4 +206,13 @@ test('a block of this store is read once for all actors that are restored from i
   const blocks = await Promise.all(names.map((name) => stateIn(reader, segment, lifeOf(name))))
   // Its header is decoded once for each object.
   expect(new Set(blocks.flat()).size).toBe(1)
+})
+
+test('[reads-overlap]: scattered blocks are asked of the store together', async () => {
+  const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
+  const journal = await store.createLog()
+  for (const name of 'abcde') await store.append(journal, blockOf(name))
+  const read = vi.spyOn(store, 'read').mockReturnValue(new Promise(() => {}))
+  void readerOf(store, {}).blocksAt(journal, [0, 2, 4])
+  await vi.waitFor(() => expect(read).toHaveBeenCalledTimes(3))
 })

@@ -42,7 +42,7 @@ import {
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
 import type { RecordCache } from './record-cache.ts'
-import { MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
+import { type BlockRun, MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
 
 /** The timeout for one request to a replica. */
 const ANSWER_TIMEOUT_MS = 3000
@@ -331,15 +331,18 @@ export class JournalReader {
     return fetchOf(this.#fetches, `${peer} ${journal}`, make)
   }
 
-  /** Reads blocks from this peer's own store. */
+  /** Reads from this peer's own store [reads-overlap], in portions, because the syncs of calls need the same threads. */
   async #readBlocks(
     journal: LogKey,
     blockNumbers: readonly number[],
   ): Promise<ReadonlyMap<number, Uint8Array>> {
     const brought = new Map<number, Uint8Array>()
-    for (const [from, to] of runsOf(blockNumbers))
+    const read = async ([from, to]: BlockRun): Promise<void> => {
       for (const [n, block] of (await this.#store.read(journal, from, to)).entries())
         brought.set(from + n, this.#cache.offer(journal, from + n, block))
+    }
+    const runs = runsOf(blockNumbers)
+    while (runs.length > 0) await Promise.all(runs.splice(0, MOST_SCATTERED).map(read))
     if (brought.size > 0) return brought
     throw new SegmentUnreachable(`block ${blockNumbers[0]} of ${journal} is gone from this store`)
   }

@@ -5,7 +5,7 @@
 export type BlockRun = [from: number, to: number]
 
 /** The fewest runs that contain exactly these blocks, ascending. */
-export function runsOf(blockNumbers: readonly number[]): readonly BlockRun[] {
+export function runsOf(blockNumbers: readonly number[]): BlockRun[] {
   const runs: BlockRun[] = []
   for (const blockNumber of blockNumbers.toSorted((a, b) => a - b)) {
     const last = runs.at(-1)
