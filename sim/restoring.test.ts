@@ -179,6 +179,7 @@ test.each([false, true])(
     const { now } = bank
     await bank.mesh.clock.run(100)
     await bank.trade()
+    await bank.trade() // A later journal has to be retired too, so that the peer still retains a log.
     await bank.mesh.until(
       'the first journal is retired',
       () => !driver().logsOnDisk.some(({ key }) => key === first),

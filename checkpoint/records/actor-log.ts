@@ -220,6 +220,8 @@ export class ActorLog implements RecordSource {
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
   #sliced: Making | undefined
+  /** Until record `sequence` is acknowledged, this log is written only together with `logs` [tied-records-share-block]. */
+  #tie: { readonly logs: readonly ActorLog[]; readonly sequence: number } | undefined
   /** The state and tables of a new actor's record 1. They are held until the batcher takes that record. */
   #initial: First | undefined
 
@@ -359,6 +361,26 @@ export class ActorLog implements RecordSource {
   get isSaved(): boolean {
     const hasAnswers = (this.unrecorded?.changes ?? 0) === this.#unrecordedWritten
     return this.saysWhenDue && this.wakeAt === this.#wakeAtWritten && hasAnswers
+  }
+
+  get tied(): readonly ActorLog[] | undefined {
+    return this.#tie?.logs
+  }
+  /** False during a sliced snapshot, behind which the next record would wait for a later block. */
+  get canTie(): boolean {
+    return !this.#tie && !this.#sliced && !this.#failure
+  }
+
+  /** `commit` adds records to each of `logs`, which must have the same batcher. Either all become durable, or none. */
+  static tie(logs: readonly ActorLog[], commit: () => void): void {
+    for (const log of logs) invariant(log.canTie, '[tied-records-share-block]', log.#options.owner)
+    try {
+      commit()
+    } catch (cause) {
+      for (const log of logs) log.#cannotEncode(cause)
+      throw cause
+    }
+    for (const log of logs) log.#tie = { logs, sequence: log.#sequence }
   }
 
   /** Makes a provisional actor exist from its next record on. The caller has to {@link commit} that record at once. */
@@ -563,13 +585,15 @@ export class ActorLog implements RecordSource {
     try {
       return this.#take(journal)
     } catch (error) {
-      this.#cannotEncode(error)
+      for (const log of this.tied ?? [this]) log.#cannotEncode(error)
       return []
     }
   }
 
   /** Fails only this log. If `take` threw, the batcher would stop for all actors of the peer. */
   #cannotEncode(cause: unknown): void {
+    this.#tie = undefined
+    if (this.#failure !== undefined) return
     const error = new Error(`a record of ${this.#options.life.actor} could not be made: ${cause}`, { cause })
     this.#options.owner?.fail(error)
     this.fail(error)
@@ -577,6 +601,8 @@ export class ActorLog implements RecordSource {
 
   #take(journal: LogKey): readonly EncodedRecord[] {
     if (this.#failure !== undefined) return []
+    // A tied log may be taken before it has heard of the roll, and must not be missing in the new block.
+    if (this.#tie && this.#journal && this.#journal !== journal) this.rolled(this.#journal)
     const sliced = this.#sliced
     if (sliced !== undefined)
       return sliced.parts === undefined ? [] : this.#takeSliced(sliced.snapshot, sliced.parts, journal)
@@ -648,7 +674,7 @@ export class ActorLog implements RecordSource {
     journal: LogKey,
   ): readonly EncodedRecord[] {
     this.calls.forget(this.#options.isGone)
-    const { slicing } = this.#options
+    const slicing = this.#tie ? undefined : this.#options.slicing // [tied-records-share-block]
     const isAsleep = this.wakeAt !== undefined
     const answers = this.#answersToWrite()
     const snapshot: Snapshot = {
@@ -750,6 +776,7 @@ export class ActorLog implements RecordSource {
     this.#end.acknowledged(journal, this.#options.life.epoch, sequence, blockNumber + 1 - blocks, blockNumber)
     this.#durable = sequence
     this.#acknowledgedIn = journal
+    if (this.#tie && this.#tie.sequence <= sequence) this.#tie = undefined
     if (typeof this.#changedAt === 'number' && this.#changedAt <= sequence) {
       const ordinal = this.#options.ordinalOf?.(journal)
       if (ordinal !== undefined) this.#changedAt = [ordinal, blockNumber]

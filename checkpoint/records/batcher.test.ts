@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { logKey, parseActorKey } from '../../mesh/ids.ts'
+import { ActorLog } from './actor-log.ts'
 import { Batcher, type BlockLog, type RecordSource } from './batcher.ts'
+import { CallTable } from './call-table.ts'
 import { type EncodedRecord, PART_BYTES, readHeader } from './records.ts'
 
 class FakeJournal implements BlockLog {
@@ -91,6 +93,53 @@ describe('batcher', () => {
       failed: (cause) => failed.push(cause),
       clock,
     })
+
+  function tiedLogs(batcher: Batcher, states: readonly object[]): readonly ActorLog[] {
+    const logs = states.map((state, n) => {
+      const life = { actor: parseActorKey(`T/${'ab'[n]}`), incarnation: 1, epoch: 1 }
+      return new ActorLog(
+        { state, calls: new CallTable(), sequence: 1 },
+        { life, isGone: () => false, mark: (log) => batcher.mark(log) },
+      )
+    })
+    ActorLog.tie(logs, () => {
+      for (const log of logs) log.commit(undefined, undefined)
+    })
+    return logs
+  }
+
+  test('[tied-records-share-block]: neither a full block nor a roll separates tied records', async () => {
+    const [first, second] = [new FakeJournal('j'), new FakeJournal('k')]
+    const journals = [first]
+    const batcher = make(journals)
+    batcher.mark(new Source('x').add(200_000))
+    const state = { text: 'x'.repeat(50_000) }
+    const [a, b] = tiedLogs(batcher, [state, state])
+    await settle()
+    first.rolled = true
+    journals.push(second)
+    b!.rolled(first.key)
+    await settle()
+    expect([...first.blocks, ...second.blocks].map((block) => names(block).join())).toEqual([
+      'x1,a2,b2',
+      'a3,b3',
+    ])
+    second.acknowledge()
+    await settle()
+    expect([a!.canTie, b!.canTie]).toEqual([true, true])
+  })
+
+  test('[tied-records-share-block]: if one record cannot be made, none is written', async () => {
+    const journal = new FakeJournal('j')
+    const broken = {
+      get text(): never {
+        throw new Error('broken')
+      },
+    }
+    const [a] = tiedLogs(make([journal]), [{}, broken])
+    await expect(a!.whenDurable(2)).rejects.toThrow('broken')
+    expect(journal.blocks).toEqual([])
+  })
 
   test.each([10, 300_000])(
     '[large-copies-yield]: copies of large states take turns with changes of %i bytes',

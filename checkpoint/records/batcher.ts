@@ -11,6 +11,8 @@
 //   An actor's first record in a journal is unlike the others, and the journal may have rolled since the change was made.
 // - [records-in-sequence] The records of one actor are in one journal in the order of their sequence, and the parts of
 //   a record are next to each other. Otherwise a large state is put together wrongly.
+// - [tied-records-share-block] The records of tied sources are taken together and put into one block, also when they are
+//   written again after a roll. Otherwise a crash between two blocks would leave half of a transaction.
 // - [stop-after-failed-append] After a failed append nothing more is written: the outcome of the blocks in flight is
 //   unknown, and later records depend on them. Otherwise a record builds on one that may be lost.
 // - [paced-pipeline] A block leaves at once if none is in flight, or if it is full. Any other keeps a gap to the one before
@@ -37,6 +39,8 @@ export interface BlockLog {
 export interface RecordSource {
   /** The source has a large state to write, but no change for which a caller would wait [large-copies-yield]. */
   readonly isLargeCopy?: boolean
+  /** The sources whose records count only together, including this one. Becomes undefined if one of them fails in `take`. */
+  readonly tied?: readonly RecordSource[] | undefined
   /**
    * Returns all pending changes as records for this journal [take-records-late]. They go into the block that is being
    * formed.
@@ -326,9 +330,13 @@ export class Batcher {
     for (const source of this.#inTurn()) {
       if (this.#rest.length > 0 || bytes >= blockBytes || journal.rolled) break
       this.#isCopyDue = source.isLargeCopy !== true
-      this.#dirty.delete(source)
-      for (const piece of piecesOf(source, journal.key)) {
-        if (this.#rest.length === 0 && room(piece)) add(piece)
+      const { tied } = source
+      for (const each of tied ?? [source]) this.#dirty.delete(each)
+      const taken = (tied ?? [source]).flatMap((each) => piecesOf(each, journal.key))
+      if (source.tied !== tied) continue // One of the records could not be made, so none is written.
+      for (const piece of taken) {
+        // Tied records may make the block larger than `blockBytes` [tied-records-share-block].
+        if (tied || (this.#rest.length === 0 && room(piece))) add(piece)
         else this.#rest.push(piece)
       }
     }

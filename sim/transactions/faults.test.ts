@@ -1,6 +1,7 @@
 // Transactions under faults at chosen steps. Purse/a is the primary, Purse/b is written, and Purse/c is only read.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { ActorLog } from '../../checkpoint/records/actor-log.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
@@ -304,6 +305,92 @@ describe('the commit', () => {
     at.pass()
     await at.mesh.await(Promise.all([given, deleted]))
     expect(await at.coins()).toEqual(name === 'a' ? [10, 15, 10] : [5, 10, 10])
+  })
+})
+
+describe('writers on one host', () => {
+  /** Purse/b has joined Purse/a. `blocks` gets the block of each actor's acknowledged write. */
+  async function together() {
+    const at = await stage()
+    const { mesh } = at
+    await mesh.await(mesh.move('Purse/b', 'a'))
+    await mesh.untilTrue(() => mesh.hostOf('Purse/b') === 'a')
+    await at.coins()
+    await mesh.clock.run(10_000) // The moves are followed by copies.
+    const blocks: string[] = []
+    const { acknowledged } = ActorLog.prototype
+    const spy = vi.spyOn(ActorLog.prototype, 'acknowledged').mockImplementation(function (
+      this: ActorLog,
+      ...args
+    ) {
+      blocks.push(`${args[1]} ${args[2]}`)
+      acknowledged.apply(this, args)
+    })
+    onTestFinished(() => spy.mockRestore())
+    return { ...at, blocks }
+  }
+
+  test('commit in one block, without a prepare', async () => {
+    const at = await together()
+    at.hold('prepare b', 'commit b')
+    await at.mesh.await(at.purse('a').give())
+    await at.mesh.clock.run(2000)
+    expect(at.blocks).toEqual([at.blocks[0], at.blocks[0]])
+    expect(await at.coins()).toEqual([5, 15, 10])
+  })
+
+  test('[local-commit-is-small]: a large commit has two phases', async () => {
+    const at = await together()
+    const large = script((a) =>
+      a
+        .purse('b')
+        .put(1)
+        .then(() => 'x'.repeat(300_000)),
+    )
+    await at.mesh.await(at.purse('a').run(large))
+    await at.arrival('prepare b')
+  })
+
+  const faults = ['crash a', 'fence a', 'move a', 'move b', 'kill a', 'kill b', 'roll a']
+  const cases = faults.flatMap((fault) => ['vote', 'write'].map((moment) => [fault, moment]))
+  test.each(cases)(
+    'take effect once after "%s" during the %s, also if the primary has no change',
+    async (what, moment) => {
+      const at = await together()
+      const [fault, name] = what!.split(' ') as [string, string]
+      const strike = () => (fault === 'roll' ? at.mesh.roll(name) : FAULTS[fault]!(at, name))
+      const tie = vi.spyOn(ActorLog, 'tie')
+      onTestFinished(() => tie.mockRestore())
+      at.hold('validate c')
+      const given = at.purse('a').run(script((a) => Promise.all([a.purse('c').coins(), a.purse('b').put(5)])))
+      await at.arrival('validate c')
+      if (moment === 'vote') {
+        void strike()
+        await at.mesh.clock.run(50)
+      } else
+        tie.mockImplementation((...args) => {
+          tie.mockRestore()
+          ActorLog.tie(...args)
+          void at.sleep(0).then(strike)
+        })
+      at.pass()
+      await at.mesh.await(given)
+      expect(await at.coins()).toEqual([10, 15, 10])
+    },
+  )
+
+  test('[validate-after-prepare]: who has changed what a transaction read sees what it wrote', async () => {
+    const at = await together()
+    await at.coins('d')
+    at.hold('validate d')
+    const work = script((a) => Promise.all([a.purse('b').put(5), a.purse('c').coins(), a.purse('d').coins()]))
+    const given = at.purse('a').run(work)
+    await at.arrival('validate d')
+    await at.mesh.await(at.purse('c').put(1))
+    const seen = at.purse('b').coins()
+    await at.mesh.clock.run(500)
+    at.pass()
+    expect(await at.mesh.await(given.then(() => seen))).toBe(15)
   })
 })
 

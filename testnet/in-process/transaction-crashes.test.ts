@@ -60,8 +60,11 @@ test.each([
     else expect([answer, await balances(mesh)]).toEqual([70, AFTER])
   })
   expect(withoutCaller).toEqual(new Set([BEFORE, AFTER]))
-  for (const record of ['transaction prepare', 'transaction add'])
-    expect(crashes).toContainEqual(expect.stringMatching(`the caller and .* before record . \\(${record}\\)`))
+  expect(crashes).toContainEqual(expect.stringMatching(/before record . \(transaction prepare\)/))
+  // The caller crashes too only if all actors are on its peer, where they commit in one block.
+  expect(crashes).toContainEqual(
+    expect.stringMatching(/the caller and .* before record 2 \(transaction add\)/),
+  )
 })
 
 test('a function with a key takes effect once, although its lost caller repeats it', async () => {

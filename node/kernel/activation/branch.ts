@@ -81,13 +81,13 @@ export class Branch {
   readonly changes: Tentative
   /** Resolves when the turn is free again. */
   readonly ended: Promise<void>
-  readonly #parts: BranchParts
+  readonly parts: BranchParts
   readonly #token: string
   readonly #found: Participant['found']
   /** The placeholder for the branch among the actor's pending calls, so that moves and `mesh explain` see the lock. */
   readonly #turn: PendingCall
   readonly #unlock: () => void
-  #phase: 'open' | 'voting' | 'prepared' | 'ended' = 'open'
+  #phase: 'open' | 'voting' | 'prepared' | 'decided' | 'ended' = 'open'
   /** The one call that may change the actor now. */
   #writer: PendingCall | undefined
   /** The changes of the task queue that `#writer` has made so far. */
@@ -116,7 +116,7 @@ export class Branch {
     this.attempt = attempt
     this.name = nameOfAttempt(attempt)
     this.changes = new Tentative(parts)
-    this.#parts = parts
+    this.parts = parts
     this.#token = frame.absence ?? services.coordinator.steps.uniqueName()
     this.#found = isStandIn(entry) ? 'absent' : log.absence ? 'provisional' : 'present'
     this.#unlock = resolve
@@ -142,7 +142,7 @@ export class Branch {
   }
   /** True from the vote to the outcome. Plain reads wait meanwhile [reads-wait-for-outcome]. */
   get isVoting(): boolean {
-    return this.#phase === 'voting' || this.#phase === 'prepared'
+    return this.#phase !== 'open' && !this.isOver
   }
 
   has({ transaction }: CallFrame): boolean {
@@ -151,7 +151,7 @@ export class Branch {
 
   /** This actor as a participant, for the coordinator. */
   participant(writes: number): Participant {
-    const [actor, { changesKeys }] = [this.#parts.entry.key, this.changes]
+    const [actor, { changesKeys }] = [this.parts.entry.key, this.changes]
     return { actor, found: this.#found, token: this.#token, writes, ...(changesKeys && { changesKeys }) }
   }
 
@@ -163,11 +163,11 @@ export class Branch {
   // The lock
 
   #watch(pause: Backoff, until: number): void {
-    const { clock, isGone } = this.#parts.services
+    const { clock, isGone } = this.parts.services
     this.#timer = clock.setTimer(pause.next(), () => {
       if (isGone(this.attempt.by) || clock.now() >= until) return this.abortUnlessPrepared()
       this.#watch(pause, until)
-      const [oldest] = this.#parts.pending.joining.filter(({ frame }) => !this.has(frame))
+      const [oldest] = this.parts.pending.joining.filter(({ frame }) => !this.has(frame))
       this.#askCoordinator(oldest !== undefined && this.#yieldsTo(oldest))
     })
   }
@@ -178,7 +178,7 @@ export class Branch {
   }
 
   #askCoordinator(wound: boolean): void {
-    void this.#parts.services.coordinator.steps.isRunning(this.attempt, wound).then((isRunning) => {
+    void this.parts.services.coordinator.steps.isRunning(this.attempt, wound).then((isRunning) => {
       if (!isRunning) this.abortUnlessPrepared()
     })
   }
@@ -198,7 +198,7 @@ export class Branch {
 
   /** Runs a call that has left the mailbox. */
   take(call: PendingCall): void {
-    const { pending, services, run } = this.#parts
+    const { pending, services, run } = this.parts
     const known = this.#answers.get(call.name)
     if (known !== undefined) pending.answer(call, known)
     else void this.within(call, () => services.turns.take(() => run(call)))
@@ -218,7 +218,7 @@ export class Branch {
   }
 
   #pump(): void {
-    const { pending } = this.#parts
+    const { pending } = this.parts
     const mayBegin = ({ frame }: PendingCall): boolean =>
       this.has(frame) && (this.#writer === undefined || this.#isRead(frame))
     const call = this.#phase === 'open' ? pending.joining.find(mayBegin) : undefined
@@ -232,12 +232,12 @@ export class Branch {
   }
 
   #isRead({ method }: CallFrame): boolean {
-    return method === LOCK || this.#parts.info.readOnly.has(method)
+    return method === LOCK || this.parts.info.readOnly.has(method)
   }
 
   /** Runs a nested call, and answers it at once: the vote will wait for all that the answer depends on. */
   async join(call: PendingCall): Promise<void> {
-    const { entry, pending, services } = this.#parts
+    const { entry, pending, services } = this.parts
     const { frame } = call
     const calls = new TransactionCalls({
       steps: services.coordinator.steps,
@@ -261,7 +261,7 @@ export class Branch {
     calls: TransactionCalls,
     deadline: number,
   ): Promise<MethodOutcome | undefined> {
-    const { entry, log, taskQueue, execution, pending, services } = this.#parts
+    const { entry, log, taskQueue, execution, pending, services } = this.parts
     const { changes } = this
     const { frame, alarm } = call
     this.#runs.set(call, calls)
@@ -307,7 +307,7 @@ export class Branch {
     calls: TransactionCalls,
     tasks: TaskQueueChange[] = [],
   ): MethodOutcome | undefined {
-    const { entry, info } = this.#parts
+    const { entry, info } = this.parts
     const { exists, isDeleted } = this.changes
     const { method } = frame
     const done = (value: unknown) => ({ result: encode(value), patches: undefined, hasCalledOut: true })
@@ -341,7 +341,7 @@ export class Branch {
     }
     if (step.kind === 'prepare') this.#prepare(step.primary)
     else this.abortUnlessPrepared()
-    const { log, gate } = this.#parts
+    const { log, gate } = this.parts
     // A durable record proves that this peer was still the owner. A vote without a record has to ask the replicas.
     const proof = step.kind === 'prepare' ? log.whenDurable(log.sequence) : gate.confirmed(log.sequence)
     return proof.then(() => YES)
@@ -356,7 +356,7 @@ export class Branch {
   }
 
   async #claim(partners: readonly ActorKey[]): Promise<CommitVote> {
-    const { entry } = this.#parts
+    const { entry } = this.parts
     const { claims } = this.changes
     const taking = takeClaims(claims, {
       isWanted: () => !this.isOver,
@@ -377,9 +377,14 @@ export class Branch {
     this.#stopWaiting?.()
   }
 
+  /** The change is about to be recorded without a prepare (local-commit.ts), so nothing may abort the branch any more. */
+  decide(): void {
+    this.#phase = 'decided'
+  }
+
   #prepare(primary: ActorKey): void {
     if (this.#phase === 'prepared') return
-    const { entry, log, delegate, services } = this.#parts
+    const { entry, log, delegate, services } = this.parts
     const { method, moves } = this.changes
     // The primary's own prepared entry is never applied. It only makes the queries of its rows wait [lock-orders-queries].
     const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
@@ -399,12 +404,12 @@ export class Branch {
 
   /** Ends the branch without a change. Call this for a prepared branch only after its primary has reported the abort. */
   abort(): void {
-    if (this.isOver) return
-    const { log, execution } = this.#parts
+    if (this.isOver || this.#phase === 'decided') return
+    const { log, execution } = this.parts
     const isPrepared = this.#phase === 'prepared'
     if (isPrepared) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
     // Discard a provisional actor [first-success-creates]. Not the root: its method may run again, and a final throw discards it.
-    const isOfRoot = this.attempt.root === this.#parts.entry.key
+    const isOfRoot = this.attempt.root === this.parts.entry.key
     if (log.absence === 'provisional' && log.taskQueue.callCount === 0 && !isOfRoot)
       execution.recordOwn(undefined, deletionOf(log), '#transaction abort')
     this.#tellAborted?.(true)
@@ -413,15 +418,16 @@ export class Branch {
 
   /** Applies the prepared change. */
   commit(): void {
-    const { log, execution } = this.#parts
-    execution.recordPrepared(must(log.taskQueue.prepared, 'the prepared change'))
+    const { log, execution } = this.parts
+    execution.recordPart(must(log.taskQueue.prepared, 'the prepared change'))
     this.end(true)
   }
 
   /** Frees the turn, and writes nothing. A prepared entry stays in the log. */
-  end(isCommitted: boolean): void {
+  end(hasCommitted: boolean): void {
     if (this.isOver) return
-    const { log, pending, delegate } = this.#parts
+    const isCommitted = hasCommitted || this.#phase === 'decided'
+    const { log, pending, delegate } = this.parts
     if (this.#phase === 'prepared') delegate.preparedChanged()
     this.#phase = 'ended'
     this.#timer?.cancel()

@@ -268,10 +268,17 @@ export class Execution {
     else this.#hasWritten(call, log.sequence, outcome, changes, call.frame.system && `#transaction ${method}`)
   }
 
-  /** Applies the change that a transaction has prepared. */
-  recordPrepared({ patches, tasks, method }: PreparedEntry): void {
+  /** Like {@link conclude}, but makes a record even without a change, because a repeat must not change the other actors again. */
+  concludeTied(call: PendingCall, outcome: MethodSuccess, changes: Changes, method: string): void {
+    call.nested = nestedCallsFor(call.frame, kindOfCall(this.#init, call))
+    this.#commit(call, outcome, changes, call.frame.system && `#transaction ${method}`)
+  }
+
+  /** Applies a participant's part of a transaction, and resolves its prepared entry if it has one. */
+  recordPart({ patches, tasks, method }: Pick<PreparedEntry, 'patches' | 'tasks' | 'method'>): void {
+    const changes: Changes = this.#init.log.taskQueue.prepared ? [['resolved'], ...tasks] : tasks
     this.#createIfProvisional()
-    this.recordOwn(patches, [['resolved'], ...tasks], `#transaction ${method}`)
+    this.recordOwn(patches, changes, `#transaction ${method}`)
     this.#init.executor.notify(false)
   }
 

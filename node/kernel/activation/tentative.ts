@@ -27,9 +27,10 @@ export class Tentative {
   claims: readonly KeyClaim[] = []
   /** Whether a call has changed the keys of a claim. It stays true if a later call undoes that. */
   changesKeys = false
+  /** The size of all patches. */
+  bytes = 0
   readonly #parts: ActorParts
   readonly #patches: Uint8Array[] = []
-  #bytes = 0
   /** The state after the first `patches` patches, sharing all that is unchanged. Made only for a second call, which is rare. */
   #fork: { readonly state: object; readonly patches: number } | undefined
   #moves: { readonly value: Uint8Array | undefined } | undefined
@@ -109,7 +110,7 @@ export class Tentative {
     onCost: (ms: number) => void,
   ): void {
     const { entry, info, log, services } = this.#parts
-    const bytes = this.#bytes + (patches?.length ?? 0)
+    const bytes = this.bytes + (patches?.length ?? 0)
     if (bytes > MOST_CHANGE_BYTES) throw changesTooMuch(entry.key)
     if (services.guardsOf(info).length > 0) {
       const isDeleted = tasks.some(([kind]) => kind === 'deleted')
@@ -120,7 +121,7 @@ export class Tentative {
       this.claims = claimsFor(this.#parts, blamedFor(call), { before, after, onCost })
       this.changesKeys ||= this.claims.some(({ isChanged }) => isChanged)
     }
-    this.#bytes = bytes
+    this.bytes = bytes
     if (patches !== undefined) this.#patches.push(patches)
     this.tasks.push(...tasks)
     this.method = call.method

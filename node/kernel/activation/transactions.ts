@@ -32,6 +32,7 @@ import { COMMIT } from '../type/reserved.ts'
 import { Branch, type BranchParts, failed } from './branch.ts'
 import type { MaybePending } from './execution.ts'
 import { diskFullAnswer } from './full-disk.ts'
+import { canTie, commitLocally, localWriters, register } from './local-commit.ts'
 import { actorHere } from './measured.ts'
 import { attemptIn, MOVING, type PendingCall } from './pending-calls.ts'
 
@@ -92,6 +93,7 @@ export class Transactions {
     const { entry, services } = this.#parts
     invariant(this.branch === undefined, '[one-write-at-a-time]: only one transaction has the lock')
     if (!isStandIn(entry)) this.#locked.add(branch.name, true)
+    if (!isStandIn(entry)) register(branch)
     if (lockTaken.hasSubscribers)
       lockTaken.publish({
         ...actorHere(entry, services.mesh.self),
@@ -149,22 +151,32 @@ export class Transactions {
       return voting.refuse(error)
     }
     const movesRows = branch.changes.moves !== undefined
-    const failure = await voting.prepare(movesRows)
-    if (failure !== undefined || branch.isOver) {
+    // Claims come first: a claim reads the index, which holds back the keys that prepared actors move [prepared-keys-hold-index].
+    const objection = await voting.claim()
+    const local = objection ? [] : localWriters(branch, voting, result)
+    const isLocal = local.length > 0
+    for (const writer of local) writer.beginVoting() // [validate-after-prepare]
+    const failure = objection ?? (await (isLocal ? voting.validateReads() : voting.prepare(movesRows)))
+    if (failure !== undefined || branch.isOver || (isLocal && ![branch, ...local].every(canTie))) {
       voting.abort()
       return failure ?? CONFLICT
     }
     const { patches, tasks, method } = branch.changes
-    const { writers } = voting
+    const outcome = { result, patches, hasCalledOut: true }
     execution.recordEarlierTries(call)
     const stamp = services.mesh.stamps.read()
     const { ofCommits } = services.observers
     if (own.writes > 0) for (const observer of ofCommits) observer.committing(entry.key, stamp, log)
+    if (isLocal) {
+      await commitLocally(branch, local, stamp, () => execution.concludeTied(call, outcome, tasks, method))
+      return undefined
+    }
+    const writers = voting.writers.map(({ actor }) => actor)
     const decision: TaskQueueChange[] =
       writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers, stamp]]
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // The call's own record is the decision, so a repeat finds all of the transaction or nothing [decision-is-one-record].
-    execution.conclude(call, { result, patches, hasCalledOut: true }, [...decision, ...tasks], method)
+    execution.conclude(call, outcome, [...decision, ...tasks], method)
     if (movesRows) {
       const durable = log.whenDurable(log.sequence)
       for (const observer of ofCommits) observer.deciding(durable)

@@ -56,28 +56,41 @@ export class Voting {
   }
 
   /** The participants that prepare, and then wait for the primary's decision. */
-  get writers(): readonly ActorKey[] {
-    return this.#others.filter(isWriter).map(({ actor }) => actor)
+  get writers(): readonly Participant[] {
+    return this.#others.filter(isWriter)
+  }
+
+  /** Whether the attempt has read a range, or an actor that it does not write. */
+  get hasRead(): boolean {
+    return this.#calls.ranges.length > 0 || !this.#others.every(isWriter)
+  }
+
+  /** Resolves with undefined if the attempt holds all unique values that it adds. */
+  async claim(): Promise<AttemptFailure | undefined> {
+    const failure = await this.#claim()
+    return failure?.setback === 'error' ? this.refuse(failure.error) : failure
   }
 
   /** Resolves with undefined if the primary may commit. `movesRows`: the primary's own change moves rows of an index. */
   async prepare(movesRows: boolean): Promise<AttemptFailure | undefined> {
     const [attempt, primary] = [this.#attempt, must(this.#primary, 'the primary of a commit')]
-    const read = this.#others.filter((each) => !isWriter(each))
-    const hasRead = read.length + this.#calls.ranges.length > 0 // [lock-orders-queries], [ranges-validate-after-prepare]
+    const { hasRead } = this // [lock-orders-queries], [ranges-validate-after-prepare]
     const writers = (movesRows && hasRead ? this.#all : this.#others).filter(isWriter)
-    // Claims come first: a claim reads the index, which holds back the keys that prepared actors move [prepared-keys-hold-index].
-    const failure =
-      (await this.#claim()) ??
-      failureIn(await this.#ask(writers, (seen) => ({ kind: 'prepare', attempt, primary, ...seen })))
+    const failure = failureIn(
+      await this.#ask(writers, (seen) => ({ kind: 'prepare', attempt, primary, ...seen })),
+    )
     if (failure?.setback === 'error') return this.refuse(failure.error)
-    return failure ?? this.#validate(read) // [validate-after-prepare]
+    return failure ?? this.validateReads() // [validate-after-prepare]
+  }
+
+  validateReads(): Promise<AttemptFailure | undefined> {
+    return this.#validate(this.#others.filter((each) => !isWriter(each)))
   }
 
   /** Tells the writers that the primary will not commit. Nothing else ends their prepared entries [prepared-never-expires]. */
   abort(): void {
     invariant(this.#primary !== undefined, 'only the primary aborts prepared changes')
-    for (const actor of this.writers) this.#steps.tell(actor, 'abort', this.#attempt)
+    for (const { actor } of this.writers) this.#steps.tell(actor, 'abort', this.#attempt)
   }
 
   /** For an attempt without a change. Resolves with undefined if all that it has read still holds. */
