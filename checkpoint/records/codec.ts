@@ -73,6 +73,7 @@ function specialOf(value: unknown): Special | undefined {
     return value.isWellFormed() ? undefined : ['text', Buffer.from(value, 'utf16le')]
   if (!Array.isArray(value))
     return Object.getPrototypeOf(value) === null ? ['bare', { ...(value as object) }] : undefined
+  if (!value.includes(undefined)) return undefined // `includes` finds holes too.
   const holes = [...value.keys()].filter((index) => !(index in value))
   return holes.length === 0 ? undefined : ['holes', [...value], ...holes]
 }

@@ -290,15 +290,16 @@ export class ActivationLog {
     contents.unrecorded?.forget(isGone)
     // Always snapshots: a backup leaves out only what came before an actor's last snapshot [backup-omits-deleted].
     const isAlwaysWhole = isTombstone(contents) || entry.key === DEAD_LETTERS
+    const { side } = this
     const options: ActorLogOptions = {
       life: { actor: entry.key, incarnation, epoch: entry.epoch },
       owner: this.#init.owner,
       slicing: services.slicing,
       isGone,
       makeRef,
-      mark: this.side.mark,
+      mark: side.mark,
       smallBytes: isAlwaysWhole ? undefined : services.limits.smallBytes,
-      baseOf: this.side.baseOf.bind(undefined, entry.key),
+      baseOf: side.baseOf.bind(undefined, entry.key),
       ordinalOf: services.journals.ordinalOf,
       count: (change, log) => services.reports.count(entry, change, log),
       staysAwake: this.#init.staysAwake,

@@ -119,7 +119,8 @@ export class Activator {
       if (!living) await log.written() // [tombstone-before-next-life]: compaction may be writing the tombstone again
       if (registryOf(services.mesh).shards.types.get(this.#init.info.name)?.downgradeTo !== undefined)
         await this.#awaitOwnClass(entry, signal)
-      endPoisonCheck = await this.#checkPoison(entry, () => signal.throwIfAborted())
+      if (entry.crashes || services.poisonChecks.isSuspectStart(entry, false))
+        endPoisonCheck = await this.#checkPoison(entry, () => signal.throwIfAborted())
       if (creator) creator.frame = this.#converted(entry, creator.frame)
       const init = (living ? living.init : creator?.frame.init && kept(creator.frame.init)) ?? NO_ARGUMENTS
       // Hundreds of actors may have waited for the same block, and their code must not all run at once.

@@ -96,9 +96,12 @@ export class Converter {
       peers.values().some((peer) => !peer.leaving && versionAt(peer, info.name) >= log.version)
     )
       await reports.announce(entry, log.version, signal)
-    const migrated = this.#asStart(() => inCurrentVersion(info, log, makeRef))
+    // Code of the app runs only for another version, and only such code needs a context of its own.
+    const run = <Result>(work: () => Result): Result =>
+      log.version === info.version ? work() : this.#asStart(work)
+    const migrated = run(() => inCurrentVersion(info, log, makeRef))
     const initial = await construct(migrated.init)
-    const next = this.#asStart(() => completed(info, log, migrated, initial))
+    const next = run(() => completed(info, log, migrated, initial))
     // The registry learns the version first. Otherwise the shard could get an owner that cannot read its newest record
     // [owner-can-read-state].
     await reports.announce(entry, info.version, signal)

@@ -29,6 +29,11 @@ export class Mailbox<Call> {
     for (const waiting of this.#callers?.values() ?? []) yield* waiting
   }
 
+  /** The call whose turn is next. */
+  get first(): Call | undefined {
+    return this.#callers?.values().next().value?.[0]
+  }
+
   /** The caller's call that has waited longest. */
   firstOf(caller: string): Call | undefined {
     return this.#callers?.get(caller)?.[0]

@@ -249,13 +249,11 @@ export class PendingCalls {
   }
   /** The next call. A transaction holds locks elsewhere, so its call goes before those that arrived after it began. */
   get first(): PendingCall | undefined {
-    const [oldest] = this.#joining
-    for (const call of this.#mailbox) {
-      if (oldest === undefined) return call
-      const arrivedAt = this.clock.wall() - (this.clock.now() - call.arrivedAt)
-      return arrivedAt < attemptIn(oldest).since ? call : oldest
-    }
-    return oldest
+    const oldest = this.#joining[0]
+    const call = this.#mailbox.first
+    if (oldest === undefined || call === undefined) return oldest ?? call
+    const arrivedAt = this.clock.wall() - (this.clock.now() - call.arrivedAt)
+    return arrivedAt < attemptIn(oldest).since ? call : oldest
   }
   /** When a call last arrived or ended. */
   get usedAt(): number {
