@@ -593,7 +593,8 @@ export class PendingCalls {
     unwatch(call)
     if (call.begun && !call.hasReturned) call.cancellation.cancel() // No live actor has taken the run over, so none would end it.
     call.endPoisonCheck?.()
-    tell(call, answer)
+    // `retry` says that the method has not begun, so the caller would repeat the call beyond its `maxRetries`.
+    tell(call, call.begun && answer.kind === 'retry' ? { kind: 'lost', why: answer.why } : answer)
   }
 
   /** Forgets the call without an answer. False if the call was not pending. */

@@ -151,6 +151,21 @@ test('the object ends when it is idle, when memory is short, and when its shard 
   }
 })
 
+test('a read that has returned does not run again because its shard moves', async () => {
+  const { mesh, purse, script, sleep, moveTo } = await stage('abc')
+  await moveTo('a')
+  await sleep()
+  mesh.network.fate = (_from, _to, { kind }) => (kind === 'confirm' ? 10 : 0)
+  const runs = vi.fn(() => 7)
+  const read = purse().look(script(runs))
+  await mesh.untilTrue(() => runs.mock.calls.length > 0)
+  const { residents } = mesh.node('a').runtime.host
+  residents.shut(residents.shardOf('Purse/x' as ActorKey)!)
+  await moveTo('b')
+  expect(await mesh.await(read)).toBe(7)
+  expect(runs).toHaveBeenCalledOnce()
+})
+
 test('[durable-before-output]: a replaced owner answers no read of a sleeping actor', async () => {
   const { mesh, purse, sleep, moveTo } = await stage('abc')
   await moveTo('c')

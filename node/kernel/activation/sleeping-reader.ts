@@ -43,7 +43,7 @@ import { isSend, kindOf } from './callers.ts'
 import { answerOfKey } from './keyed-calls.ts'
 import { RunMeter } from './measured.ts'
 import { emittingBehind } from './output-gate.ts'
-import { type PendingCall, PendingCalls } from './pending-calls.ts'
+import { MOVING, type PendingCall, PendingCalls } from './pending-calls.ts'
 import { workOf } from './poison-checks.ts'
 import { nestedCallsFor } from './reruns.ts'
 import type { HostServices } from './services.ts'
@@ -144,9 +144,10 @@ export class SleepingReader {
     if (!this.#isGone && this.mayRest(isUrgent)) this.bequeath().executor?.end()
   }
 
+  /** A read that has returned still gets its result, as it would at an output gate. */
   end(answer: Answer): void {
     const { pending, executor } = this.bequeath()
-    pending.answerAll(answer)
+    for (const call of pending.all()) if (!call.hasReturned) pending.answer(call, answer)
     executor?.end()
   }
 
@@ -222,7 +223,11 @@ export class SleepingReader {
   }
 
   #readInTurn(call: PendingCall): void {
-    void this.#delegate.services.turns.take(() => this.#read(call).catch(() => this.#wake()))
+    const failed = (): void => {
+      this.#wake()
+      if (this.pending.owner === this) this.pending.answer(call, MOVING) // The boot is over, so no activation has come.
+    }
+    void this.#delegate.services.turns.take(() => this.#read(call).catch(failed))
   }
 
   async #read(call: PendingCall): Promise<void> {
@@ -234,11 +239,11 @@ export class SleepingReader {
     // A method that really waits needs a deadline, a drain and the search for deadlocks. Many are `async` only by habit.
     const outcome = begun instanceof Promise ? await Promise.race([begun, slicing.pause()]) : begun
     if (!outcome || 'error' in outcome) return this.#wake() // [cache-unwritten-answers]
-    call.hasReturned = true
     if (outcome.hasCalledOut || outcome.result.length >= LARGE_PAYLOAD_BYTES) return this.#wake()
+    call.hasReturned = true
     await confirm() // [durable-before-output]: this peer may have been replaced without knowing it
     const [{ result }, costMs] = [outcome, Math.floor(call.costMs)]
-    if (!this.#isGone)
+    if (pending.owner === this)
       pending.answer(call, costMs > 0 ? { kind: 'result', result, costMs } : { kind: 'result', result })
   }
 
