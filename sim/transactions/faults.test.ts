@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ActorLog } from '../../checkpoint/records/actor-log.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
-import { Actor } from '../../node/api/actor.ts'
+import { Actor, type ActorClass } from '../../node/api/actor.ts'
 import { unique } from '../../node/api/indexes.ts'
 import type { Transaction } from '../../node/api/transactions.ts'
 import { Host } from '../../node/kernel/host/host.ts'
@@ -75,10 +75,10 @@ interface Arrival {
 }
 
 /** Each of the three purses has its own host, which has the same name. The app has a fourth peer. */
-async function stage() {
+async function stage(type: ActorClass = Purse) {
   const mesh = runtimeMesh()
   const { runtime: app, clock } = await mesh.add('app', [])
-  for (const name of 'abc') await mesh.add(name, [Purse])
+  for (const name of 'abc') await mesh.add(name, [type])
   const purse = (name: string) => app.ref(Purse, name)
   for (const name of 'abc') {
     await mesh.await(purse(name).put(0))
@@ -309,9 +309,15 @@ describe('the commit', () => {
 })
 
 describe('writers on one host', () => {
+  // These transactions read Purse/c, so with an index they would prepare [lock-orders-queries].
+  const Unindexed = Object.defineProperties(class extends Purse {}, {
+    name: { value: 'Purse' },
+    indexes: { value: undefined },
+  })
+
   /** Purse/b has joined Purse/a. `blocks` gets the block of each actor's acknowledged write. */
   async function together() {
-    const at = await stage()
+    const at = await stage(Unindexed)
     const { mesh } = at
     await mesh.await(mesh.move('Purse/b', 'a'))
     await mesh.untilTrue(() => mesh.hostOf('Purse/b') === 'a')
@@ -395,6 +401,30 @@ describe('writers on one host', () => {
 })
 
 describe('beside plain calls', () => {
+  test.each(['a', 'b'])(
+    '[lock-orders-queries]: who has changed what a transaction read sees its states in a page; Purse/b is at %s',
+    async (host) => {
+      const at = await stage()
+      const { mesh, purse } = at
+      if (host !== 'b') await mesh.await(mesh.move('Purse/b', host))
+      await mesh.untilTrue(() => mesh.hostOf('Purse/b') === host)
+      for (const name of 'ab') await mesh.await(purse(name).mark(name))
+      await at.coins('d')
+      await mesh.clock.run(10_000)
+      const labels = mesh.node('c').runtime.index(Purse, 'label')
+      const coins = async () => (await labels.page({ states: true })).rows.map(({ state }) => state.coins)
+      await mesh.await(coins())
+      at.hold('validate d')
+      const given = purse('a').run(script((a) => Promise.all([a.give(), a.purse('d').coins()])))
+      await at.arrival('validate d')
+      await mesh.await(purse('c').put(1))
+      const seen = coins()
+      await mesh.clock.run(500)
+      at.pass()
+      expect(await mesh.await(given.then(() => seen))).toEqual([5, 15])
+    },
+  )
+
   test('[validate-after-prepare]: who has changed what a transaction read sees what it wrote', async () => {
     const at = await stage()
     at.hold('prepare b')

@@ -386,7 +386,7 @@ export class Branch {
     if (this.#phase === 'prepared') return
     const { entry, log, delegate, services } = this.parts
     const { method, moves } = this.changes
-    // The primary's own prepared entry is never applied. It only makes the queries of its rows wait [lock-orders-queries].
+    // The primary's own prepared entry is never applied. It only makes queries wait [lock-orders-queries].
     const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
     this.beginVoting()
     this.#phase = 'prepared'

@@ -36,8 +36,8 @@ export function localWriters(primary: Branch, voting: Voting, result: Uint8Array
   }
   if (writers.length === 0 || services.mesh.quota.isFull) return [] // On a full disk, each writer has to vote.
   const all = [primary, ...writers]
-  // Only a prepared entry makes indexes wait for rows [lock-orders-queries], [ranges-validate-after-prepare].
-  if (voting.hasRead && all.some(({ changes }) => changes.moves)) return []
+  // Only a prepared entry makes queries wait for a change [lock-orders-queries], [ranges-validate-after-prepare].
+  if (voting.hasRead && all.some(({ changes }) => changes.isIndexed)) return []
   const bytes = all.reduce((sum, branch) => sum + bytesOf(branch), result.length)
   return bytes < services.limits.largeBytes && all.every(canTie) ? writers : [] // [local-commit-is-small]
 }

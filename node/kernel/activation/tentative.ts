@@ -93,6 +93,12 @@ export class Tentative {
     return this.#moves.value
   }
 
+  /** Whether a query can show the change: in a row, or in a state beside a row. A class with indexes has a guard. */
+  get isIndexed(): boolean {
+    const { info, services } = this.#parts
+    return (this.#patches.length > 0 && services.guardsOf(info).length > 0) || this.moves !== undefined
+  }
+
   /** The state after all changes. For a single patch, this avoids the copies that `#state` would make. */
   get #view(): object {
     const { log, services } = this.#parts

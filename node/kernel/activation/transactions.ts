@@ -150,13 +150,13 @@ export class Transactions {
     } catch (error) {
       return voting.refuse(error)
     }
-    const movesRows = branch.changes.moves !== undefined
+    const { moves, isIndexed } = branch.changes
     // Claims come first: a claim reads the index, which holds back the keys that prepared actors move [prepared-keys-hold-index].
     const objection = await voting.claim()
     const local = objection ? [] : localWriters(branch, voting, result)
     const isLocal = local.length > 0
     for (const writer of local) writer.beginVoting() // [validate-after-prepare]
-    const failure = objection ?? (await (isLocal ? voting.validateReads() : voting.prepare(movesRows)))
+    const failure = objection ?? (await (isLocal ? voting.validateReads() : voting.prepare(isIndexed)))
     if (failure !== undefined || branch.isOver || (isLocal && ![branch, ...local].every(canTie))) {
       voting.abort()
       return failure ?? CONFLICT
@@ -177,7 +177,7 @@ export class Transactions {
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // The call's own record is the decision, so a repeat finds all of the transaction or nothing [decision-is-one-record].
     execution.conclude(call, outcome, [...decision, ...tasks], method)
-    if (movesRows) {
+    if (moves !== undefined) {
       const durable = log.whenDurable(log.sequence)
       for (const observer of ofCommits) observer.deciding(durable)
       await durable // [lock-orders-queries]

@@ -4,8 +4,8 @@
 //   answers no read. Otherwise somebody could change what the transaction has read, and then still see an old state of
 //   what it writes.
 // - [lock-orders-queries] Whoever gets a lock after this transaction finds its rows in all indexes. A post reads its author,
-//   and the author's deletion then looks for all posts. So before such a lock ends, each actor whose rows move has a
-//   prepared entry, for which indexes wait. That includes the primary, which otherwise needs none.
+//   and the author's deletion then looks for all posts. So before such a lock ends, each changed actor with an index has a
+//   prepared entry, for which its rows and its state in a page wait. That includes the primary, which otherwise needs none.
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
@@ -71,11 +71,11 @@ export class Voting {
     return failure?.setback === 'error' ? this.refuse(failure.error) : failure
   }
 
-  /** Resolves with undefined if the primary may commit. `movesRows`: the primary's own change moves rows of an index. */
-  async prepare(movesRows: boolean): Promise<AttemptFailure | undefined> {
+  /** Resolves with undefined if the primary may commit. `isIndexed`: a query can show the primary's own change. */
+  async prepare(isIndexed: boolean): Promise<AttemptFailure | undefined> {
     const [attempt, primary] = [this.#attempt, must(this.#primary, 'the primary of a commit')]
     const { hasRead } = this // [lock-orders-queries], [ranges-validate-after-prepare]
-    const writers = (movesRows && hasRead ? this.#all : this.#others).filter(isWriter)
+    const writers = (isIndexed && hasRead ? this.#all : this.#others).filter(isWriter)
     const failure = failureIn(
       await this.#ask(writers, (seen) => ({ kind: 'prepare', attempt, primary, ...seen })),
     )
