@@ -600,6 +600,7 @@ export class ActorLog implements RecordSource {
   }
 
   #take(journal: LogKey): readonly EncodedRecord[] {
+    if (this.#failure && this.#tie) throw this.#failure.error // The other records alone would be half of a transaction.
     if (this.#failure !== undefined) return []
     // A tied log may be taken before it has heard of the roll, and must not be missing in the new block.
     if (this.#tie && this.#journal && this.#journal !== journal) this.rolled(this.#journal)

@@ -129,6 +129,18 @@ describe('batcher', () => {
     expect([a!.canTie, b!.canTie]).toEqual([true, true])
   })
 
+  test.each([0, 1])(
+    '[tied-records-share-block]: if actor %i is evicted first, no record is written',
+    async (n) => {
+      const journal = new FakeJournal('j')
+      const logs = tiedLogs(make([journal]), [{}, {}])
+      logs[n]!.fail(new Error('evicted'))
+      await settle()
+      expect(journal.blocks).toEqual([])
+      await expect(logs[1 - n]!.whenDurable(2)).rejects.toThrow('evicted')
+    },
+  )
+
   test('[tied-records-share-block]: if one record cannot be made, none is written', async () => {
     const journal = new FakeJournal('j')
     const broken = {
