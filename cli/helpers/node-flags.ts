@@ -1,4 +1,4 @@
-// Gives Node.js the flags for a peer. The first line of bin/mesh.mjs cannot: BusyBox has no `env -S`, and a flag there
+// Gives Node.js the flags for a peer. A shebang line cannot: BusyBox has no `env -S`, and a flag there
 // would override NODE_OPTIONS.
 
 import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
