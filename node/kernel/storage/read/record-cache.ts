@@ -5,6 +5,8 @@
 //
 // A read of many states needs no replay either, because an entry can also have the state that its records give.
 //
+// Each actor has one buffer. Every major garbage collection visits all buffers, and holds up calls meanwhile.
+//
 // Records never change, so nothing has to be invalidated.
 //
 // - [cache-has-same-chain] Cached records are used only for the chain that ends with the same record in the same block.
@@ -12,7 +14,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
-import { kept } from '../../../../checkpoint/records/kept.ts'
 import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'
 import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
@@ -26,7 +27,7 @@ const MOST_BYTES = 16 * 1024
 /** An actor with a longer chain is probably awake anyway. It returns to the cache with its next snapshot. */
 const MOST_RECORDS = 12
 /** The bytes that the objects around the cached data take. */
-const OVERHEAD = { actor: 250, block: 200, state: 400 }
+const OVERHEAD_BYTES = 450
 
 export interface EncodedState extends Omit<StateAndInit, 'state'> {
   readonly state: Uint8Array
@@ -34,30 +35,55 @@ export interface EncodedState extends Omit<StateAndInit, 'state'> {
   readonly hasNoTasks: boolean
 }
 
-interface CachedRecord {
+interface RecordPlace {
   readonly journal: LogKey
   readonly block: number
   readonly incarnation: number
   readonly epoch: number
   readonly sequence: number
-  /** Blocks that were cut down to this actor's records, oldest first. */
-  readonly blocks: readonly Uint8Array[]
-  readonly state?: EncodedState
 }
+
+type StateTraits = Omit<EncodedState, 'state'>
+
+interface CachedRecord extends RecordPlace {
+  /** Each piece follows its length: the state if there are `traits`, and then blocks with only this actor's records. */
+  readonly pieces: ArrayBuffer
+  readonly traits: StateTraits | undefined
+}
+
+const LENGTH_BYTES = 4
 
 const bytesOf = (blocks: readonly Uint8Array[]): number => blocks.reduce((sum, { length }) => sum + length, 0)
 
-const weightOf = ({ blocks, state }: CachedRecord): number =>
-  OVERHEAD.actor +
-  OVERHEAD.block * blocks.length +
-  bytesOf(blocks) +
-  (state ? OVERHEAD.state + state.state.length : 0)
+const weightOf = ({ pieces }: CachedRecord): number => OVERHEAD_BYTES + pieces.byteLength
+
+function pack(pieces: readonly Uint8Array[]): ArrayBuffer {
+  const all = Buffer.allocUnsafeSlow(bytesOf(pieces) + LENGTH_BYTES * pieces.length)
+  let at = 0
+  for (const piece of pieces) {
+    all.set(piece, all.writeUInt32LE(piece.length, at))
+    at += LENGTH_BYTES + piece.length
+  }
+  return all.buffer
+}
+
+function unpack({ pieces }: CachedRecord): readonly Uint8Array[] {
+  const lengths = new DataView(pieces)
+  const found: Uint8Array[] = []
+  for (let at = 0; at < pieces.byteLength; at += LENGTH_BYTES + lengths.getUint32(at, true))
+    found.push(new Uint8Array(pieces, at + LENGTH_BYTES, lengths.getUint32(at, true)))
+  return found
+}
+
+/** Oldest first. */
+const blocksOf = (cached: CachedRecord): readonly Uint8Array[] => unpack(cached).slice(cached.traits ? 1 : 0)
 
 export class RecordCache {
   readonly #maxBytes: number
   readonly #actors = new Map<ActorKey, CachedRecord>()
   readonly #lru = new Lru<ActorKey>()
-  #fields: readonly string[] = []
+  /** Those of the latest state. Most actors have the same, and so share this object. */
+  #traits: StateTraits | undefined
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
@@ -65,11 +91,13 @@ export class RecordCache {
 
   /** The blocks of the chain that ends with `last`. They are new views, because a decoded header lives as long as its block. */
   get(actor: ActorKey, last: ChainLink): readonly Uint8Array[] | undefined {
-    return this.#use(actor, last)?.blocks.map((block) => block.subarray())
+    const cached = this.#use(actor, last)
+    return cached && blocksOf(cached)
   }
 
   stateOf(actor: ActorKey, last: ChainLink): EncodedState | undefined {
-    return this.#use(actor, last)?.state
+    const cached = this.#use(actor, last)
+    return cached?.traits && { ...cached.traits, state: must(unpack(cached)[0], 'the cached state') }
   }
 
   /** Also caches the state at the end of the chain, if the chain's records are cached. */
@@ -79,11 +107,12 @@ export class RecordCache {
     from: StateAndInit & Partial<Pick<ReplayedActor, 'taskQueue'>>,
   ): void {
     const cached = this.#use(actor, last)
-    if (cached === undefined || cached.state !== undefined) return
+    if (cached === undefined || cached.traits !== undefined) return
     const { state, version, fields, init, taskQueue } = from
     const hasNoTasks = taskQueue?.onlyWaits === true && taskQueue.alarmCount === 0
-    const encoded = { state: kept(encode(state)), version, fields: this.#shared(fields), init, hasNoTasks }
-    this.#set(actor, { ...cached, state: encoded })
+    const traits = { version, fields, init, hasNoTasks }
+    if (!isDeepStrictEqual(traits, this.#traits)) this.#traits = traits
+    this.#set(actor, cached, [encode(state), ...blocksOf(cached)], this.#traits)
   }
 
   /** Caches the actor's records out of `read`, the blocks from which its chain has just been replayed. */
@@ -97,7 +126,7 @@ export class RecordCache {
     if (own.flatMap(({ entries }) => entries).reduce((sum, { length }) => sum + length, 0) > MOST_BYTES)
       return
     const small = own.flatMap(({ block, entries }) => (entries.length > 0 ? blockOf(block, entries) : []))
-    this.#set(actor, { journal, block: lastBlockOf({ blocks }), incarnation, epoch, sequence, blocks: small })
+    this.#set(actor, { journal, block: lastBlockOf({ blocks }), incarnation, epoch, sequence }, small)
   }
 
   /** Must be called for each acknowledged block of this peer's journals, in their order. */
@@ -107,7 +136,7 @@ export class RecordCache {
       const before = blocksBefore(part, journal, this.#actors.get(actor))
       const fits = before && before.length < MOST_RECORDS && bytesOf(before) + bytes.length <= MOST_BYTES
       const blocks = fits && part.parts === 1 ? [...before, encodeBlock([part])] : undefined
-      if (blocks) this.#set(actor, { journal, block, incarnation, epoch, sequence, blocks })
+      if (blocks) this.#set(actor, { journal, block, incarnation, epoch, sequence }, blocks)
       else this.#delete(actor)
     }
   }
@@ -121,13 +150,9 @@ export class RecordCache {
     return cached
   }
 
-  /** Reuses the previous list if it is equal, which saves memory, because most actors have the same fields. */
-  #shared(fields: readonly string[]): readonly string[] {
-    if (!isDeepStrictEqual(fields, this.#fields)) this.#fields = fields
-    return this.#fields
-  }
-
-  #set(actor: ActorKey, cached: CachedRecord): void {
+  #set(actor: ActorKey, place: RecordPlace, pieces: readonly Uint8Array[], traits?: StateTraits): void {
+    const { journal, block, incarnation, epoch, sequence } = place
+    const cached = { journal, block, incarnation, epoch, sequence, pieces: pack(pieces), traits }
     this.#actors.set(actor, cached)
     this.#lru.use(actor, weightOf(cached), 0)
     while (this.#lru.weight > this.#maxBytes) this.#delete(must(this.#lru.oldest, 'a cached actor').item)
@@ -150,7 +175,7 @@ function blocksBefore(
   if (kind !== 'delta') return cached === undefined && isCopy ? undefined : []
   if (cached?.incarnation !== incarnation) return undefined
   if (tags?.base)
-    return cached.epoch === tags.base[1] && cached.sequence === tags.base[2] ? cached.blocks : undefined
+    return cached.epoch === tags.base[1] && cached.sequence === tags.base[2] ? blocksOf(cached) : undefined
   const follows = cached.journal === journal && cached.epoch === epoch && cached.sequence === sequence - 1
-  return follows ? cached.blocks : undefined
+  return follows ? blocksOf(cached) : undefined
 }
