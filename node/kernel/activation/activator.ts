@@ -130,6 +130,11 @@ export class Activator {
       void services.reports.fit(entry)
       what = 'onActivate'
       if (this.#init.info.hooks.has('onActivate')) await this.#activate(live, signal)
+      if (endPoisonCheck && services.poisonChecks.lostWith(entry, () => START) > 0) {
+        // Clear the blame first, or a crash right after an answer would quarantine a good start [blame-only-running-work].
+        endPoisonCheck()
+        await services.poisonChecks.deregistered()
+      }
       this.#ready(live, since, signal)
       return undefined
     } catch (error) {
