@@ -347,6 +347,17 @@ async function copyCore(source: Hypercore, target: Hypercore): Promise<number | 
   return unreadable
 }
 
+/**
+ * A copy of `block` if that is a small part of a buffer, such as the pool of Node.js. A block waits a second for hypercore, which
+ * is long enough to bring its whole buffer into V8's old generation. There, such buffers would double the major garbage collections.
+ */
+function unshared(block: Buffer): Buffer {
+  if (2 * block.byteLength >= block.buffer.byteLength) return block
+  const copy = Buffer.allocUnsafeSlow(block.byteLength)
+  copy.set(block)
+  return copy
+}
+
 export const isLogKey = (log: unknown): log is LogKey => typeof log === 'string' && /^[0-9a-f]{64}$/.test(log)
 
 export interface NewLog {
@@ -416,7 +427,7 @@ export class OpenLog {
     tree.append(stored)
     const signature = this.#signer.sign(tree)
     this.#head = { length: tree.length, roots: tree.roots, signature }
-    this.#waiting.push(stored)
+    this.#waiting.push(unshared(stored))
     return withHeader(proof, { publicKey: this.#publicKey, blockNumber, signature, roots })
   }
 
@@ -426,7 +437,7 @@ export class OpenLog {
    */
   ingest(run: readonly Proof[]): void {
     this.#head = headAfter(this.#head, { publicKey: this.#publicKey, verifier: this.#verifier }, run)
-    for (const { stored } of run) this.#waiting.push(stored)
+    for (const { stored } of run) this.#waiting.push(unshared(stored))
   }
 
   /** Writes a run of blocks that hypercore has anew, with their part of the tree. Throws {@link InvalidProofError}. */
