@@ -4,7 +4,7 @@
 declare const brand: unique symbol
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name }
 
-/** A peer: its libp2p peer ID in canonical string form. Ordered by code units, never by locale. */
+/** A peer: its libp2p peer ID in canonical string form, or an {@link attachedPeer}. Ordered by code units, never by locale. */
 export type PeerId = Brand<string, 'PeerId'>
 /** The 128-bit identity of one disk, in hex. A wiped disk gets a new one, and so does a copy that is older than what the mesh knows. */
 export type StoreId = Brand<string, 'StoreId'>
@@ -25,6 +25,15 @@ export const logKey = (text: string): LogKey => text as LogKey
 export const bootId = (peer: PeerId, nonce: string): BootId => `${peer}/${nonce}` as BootId
 export const parseBootId = (text: string): BootId => text as BootId
 export const peerOfBoot = (boot: BootId): PeerId => boot.slice(0, boot.indexOf('/')) as PeerId
+/**
+ * A process that is attached to the data directory of `machine`: `<machine>.<nonce>`. It has no key, no port and no copies. So its
+ * ID says whose role it has, and through whom it is reached.
+ */
+export const attachedPeer = (machine: PeerId, nonce: string): PeerId => `${machine}.${nonce}` as PeerId
+export const isAttached = (peer: PeerId): boolean => peer.includes('.')
+/** The peer of the data directory to which `peer` is attached, or else `peer` itself. */
+export const machineOf = (peer: PeerId): PeerId =>
+  isAttached(peer) ? (peer.slice(0, peer.indexOf('.')) as PeerId) : peer
 export const actorKey = (type: string, name: string): ActorKey => `${type}/${name}` as ActorKey
 export const parseActorKey = (text: string): ActorKey => text as ActorKey
 export const shardKey = (type: string, n: number): ActorKey => `${type} shard ${n}` as ActorKey
