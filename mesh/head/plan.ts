@@ -7,7 +7,7 @@ import type { JournalClass, Replica } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { PeerVerdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
-import { areSameReplicas, canKeepNow, isAmong, withAbsent } from '../placement/candidates.ts'
+import { areSameReplicas, canKeepNow, isAmong, majorityZone, withAbsent } from '../placement/candidates.ts'
 import { chooseRegistryReplicas } from '../placement/registry-replicas.ts'
 import {
   chooseReplicas,
@@ -267,7 +267,11 @@ export class Plan {
         replicas.length,
         candidates.filter((each) => each.live && !each.leaving && isAmong(each, replicas)).length,
       )
-    const worse = losses(next) < losses(journal.replicas)
+    // A journal gives up the extra replicas of a head rather than leave its majority in one zone [no-zone-has-majority].
+    const spreads = majorityZone(journal.replicas, all) !== undefined && majorityZone(next, all) === undefined
+    const worse =
+      losses(next) <
+      Math.min(losses(journal.replicas), spreads ? tolerance(journal.class.replicas) : Infinity)
     const same = areSameReplicas(next, journal.replicas)
     if (hasToGo && next.length > 0 && !worse) return 'an erasure has begun'
     return next.length === 0 || worse || same ? false : reason

@@ -1,7 +1,12 @@
 // The common parts of all choices of replicas: which stores can be one, in which order, and spread over zones.
+//
+// - [no-zone-has-majority] No zone keeps the majority of a log's replicas if the present peers allow another set. That
+//   outranks each preference, also that for the current replicas. Otherwise the copies that were made while a zone was
+//   away would stay where they are, and the loss of one zone would stop the log.
 
 import { compareIds, type PeerId, type StoreId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
+import { majority } from '../quorum.ts'
 import { rendezvousScore } from './hash.ts'
 
 export interface ReplicaCandidate {
@@ -88,28 +93,63 @@ export function byScore<T extends Pick<ReplicaCandidate, 'store' | 'load' | 'rel
   return scored.map(({ candidate }) => candidate)
 }
 
+type Zoned = Pick<ReplicaCandidate, 'peer' | 'labels'>
+
+/** With fewer zones, one of them has the majority of any three replicas. */
+export const hasThreeZones = (peers: readonly Zoned[]): boolean =>
+  new Set(peers.flatMap(({ labels }) => labels[ZONE] ?? [])).size >= 3
+
+const countIn = (zone: string, peers: readonly Zoned[]): number =>
+  peers.filter(({ labels }) => labels[ZONE] === zone).length
+
+/** The zone that has the majority of `replicas`, by the labels in `known`. A single replica cannot be spread, so it has none. */
+export function majorityZone(
+  replicas: readonly Pick<Replica, 'peer'>[],
+  known: readonly Zoned[],
+): string | undefined {
+  const peers = replicas.flatMap(({ peer }) => known.find((each) => each.peer === peer) ?? [])
+  return peers
+    .flatMap(({ labels }) => labels[ZONE] ?? [])
+    .find((zone) => countIn(zone, peers) >= Math.max(2, majority(replicas.length)))
+}
+
 /**
- * Takes candidates, given in order of preference, until `count` are chosen: first from zones not used yet, then from
- * unknown ones, then from used ones. Never a second store of one peer [one-replica-per-peer].
+ * Whether a log may have `count` replicas among `able`, although fewer would do [no-zone-has-majority]. With three peers in
+ * one zone and one in each of two others, three replicas survive the loss of any zone, and five do not.
  */
-export function takeSpread<T extends Pick<ReplicaCandidate, 'peer' | 'labels'>>(
+export const canSpread = (able: readonly Zoned[], count: number, known: readonly Zoned[]): boolean =>
+  !hasThreeZones(known) || majorityZone(takeSpread([], able, count), able) === undefined
+
+/**
+ * Adds candidates to `chosen` until there are `count`, each from the zone that has the fewest so far, and otherwise in the
+ * order of `preferred`. An unknown zone comes between unused and used ones. Never a second store of one peer
+ * [one-replica-per-peer].
+ */
+export function takeSpread<T extends Zoned>(
   chosen: readonly T[],
   preferred: readonly T[],
   count: number,
 ): T[] {
   const result = [...chosen]
-  const peers = new Set(result.map((taken) => taken.peer))
-  const zones = new Set(result.map((taken) => taken.labels[ZONE]))
-  const rank = (candidate: T): number => {
-    const zone = candidate.labels[ZONE]
-    return zone === undefined ? 1 : zones.has(zone) ? 2 : 0
-  }
-  let left = preferred.filter((candidate) => !peers.has(candidate.peer))
+  const rank = ({ labels: { [ZONE]: zone } }: T): number => (zone === undefined ? 0.5 : countIn(zone, result))
+  let left = preferred.filter(({ peer }) => !chosen.some((taken) => taken.peer === peer))
   while (result.length < count && left.length > 0) {
     const next = left.reduce((best, candidate) => (rank(candidate) < rank(best) ? candidate : best))
     result.push(next)
-    zones.add(next.labels[ZONE])
     left = left.filter((candidate) => candidate.peer !== next.peer)
   }
   return result
+}
+
+/** Like {@link takeSpread}, but uses up `first` before it takes any of `others`, except by [no-zone-has-majority]. */
+export function takePreferring<T extends Zoned>(
+  chosen: readonly T[],
+  first: readonly T[],
+  others: readonly T[],
+  count: number,
+): T[] {
+  const preferred = takeSpread(takeSpread(chosen, first, count), others, count)
+  if (majorityZone(preferred, preferred) === undefined) return preferred
+  const spread = takeSpread(chosen, [...first, ...others], count)
+  return majorityZone(spread, spread) === undefined ? spread : preferred
 }

@@ -59,7 +59,18 @@ test('whoever is present, there are never fewer replicas than copies, and a set 
       const able = candidates.filter(canKeepNow).length
       fc.pre(able > 0 || current.length > 1)
       const chosen = choose(candidates, current, { head })
-      expect(new Set(chosen).size).toBe(Math.max(current.length, able >= 5 ? 5 : able >= 3 ? 3 : 1))
+      const zonesOf = (peers: readonly ReplicaCandidate[]) => [
+        ...Map.groupBy(peers, ({ labels }) => labels.zone).values(),
+      ]
+      const zones = zonesOf(candidates.filter(canKeepNow))
+      const known = zonesOf(candidates.filter(({ canKeep, leaving }) => canKeep && !leaving)).length
+      const fitsFive = zones.reduce((sum, { length }) => sum + Math.min(2, length), 0) >= 5
+      const size = Math.max(current.length, able >= 5 && (known < 3 || fitsFive) ? 5 : able >= 3 ? 3 : 1)
+      expect(new Set(chosen).size).toBe(size)
+      // [no-zone-has-majority]
+      if (size === 5 ? fitsFive : zones.length === 3)
+        for (const { length } of zonesOf(candidates.filter(({ peer }) => chosen.includes(peer))))
+          expect(length).toBeLessThan(size / 2)
       expect(choose(candidates, chosen)).toBe(chosen)
     }),
     { numRuns: 3000 },
@@ -100,4 +111,18 @@ test('spreads over zones', () => {
   const zoned = [...'abcdef'].map((peer, i) => candidate(peer, { labels: { zone: i < 4 ? 'x' : peer } }))
   expect(choose(zoned, 'a', { head: peerId('a') })).toContain('ef')
   expect(choose(zoned.slice(2), 'c', { head: peerId('c') })).toBe('cef')
+})
+
+test.each([
+  ['a zone returns', 'xxyz', '', 'abc', 'acd'],
+  ['a zone is away, and another peer takes its place', 'xxyz', 'd', 'acd', 'abc'],
+  ['a third zone joins five replicas', 'xxxyyz', '', 'abcde', /^a[bc]def$/],
+  ['five replicas would have their majority in one zone', 'xxxyz', '', 'ade', 'ade'],
+  ['no growth while a zone is away', 'xxxxyz', 'f', 'aef', /^a[bcd]e$/],
+])('[no-zone-has-majority]: %s', (_, zones, dead, current, expected) => {
+  const zoned = live('abcdef'.slice(0, zones.length), dead).map((each, n) => ({
+    ...each,
+    labels: { zone: zones[n]! },
+  }))
+  expect(choose(zoned, current, { head: peerId('a') })).toMatch(expected)
 })

@@ -9,9 +9,10 @@ import {
   asReplica,
   byScore,
   canKeepNow,
+  canSpread,
   isAmong,
   type ReplicaCandidate,
-  takeSpread,
+  takePreferring,
   withAbsent,
 } from './candidates.ts'
 
@@ -34,7 +35,9 @@ export interface RegistryRequest {
 export function chooseRegistryReplicas(request: RegistryRequest): readonly Replica[] {
   const { candidates, current, copies, most, head } = request
   const able = byScore('registry', candidates.filter(canKeepNow))
-  const size = Math.max(copies, copiesFor(Math.min(most, able.length)))
+  // The registry never shrinks by itself, so it must not grow to five while a zone is away [no-zone-has-majority].
+  const known = candidates.filter(({ canKeep, leaving }) => canKeep && !leaving)
+  const size = Math.max(copies, copiesFor(Math.min(most, able.length, canSpread(able, 5, known) ? 5 : 3)))
   // A replica that may be restarting holds its place.
   const keeping = byScore('registry', candidates).filter(
     (each) => isAmong(each, current) && canKeepNow({ ...each, away: false }),
@@ -46,7 +49,7 @@ export function chooseRegistryReplicas(request: RegistryRequest): readonly Repli
     const one = order.find(({ onlyKeeps }) => !onlyKeeps) ?? order[0]
     return one ? [asReplica(one)] : []
   }
-  const chosen = withAbsent(takeSpread(takeSpread(own, keeping, size), able, size), candidates, current, size)
+  const chosen = withAbsent(takePreferring(own, keeping, able, size), candidates, current, size)
   const answering = candidates.filter((each) => isAmong(each, chosen) && (each.live || each.stopping))
   // Fall back to the current replicas: the majority that ends this term can also begin the next.
   return chosen.length === size && answering.length >= majority(size) ? chosen : current

@@ -2,7 +2,14 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { peerId, storeId } from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
-import { chooseReplicas, coldSegmentReplicas, type ReplicaCandidate, replicasNeedChange } from './replicas.ts'
+import { canKeepNow } from './candidates.ts'
+import {
+  chooseReplicas,
+  coldSegmentReplicas,
+  mayKeep,
+  type ReplicaCandidate,
+  replicasNeedChange,
+} from './replicas.ts'
 
 const candidate = (peer: string, change: Partial<ReplicaCandidate> = {}): ReplicaCandidate => ({
   peer: peerId(peer),
@@ -54,6 +61,75 @@ const request = fc.record({
   seed: fc.string(),
 })
 
+/** By counting, without the code under test: whether `count` of these peers can be taken with no majority in one zone. */
+function canAvoidMajority(peers: readonly ReplicaCandidate[], count: number): boolean {
+  const most = Math.max(1, Math.floor(count / 2))
+  const zones = [...Map.groupBy(peers, ({ labels }) => labels.zone)]
+  return zones.reduce((sum, [zone, { length }]) => sum + (zone ? Math.min(most, length) : length), 0) >= count
+}
+
+describe('[no-zone-has-majority]', () => {
+  const isSpread = (replicas: readonly Replica[], all: readonly ReplicaCandidate[]): boolean =>
+    canAvoidMajority(
+      all.filter(({ peer }) => peersOf(replicas).includes(peer)),
+      replicas.length,
+    )
+  const withCurrent = request.chain((q) =>
+    fc.record({
+      q: fc.constant(q),
+      current: fc.shuffledSubarray(q.candidates.map(({ peer }) => replica(peer))),
+    }),
+  )
+
+  test('from any replicas, a journal is spread after one change at most, if the present peers allow it', () => {
+    fc.assert(
+      fc.property(withCurrent, ({ q, current }) => {
+        const able = q.candidates.filter((each) => canKeepNow(each) && mayKeep(each, q.spec))
+        const chosen = chooseReplicas(q)
+        if (canAvoidMajority(able, chosen.length)) expect(isSpread(chosen, able)).toBe(true)
+        if (chosen.length >= current.length && isSpread(chosen, able) && !isSpread(current, q.candidates))
+          expect(replicasNeedChange({ ...q, replicas: current })).not.toBe(false)
+      }),
+      { numRuns: 2000 },
+    )
+  })
+
+  test('[replica-choice-is-stable]: so is a cold segment, which then stays where it is', () => {
+    fc.assert(
+      fc.property(withCurrent, ({ q, current }) => {
+        const wanted = { ...q.spec, replicas: Math.max(1, q.spec.replicas) }
+        const able = q.candidates.filter((each) => canKeepNow(each) && mayKeep(each, wanted))
+        const next = coldSegmentReplicas(q.candidates, wanted, current, q.seed)
+        if (next.length > 0 && canAvoidMajority(able, next.length))
+          expect(isSpread(next, q.candidates)).toBe(true)
+        expect(peersOf(coldSegmentReplicas(q.candidates, wanted, next, 'other')).sort()).toEqual(
+          peersOf(next).sort(),
+        )
+      }),
+      { numRuns: 2000 },
+    )
+  })
+
+  test.each([
+    ['the head is taken if it is alone in its zone', 'xxyz', 'd', 'xyz'],
+    ['the head’s five replicas are two, two and one', 'xxxxyyz', 'a', 'xxyyz'],
+    ['the head has three replicas if one zone would have three of five', 'xxxyz', 'a', 'xyz'],
+    ['with two zones, the head has five', 'xxxyy', 'a', 'xxxyy'],
+  ])('%s', (_, zones, head, expected) => {
+    const all = [...zones].map((zone, n) => candidate('abcdefg'[n]!, { labels: { zone } }))
+    const chosen = chooseReplicas({
+      candidates: all,
+      spec: spec(3),
+      host: replica('a'),
+      head: peerId(head),
+      seed: '',
+    })
+    expect(
+      all.flatMap(({ peer, labels }) => (peersOf(chosen).includes(peer) ? labels.zone : [])).join(''),
+    ).toBe(expected)
+  })
+})
+
 describe('chooseReplicas', () => {
   test('any request: able stores of different peers, as many as there are, the host first', () => {
     fc.assert(
@@ -72,12 +148,15 @@ describe('chooseReplicas', () => {
         expect(new Set(peersOf(chosen)).size).toBe(chosen.length)
         for (const { peer } of chosen) expect(ablePeers).toContain(peer)
         const asked = Math.max(1, q.spec.replicas)
+        const known = q.candidates.filter((c) => !c.leaving && mayKeep(c, q.spec))
+        const zones = new Set(known.flatMap(({ labels }) => labels.zone ?? []))
+        const fitsFive = able.length >= 5 && (zones.size < 3 || canAvoidMajority(able, 5))
         const wanted =
-          q.host?.peer === q.head && q.head && asked >= 3 && able.length >= 5 ? Math.max(asked, 5) : asked
+          q.host?.peer === q.head && q.head && asked >= 3 && fitsFive ? Math.max(asked, 5) : asked
         expect(chosen.length).toBe(Math.min(wanted, able.length))
         if (q.host !== undefined && ablePeers.includes(q.host.peer)) expect(chosen[0]).toEqual(q.host)
         const withoutHead = able.filter(({ peer, relayed }) => peer !== q.head && !relayed)
-        if (q.head !== q.host?.peer && withoutHead.length >= chosen.length)
+        if (q.head !== q.host?.peer && canAvoidMajority(withoutHead, chosen.length))
           expect(peersOf(chosen)).not.toContain(q.head)
       }),
       { numRuns: 3000 },

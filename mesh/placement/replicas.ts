@@ -14,9 +14,11 @@ import {
   asReplica,
   byScore,
   canKeepNow,
+  canSpread,
   hasLabels,
+  majorityZone,
   type ReplicaCandidate,
-  takeSpread,
+  takePreferring,
   ZONE,
 } from './candidates.ts'
 
@@ -48,6 +50,10 @@ export const mayKeep = (
 const isEligible = (candidate: ReplicaCandidate, spec: JournalClass): boolean =>
   canKeepNow(candidate) && mayKeep(candidate, spec)
 
+/** The peers that the class allows as replicas, present or not. */
+const knownFor = (candidates: readonly ReplicaCandidate[], spec: JournalClass): readonly ReplicaCandidate[] =>
+  candidates.filter((candidate) => !candidate.leaving && mayKeep(candidate, spec))
+
 const peersIn = (candidates: readonly ReplicaCandidate[]): number =>
   new Set(candidates.map(({ peer }) => peer)).size
 
@@ -59,10 +65,16 @@ const OUTLIVES_TWO = 5
  * loss of two peers instead of one. If the head dies, recovery waits for an election, and another peer that dies at the
  * same time must not take the majority of the journal.
  */
-function wantedReplicas({ spec, host, head }: ReplicaRequest, able: number): number {
+function wantedReplicas(
+  { candidates, spec, host, head }: ReplicaRequest,
+  able: readonly ReplicaCandidate[],
+): number {
   const wanted = Math.max(1, Math.floor(spec.replicas) || 1)
   const isHeads = head !== undefined && host?.peer === head
-  return isHeads && wanted >= 3 && able >= OUTLIVES_TWO ? Math.max(wanted, OUTLIVES_TWO) : wanted
+  const wantsMore = isHeads && wanted >= 3 && peersIn(able) >= OUTLIVES_TWO
+  return wantsMore && canSpread(able, OUTLIVES_TWO, knownFor(candidates, spec))
+    ? Math.max(wanted, OUTLIVES_TWO)
+    : wanted
 }
 
 /**
@@ -77,7 +89,7 @@ function wantedReplicas({ spec, host, head }: ReplicaRequest, able: number): num
 export function chooseReplicas(request: ReplicaRequest & { readonly seed: string }): Replica[] {
   const { candidates, spec, host, head, seed } = request
   const able = candidates.filter((candidate) => isEligible(candidate, spec))
-  const wanted = wantedReplicas(request, peersIn(able))
+  const wanted = wantedReplicas(request, able)
   const own = able
     .filter((candidate) => candidate.peer === host?.peer && candidate.store === host.store)
     .slice(0, 1)
@@ -85,8 +97,7 @@ export function chooseReplicas(request: ReplicaRequest & { readonly seed: string
     seed,
     able.filter((candidate) => candidate.peer !== host?.peer),
   )
-  const chosen = takeSpread(own, others.filter(beforeHead(able, head)), wanted)
-  return takeSpread(chosen, others, wanted).map(asReplica)
+  return takePreferring(own, others.filter(beforeHead(able, head)), others, wanted).map(asReplica)
 }
 
 /**
@@ -116,7 +127,10 @@ const needRelay = (replicas: readonly Replica[], candidates: readonly ReplicaCan
   replicas.filter((replica) => candidates.some((each) => each.relayed && isSame(each, replica))).length >
   replicas.length - majority(replicas.length)
 
-/** A cold segment's next replica set: replaces leaving and lost replicas. A lost one stays until it has a replacement. */
+/**
+ * A cold segment's next replica set: replaces leaving and lost replicas, and those by which a zone has the majority. A lost
+ * one stays until it has a replacement.
+ */
 export function coldSegmentReplicas(
   candidates: readonly ReplicaCandidate[],
   spec: JournalClass,
@@ -128,7 +142,10 @@ export function coldSegmentReplicas(
   )
   const fit = staying.filter((each) => each.live && mayKeep(each, spec))
   const spares = candidates.filter((each) => isEligible(each, spec) && !staying.includes(each))
-  const chosen = takeSpread(fit, byScore(seed, spares), spec.replicas)
+  // The journal of a head has more replicas than its class asks for.
+  const keepsExtra =
+    fit.length > spec.replicas && canSpread([...fit, ...spares], fit.length, knownFor(candidates, spec))
+  const chosen = takePreferring([], fit, byScore(seed, spares), keepsExtra ? fit.length : spec.replicas)
   if (chosen.length === 0) return replicas
   const others = staying.filter((each) => !fit.includes(each))
   return [...chosen, ...others.slice(0, Math.max(0, spec.replicas - chosen.length))].map(asReplica)
@@ -160,12 +177,9 @@ export function replicasNeedChange(
     if (!mayKeep(candidate, spec) && spares.length > 0)
       return `replica ${replica.peer} may not keep it any more`
   }
-  const wanted = wantedReplicas(request, peersIn(able))
+  const wanted = wantedReplicas(request, able)
   if (replicas.length < wanted && spares.length > 0) {
     return `${replicas.length} of ${wanted} replicas, and there are more peers now`
-  }
-  if (headEndangers(replicas, host, head) && spares.some(beforeHead(able, head))) {
-    return `host and head ${head} together hold a majority of the replicas`
   }
   const present = replicas.filter((replica) =>
     candidates.some((candidate) => candidate.live && isSame(candidate, replica)),
@@ -176,7 +190,20 @@ export function replicasNeedChange(
     tolerance(Math.min(wanted, peersIn(able))) > Math.max(0, tolerance(replicas.length, present.length))
   )
     return `${present.length} of ${replicas.length} replicas are left`
-  if (needRelay(replicas, candidates) && !needRelay(chooseReplicas({ ...request, seed: '' }), candidates))
+
+  const zone = majorityZone(replicas, candidates)
+  const isEndangered = headEndangers(replicas, host, head) && spares.some(beforeHead(able, head))
+  const isSlow = needRelay(replicas, candidates)
+  if (zone === undefined && !isEndangered && !isSlow) return false
+  // These flaws are reasons only if a new choice lacks them [replica-choice-is-stable]. No seed makes a difference to that.
+  const next = chooseReplicas({ ...request, seed: '' })
+  const isSpread = majorityZone(next, candidates) === undefined
+  if (zone === undefined && !isSpread) return false // [no-zone-has-majority]
+  if (zone !== undefined && isSpread && next.length >= Math.min(replicas.length, wanted))
+    return `zone ${zone} has the majority of the replicas`
+  if (isEndangered && !headEndangers(next, host, head))
+    return `host and head ${head} together hold a majority of the replicas`
+  if (isSlow && !needRelay(next, candidates))
     return 'every write waits for a relay, and there are replicas with direct links' // [prefer-direct-replicas]
   return false
 }

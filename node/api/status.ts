@@ -77,9 +77,9 @@ export interface IndexNotice {
   readonly text: string
 }
 
-/** Something that one more lost peer would stop or lose. */
+/** Something that one more lost peer, or a lost zone, would stop or lose. */
 export interface Risk {
-  /** The loss of any one of them is enough. Empty if all that matter are lost already. */
+  /** The loss of any one of them is enough. Empty if all that matter are lost already, and for a zone. */
   readonly peers: readonly PeerRef[]
   /** A sentence for people: what is at risk, why, and what to do. */
   readonly text: string

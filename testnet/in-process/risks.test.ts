@@ -149,3 +149,38 @@ test('actors for which the other peers have no room', async () => {
   await mesh.advance('1s')
   expect(risksAt(mesh)).toEqual([])
 })
+
+const inZones = (zones: string): TestMeshOptions => ({
+  peers: [...zones].map((zone) => ({ labels: { zone } })),
+})
+
+test('[no-zone-has-majority]: it is a risk while a zone is away, and after its return any zone can be lost', async () => {
+  const mesh = await start(inZones('abcabc'))
+  const addToAll = () =>
+    Promise.all([...'stuvwxyz'].map((name) => mesh.node.call('Counter', name, 'add', [])))
+  await addToAll()
+  expect(risksAt(mesh)).toEqual([])
+  for (const zone of [2, 0, 1]) {
+    await mesh.crash(zone, zone + 3)
+    await mesh.advance('1 minute')
+    await addToAll()
+    expect(mesh.node.status().risks.map(({ text }) => text)).toContainEqual(
+      expect.stringMatching(
+        `^the loss of zone (.) would stop Counter actors.*: the majority of their copies is in zone \\1. Start peer-${zone} and peer-${zone + 3} again, or add a peer in another zone$`,
+      ),
+    )
+    for (const peer of [zone, zone + 3]) await mesh.restart(peer)
+    await mesh.advance('30s')
+    expect(risksAt(mesh)).toEqual([])
+  }
+})
+
+test('[no-zone-has-majority]: two zones are no risk, and a third one that cannot mend five replicas is', async () => {
+  const mesh = await start(inZones('aaabb'))
+  expect(risksAt(mesh)).toEqual([])
+  await mesh.restart(4, { labels: { zone: 'c' } })
+  await mesh.advance('30s')
+  expect(risksAt(mesh)).toEqual([
+    'the loss of zone a would stop the registry: the majority of their copies is in zone a. Add a peer in another zone',
+  ])
+})

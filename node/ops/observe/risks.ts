@@ -1,7 +1,8 @@
 // What one more lost peer would stop or lose. Status, warnings, the page and the metrics all take it from here. It needs
 // only the registry and the gossip, so every peer gives the same answer.
 //
-// There are two kinds: a log that would lack a majority of its replicas, and actors that would find no other owner.
+// There are three kinds: a log that would lack a majority of its replicas, a log whose majority is in one zone, and actors
+// that would find no other owner.
 
 import {
   type BootId,
@@ -15,6 +16,7 @@ import type { JournalClass, Replica } from '../../../mesh/log-types.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
+import { canSpread, hasThreeZones, majorityZone, ZONE } from '../../../mesh/placement/candidates.ts'
 import { type HostCandidate, hasRoom, isOpen, suits } from '../../../mesh/placement/fit.ts'
 import { goesOnAlone, mayKeep } from '../../../mesh/placement/replicas.ts'
 import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
@@ -57,6 +59,8 @@ export interface StopObstacle {
 interface RiskFinding {
   /** The loss of any one of them is enough. */
   readonly peers: readonly PeerId[]
+  /** Set in place of `peers` if it takes the loss of a whole zone. */
+  readonly zone?: string
   readonly mayLoseData: boolean
   readonly what: readonly string[]
   /** The cause, and what to do about it. */
@@ -154,7 +158,10 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   const keeping = [...registry.peers.values()].filter(({ canKeep }) => canKeep)
   // A mesh set up with one replica is intended. One that has shrunk to a single replica is not.
   if (keeping.length !== 1 || leftReplicas(registry).length > 0)
-    return inSentences([...logs.flatMap((log) => ofLog(log, seen)), ...ofOwners(seen)], seen)
+    return inSentences(
+      [...logs.flatMap((log) => ofLog(log, seen)), ...ofZones(logs, seen), ...ofOwners(seen)],
+      seen,
+    )
   const { peer } = keeping[0]!
   const name = seen.nameOf(peer)
   const ifLost = keeping[0]!.canArchive
@@ -174,7 +181,9 @@ export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly StopObstac
   const seen = { ...found.seen, lacks }
   // A recovery has to seal the journals without actors, too.
   const logs = found.logs.map((log) => (log.what.length > 0 ? log : { ...log, what: ['a recovery'] }))
-  const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...ofOwners(seen)].filter(
+  // The next peers to stop may be a whole zone, so wait for the spreading. If none is possible, one peer can still stop safely.
+  const spreading = ofZones(logs, seen).filter(({ isPassing }) => isPassing)
+  const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...spreading, ...ofOwners(seen)].filter(
     ({ intended, isPassing, peers }) =>
       !intended && (isPassing || peers.length !== 1 || peers[0] !== mesh.self),
   )
@@ -227,12 +236,13 @@ function inSentences(findings: readonly RiskFinding[], { nameOf }: RiskInputs): 
   const risks = [...Map.groupBy(findings, ({ why }) => why)].map(([why, alike]): Risk => {
     const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
     const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
+    const { zone, intended } = alike[0]!
     const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could take the last copy of' : 'would stop'
     const what = alike.flatMap((finding) => finding.what)
     return {
       peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
-      text: `one more loss${lost} ${harm} ${listed(what)}: ${why}`,
-      intended: alike[0]!.intended,
+      text: `${zone === undefined ? `one more loss${lost}` : `the loss of zone ${zone}`} ${harm} ${listed(what)}: ${why}`,
+      intended,
     }
   })
   return risks.sort((a, b) => compareIds(a.text, b.text))
@@ -275,6 +285,30 @@ function ofLog(log: Log, seen: RiskInputs): readonly RiskFinding[] {
   // Every peer follows the registry, so a rescue finds copies of it beyond its replicas.
   const mayLoseData = log.what[0] !== REGISTRY && (sound.length === 1 || !areEnough(sound))
   return [{ peers: needed, mayLoseData, what: log.what, ...whyTooFew(log, sound, seen) }]
+}
+
+/** The logs that break [no-zone-has-majority], although their classes allow peers in three zones. */
+function ofZones(
+  logs: readonly Log[],
+  { registry, here, reach, nameOf }: RiskInputs,
+): readonly RiskFinding[] {
+  const peers = [...registry.peers.values()]
+  return logs.flatMap(({ what, replicas, class: spec, isRenewed }) => {
+    const zone = majorityZone(replicas, peers)
+    if (zone === undefined || what.length === 0) return []
+    const known = peers.filter((peer) => !peer.removed && mayKeep(peer, spec))
+    if (!hasThreeZones(known)) return []
+    const able = known.filter(({ peer, leaving }) => here.has(peer) && !leaving)
+    const count = Math.min(replicas.length, what[0] === REGISTRY ? registry.copies : spec.replicas)
+    const isPossible = able.length >= count && canSpread(able, count, known)
+    const away = known.filter((peer) => !able.includes(peer) && peer.labels[ZONE] !== zone)
+    const start =
+      away.length > 0 ? `Start ${listed(away.map(({ peer }) => nameOf(peer)))} again, or add` : 'Add'
+    const remedy = isPossible ? 'The mesh is moving copies' : `${start} a peer in another zone`
+    const why = `the majority of their copies is in zone ${zone}. ${remedy}`
+    const isPassing = isPossible && isRenewed && !reach.isAnybodyApart
+    return { peers: [], zone, mayLoseData: false, what, why, intended: false, isPassing }
+  })
 }
 
 type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'

@@ -2,6 +2,7 @@
 
 import { type Able, capabilityAt } from '../../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../../mesh/ids.ts'
+import { takeSpread } from '../../../../mesh/placement/candidates.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import type { PeerEntry, RegistryState } from '../../../../mesh/registry/types.ts'
 import { isUniqueDefinition, rankOf } from './indexes.ts'
@@ -29,10 +30,11 @@ export const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean =
 /** The hosts that could have the index, in any definition. Their order is the same for all indexes of a type. */
 export function rankedHosts({ peers }: RegistryState, type: string, index: string): readonly PeerEntry[] {
   const placeOf = ({ peer }: PeerEntry): number => hash53(`${type} ${peer}`)
-  return [...peers.values()]
+  const ranked = [...peers.values()]
     .filter((peer) => peer.canHost)
     .filter((peer) => definitionAt(peer, type, index) !== undefined)
     .sort((a, b) => placeOf(a) - placeOf(b))
+  return [...new Set([...takeSpread([], ranked, REPLICAS), ...ranked])] // [no-zone-has-majority]
 }
 
 /** The live hosts in the order in which to ask them: first those with the asker's `definition`, and among equals `near`. */
@@ -59,7 +61,7 @@ export function chosenHosts(
   const alike = rankedHosts(registry, type, name).filter(
     (peer) => definitionAt(peer, type, name) === definition,
   )
-  return alike
-    .filter((peer) => isLive(registry, peer))
-    .filter((peer, n) => n < REPLICAS - 1 || alike.indexOf(peer) < REPLICAS)
+  const live = alike.filter((peer) => isLive(registry, peer))
+  const first = takeSpread([], alike, REPLICAS).filter((peer) => live.includes(peer))
+  return takeSpread(first, live, REPLICAS - 1)
 }
