@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { actorKey, bootId, logKey, type PeerId, peerId, storeId } from '../ids.ts'
+import { actorKey, attachedPeer, bootId, logKey, type PeerId, peerId, storeId } from '../ids.ts'
 import { Reach } from '../membership/reach.ts'
 import type { Member } from '../membership/types.ts'
 import { applyIssued } from '../registry/apply.ts'
@@ -112,4 +112,16 @@ test('a journal gets a replica behind a bad link if the only good one leads to a
   const { table, plan } = planWith({ unreached: [head] })
   table.peers.set(near, { ...table.peers.get(near)!, canKeep: false })
   expect(plan.journalReplicas(table, boot(head), { replicas: 3 }, 'seed')).toHaveLength(2)
+})
+
+test('the journal of an attached process begins with the store of its machine, and has the links of that machine', () => {
+  const replicas = (machine: PeerId, { table, plan }: ReturnType<typeof planWith>) => {
+    const peer = attachedPeer(machine, '1')
+    const entry = { ...table.peers.get(machine)!, peer, boot: boot(peer), store: storeId(peer) }
+    table.peers.set(peer, { ...entry, canKeep: false })
+    return plan.journalReplicas(table, boot(peer), { replicas: 2 }, 'seed').map(({ peer }) => peer)
+  }
+  expect(peers.map((machine) => replicas(machine, planWith({}))[0])).toEqual(peers)
+  expect(replicas(far, planWith({}))).toEqual([far, near])
+  expect(replicas(far, planWith({ unreached: [near] }))).toEqual([far, head])
 })

@@ -2,12 +2,27 @@
 // and a plan counts only once it is committed.
 
 import type { Env } from '../env.ts'
-import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
+import {
+  type ActorKey,
+  type BootId,
+  type LogKey,
+  machineOf,
+  type PeerId,
+  peerOfBoot,
+  type StoreId,
+} from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { PeerVerdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
-import { areSameReplicas, canKeepNow, isAmong, majorityZone, withAbsent } from '../placement/candidates.ts'
+import {
+  areSameReplicas,
+  asReplica,
+  canKeepNow,
+  isAmong,
+  majorityZone,
+  withAbsent,
+} from '../placement/candidates.ts'
 import { chooseRegistryReplicas } from '../placement/registry-replicas.ts'
 import {
   chooseReplicas,
@@ -32,6 +47,12 @@ import { hostedShardOf, OwnerPlan } from './owner-plan.ts'
 /** A stopping peer stays a replica, unless the mesh has no quorum to protect (docs/adr/0046). */
 const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
   removed === true || roleIn(state, peer) === 'call' || (leaving && state.copies === 1)
+
+/** The machine on which `boot` runs. An attached process has no store and no links of its own, so its journals use these. */
+function machineOfWriter({ peers }: RegistryState, boot: BootId): Replica | undefined {
+  const writer = peers.get(peerOfBoot(boot))
+  return writer?.boot === boot ? asReplica(peers.get(machineOf(writer.peer)) ?? writer) : undefined
+}
 
 /** All replicas are present but one, which is restarting, and they can do without it [cold-copies-await-restart]. */
 function canAwaitRestart(
@@ -107,13 +128,12 @@ export class Plan {
     wanted: JournalClass,
     seed: string,
   ): readonly Replica[] {
-    const entry = [...state.peers.values()].find((peer) => peer.boot === boot)
-    if (!entry) return []
-    const host = { peer: entry.peer, store: entry.store }
+    const host = machineOfWriter(state, boot)
+    if (!host) return []
     const all = this.#replicaCandidates(state, 0)
     const choose = (candidates: readonly ReplicaCandidate[]): readonly Replica[] =>
       chooseReplicas({ candidates, spec: wanted, host, head: this.#env.self, seed })
-    const reached = choose(this.#reachedBy(entry.peer, all))
+    const reached = choose(this.#reachedBy(host.peer, all))
     // A minority may be out of the host's reach. Writes do not wait for them, and they get their copies once they have a link.
     const others = choose(all).filter(({ peer }) => !reached.some((replica) => replica.peer === peer))
     const spare = Math.max(0, Math.min(wanted.replicas - reached.length, reached.length - 1))
@@ -246,15 +266,15 @@ export class Plan {
     all: readonly ReplicaCandidate[],
     alone: Replica | undefined,
   ): false | string {
-    const entry = [...state.peers.values()].find((peer) => peer.boot === journal.boot)
-    if (!entry) return false
-    const candidates = this.#reachedBy(entry.peer, all)
+    const host = machineOfWriter(state, journal.boot)
+    if (!host) return false
+    const candidates = this.#reachedBy(host.peer, all)
     const reason = replicasNeedChange({
       replicas: journal.replicas,
       alone,
       spec: journal.class,
       candidates,
-      host: { peer: entry.peer, store: entry.store },
+      host,
       head: this.#env.self,
     })
     const hasToGo = isBeforeErasure(state, journal)

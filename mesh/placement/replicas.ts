@@ -29,7 +29,7 @@ export { Places } from './hosts.ts'
 export interface ReplicaRequest {
   readonly candidates: readonly ReplicaCandidate[]
   readonly spec: JournalClass
-  /** The journal's writer. */
+  /** The machine of the journal's writer. */
   readonly host: Replica | undefined
   readonly head: PeerId | undefined
 }
