@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { peerId } from '../../../../mesh/ids.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import { chosenHosts, replicasFor } from './index-hosts.ts'
 
@@ -39,4 +40,25 @@ test('[no-zone-has-majority]: the replicas of an index are in different zones, a
     expect(chosen(hosts(first.slice(0, 1)), '1', type)).toEqual(first.slice(1))
     expect(zonesOf(chosen(hosts(first.slice(0, 2)), '1', type))).toBe(2)
   }
+})
+
+const machines = { a: {}, b: {}, c: {}, d: {} }
+const attached = (host: MadeUpHost) =>
+  Object.fromEntries([...'abcd'].flatMap((machine) => [2, 1].map((n) => [`${machine}.${n}`, host])))
+
+test('attached processes neither move the replicas nor are asked, and ask their own machine first', () => {
+  const hosts = { ...attached({}), ...machines }
+  expect(chosen(hosts)).toEqual(chosen(machines))
+  for (const machine of 'abcd') {
+    const asked = replicasFor(registryOf(hosts), 'Note', 'tag', '1', peerId(`${machine}.2`)).map(
+      ({ peer }) => peer,
+    )
+    expect([asked[0], asked.toSorted()]).toEqual([machine, [...'abcd']])
+  }
+})
+
+test('a definition that only attached processes have is at the first live one of the same machines', () => {
+  const hosts = { ...machines, ...attached({ definition: '2' }), 'a.0': { definition: '2', isDead: true } }
+  expect(chosen(hosts, '1')).toEqual(chosen(machines))
+  expect(chosen(hosts, '2')).toEqual(chosen(machines).map((machine) => `${machine}.1`))
 })

@@ -1,7 +1,7 @@
 // Which hosts have a replica of an index. Every peer derives that from the registry, so nothing has to be agreed or stored.
 
 import { type Able, capabilityAt } from '../../../../mesh/capabilities.ts'
-import type { PeerId } from '../../../../mesh/ids.ts'
+import { compareIds, isAttached, machineOf, type PeerId } from '../../../../mesh/ids.ts'
 import { takeSpread } from '../../../../mesh/placement/candidates.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import type { PeerEntry, RegistryState } from '../../../../mesh/registry/types.ts'
@@ -27,17 +27,24 @@ export function compareUnique(one: Able, other: Able, type: string): number {
 export const isLive = ({ boots }: RegistryState, { boot }: PeerEntry): boolean =>
   boots.get(boot)?.status === 'live'
 
-/** The hosts that could have the index, in any definition. Their order is the same for all indexes of a type. */
-export function rankedHosts({ peers }: RegistryState, type: string, index: string): readonly PeerEntry[] {
-  const placeOf = ({ peer }: PeerEntry): number => hash53(`${type} ${peer}`)
-  const ranked = [...peers.values()]
-    .filter((peer) => peer.canHost)
-    .filter((peer) => definitionAt(peer, type, index) !== undefined)
-    .sort((a, b) => placeOf(a) - placeOf(b))
+/**
+ * The hosts that could have the index: one for each machine and definition. That is the machine's own peer if possible,
+ * because only its rows outlast a process. The order is that of the machines, and the same for all indexes of a type.
+ */
+export function rankedHosts(registry: RegistryState, type: string, index: string): readonly PeerEntry[] {
+  const able = [...registry.peers.values()].filter(
+    (host) => host.canHost && definitionAt(host, type, index) !== undefined,
+  )
+  const alike = Map.groupBy(able, (host) => `${machineOf(host.peer)} ${definitionAt(host, type, index)}`)
+  const rank = (host: PeerEntry): number => (isAttached(host.peer) ? (isLive(registry, host) ? 1 : 2) : 0)
+  const placeOf = ({ peer }: PeerEntry): number => hash53(`${type} ${machineOf(peer)}`)
+  const ranked = [...alike.values()]
+    .map((hosts) => hosts.sort((a, b) => rank(a) - rank(b) || compareIds(a.peer, b.peer))[0]!)
+    .sort((a, b) => placeOf(a) - placeOf(b) || compareIds(a.peer, b.peer))
   return [...new Set([...takeSpread([], ranked, REPLICAS), ...ranked])] // [no-zone-has-majority]
 }
 
-/** The live hosts in the order in which to ask them: first those with the asker's `definition`, and among equals `near`. */
+/** The live hosts in the order in which to ask them: first those with the asker's `definition`, and among equals the machine of `near`. */
 export function replicasFor(
   registry: RegistryState,
   type: string,
@@ -46,7 +53,8 @@ export function replicasFor(
   near?: PeerId,
 ): readonly PeerEntry[] {
   const distance = (host: PeerEntry): number =>
-    2 * Number(definitionAt(host, type, index) !== definition) + Number(host.peer !== near)
+    2 * Number(definitionAt(host, type, index) !== definition) +
+    Number(machineOf(host.peer) !== (near && machineOf(near)))
   return rankedHosts(registry, type, index)
     .filter((host) => isLive(registry, host))
     .sort((a, b) => distance(a) - distance(b))
