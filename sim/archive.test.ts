@@ -1,6 +1,7 @@
 // The continuous backup under wrong clocks, slow disks, deployments and outages. A moment is read straight from the archive,
 // so that hundreds of them can be judged.
 
+import { zstdDecompressSync } from 'node:zlib'
 import { expect, test, vi } from 'vitest'
 import { Cipher } from '../checkpoint/archive/cipher.ts'
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
@@ -253,7 +254,54 @@ test('what was erased leaves the archive after the retention', async () => {
   expect((await restored(at, await mesh.open(), undefined, 'a')).tokens).toEqual([['stays0', 'stays1']])
 })
 
-test('each byte is uploaded once, with few requests, and with none but those for the lease at rest', async () => {
+test('[sharing-ends-at-erasure]: no later journal keeps what was erased', async () => {
+  const mesh = await archivedMesh(3, {}, 60_000)
+  const { at, objects } = mesh
+  const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
+  await at.place('a', zero, 'a')
+  await at.place('b', one, 'b')
+  await at.place('c', two, 'c')
+  const addToAll = (names: string, token: (name: string) => string) =>
+    at.mesh.await(Promise.all([...names].map((name) => at.send(zero, name, 'add', [token(name)]))))
+  // Reads the objects themselves, because the catalog may have forgotten some. Each zstd frame in them is a part.
+  const withSecret = (): string[] =>
+    [...objects.objects].flatMap(([name, content]) => {
+      const parts = Buffer.from(content)
+        .toString('latin1')
+        .split(/(?=\x28\xb5\x2f\xfd)/)
+        .slice(1)
+      const plain = (part: string) => zstdDecompressSync(Buffer.from(part, 'latin1'))
+      return name.includes('logs/') && parts.some((part) => plain(part).includes('a secret')) ? name : []
+    })
+  await mesh.caughtUp()
+  await addToAll('abc', (name) => (name === 'b' ? 'a secret' : 'first'))
+  await mesh.caughtUp()
+  expect(withSecret()).toEqual([expect.stringContaining('logs/shared-')])
+
+  // One round has the secret's journal, whose host is slow to roll it, and the journals that the others have opened since.
+  const resume = hangPuts(objects)
+  await addToAll('a', () => 'held')
+  await at.mesh.clock.run(2500)
+  await addToAll('b', () => 'a secret, too')
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'b'))
+  at.mesh.network.fate = (_from, to, { kind }) => (to === one && kind === 'roll' ? 'lost' : 0)
+  const erasing = at.runtimes.get(zero)!.eraser.erase()
+  await at.mesh.clock.run(2000)
+  await addToAll('ac', () => 'later')
+  resume()
+  await mesh.caughtUp()
+  at.mesh.network.fate = undefined
+  expect(await at.mesh.await(erasing)).toMatchObject({ done: true })
+  await at.mesh.clock.run(75_000)
+  expect(withSecret()).toEqual([])
+  expect((await verifyObjects(objects, undefined)).problems).toEqual([])
+  expect((await restored(at, await mesh.open(), undefined, 'a', 'c')).tokens).toEqual([
+    ['a', 'first', 'held', 'later'],
+    ['c', 'first', 'later'],
+  ])
+})
+
+test('with one busy host, each byte is uploaded once, with few requests, and with none but those for the lease at rest', async () => {
   const mesh = await archivedMesh(3)
   const { at, objects, status, now } = mesh
   await write(mesh, 'first', 1)
@@ -273,6 +321,40 @@ test('each byte is uploaded once, with few requests, and with none but those for
   expect(now() - status().newest!).toBeLessThan(5000)
   const chunks = [...objects.objects].filter(([name]) => name.includes('/logs/'))
   expect(chunks.reduce((sum, [, { length }]) => sum + length, 0)).toBe(status().bytes)
+})
+
+test('a round takes as many requests with 24 busy hosts as with three', async () => {
+  const requestsWith = async (hosts: number): Promise<number> => {
+    const mesh = await archivedMesh(hosts, { describe: (id) => ({ canKeep: id < 'peer-03' }) })
+    const { at, objects } = mesh
+    // Ledgers in one shard would have one host.
+    const byShard = new Map<string, string>()
+    for (let n = 0; byShard.size < hosts; n++) {
+      await at.call(at.head, `${n}`, 'add', 'made')
+      byShard.set(at.entry(`${n}`)!.key, `${n}`)
+    }
+    const ledgers = [...byShard.values()]
+    for (const [n, name] of ledgers.entries()) await at.place(name, at.ids[n]!, 'placed')
+    const writeAtAll = async (times: number): Promise<void> => {
+      for (let n = 0; n < times; n++) {
+        for (const name of ledgers) void at.send(at.head, name, 'add', [`${at.mesh.clock.now}`])
+        await at.mesh.clock.run(1000)
+      }
+    }
+    await writeAtAll(4)
+    const spies = (['put', 'get', 'list', 'remove'] as const).map((method) => vi.spyOn(objects, method))
+    await writeAtAll(10)
+    const names = spies.flatMap((spy) => spy.mock.calls.map(([name]) => `${name}`))
+    await mesh.caughtUp()
+    const { tokens } = await restored(at, await mesh.open(), undefined, ...ledgers)
+    expect(tokens.map(({ length }) => length)).toEqual(ledgers.map(() => 16))
+    expect(new Set(ledgers.map((name) => at.owner(name))).size).toBe(hosts)
+    const chunks = [...objects.objects].filter(([name]) => name.includes('/logs/'))
+    expect(chunks.reduce((sum, [, { length }]) => sum + length, 0)).toBe(mesh.status().bytes)
+    const count = (part: string): number => names.filter((name) => name.includes(part)).length
+    return (names.length - count('leases/')) / count('manifests/')
+  }
+  expect([await requestsWith(3), await requestsWith(24)]).toEqual([2, 2])
 })
 
 test('[horizon-before-removal]: old logs expire, also at rest, and the oldest moment is whole at any time', async () => {

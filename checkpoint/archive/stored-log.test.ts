@@ -5,7 +5,7 @@ import { encodeBlock } from '../records/records.ts'
 import { Cipher } from './cipher.ts'
 import { MemoryObjects } from './object-store.ts'
 import { PartStore } from './parts.ts'
-import { emptyLog, LogUpload, StoredLog } from './stored-log.ts'
+import { emptyLog, LogUpload, StoredLog, sharedKey } from './stored-log.ts'
 
 const KEY = 'ab'.repeat(32) as LogKey
 const nameOf = (n: number) => `Note/${String(n).padStart(5, '0')}` as ActorKey
@@ -57,6 +57,36 @@ describe('a stored log', () => {
     expect(await names('Note/busy', 'Note/busz')).toEqual([['Note/busy', [...blocks.keys()]]])
     expect(await names('Note/', 'Note0')).toHaveLength(6001)
     expect(await names('A', 'B')).toEqual([])
+  })
+
+  it('[ended-log-shares-nothing] is read from shared chunks while it is open, and needs none once it has ended', async () => {
+    const objects = new MemoryObjects()
+    const store = new PartStore(objects, '1/', newKey())
+    const [upload, other] = [KEY, 'cd' as LogKey].map((key) => new LogUpload(store, emptyLog(key), true)) as [
+      LogUpload,
+      LogUpload,
+    ]
+    for (let n = 0; n < 100; n += 20) {
+      await upload.add(blocks.slice(n, n + 20))
+      await other.add([blockAt(n)])
+      if (n === 40) await upload.flush()
+      else await LogUpload.flushTogether(store, sharedKey(1), [other, upload])
+    }
+    const [open, claimed] = [await upload.flush(), new Set<string>()]
+    expect(joined((await all(new StoredLog(store, open, claimed).scan())).flat())).toBe(
+      joined(blocks.slice(0, 100)),
+    )
+    // Otherwise a forger could have one part stand for any number of logs.
+    await expect(new StoredLog(store, open, claimed).frames()).rejects.toThrow('forged')
+
+    const ended = await new LogUpload(store, open, true).finish(async function* (from, to) {
+      yield blocks.slice(from, Math.min(to, 30))
+    })
+    await store.removeAll('logs/shared-1/')
+    const log = new StoredLog(store, ended)
+    expect(joined((await all(log.scan())).flat())).toBe(joined(blocks.slice(0, 100)))
+    expect([ended.shared, await log.lengthAt(705)]).toEqual([undefined, 71])
+    expect(ended.bytes).toBe((await objects.list('1/')).reduce((sum, { bytes }) => sum + bytes, 0))
   })
 
   it('shows no name with a key, and is refused without it, with another one, and if it lacks one', async () => {

@@ -7,6 +7,11 @@
 //
 // So the records of one actor cost the inventory, a page, the table and their own frames, however large the log is.
 // The format is the same in a bucket, in a backup file, and for the retained logs in a data directory.
+//
+// A chunk in `logs/shared-<n>/` has the newest frames of several open journals, so that they cost one request together.
+//
+// - [ended-log-shares-nothing] A log with an inventory has only objects of its own. A cold segment may stay for years, and
+//   would otherwise keep the erased and expired data of other journals.
 
 import type { ActorKey, LogKey } from '../mesh-types.ts'
 import { headerIn, readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
@@ -64,6 +69,8 @@ export interface LogEntry {
   /** Empty once it has an inventory. */
   readonly frames: readonly StoredFrame[]
   readonly inventory?: ArchivePart | undefined
+  /** The shared folders that have any of `frames`. Their size is not in `bytes`. */
+  readonly shared?: readonly LogKey[] | undefined
 }
 export const LOG_ENTRY: ShapeFields<LogEntry> = {
   key: storedKey,
@@ -73,6 +80,7 @@ export const LOG_ENTRY: ShapeFields<LogEntry> = {
   stamp: storedStamp,
   frames: list(frame),
   inventory: optional(part),
+  shared: optional(list(storedKey)),
 }
 
 export const emptyLog = (key: LogKey): LogEntry => ({
@@ -83,8 +91,13 @@ export const emptyLog = (key: LogKey): LogEntry => ({
   stamp: 0,
   frames: [],
 })
-/** All objects of a log are below this path. */
+/** All objects that a log does not share are below this path. */
 export const pathOf = (key: LogKey): string => `logs/${key}/`
+
+/** The key of a shared folder. A catalog lists it as a log without blocks, so it expires like one. */
+export const sharedKey = (n: number): LogKey => `shared-${n}` as LogKey
+const isShared = (frame: StoredFrame | undefined): boolean =>
+  frame?.[0][0].startsWith('logs/shared-') === true
 
 /** The keys of the logs that have any object, or of the first {@link MOST_LISTED}. */
 export async function logsIn(store: PartStore): Promise<ReadonlySet<LogKey>> {
@@ -198,17 +211,40 @@ export class LogUpload {
   /** Writes all that was added. */
   async flush(): Promise<LogEntry> {
     this.#endFrame()
-    const [before, frames] = [this.#entry, this.#frames]
-    if (frames.length === 0) return before
-    const wrapped = frames.map(([each]) => each)
-    const parts = await this.#store.write(`${pathOf(before.key)}${before.length}`, wrapped)
+    if (this.#frames.length === 0) return this.#entry
+    const { key, length } = this.#entry
+    return this.#stored(
+      await this.#store.write(
+        `${pathOf(key)}${length}`,
+        this.#frames.map(([each]) => each),
+      ),
+    )
+  }
+
+  /** Writes all that was added to `uploads` as one chunk in the shared `folder`. Resolves with their entries, and its size. */
+  static async flushTogether(store: PartStore, folder: LogKey, uploads: readonly LogUpload[]) {
+    for (const upload of uploads) upload.#endFrame()
+    const wrapped = uploads.flatMap((upload) => upload.#frames.map(([each]) => each))
+    const parts = [...(await store.write(`${pathOf(folder)}0`, wrapped))]
+    const bytes = sizeOf(parts)
+    return {
+      bytes,
+      entries: uploads.map((each) => each.#stored(parts.splice(0, each.#frames.length), folder)),
+    }
+  }
+
+  /** Moves `#frames` into the entry, now that they are stored as `parts`. */
+  #stored(parts: readonly ArchivePart[], folder?: LogKey): LogEntry {
+    const { key, bytes, plainBytes, frames, shared } = this.#entry
+    const folders = folder ? [...new Set(shared).add(folder)] : shared
     this.#entry = {
-      key: before.key,
+      key,
       length: this.length,
-      bytes: before.bytes + sizeOf(parts),
-      plainBytes: before.plainBytes + this.#chunkBytes,
+      bytes: bytes + (folder ? 0 : sizeOf(parts)),
+      plainBytes: plainBytes + this.#chunkBytes,
       stamp: this.#stamp,
-      frames: [...before.frames, ...frames.map(([, end, stamp], n): StoredFrame => [parts[n]!, end, stamp])],
+      frames: [...frames, ...this.#frames.map(([, end, stamp], n): StoredFrame => [parts[n]!, end, stamp])],
+      ...(folders && { shared: folders }),
     }
     this.#frames = []
     this.#chunkBytes = 0
@@ -216,11 +252,12 @@ export class LogUpload {
   }
 
   /**
-   * Writes the rest, and the inventory. That needs the blocks which the log had before this upload. `earlier` can supply the
-   * first of them more cheaply than the archive.
+   * Writes the rest, and the inventory. That needs the blocks which the log had before this upload, and those in shared
+   * chunks. `earlier` can supply the first of them more cheaply than the archive.
    */
   async finish(earlier?: ReadBlocks): Promise<LogEntry> {
-    const entry = await this.flush()
+    await this.flush()
+    const entry = await this.#unshared(earlier)
     const names = this.#isJournal && this.#begunAt > 0 ? await this.#allNames(earlier) : this.#names
     const pages = pagesOf(names.blocks)
     const path = pathOf(entry.key)
@@ -234,14 +271,36 @@ export class LogUpload {
     return { ...entry, bytes: entry.bytes + sizeOf([...parts, ...root]), frames: [], inventory: root[0]! }
   }
 
+  /** Copies each run of shared frames into the log's own chunks [ended-log-shares-nothing]. */
+  async #unshared(earlier: ReadBlocks | undefined): Promise<LogEntry> {
+    const { shared: _, frames: all, ...entry } = this.#entry
+    const frames: StoredFrame[] = []
+    for (const [n, frame] of all.entries()) {
+      if (!isShared(frame)) frames.push(frame)
+      if (!isShared(frame) || isShared(all[n + 1])) continue
+      const [, length = 0, stamp = 0] = frames.at(-1) ?? []
+      const upload = new LogUpload(this.#store, { ...emptyLog(entry.key), length, stamp }, this.#isJournal)
+      for await (const blocks of this.#blocksOf(earlier, length, frame[1])) await upload.add(blocks)
+      const copy = await upload.flush()
+      frames.push(...copy.frames)
+      entry.bytes += copy.bytes
+    }
+    return { ...entry, frames }
+  }
+
+  async *#blocksOf(earlier: ReadBlocks | undefined, from: number, to: number) {
+    let next = from
+    for await (const blocks of earlier?.(from, to) ?? []) {
+      yield blocks.slice(0, to - next)
+      next = Math.min(to, next + blocks.length)
+    }
+    yield* new StoredLog(this.#store, this.#entry).scan(next, to)
+  }
+
   async #allNames(earlier: ReadBlocks | undefined): Promise<Names> {
     const names = new Names()
-    const add = (blocks: readonly Uint8Array[]): void => {
-      for (const block of blocks.slice(0, this.#begunAt - names.length)) names.add(block)
-    }
-    for await (const blocks of earlier?.(0, this.#begunAt) ?? []) add(blocks)
-    for await (const blocks of new StoredLog(this.#store, this.#entry).scan(names.length, this.#begunAt))
-      add(blocks)
+    for await (const blocks of this.#blocksOf(earlier, 0, this.#begunAt))
+      for (const block of blocks) names.add(block)
     for (const [actor, blocks] of this.#names.blocks)
       names.blocks.set(actor, names.blocks.get(actor)?.concat(blocks) ?? blocks)
     names.unreadable ??= this.#names.unreadable
@@ -267,12 +326,15 @@ function pagesOf(names: ReadonlyMap<ActorKey, readonly number[]>): readonly (rea
 export class StoredLog {
   readonly entry: LogEntry
   readonly #store: PartStore
+  readonly #claimed: Set<string>
   #inventory: Promise<Inventory> | undefined
   #frames: Promise<readonly StoredFrame[]> | undefined
   #scanned: Promise<Names> | undefined
 
-  constructor(store: PartStore, entry: LogEntry) {
+  /** The logs of one catalog have the same `claimed`, which collects their shared parts. */
+  constructor(store: PartStore, entry: LogEntry, claimed = new Set<string>()) {
     this.#store = store
+    this.#claimed = claimed
     this.entry = entry
   }
 
@@ -380,10 +442,12 @@ export class StoredLog {
       : listed
     const follows = ([[object, offset], end]: StoredFrame, n: number): boolean => {
       const [[former, formerOffset = 0] = [], begin = 0] = frames[n - 1] ?? []
-      return (
-        end > begin &&
-        (object === former ? offset > formerOffset : object.startsWith(`${pathOf(key)}${begin}-`))
-      )
+      if (end <= begin) return false
+      if (!isShared(frames[n]))
+        return object === former ? offset > formerOffset : object.startsWith(`${pathOf(key)}${begin}-`)
+      const isClaimed = this.#claimed.has(`${object} ${offset}`)
+      this.#claimed.add(`${object} ${offset}`)
+      return !isClaimed && inventory === undefined
     }
     if ((frames.at(-1)?.[1] ?? 0) === length && frames.every(follows)) return frames
     throw this.#store.bad(pathOf(key), 'has a table of frames that is forged')

@@ -128,6 +128,7 @@ export class ArchiveReader {
   /** Undefined for a backup file. */
   readonly timeline: Timeline | undefined
   readonly #logs = new Map<LogKey, StoredLog>()
+  readonly #claimed = new Set<string>()
 
   constructor(catalog: Catalog, timeline?: Timeline) {
     this.catalog = catalog
@@ -222,7 +223,8 @@ export class ArchiveReader {
     const entry = this.catalog.logs.get(key)
     if (entry === undefined || entry.length < length)
       throw this.catalog.store.bad(pathOf(key), `has ${entry?.length ?? 0} of its ${length} blocks`)
-    return this.#logs.get(key) ?? this.#logs.set(key, new StoredLog(this.catalog.store, entry)).get(key)!
+    if (!this.#logs.has(key)) this.#logs.set(key, new StoredLog(this.catalog.store, entry, this.#claimed))
+    return this.#logs.get(key)!
   }
 
   journals(): readonly { readonly ordinal: number; readonly log: StoredLog }[] {

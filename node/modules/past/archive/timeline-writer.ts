@@ -23,6 +23,9 @@
 //   the writer also looks for later manifests, if it has not done so for a minute.
 // - [strays-expire] An upload that was cut short leaves objects without a manifest. Usually the next replay comes across
 //   their log. If the registry of that time is gone, they are listed as retired logs, or they would keep erased data for ever.
+// - [sharing-ends-at-erasure] The small tails of open journals go up as one object, in a shared folder. A folder serves one set
+//   of journals, and is retired when none of them has frames there. No journal from before an erasure shares with one from
+//   after it, which would keep the erased data. A manifest lists the folder before it has objects, so they are never strays.
 // - [horizon-before-removal] A log is removed only after a manifest has given up the moments that need it.
 // - [cleaning-stops-no-upload] No round waits for a removal. A bucket may refuse them for months, or let them hang.
 // - [retention-belongs-to-archive] Each manifest has the retention, and a new timeline inherits it. The option of a peer can
@@ -47,6 +50,7 @@ import {
   logsIn,
   pathOf,
   StoredLog,
+  sharedKey,
 } from '../../../../checkpoint/archive/stored-log.ts'
 import {
   lastKnownOf,
@@ -56,6 +60,7 @@ import {
 } from '../../../../checkpoint/archive/timelines.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { BootId, LogKey } from '../../../../mesh/ids.ts'
+import { isBeforeErasure } from '../../../../mesh/registry/erasure.ts'
 import { stampAt } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import { type Lack, RETENTION_DAYS, retentionMsOf } from '../../../api/archive.ts'
@@ -76,6 +81,8 @@ import { liveReplicasOf, type MeshWatermark } from './watermark.ts'
 
 /** Enough for the journals of a usual mesh, and to fill a link with a long round trip. Each upload holds a chunk in memory. */
 const UPLOADS_AT_ONCE = 4
+/** A shared tail is uploaded again when its journal ends. Up to this size, a week of storage costs less than a request. */
+const SHARED_BYTES = 512 * 1024
 /** A long round writes a manifest after this many bytes, so that a restart does not repeat the whole upload. */
 const COMMIT_BYTES = 64 * 1024 * 1024
 /** How often an active writer checks that nobody has emptied or exchanged the store, or begun a later timeline. */
@@ -112,6 +119,12 @@ interface WantedLog extends Pick<ArchivedLog, 'key' | 'class' | 'ordinal' | 'beg
   readonly unneededAt?: number | undefined
   /** The journal's entry in the registry, or its last entry if it is retired. Undefined for a log of the registry. */
   readonly journal?: JournalEntry
+}
+
+/** The end of an open journal's upload, which waits for those of the other journals. */
+interface UnflushedTail {
+  readonly upload: LogUpload
+  keep(flushed: LogEntry): void
 }
 
 export interface TimelineWriterInit extends PastParts {
@@ -154,6 +167,8 @@ export class TimelineWriter {
   /** Uploaded, but in no manifest yet. */
   readonly #uncommitted = new Map<LogKey, ArchivedLog>()
   readonly #uploads = new Map<LogKey, LogUpload>()
+  /** The journals that may share chunks, and their folder once a manifest lists it [sharing-ends-at-erasure]. */
+  #sharing: { readonly journals: readonly LogKey[]; folder?: LogKey } = { journals: [] }
   /** Logs whose objects are damaged. They are uploaded again if the mesh still uses them. */
   readonly #damagedLogs = new Set<LogKey>()
   /** The next manifest repeats the whole catalog, because earlier manifests may be damaged. */
@@ -272,20 +287,26 @@ export class TimelineWriter {
     if (this.catalog.summary === undefined) await this.#commit()
     const due = wanted.filter((log) => this.#isDue(log))
     await this.#checkStore(due.length > 0 || this.#isRepairing)
+    const sharing = journals.flatMap((log) => (log.hasEnded || isBeforeErasure(table, log) ? [] : log.key))
+    if (sharing.join() !== this.#sharing.journals.join()) this.#sharing = { journals: sharing }
+    const tails: UnflushedTail[] = []
     const unread = new Set<LogKey>()
     await inParallel(due, UPLOADS_AT_ONCE, async (log) => {
       const { key, journal, unneededAt } = log
       const isSkippable = maySkip && journal !== undefined && unneededAt === undefined
       if (isSkippable && liveReplicasOf(this.#init.mesh, journal).length === 0) return void unread.add(key)
-      await this.#upload(log, unanswered.has(key)).catch((error: unknown) =>
+      await this.#upload(log, unanswered.has(key), tails).catch((error: unknown) =>
         isSkippable && error instanceof SegmentUnreachable ? unread.add(key) : Promise.reject(error),
       )
     })
+    await this.#flush(tails)
     for (const log of wanted) this.#markWhole(log, watermark)
 
     if (this.#mayHaveStrays) await this.#adoptStrays()
-    const inUse = new Set([terms.at(terms.depth)!.mark, ...table.journals.keys()])
-    this.#retireAllBut(inUse)
+    const folders = journals.flatMap(({ key }) => this.#entryOf(key)?.shared ?? [])
+    this.#retireAllBut(
+      new Set([terms.at(terms.depth)!.mark, ...table.journals.keys(), ...folders, this.#sharing.folder]),
+    )
     this.#replayedLogs.clear()
     this.#damagedLogs.clear()
     this.#position = positionOf(terms) // [position-follows-uploads]
@@ -428,7 +449,7 @@ export class TimelineWriter {
     )
   }
 
-  async #upload(log: WantedLog, isFromReplicas: boolean): Promise<void> {
+  async #upload(log: WantedLog, isFromReplicas: boolean, tails: UnflushedTail[]): Promise<void> {
     const { key, ordinal, begunAt, length, hasEnded } = log
     const { mesh, onProgress } = this.#init
     const known = this.#entryOf(key)
@@ -471,9 +492,30 @@ export class TimelineWriter {
       if (this.#uncommittedBytes >= COMMIT_BYTES) await this.#commit()
     }
     if (upload.length < length) this.#endSpanFor(log)
-    keep(await upload.flush())
+    const keepFlushed = (flushed: LogEntry): void => {
+      keep(flushed)
+      if (!hasEnded) this.#uploads.set(key, upload)
+    }
+    if (unflushed > 0 && unflushed <= SHARED_BYTES && this.#sharing.journals.includes(key))
+      return void tails.push({ upload, keep: keepFlushed })
+    keepFlushed(await upload.flush())
     if (hasEnded) keep(await upload.finish(log.blocks))
-    else this.#uploads.set(key, upload)
+  }
+
+  /** Writes all `tails` as one object. A single tail gets a chunk of its own, and so is never uploaded again. */
+  async #flush(tails: readonly UnflushedTail[]): Promise<void> {
+    if (tails.length <= 1) return tails[0]?.keep(await tails[0].upload.flush())
+    const folder = this.#sharing.folder ?? sharedKey(this.catalog.newest + 1)
+    if (this.#sharing.folder === undefined) {
+      this.#uncommitted.set(folder, { ...emptyLog(folder), class: 'journal', ordinal: 0 })
+      await this.#commit()
+      this.#sharing.folder = folder
+    }
+    const uploads = tails.map(({ upload }) => upload)
+    const { entries, bytes } = await LogUpload.flushTogether(this.catalog.store, folder, uploads)
+    for (const [n, { keep }] of tails.entries()) keep(entries[n]!)
+    const listed = this.#entryOf(folder)!
+    this.#uncommitted.set(folder, { ...listed, bytes: listed.bytes + bytes })
   }
 
   /** Part of the log is gone, so the next span begins where no moment needs that log [span-needs-all-logs]. */
@@ -501,7 +543,7 @@ export class TimelineWriter {
     this.#mayHaveStrays = false
   }
 
-  #retireAllBut(inUse: ReadonlySet<LogKey>): void {
+  #retireAllBut(inUse: ReadonlySet<LogKey | undefined>): void {
     // This stamp is beyond each watermark so far, so `retiredAt` lets no log expire that an existing cut needs.
     const retiredAt = this.#init.mesh.stamps.read()
     for (const log of [...this.catalog.logs.values(), ...this.#uncommitted.values()]) {

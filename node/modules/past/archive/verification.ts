@@ -6,6 +6,7 @@ import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
 import { type ArchivePart, BadObject, PartStore } from '../../../../checkpoint/archive/parts.ts'
+import { type LogEntry, pathOf } from '../../../../checkpoint/archive/stored-log.ts'
 import { type Timeline, Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { anything } from '../../../../checkpoint/shapes.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
@@ -76,12 +77,13 @@ class Verification {
     const logs = [...catalog.logs.values()].filter((log) => !catalog.isExpired(log))
     const reach = reachOf(catalog)
     this.#advance(0, reach.bytes)
-    const counts = await inParallel(logs, LOGS_AT_ONCE, async ({ key }) => {
+    const objects = await inParallel(logs, LOGS_AT_ONCE, async ({ key }) => {
       const parts = await this.noting(reader.log(key).parts(), key)
-      const byObject = [...Map.groupBy(parts ?? [], ([object]) => object).values()]
-      await inParallel(byObject, OBJECTS_AT_ONCE, (some) => this.#readObject(store, some, key))
-      return byObject.length
+      const byObject = Map.groupBy(parts ?? [], ([object]) => object)
+      await inParallel([...byObject.values()], OBJECTS_AT_ONCE, (some) => this.#readObject(store, some, key))
+      return [...byObject.keys()]
     })
+    this.#advance(this.#progress.totalBytes - this.#progress.doneBytes) // Nothing leads to the rest any more.
     let newest: Moment | undefined
     for (const span of summary?.spans ?? [])
       if (span.to)
@@ -99,7 +101,7 @@ class Verification {
       ...reach,
       timeline: timeline?.number ?? 0,
       meshId: summary?.meshId ?? timeline?.meshId ?? '',
-      objects: counts.reduce((sum, count) => sum + count, manifests.count),
+      objects: new Set(objects.flat()).size + manifests.count,
       ...(newest?.lacks.length && { lacks: newest.lacks }),
     }
   }
@@ -112,11 +114,12 @@ class Verification {
     this.#advance(parts.reduce((sum, [, , length]) => sum + length, 0))
   }
 
-  #forgetExpired(now: Catalog, logs: readonly { readonly key: LogKey }[]): void {
-    for (const { key } of now.problems.length > 0 ? [] : logs) {
+  #forgetExpired(now: Catalog, logs: readonly LogEntry[]): void {
+    for (const { key, shared = [] } of now.problems.length > 0 ? [] : logs) {
       const log = now.logs.get(key)
       if ((log && !now.isExpired(log)) || !this.spoiled.delete(key)) continue
-      for (const object of this.problems.keys()) if (object.includes(key)) this.problems.delete(object)
+      for (const object of this.problems.keys())
+        if ([key, ...shared].some((each) => object.includes(pathOf(each)))) this.problems.delete(object)
     }
   }
 
