@@ -6,6 +6,7 @@ import { checkAddress } from '../checkpoint/archive/address.ts'
 import { archiveIn, inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
 import { readSecret } from '../node/adapters/secret-files.ts'
 import type { ArchiveOptions } from '../node/api/archive.ts'
+import { asServer } from '../node/api/as-server.ts'
 import { CLOSE } from '../node/api/close.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
@@ -183,7 +184,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     const serve = options.http === undefined ? undefined : await loadGateway(options.http, app, page)
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
-    const node = await run.services.createNode({ ...wanted, actors: {}, ...app }).finally(unlisten)
+    const node = await run.services.createNode(asServer({ ...wanted, actors: {}, ...app })).finally(unlisten)
     const gateway = await serve?.(node, log.command).catch(async (error: unknown) => {
       await node[CLOSE]()
       throw error

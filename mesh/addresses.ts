@@ -1,6 +1,6 @@
 // The addresses of peers: which ones go to disk, and which peers to stay connected to.
 
-import type { PeerId } from './ids.ts'
+import { isAttached, type PeerId } from './ids.ts'
 import type { Pointer, StoreHardState } from './log-types.ts'
 import { isLost } from './membership/facts.ts'
 import type { Member } from './membership/types.ts'
@@ -88,7 +88,7 @@ export class Addresses {
     }
     for (const [peer, addresses] of Object.entries(pointer?.addresses ?? {}))
       if (addresses.length > 0) add(peer as PeerId, addresses)
-    for (const entry of peers) add(entry.peer, entry.addresses)
+    for (const entry of peers) if (!isAttached(entry.peer)) add(entry.peer, entry.addresses)
     for (const [peer, addresses] of this.#onDisk) if (addresses !== '') add(peer, addresses.split(' '))
     // A peer may have left while this one was away.
     for (const { peer, left } of registry?.access.members ?? []) if (left) wanted.delete(peer)

@@ -4,6 +4,7 @@
 
 import { Addresses } from './addresses.ts'
 import { Admission } from './admission.ts'
+import { AttachedLinks } from './attached-links.ts'
 import type { Capabilities } from './capabilities.ts'
 import { ColdSegments } from './cold-segments.ts'
 import { Divergence } from './divergence.ts'
@@ -14,7 +15,15 @@ import { Founding, type FoundingStage } from './founding.ts'
 import { Leadership } from './head/leadership.ts'
 import { Plan } from './head/plan.ts'
 import type { WaitingRecovery } from './head/recovery.ts'
-import { type BootId, type LogKey, type PeerId, peerOfBoot, type StoreId } from './ids.ts'
+import {
+  type BootId,
+  isAttached,
+  type LogKey,
+  machineOf,
+  type PeerId,
+  peerOfBoot,
+  type StoreId,
+} from './ids.ts'
 import type { MeshInput } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leaving } from './leaving.ts'
@@ -23,9 +32,11 @@ import { DamagedCopies } from './logs/damage.ts'
 import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
 import { LogReplica } from './logs/replica.ts'
+import { processesOf } from './membership/attached.ts'
 import { Clocks } from './membership/clocks.ts'
 import { initialFact } from './membership/facts.ts'
 import { Membership } from './membership/membership.ts'
+import { MirroredMembership } from './membership/mirror.ts'
 import type { Reach } from './membership/reach.ts'
 import type { Member, MembershipInput, PeerDescription } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
@@ -60,6 +71,8 @@ export interface CoreInit {
   readonly prepares?: boolean | undefined
   /** The operator says that the store was copied and that its original will never run again. */
   readonly moved?: boolean | undefined
+  /** The attached processes that have outlived the last holder of this data directory. */
+  readonly survivors?: readonly PeerId[] | undefined
   readonly settings: MeshSettings
   readonly codec: Codec
   readonly random: Random
@@ -85,6 +98,7 @@ export class MeshCore {
   readonly #divergence: Divergence
   readonly #clocks: Clocks
   readonly #ticks: TickSchedule
+  readonly #attachedLinks: AttachedLinks
   /** The node's description, before this peer's role restricts it. */
   #offer: PeerDescription
   #role: Role = 'admin'
@@ -93,12 +107,16 @@ export class MeshCore {
     const { self, boot, startedAt, description, hardState, settings, random } = init
     this.#found = init.found && !init.prepares
     this.#offer = description
-    const membership = new Membership({
-      self: initialFact(self, boot, startedAt, description),
-      settings: settings.membership,
-      busyTimeoutMs: settings.busyTimeoutMs,
-      random: random.number,
-    })
+    const fact = initialFact(self, boot, startedAt, description)
+    const membership = isAttached(self)
+      ? new MirroredMembership(fact)
+      : new Membership({
+          self: fact,
+          settings: settings.membership,
+          busyTimeoutMs: settings.busyTimeoutMs,
+          random: random.number,
+          survivors: init.survivors,
+        })
     const env = new Env({ ...init, store: hardState.storeId, copied: hardState.copied, opinions: membership })
     const follower = new Follower(env, init.validatesRegistry, (journal, end) => logs.noteEnd(journal, end))
     const pointers = new PointerStore(env, hardState, (pointer, before) =>
@@ -147,10 +165,15 @@ export class MeshCore {
     this.#clocks = new Clocks(membership, () => this.#describe())
     this.#ticks = new TickSchedule(settings, {
       isAlone: () =>
-        env.connected.size === 0 && this.isHead && this.hearsHead && membership.live().length === 1,
+        env.connected.size === 0 &&
+        !membership.self.attached &&
+        this.isHead &&
+        this.hearsHead &&
+        membership.live().length === 1,
       nextDeadline: () =>
         Math.min(membership.nextTickAt(), this.#leadership.heartbeatDueAt, this.#journals.roundDueAt),
     })
+    this.#attachedLinks = new AttachedLinks(parts, (...link) => this.#attachedLinkChanged(...link))
     this.#divergence = new Divergence(parts, () => this.#leadership.hearsHead)
     this.#admission = new Admission(
       {
@@ -285,6 +308,8 @@ export class MeshCore {
     this.#drainLocal()
     this.#leadership.work()
     this.#drainLocal()
+    this.#attachedLinks.follow()
+    this.#parts.follower.passOn()
     const effects = env.takeEffects()
     const inMs = this.#ticks.after(input, effects, now)
     // The timer comes first, so that ticks go on even if a listener of another effect throws.
@@ -308,11 +333,7 @@ export class MeshCore {
       case 'connected':
         return this.#connected(input.peer, input.boot, input.relay)
       case 'disconnected':
-        if (env.connected.get(input.peer) === input.boot) {
-          env.connected.delete(input.peer)
-          env.relays.disconnected(input.peer)
-          this.#clocks.disconnected(input.peer)
-        }
+        this.#disconnected(input.peer, input.boot)
         return this.#member(input)
       case 'message':
         return this.#message(input.from, input.boot, input.message)
@@ -371,7 +392,8 @@ export class MeshCore {
   #message(from: PeerId, boot: BootId, said: MeshMessage): void {
     const env = this.#env
     const isOwn = from === env.self && !(this.registry && isExpelled(this.registry, from))
-    const message = isOwn ? said : believed(this.#parts, from, said)
+    const isHolder = from !== env.self && from === machineOf(env.self)
+    const message = isOwn || isHolder ? said : believed(this.#parts, from, said)
     if (message === undefined) return
     if (this.#divergence.refuses(from, boot, message)) {
       if (this.#divergence.has(from) && env.connected.delete(from))
@@ -380,10 +402,11 @@ export class MeshCore {
     }
     switch (message.kind) {
       case 'pong':
-        if (env.relays.proven(from)) env.emit({ type: 'forwarding', peer: from })
+        if (!isAttached(from) && env.relays.proven(from)) this.#rerouted(from)
         return this.#member({ type: 'message', from, message })
       case 'view':
       case 'ping':
+      case 'mirror':
       case 'pingReq':
       case 'pingAck':
         return this.#member({ type: 'message', from, message })
@@ -440,7 +463,7 @@ export class MeshCore {
         if (!env.relays.accepts(message.from, message.boot, from)) return
         return this.#message(message.from, message.boot, message.message)
       case 'notRelayed':
-        if (env.relays.failed(message.to, from)) env.emit({ type: 'forwarding', peer: message.to })
+        if (env.relays.failed(message.to, from)) this.#rerouted(machineOf(message.to))
         return
       default:
         return this.#leadership.handle(from, boot, message)
@@ -476,6 +499,7 @@ export class MeshCore {
   }
 
   #connected(peer: PeerId, boot: BootId, relay: PeerId | undefined): void {
+    if (isAttached(peer)) return this.#processAttached(peer, boot)
     if (this.#env.door.roleOf(peer) === undefined) return
     this.#env.connected.set(peer, boot)
     this.#env.relays.connected(peer)
@@ -488,6 +512,37 @@ export class MeshCore {
     this.#parts.follower.reconnected(peer)
     this.#journals.reconnected(peer)
     this.#leadership.reconnected(peer)
+  }
+
+  #disconnected(peer: PeerId, boot: BootId): void {
+    const env = this.#env
+    env.attached.delete(peer)
+    if (env.connected.get(peer) !== boot) return
+    env.connected.delete(peer)
+    env.relays.disconnected(peer)
+    this.#clocks.disconnected(peer)
+  }
+
+  #processAttached(peer: PeerId, boot: BootId): void {
+    this.#env.attached.add(peer)
+    this.#member({ type: 'connected', peer, boot })
+    this.#env.large.reconnected(peer)
+    this.#parts.pointers.sendTo(peer)
+  }
+
+  #attachedLinkChanged(peer: PeerId, boot: BootId, isOpen: boolean): void {
+    this.#ticks.alert(this.#env.now)
+    this.#leadership.touch()
+    if (!isOpen && !isAttached(peer)) this.#disconnected(peer, boot)
+    if (isOpen && !isAttached(peer)) this.#connected(peer, boot, undefined)
+    this.#env.emit({ type: 'attachedLink', peer, isOpen })
+  }
+
+  /** The route to a machine has changed, and so has that to each of its processes. */
+  #rerouted(machine: PeerId): void {
+    const member = this.#parts.membership.get(machine)
+    for (const { peer } of [{ peer: machine }, ...(member ? processesOf(member) : [])])
+      this.#env.emit({ type: 'forwarding', peer })
   }
 
   #member(input: MembershipInput): void {
@@ -573,7 +628,9 @@ export class MeshCore {
     if (this.#leaving.active) this.#ticks.alert(env.now)
     this.#dismissExpelled()
     this.#followRole()
-    this.#clocks.tick(this.admitted)
+    if (isAttached(env.self))
+      this.#clocks.adopt(this.#parts.membership.get(machineOf(env.self))?.description.clockAheadMs)
+    else this.#clocks.tick(this.admitted)
     this.#divergence.reconsider((from, boot, message) => this.#message(from, boot, message))
     this.#member({ type: 'tick' })
     this.#founding?.tick()
@@ -588,8 +645,8 @@ export class MeshCore {
     const hasToSaySo = !this.#leaving.isGone && this.#parts.follower.state?.peers.has(env.self)
     if (!this.#leaving.active || hasToSaySo) this.#admission.tick()
     this.#leaving.tick()
-    this.#addresses.tick()
+    if (!isAttached(env.self)) this.#addresses.tick()
     this.#tellWhoIsBehind()
-    for (const peer of env.relays.due()) env.emit({ type: 'forwarding', peer })
+    for (const peer of env.relays.due()) this.#rerouted(peer)
   }
 }

@@ -84,6 +84,8 @@ export type Effect =
   | { readonly type: 'send'; readonly to: PeerId; readonly message: MeshMessage }
   /** The route to that peer has changed, to a relay or back to the direct link. Unanswered messages may be lost. */
   | { readonly type: 'forwarding'; readonly peer: PeerId }
+  /** A link through a holder has opened or closed (attached-links.ts). */
+  | { readonly type: 'attachedLink'; readonly peer: PeerId; readonly isOpen: boolean }
   | { readonly type: 'publish'; readonly facts: readonly Fact[] }
   /** The link to that boot carries nothing, so it must be closed and replaced. */
   | { readonly type: 'relink'; readonly peer: PeerId; readonly boot: BootId }

@@ -7,7 +7,7 @@
 
 import type { Door } from './door.ts'
 import type { Effect, MeshEvent, StoreEffect, StoreResults } from './effect.ts'
-import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
+import { type BootId, type LogKey, machineOf, type PeerId, type StoreId } from './ids.ts'
 import { LargeMessages } from './large-messages.ts'
 import type { Copied, HardStatePatch, LogHardState, RecordedLife } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
@@ -52,8 +52,10 @@ export class Env {
   /** Reads the hybrid logical clock, which is injected like the randomness. */
   readonly stamp: () => number
   readonly door: Door
-  /** Peers with an open stream, and the boot at its other end. */
+  /** Machines with an open stream, and the boot at its other end. An attached process has the streams of its holder. */
   readonly connected = new Map<PeerId, BootId>()
+  /** The processes that are attached to this peer. */
+  readonly attached = new Set<PeerId>()
   readonly relays: Relays
   readonly large = new LargeMessages(this)
   #effects: Effect[] = []
@@ -123,7 +125,7 @@ export class Env {
 
   /** There is a direct link. Peers without one get no new tasks. */
   reaches(peer: PeerId): boolean {
-    return peer === this.self || this.connected.has(peer)
+    return machineOf(peer) === this.self || this.connected.has(machineOf(peer))
   }
 
   createLog(then: (key: LogKey) => void): void {

@@ -17,6 +17,7 @@ export const GRANTS = {
     view: MEMBERS,
     ping: MEMBERS,
     pong: MEMBERS,
+    mirror: MEMBERS,
     pingReq: MEMBERS,
     pingAck: MEMBERS,
     pointer: MEMBERS,
@@ -65,8 +66,6 @@ export const GRANTS = {
 
     noop: MEMBERS,
     admit: MEMBERS,
-    attach: MEMBERS,
-    detach: MEMBERS,
     stopping: MEMBERS,
     leaving: MEMBERS,
     left: MEMBERS,

@@ -23,6 +23,7 @@ export const peerId = (text: string): PeerId => text as PeerId
 export const storeId = (text: string): StoreId => text as StoreId
 export const logKey = (text: string): LogKey => text as LogKey
 export const bootId = (peer: PeerId, nonce: string): BootId => `${peer}/${nonce}` as BootId
+export const nonceOfBoot = (boot: BootId): string => boot.slice(boot.indexOf('/') + 1)
 export const parseBootId = (text: string): BootId => text as BootId
 export const peerOfBoot = (boot: BootId): PeerId => boot.slice(0, boot.indexOf('/')) as PeerId
 /**
@@ -31,6 +32,7 @@ export const peerOfBoot = (boot: BootId): PeerId => boot.slice(0, boot.indexOf('
  */
 export const attachedPeer = (machine: PeerId, nonce: string): PeerId => `${machine}.${nonce}` as PeerId
 export const isAttached = (peer: PeerId): boolean => peer.includes('.')
+export const nonceOfAttached = (peer: PeerId): string => peer.slice(peer.indexOf('.') + 1)
 /** The peer of the data directory to which `peer` is attached, or else `peer` itself. */
 export const machineOf = (peer: PeerId): PeerId =>
   isAttached(peer) ? (peer.slice(0, peer.indexOf('.')) as PeerId) : peer

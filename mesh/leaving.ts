@@ -10,12 +10,15 @@
 // - [headless-leave-ends] Without a head nothing can be handed over. A peer that has had none for longer than a
 //   take-over lasts says so and goes, with everything on its disk. So in the smaller part of a split mesh, leaving does
 //   not last as long as the split.
+// - [holder-leaves-last] Attached processes hand over through the links of their holder. So a holder waits for those that are
+//   stopping, too.
 // - [no-boot-after-leave] A peer that has left stays away while its process ends: whatever it hears, it takes no new
 //   boot. Otherwise it comes back for a moment, and then looks crashed.
 
 import type { Leadership } from './head/leadership.ts'
 import type { BootId, PeerId } from './ids.ts'
 import type { Journals } from './journals.ts'
+import { processesOf } from './membership/attached.ts'
 import type { Member } from './membership/types.ts'
 import type { MeshParts } from './parts.ts'
 import { majority } from './quorum.ts'
@@ -94,6 +97,7 @@ export class Leaving {
     if (!own.leaving) return this.#announce() // [commit-before-departure]
     if (this.#hosts(state)) return
     journals.closeAll()
+    if (this.#attachedHosts().some((boot) => state.boots.get(boot)?.planned)) return // [holder-leaves-last]
     if (this.#isEnd(state)) return this.#isWaitedFor(state) ? undefined : this.#done() // [last-replicas-wait]
     if (this.#writes(state) || leadership.isWriting || plan.awaitsSuccessor(state)) return
     this.#state = 'departing'
@@ -142,7 +146,17 @@ export class Leaving {
 
   /** There is no other peer to hand anything to. */
   #alone(): boolean {
-    return this.#parts.membership.live().every(({ peer }) => peer === this.#parts.env.self)
+    const { env, membership } = this.#parts
+    return membership.live().every(({ peer }) => peer === env.self) && this.#attachedHosts().length === 0
+  }
+
+  #attachedHosts(): readonly BootId[] {
+    const { membership, follower } = this.#parts
+    return processesOf(membership.self).flatMap(({ peer, boot }) =>
+      boot && follower.state?.peers.get(peer)?.canHost && follower.state.boots.get(boot)?.status === 'live'
+        ? boot
+        : [],
+    )
   }
 
   /** So many replicas of the registry have stopped gracefully that no head is to be expected. */

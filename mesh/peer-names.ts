@@ -1,6 +1,6 @@
 // How people refer to peers: by name. If two peers have the same name, the end of the peer ID distinguishes them.
 
-import type { PeerId } from './ids.ts'
+import { machineOf, type PeerId } from './ids.ts'
 import type { Member } from './membership/types.ts'
 
 interface NamedPeer {
@@ -20,7 +20,7 @@ interface KnownPeers {
 }
 
 /** Peer IDs, and boots with their nonce. */
-const IDS = /\b(12D3KooW[1-9A-HJ-NP-Za-km-z]{44})(?:(\/[0-9a-f]{4})[0-9a-f]{28}\b)?/g
+const IDS = /\b(12D3KooW[1-9A-HJ-NP-Za-km-z]{44}(?:\.[0-9a-f]{12})?)(?:(\/[0-9a-f]{4})[0-9a-f]{28}\b)?/g
 
 /** The end of the ID. The beginning is the same for all peers. */
 export const shortId = (id: string): string => (id.length > 12 ? `…${id.slice(-8)}` : id)
@@ -33,7 +33,7 @@ export function namesOf(peers: Iterable<NamedPeer>): (peer: string) => string {
   const names = new Map([...peers].map(({ peer, name }) => [peer, name]))
   const all = [...names.values()]
   return (peer) => {
-    const name = names.get(peer)
+    const name = names.get(peer) ?? names.get(machineOf(peer as PeerId)) // An attached process is soon forgotten.
     if (!name) return shortId(peer)
     return all.indexOf(name) === all.lastIndexOf(name) ? name : `${name}${shortId(peer)}`
   }

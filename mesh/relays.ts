@@ -2,6 +2,7 @@
 // through a peer in between (docs/adr/0010-a-lost-link-is-bridged-by-one-hop.md), and so do the frames of calls
 // (node/driver/call-frames.ts). This file only remembers which peer was asked to relay what. It neither waits nor resends:
 // the roles and the callers repeat unanswered messages, each time through another relay.
+// Links and relays are those between machines: an attached process is reached wherever its machine is.
 //
 // - [forward-only-link-free] Only messages whose meaning does not depend on a link are relayed (messages.ts). No
 //   relayed vote, promise or command shows that two peers can talk to each other, so appending, confirming and failure
@@ -15,7 +16,7 @@
 //   pong or a new connection, what is still on its way through relays starts no forwarding, or each answer would prolong it
 //   for ever.
 
-import type { BootId, PeerId } from './ids.ts'
+import { type BootId, machineOf, type PeerId } from './ids.ts'
 import { isRelayable, type MeshMessage } from './messages.ts'
 
 /** The parts of the core that this class uses; env.ts implements them. */
@@ -30,7 +31,7 @@ export interface RelayPort {
 
 /** What this peer believes of others; the membership implements it. */
 export interface PeerOpinions {
-  get(peer: PeerId): { readonly boot: BootId } | undefined
+  verdict(peer: PeerId): { readonly boot: BootId | undefined }
   isGone(peer: PeerId): boolean
   reach(): { areApart(one: PeerId, other: PeerId): boolean }
 }
@@ -60,7 +61,7 @@ const ANSWERING = 5
 const MAX_UNLINKED = 4096
 
 /** What the senders and receivers of call frames need. */
-export type CallRelays = Pick<Relays, 'to' | 'around' | 'accepts'>
+export type CallRelays = Pick<Relays, 'to' | 'around' | 'accepts' | 'isLinked'>
 
 export class Relays {
   readonly #port: RelayPort
@@ -105,16 +106,17 @@ export class Relays {
         unlinked.relayedFrom = unlinked.dueAt = now
       if (now < unlinked.dueAt) continue
       unlinked.dueAt = now + settings.relayAfterMs
-      if (!this.#opinions.isGone(peer)) due.push(peer)
+      if (!this.#opinions.isGone(peer) && !this.#isOwn(peer)) due.push(peer)
     }
     return due
   }
 
   /** Whether to accept something that `relay` passed on from that boot of `peer` [relay-names-sender]. */
-  accepts(peer: PeerId, boot: BootId, relay: PeerId): boolean {
+  accepts(sender: PeerId, boot: BootId, relay: PeerId): boolean {
     const { now, settings, self, connected } = this.#port
-    const isPresent = this.#opinions.get(peer)?.boot === boot && (connected.get(peer) ?? boot) === boot
-    if (peer === self || !isPresent) return false
+    const peer = machineOf(sender)
+    const isPresent = this.#opinions.verdict(sender).boot === boot && (connected.get(sender) ?? boot) === boot
+    if (peer === machineOf(self) || !isPresent) return false
     if (now - (this.#provenAt.get(peer) ?? Number.NEGATIVE_INFINITY) < settings.relayAfterMs / 2) return true // [link-ends-forwarding]
     this.#heard.delete(peer)
     this.#heard.set(peer, { relay, at: now })
@@ -128,7 +130,8 @@ export class Relays {
   }
 
   /** `relay` cannot pass anything on to that peer. False if this was known. */
-  failed(peer: PeerId, relay: PeerId): boolean {
+  failed(to: PeerId, relay: PeerId): boolean {
+    const peer = machineOf(to)
     if (this.#heard.get(peer)?.relay === relay) this.#heard.delete(peer)
     const unlinked = this.#unlinked.get(peer)
     if (unlinked?.relay !== relay) return false
@@ -138,18 +141,30 @@ export class Relays {
 
   /** How to send the message: over the link, through a relay, or not at all. */
   sending(to: PeerId, message: MeshMessage): AddressedMessage | undefined {
-    if (isRelayable(message)) {
-      const relay = this.answering(to) ?? this.asking(to)
+    const machine = machineOf(to)
+    if (isRelayable(message) && !this.#isOwn(machine)) {
+      const relay = this.answering(machine) ?? this.asking(machine)
       if (relay) return { to: relay, message: { kind: 'relay', to, message } }
     }
-    return this.#port.connected.has(to) ? { to, message } : undefined
+    return this.isLinked(to) ? { to, message } : undefined
+  }
+
+  /** There is a link to the peer's machine, or this peer holds that machine's directory. */
+  isLinked(peer: PeerId): boolean {
+    return machineOf(peer) === this.#port.self || this.#port.connected.has(machineOf(peer))
+  }
+
+  #isOwn(machine: PeerId): boolean {
+    return machine === machineOf(this.#port.self)
   }
 
   /**
    * The peer that should pass on a frame for `peer`; undefined if there is a link, the peer is gone, or no relay is
    * available.
    */
-  to(peer: PeerId): PeerId | undefined {
+  to(receiver: PeerId): PeerId | undefined {
+    const peer = machineOf(receiver)
+    if (this.#isOwn(peer)) return undefined
     if (this.#port.connected.has(peer)) return this.answering(peer)
     return this.answering(peer) ?? (this.#opinions.isGone(peer) ? undefined : this.asking(peer))
   }
@@ -183,8 +198,9 @@ export class Relays {
   }
 
   /** A relay for a hedged resend of a frame that `peer` has not answered: the link may be dead, but undetected. */
-  around(peer: PeerId): PeerId | undefined {
-    if (this.#opinions.isGone(peer)) return undefined
+  around(receiver: PeerId): PeerId | undefined {
+    const peer = machineOf(receiver)
+    if (this.#isOwn(peer) || this.#opinions.isGone(peer)) return undefined
     return this.#choose(
       peer,
       [...this.#port.connected.keys()].filter((relay) => relay !== peer && this.#port.isHost(relay)),
@@ -225,8 +241,9 @@ export class Relays {
     const { self, random } = this.#port
     const reach = this.#opinions.reach()
     const isApart = (relay: PeerId): boolean => reach.areApart(self, relay) || reach.areApart(relay, peer)
-    const linked = relays.filter((relay) => !isApart(relay))
-    const among = linked.length > 0 ? linked : relays
+    const others = relays.filter((relay) => !this.#isOwn(relay)) // A holder has the same links as its processes.
+    const linked = others.filter((relay) => !isApart(relay))
+    const among = linked.length > 0 ? linked : others
     return among[Math.floor(random.number() * among.length)]
   }
 }

@@ -93,7 +93,7 @@ export class TickSchedule {
 
 /** Idle watches confirm their journal at each beat. */
 const ROUTINE_INPUTS = new Set<MeshInput['type']>(['tick', 'load', 'confirmJournal'])
-const ROUTINE_KINDS = new Set<MeshMessage['kind']>(['ping', 'pong', 'view', 'confirm', 'confirmed'])
+const ROUTINE_KINDS = new Set<MeshMessage['kind']>(['ping', 'pong', 'view', 'mirror', 'confirm', 'confirmed'])
 
 const isRoutineMessage = (message: MeshMessage): boolean =>
   message.kind === 'records' ? message.blocks.length === 0 : ROUTINE_KINDS.has(message.kind)

@@ -262,9 +262,7 @@ class HypercoreStore implements LogStore {
 
   async verify(log: LogKey, proofs: readonly Uint8Array[]): Promise<readonly VerifiedBlock[]> {
     this.#assertOpen()
-    const decoded = decodeAll(proofs)
-    verifyProofs(keyOf(log), decoded)
-    return decoded.map(({ blockNumber, stored }) => ({ blockNumber, block: blockOf(blockNumber, stored) }))
+    return verifiedBlocks(log, proofs)
   }
 
   async sync(): Promise<void> {
@@ -480,6 +478,13 @@ class HypercoreStore implements LogStore {
 function onlyNoRoom(error: unknown): 'no room' {
   if (!isNoRoom(error)) throw error
   return 'no room'
+}
+
+/** `LogStore.verify`, which needs no store. Throws InvalidProofError. */
+export function verifiedBlocks(log: LogKey, proofs: readonly Uint8Array[]): readonly VerifiedBlock[] {
+  const decoded = decodeAll(proofs)
+  verifyProofs(keyOf(log), decoded)
+  return decoded.map(({ blockNumber, stored }) => ({ blockNumber, block: blockOf(blockNumber, stored) }))
 }
 
 function decodeAll(proofs: readonly Uint8Array[]): Proof[] {

@@ -2,7 +2,7 @@
 // planned stop for them, but the second only once others have replaced all their copies. So a replica is never forgotten.
 // A peer that returns is admitted like any peer that has left.
 
-import type { BootId } from '../ids.ts'
+import { type BootId, isAttached } from '../ids.ts'
 import type { MeshParts } from '../parts.ts'
 import { isGone } from '../registry/access.ts'
 import { keepsAnything } from '../registry/copies.ts'
@@ -22,8 +22,8 @@ export class Absentees {
     const absent = [...state.peers.values()].filter(({ boot }) => isGone(state, boot))
     this.#since = new Map(absent.map(({ boot }) => [boot, this.#since.get(boot) ?? now]))
     for (const { peer, boot, store, leaving, removed } of absent) {
-      const hasSaidSo = removed || state.boots.get(boot)?.planned
-      if (!hasSaidSo && now - this.#since.get(boot)! < settings.membership.forgetAfterMs) continue
+      const isFinal = removed || state.boots.get(boot)?.planned || isAttached(peer)
+      if (!isFinal && now - this.#since.get(boot)! < settings.membership.forgetAfterMs) continue
       if (!leaving) yield { kind: 'leaving', peer, boot }
       else if (!keepsAnything(state, store)) yield { kind: 'left', peer, boot }
     }

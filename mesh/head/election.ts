@@ -1,7 +1,7 @@
 // When this peer tries to become head: the current one is gone or makes no progress, and peers try in the order of their
 // IDs (docs/internals/protocol/registry.md). Safety does not depend on this, only on the replicas' votes.
 
-import { type BootId, compareIds, peerOfBoot } from '../ids.ts'
+import { type BootId, compareIds, isAttached, type PeerId, peerOfBoot } from '../ids.ts'
 import type { PeerDescription } from '../membership/types.ts'
 import type { Force } from '../messages.ts'
 import type { MeshParts } from '../parts.ts'
@@ -13,9 +13,11 @@ export interface ElectionParts extends MeshParts {
   readonly candidate: Candidate
 }
 
-/** A peer that only calls may be a script, and can end at any moment. */
-export const mayLead = ({ canHost, canKeep }: Pick<PeerDescription, 'canHost' | 'canKeep'>): boolean =>
-  canHost || canKeep
+/** A peer that only calls may be a script, and can end at any moment. An attached process has no key to sign a term with. */
+export const mayLead = (
+  peer: PeerId,
+  { canHost, canKeep }: Pick<PeerDescription, 'canHost' | 'canKeep'>,
+): boolean => (canHost || canKeep) && !isAttached(peer)
 
 export class Election {
   readonly #parts: ElectionParts
@@ -33,7 +35,13 @@ export class Election {
   tick(): void {
     const { env, membership, pointers, follower, head, candidate } = this.#parts
     const pointer = pointers.current
-    if (!pointer || candidate.active || !mayLead(membership.self.description) || !env.isHost(env.self)) return
+    if (
+      !pointer ||
+      candidate.active ||
+      !mayLead(env.self, membership.self.description) ||
+      !env.isHost(env.self)
+    )
+      return
     if (head.sealed) return candidate.campaign('consent')
     if (head.writing) return
     // A peer that is cut off hears no head, and cannot be one.
@@ -69,7 +77,8 @@ export class Election {
     return membership
       .live()
       .filter(
-        ({ peer, description }) => mayLead(description) && env.isHost(peer) && compareIds(peer, env.self) < 0,
+        ({ peer, description }) =>
+          mayLead(peer, description) && env.isHost(peer) && compareIds(peer, env.self) < 0,
       ).length
   }
 }

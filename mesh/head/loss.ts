@@ -3,7 +3,7 @@
 import type { Env } from '../env.ts'
 import { type BootId, peerOfBoot } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
-import type { Membership } from '../membership/membership.ts'
+import type { MembershipRole } from '../membership/membership.ts'
 import { majority } from '../quorum.ts'
 import { journalsOf } from '../registry/recover.ts'
 import type { JournalEntry, RegistryState } from '../registry/types.ts'
@@ -11,7 +11,7 @@ import type { Recovery } from './recovery.ts'
 
 export interface LossParts {
   readonly env: Env
-  readonly membership: Membership
+  readonly membership: MembershipRole
   readonly recovery: Recovery | undefined
 }
 

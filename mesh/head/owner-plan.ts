@@ -1,6 +1,6 @@
 // Plans owners for the shards of one registry. Each placed shard counts before the next one is placed.
 
-import type { ActorKey, BootId, PeerId } from '../ids.ts'
+import { type ActorKey, type BootId, machineOf, type PeerId, peerOfBoot } from '../ids.ts'
 import { type HostCandidate, type HostedShard, Places } from '../placement/replicas.ts'
 import { neededVersion } from '../registry/owners.ts'
 import { occupantOf } from '../registry/shard-table.ts'
@@ -72,9 +72,20 @@ export class OwnerPlan {
     if (shard.owner !== null) places.withdraw(occupantOf(shard), shard.owner)
     // The target of its move, unless the shard cannot live there.
     const owner =
-      to && places.allows(asked, to) ? to : places.choose(asked, this.#holders(shard))?.candidate.boot
+      to && places.allows(asked, to)
+        ? to
+        : places.choose(asked, this.#holders(shard), undefined, this.#homeOf(shard))?.candidate.boot
     if (owner !== undefined) places.settle(asked, owner)
     return owner
+  }
+
+  /** The machine of the shard's owner, if that has several processes. A machine with one gets no preference when it returns. */
+  #homeOf({ owner }: ShardEntry): PeerId | undefined {
+    const machine = owner === null ? undefined : machineOf(peerOfBoot(owner))
+    const hasProcesses = this.#state.peers
+      .keys()
+      .some((peer) => peer !== machine && machineOf(peer) === machine)
+    return hasProcesses ? machine : undefined
   }
 
   #target({ status }: ShardEntry): BootId | undefined {

@@ -12,7 +12,7 @@ import {
   type StoreId,
 } from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
-import type { Membership } from '../membership/membership.ts'
+import type { MembershipRole } from '../membership/membership.ts'
 import type { PeerVerdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
 import {
@@ -35,7 +35,7 @@ import {
 } from '../placement/replicas.ts'
 import { whyNoOwner } from '../placement/why.ts'
 import { majority, tolerance } from '../quorum.ts'
-import { roleIn } from '../registry/access.ts'
+import { isGone, roleIn } from '../registry/access.ts'
 import { sameClass } from '../registry/class.ts'
 import { isBeforeErasure } from '../registry/erasure.ts'
 import type { Follower } from '../registry/follower.ts'
@@ -44,9 +44,20 @@ import { addCount } from '../registry/segment-lists.ts'
 import type { JournalEntry, PeerEntry, RegistryState, ShardEntry } from '../registry/types.ts'
 import { hostedShardOf, OwnerPlan } from './owner-plan.ts'
 
-/** A stopping peer stays a replica, unless the mesh has no quorum to protect (docs/adr/0046). */
+/** Another process of the machine hosts, and will take its data directory over. */
+const hasSuccessor = (state: RegistryState, machine: PeerId): boolean =>
+  state.peers
+    .values()
+    .some(
+      ({ peer, boot, canHost, leaving }) =>
+        machineOf(peer) === machine && canHost && !leaving && !isGone(state, boot),
+    )
+
+/** A stopping peer stays a replica, unless the mesh has no quorum to protect (docs/adr/0046) and its whole machine stops. */
 const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
-  removed === true || roleIn(state, peer) === 'call' || (leaving && state.copies === 1)
+  removed === true ||
+  roleIn(state, peer) === 'call' ||
+  (leaving && state.copies === 1 && !hasSuccessor(state, peer))
 
 /** The machine on which `boot` runs. An attached process has no store and no links of its own, so its journals use these. */
 function machineOfWriter({ peers }: RegistryState, boot: BootId): Replica | undefined {
@@ -67,10 +78,10 @@ function canAwaitRestart(
 
 export class Plan {
   readonly #env: Env
-  readonly #membership: Membership
+  readonly #membership: MembershipRole
   readonly #follower: Follower
 
-  constructor(env: Env, membership: Membership, follower: Follower) {
+  constructor(env: Env, membership: MembershipRole, follower: Follower) {
     this.#env = env
     this.#membership = membership
     this.#follower = follower

@@ -3,7 +3,15 @@
 // keeps journals and the registry on enough replicas, retires unneeded journals, forgets peers that stay away, and
 // passes the head to a stable peer with a lower ID.
 
-import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
+import {
+  type ActorKey,
+  type BootId,
+  compareIds,
+  isAttached,
+  type LogKey,
+  type PeerId,
+  peerOfBoot,
+} from '../ids.ts'
 import type { Force, LogMessage } from '../messages.ts'
 import type { MeshParts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
@@ -127,6 +135,9 @@ export class Reconciler {
   /** False while the head does not know enough to decide. The issuer of the command asks again. */
   canDecide(command: Command): boolean {
     const { state } = this.#parts.follower
+    // A boot that its machine's fact does not list yet would be recovered at once [holder-judges-processes].
+    if (command.kind === 'admit' && isAttached(command.entry.peer))
+      return this.#parts.membership.verdict(command.entry.peer).boot === command.entry.boot
     return command.kind !== 'acceptLoss' || !state || this.lossRefusal(state, command.boot) !== undefined
   }
 
@@ -291,17 +302,18 @@ export class Reconciler {
     if (status === 'superseded') return { cause: this.#cause(boot), force: 'newer-boot' }
     if (boot === env.boot) return undefined
     const verdict = membership.verdict(peerOfBoot(boot))
-    if (verdict.boot === undefined) {
+    if (verdict.cause === 'unknown') {
       const waited = env.now - this.#workingSince >= env.settings.absentPeerGraceMs
       return waited
         ? { cause: 'the head has not heard from its peer since it took over', force: 'none' }
         : undefined
     }
     // A boot that the registry does not list is a newer one. If it is listed, the membership is merely behind.
-    if (!state.boots.has(verdict.boot)) return { cause: STARTED_AGAIN, force: 'newer-boot' }
+    if (verdict.boot && !state.boots.has(verdict.boot)) return { cause: STARTED_AGAIN, force: 'newer-boot' }
     if (verdict.cause === 'silent') return undefined
     if (verdict.cause === 'left') return { cause: LEFT, force: 'consent' }
-    if (verdict.cause === 'exited' && verdict.boot === boot) return { cause: DEAD, force: 'refused' }
+    if (verdict.cause === 'exited' && (verdict.boot ?? boot) === boot)
+      return { cause: DEAD, force: 'refused' }
     if (verdict.peer === 'down') return { cause: DEAD, force: 'none' }
     if (this.#cutOff.has(state, boot)) return { cause: CUT_OFF, force: 'cut-off' }
     return undefined
@@ -500,7 +512,8 @@ export class Reconciler {
     if (!leaving && env.now - head.startedAt < env.settings.membership.holdDownMs) return undefined
     const able = [...state.peers.values()]
       .filter(
-        (entry) => entry.peer !== env.self && !entry.leaving && mayLead(entry) && env.isHost(entry.peer),
+        (entry) =>
+          entry.peer !== env.self && !entry.leaving && mayLead(entry.peer, entry) && env.isHost(entry.peer),
       )
       .flatMap(({ peer: id, boot }) => {
         const verdict = membership.verdict(id)

@@ -143,6 +143,13 @@ export class Clocks {
     this.#judge()
   }
 
+  /** For an attached process, which has no votes: takes the verdict on its machine. */
+  adopt(aheadMs: number | undefined): void {
+    if (aheadMs === this.aheadMs) return
+    this.#wrong = aheadMs === undefined ? undefined : { meshOffset: this.#offset - aheadMs, aheadMs }
+    this.#settledOffset = this.#wrong?.meshOffset ?? this.#offset
+  }
+
   #judge(): void {
     const others = [...this.#votes.values()].filter((vote) => vote !== 'stale')
     // Without other readings the verdict stays [wrong-clock-defers], unless the clock stepped and no peer can be asked.

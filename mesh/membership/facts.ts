@@ -8,7 +8,7 @@
 //   other peers make the `left`.
 // - [left-is-final] Within one boot `left` is final. Otherwise a late fact brings back a peer that has gone.
 
-import { type BootId, compareIds, type PeerId, peerOfBoot } from '../ids.ts'
+import { type BootId, compareIds, isAttached, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Fact, Liveness, PeerDescription } from './types.ts'
 
 /** More than any real peer reaches, but low enough that adding one stays exact. */
@@ -41,6 +41,7 @@ export const isLive = (liveness: Liveness): boolean => liveness === 'alive' || l
 /** Whether a peer could have made the fact. Others are dropped: nothing could ever replace them, or they say nothing. */
 export const isSane = (fact: Fact): boolean =>
   peerOfBoot(fact.boot) === fact.peer &&
+  !isAttached(fact.peer) &&
   Number.isSafeInteger(fact.incarnation) &&
   fact.incarnation >= 0 &&
   fact.incarnation <= MAX_INCARNATION &&

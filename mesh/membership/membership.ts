@@ -6,7 +6,8 @@
 //   the table. Otherwise a death in a large mesh floods it.
 // - [membership-never-throws] No input can make a step throw. Otherwise a message from one peer can crash another.
 
-import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
+import { type BootId, isAttached, machineOf, type PeerId, peerOfBoot } from '../ids.ts'
+import { AttachedProcesses, verdictOnAttached } from './attached.ts'
 import { MembershipEnv } from './env.ts'
 import { isLive, isLost, isSane } from './facts.ts'
 import { GRACE_MS } from './health.ts'
@@ -48,7 +49,12 @@ export interface MembershipOptions {
   readonly random: RandomNumber
   /** The initial members and connections, including `self`. Default: only `self`. */
   readonly table?: ViewTable
+  /** The attached processes that have outlived the last holder of this data directory. */
+  readonly survivors?: readonly PeerId[] | undefined
 }
+
+/** What the protocol needs of a membership. An attached process has that of mirror.ts. */
+export type MembershipRole = Pick<Membership, keyof Membership>
 
 export class Membership {
   readonly #self: PeerId
@@ -62,6 +68,7 @@ export class Membership {
   readonly #rotation: Rotation
   readonly #prober: Prober
   readonly #verdicts: Verdicts
+  readonly #attached: AttachedProcesses
   #reach: { readonly live: readonly Member[]; readonly reach: Reach } | undefined
   /** When a peer that seems gone was last told so. */
   readonly #nudged = new Map<PeerId, number>()
@@ -72,7 +79,7 @@ export class Membership {
   #nextGreetAt = 0
   #nextSweepAt = 0
 
-  constructor({ self, settings, busyTimeoutMs = 0, random, table }: MembershipOptions) {
+  constructor({ self, settings, busyTimeoutMs = 0, random, table, survivors = [] }: MembershipOptions) {
     if (!isSane(self)) throw new TypeError(`not a fact about oneself: ${JSON.stringify(self)}`)
     const env = new MembershipEnv(settings, random)
     this.#self = self.peer
@@ -86,7 +93,14 @@ export class Membership {
       ask: (fact: Fact) => this.#prober.start(fact),
     }
     this.#tcpProbes = new TcpProbes(env, busyTimeoutMs, () => this.#table.liveCount)
-    this.#view = new MembershipView(self, env, port, this.#tcpProbes, table)
+    this.#attached = new AttachedProcesses(env, {
+      survivors,
+      busyTimeoutMs,
+      members: () => this.members(),
+      list: (entries) => this.#own.attached(entries),
+    })
+    const first = survivors.length > 0 ? { ...self, attached: this.#attached.entries } : self // [processes-outlive-holder]
+    this.#view = new MembershipView(first, env, port, this.#tcpProbes, table)
     this.#table = this.#view.table
     this.#own = new OwnFact(env, this.#view)
     this.#exchange = new ViewExchange(env, this.#table)
@@ -103,7 +117,7 @@ export class Membership {
     this.#verdicts = new Verdicts(env, this.#view, this.#links, () => this.reach())
   }
 
-  /** All known peers, this peer included (always connected), sorted by peer ID. The same array until it changes. */
+  /** All known machines, this peer included (always connected), sorted by peer ID. The same array until it changes. */
   members(): readonly Member[] {
     return this.#table.members()
   }
@@ -126,18 +140,25 @@ export class Membership {
 
   /** The health of a peer, and of this peer's link to it. */
   verdict(peer: PeerId): PeerVerdict {
-    return this.#verdicts.of(peer)
+    if (!isAttached(peer)) return this.#verdicts.of(peer)
+    const machine = machineOf(peer)
+    return verdictOnAttached(peer, this.get(machine), this.#verdicts.of(machine), this.#env.now)
   }
 
   /** The peer is known to be down, so no message is forwarded to it. */
   isGone(peer: PeerId): boolean {
-    const { cause } = this.verdict(peer)
+    const { cause } = this.verdict(machineOf(peer))
     return cause !== undefined && cause !== 'unknown'
   }
 
   /** Whether that boot answers in time over its direct link. Also pings it, because its last answer may be old. */
   asks(boot: BootId): boolean {
-    const fact = this.#table.fact(peerOfBoot(boot))
+    const peer = peerOfBoot(boot)
+    const fact = this.#table.fact(machineOf(peer))
+    if (fact && isAttached(peer)) {
+      const { cause, boot: listed } = this.verdict(peer)
+      return cause === undefined && listed === boot && (fact.peer === this.#self || this.asks(fact.boot))
+    }
     if (fact?.boot !== boot || !this.#links.answers(fact) || this.#links.isBad(fact.peer)) return false
     this.#prober.start(fact)
     return true
@@ -145,8 +166,9 @@ export class Membership {
 
   /** That boot says that its wall clock is wrong [wrong-clock-defers]. */
   hasWrongClock(boot: BootId): boolean {
-    const fact = this.#table.fact(peerOfBoot(boot))
-    return fact?.boot === boot && fact.description.clockAheadMs !== undefined
+    const peer = peerOfBoot(boot)
+    const fact = this.#table.fact(machineOf(peer))
+    return fact?.description.clockAheadMs !== undefined && (fact.boot === boot || isAttached(peer))
   }
 
   /** This peer's own fact, as others should know it. */
@@ -165,7 +187,13 @@ export class Membership {
    */
   nextTickAt(): number {
     const rounds = Math.min(this.#nextProbeAt, this.#nextViewAt, this.#nextGreetAt, this.#nextSweepAt)
-    return Math.min(rounds, this.#own.nextAt(), this.#prober.nextAt(), this.#view.nextAt())
+    return Math.min(
+      rounds,
+      this.#own.nextAt(),
+      this.#prober.nextAt(),
+      this.#view.nextAt(),
+      this.#attached.nextAt(),
+    )
   }
 
   /** The one way in. `now` is monotonic milliseconds. Ticks before `sleepsUntil` are left out on purpose, which is no stall. */
@@ -175,6 +203,7 @@ export class Membership {
     if (!this.#started) this.#start()
     this.#noticeStall(sleepsUntil)
     this.#handle(input)
+    this.#attached.showChanges()
     return env.takeEffects()
   }
 
@@ -212,10 +241,13 @@ export class Membership {
       case 'gossip':
         return this.#learn(input.from, input.facts)
       case 'message':
+        if (isAttached(input.from)) return this.#messageOfAttached(input.from, input.message)
         return input.from === this.#self ? undefined : this.#message(input.from, input.message)
       case 'connected':
+        if (isAttached(input.peer)) return this.#attached.connected(input.peer, input.boot)
         return input.peer === this.#self ? undefined : this.#connected(input.peer, input.boot, input.relay)
       case 'disconnected':
+        if (isAttached(input.peer)) return this.#attached.disconnected(input.peer, input.boot, input.refused)
         return input.peer === this.#self
           ? undefined
           : this.#disconnected(input.peer, input.boot, input.refused)
@@ -299,6 +331,10 @@ export class Membership {
     this.#nudge(from)
   }
 
+  #messageOfAttached(from: PeerId, message: MembershipMessage): void {
+    if (message.kind === 'pong') this.#attached.pong(from, message.seq, message.facts)
+  }
+
   #learn(from: PeerId, facts: readonly Fact[]): void {
     for (const fact of facts) this.#view.learn(fact, { from, spread: true })
   }
@@ -321,6 +357,7 @@ export class Membership {
     this.#prober.tick()
     this.#tcpProbes.tick()
     this.#view.tick()
+    this.#attached.tick()
     this.#own.tick()
     if (this.#nextProbeAt <= now) {
       this.#nextProbeAt = now + settings.probeIntervalMs * (0.9 + 0.2 * random())

@@ -5,7 +5,7 @@ import type { LogCopy } from '../log-types.ts'
 import type { MembershipEnv } from './env.ts'
 import { isSane, outrank, renew, sameDescription } from './facts.ts'
 import { MAX_RELAYED, SELF_PUBLISH_GAP_MS } from './settings.ts'
-import type { Fact, PeerDescription, RelayedPeer } from './types.ts'
+import type { AttachedEntry, Fact, PeerDescription, RelayedPeer } from './types.ts'
 import type { MembershipView } from './view.ts'
 
 export class OwnFact {
@@ -54,6 +54,12 @@ export class OwnFact {
     if (this.hasLeft) return
     const { behind: _, ...own } = renew(this.#view.self)
     this.#change(copies.length > 0 ? { ...own, behind: copies } : own)
+  }
+
+  attached(entries: readonly AttachedEntry[]): void {
+    const { attached: listed = [], ...own } = renew(this.#view.self)
+    if (this.hasLeft || JSON.stringify(entries) === JSON.stringify(listed)) return
+    this.#change(entries.length > 0 ? { ...own, attached: entries } : own)
   }
 
   leave(): void {

@@ -1,7 +1,7 @@
 // The missing and relayed links between live peers, as they report them. A report from one end is enough, because a
-// one-way link is useless for data.
+// one-way link is useless for data. An attached process has the links of its machine.
 
-import type { PeerId } from '../ids.ts'
+import { machineOf, type PeerId } from '../ids.ts'
 import type { Member, RelayedPeer } from './types.ts'
 
 export class Reach {
@@ -34,12 +34,13 @@ export class Reach {
   }
 
   areApart(one: PeerId, other: PeerId): boolean {
-    return this.#apart.get(one)?.has(other) === true
+    return this.isAnybodyApart && this.#apart.get(machineOf(one))?.has(machineOf(other)) === true
   }
 
   /** The member that the link between the two passes through; undefined if it is direct or missing. */
   relayBetween(one: PeerId, other: PeerId): PeerId | undefined {
-    const said = (by: PeerId, of: PeerId) => this.#relayed.get(by)?.find(({ peer }) => peer === of)?.relay
+    const said = (by: PeerId, of: PeerId) =>
+      this.#relayed.get(machineOf(by))?.find(({ peer }) => peer === machineOf(of))?.relay
     return said(one, other) ?? said(other, one)
   }
 

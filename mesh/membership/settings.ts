@@ -131,3 +131,12 @@ export const ANNOUNCE_SPREAD_LIMIT_MS = 500
  * twice this long. Signing and checking it would take CPU time from the recovery.
  */
 export const ANNOUNCE_END_MS = 200
+
+/** A holder pings each attached process this often. The end of a process needs no ping: its socket closes. */
+export const ATTACHED_PING_MS = 500
+/** After this silence, an attached process gets no new shards. A machine is found to be busy about as soon. */
+export const ATTACHED_BUSY_MS = 1500
+/** The time for a process to take a data directory over: it opens the store after a crash, and dials the other machines. */
+export const TAKE_OVER_MS = 5000
+/** More processes than a machine has cores, with room for a reload and for scripts. */
+export const MAX_ATTACHED = 512

@@ -54,6 +54,19 @@ export interface RelayedPeer {
   readonly relay: PeerId
 }
 
+/** A process on a machine's data directory, in the machine's fact (attached.ts). It has only nonces, because every ping repeats it. */
+export interface AttachedEntry {
+  /** The end of its peer ID. */
+  readonly nonce: string
+  /** Left out until it has answered the present holder. */
+  readonly bootNonce?: string
+  /** `new`: it has answered for less than the hold-down time. `silent`: it does not answer, but has not ended. */
+  readonly standing: 'new' | 'stable' | 'silent'
+  readonly release?: string
+  /** As {@link Fact.behind}. */
+  readonly behind?: readonly LogCopy[]
+}
+
 /** One fact about one boot of a peer. [facts-totally-ordered] says which of two facts counts. */
 export interface Fact {
   readonly peer: PeerId
@@ -73,6 +86,8 @@ export interface Fact {
   readonly relayed?: readonly RelayedPeer[]
   /** Its logs' replicas on live peers that have lagged for some seconds; left out if there are none. */
   readonly behind?: readonly LogCopy[]
+  /** The processes that are attached to its data directory; left out if there are none. */
+  readonly attached?: readonly AttachedEntry[]
 }
 
 /** One entry of a peer's view. */
@@ -107,6 +122,16 @@ export type MembershipMessage =
       readonly facts: readonly Fact[]
       readonly blocked?: boolean
       readonly clock?: ClockReading
+    }
+  /**
+   * A holder's ping to an attached process. `seq` is the version of its view, and `linked` has the machines to which it has a
+   * link. Both lists are empty if the process has confirmed that version in a pong.
+   */
+  | {
+      readonly kind: 'mirror'
+      readonly seq: number
+      readonly facts: readonly Fact[]
+      readonly linked: readonly PeerId[]
     }
   | { readonly kind: 'pingReq'; readonly seq: number; readonly target: PeerId }
   | { readonly kind: 'pingAck'; readonly seq: number; readonly target: PeerId; readonly ok: boolean }

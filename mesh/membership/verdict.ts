@@ -38,7 +38,7 @@ export interface PeerVerdict {
   readonly isStable: boolean
 }
 
-const UNKNOWN: PeerVerdict = {
+export const UNKNOWN: PeerVerdict = {
   peer: 'down',
   link: 'down',
   cause: 'unknown',

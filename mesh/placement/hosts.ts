@@ -2,13 +2,13 @@
 // owner must have.
 //
 // - [owner-preference-order] Among the possible owners, these decide, in this order: the oldest class that can read the
-//   state, a steady link, a peer with the shard's journal, the least busy peer, and the hash. The oldest class comes
+//   state, a steady link, another process of its last machine, a machine with its journal, the least busy peer, and the hash. The oldest class comes
 //   first because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and
 //   the upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can run.
 //   For a shard with busy threads, the fewest of those for each core come before the journal [workers-spread].
 
 import { versionAt } from '../capabilities.ts'
-import type { ActorKey, BootId, PeerId } from '../ids.ts'
+import { type ActorKey, type BootId, machineOf, type PeerId } from '../ids.ts'
 import { type HostCandidate, type HostedShard, hasRoom, isOpen, suits } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import type { Occupant } from './occupancy.ts'
@@ -25,6 +25,9 @@ const OLDEST_FACTOR = 1.5
  */
 const HOLDER_FACTOR = 2
 const EXTRA_SHARDS = 4
+
+/** How near a place is to a shard: on the machine of its last owner, on one with its journal, or on neither. */
+const [HOME, WITH_JOURNAL, FAR] = [0, 1, 2]
 
 /** The items with the smallest measure, in their order. */
 function smallest<Item>(items: readonly Item[], measure: (item: Item) => number): readonly Item[] {
@@ -58,27 +61,23 @@ function withOldestClass(type: string, able: readonly HostSlot[]): readonly Host
 function nearest(
   key: ActorKey,
   able: readonly HostSlot[],
-  prefer: ReadonlySet<PeerId>,
+  nearness: (place: HostSlot) => number,
 ): HostSlot | undefined {
-  if (prefer.size > 0) {
-    const limit = busiestPreferred(able, HOLDER_FACTOR)
-    const holder = leastBusy(
-      key,
-      able.filter((place) => prefer.has(place.candidate.peer) && place.occupancy.load <= limit),
-    )
-    if (holder !== undefined) return holder
-  }
-  return leastBusy(key, able)
+  const limit = busiestPreferred(able, HOLDER_FACTOR)
+  return leastBusy(
+    key,
+    smallest(able, (place) => (place.occupancy.load <= limit ? nearness(place) : FAR)),
+  )
 }
 
 /** [workers-spread]. Equal peers have one order for the whole type, so that new workers go round them. */
 function forWorkers(
   shard: HostedShard,
   able: readonly HostSlot[],
-  prefer: ReadonlySet<PeerId>,
+  nearness: (place: HostSlot) => number,
 ): HostSlot | undefined {
   const idlest = shard.busyThreads ? smallest(able, (place) => threadsPerCore(place, shard, 1)) : able
-  const near = smallest(idlest, ({ candidate }) => (prefer.has(candidate.peer) ? 0 : 1))
+  const near = smallest(idlest, nearness)
   const emptiest = smallest(near, (place) => shardsPerCore(place, shard, 1))
   return smallest(emptiest, ({ candidate }) => -rendezvousScore(shard.type, candidate.peer))[0]
 }
@@ -131,18 +130,23 @@ export class Places {
 
   /**
    * The best owner for a shard [owner-preference-order], [owner-meets-constraints]. The shard must not be counted at
-   * any place that `may` be chosen.
+   * any place that `may` be chosen. `prefer` has the machines with its journal, and `home` is that of its last owner.
    */
   choose(
     shard: HostedShard,
     prefer: readonly PeerId[] = [],
     may: (place: HostSlot) => boolean = () => true,
+    home?: PeerId,
   ): HostSlot | undefined {
     const able = this.#suitableFor(shard).filter((place) => may(place) && this.#hasRoom(place, shard))
     const onTime = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0))
     const steady = smallest(withOldestClass(shard.type, onTime), ({ candidate }) => (candidate.shaky ? 1 : 0))
-    if (shard.busyThreads !== undefined) return forWorkers(shard, steady, new Set(prefer))
-    return nearest(shard.key, steady, new Set(prefer))
+    const nearness = ({ candidate }: HostSlot): number => {
+      const machine = machineOf(candidate.peer)
+      return machine === home ? HOME : prefer.includes(machine) ? WITH_JOURNAL : FAR
+    }
+    if (shard.busyThreads !== undefined) return forWorkers(shard, steady, nearness)
+    return nearest(shard.key, steady, nearness)
   }
 
   #hasRoom({ candidate, occupancy }: HostSlot, shard: HostedShard): boolean {

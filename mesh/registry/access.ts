@@ -12,7 +12,7 @@
 // - [hosts-can-appoint-admin] While no admin runs, most of the running hosts can make one. Otherwise a mesh that has
 //   lost its founder and its secret could never grow again.
 
-import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
+import { type BootId, isAttached, machineOf, type PeerId, peerOfBoot } from '../ids.ts'
 import { majority, tolerance } from '../quorum.ts'
 import { lowerCopies } from './copies.ts'
 import { HOSTS, isAmong, isPromotion, KEEPERS, losesRights, type Role, withinRole } from './roles.ts'
@@ -46,15 +46,16 @@ type AccessTable = Pick<RegistryState, 'access'>
 /** Cached, because the sender's role is looked up for every message. */
 const byPeer = new WeakMap<MeshAccess, ReadonlyMap<PeerId, MemberEntry>>()
 
+/** An attached process has the entry of its machine, and so its role. */
 export function memberOf({ access }: AccessTable, peer: PeerId): MemberEntry | undefined {
   if (!byPeer.has(access)) byPeer.set(access, new Map(access.members.map((each) => [each.peer, each])))
-  return byPeer.get(access)!.get(peer)
+  return byPeer.get(access)!.get(machineOf(peer))
 }
 
 export const hasSecret = ({ access }: AccessTable): boolean => access.secrets.length > 0
 
 export const isExpelled = ({ access }: AccessTable, peer: PeerId): boolean =>
-  access.expelled.some((each) => each.peer === peer)
+  access.expelled.some((each) => each.peer === machineOf(peer))
 
 export const roleIn = (state: AccessTable, peer: PeerId): Role | undefined =>
   memberOf(state, peer)?.role ?? (hasSecret(state) || isExpelled(state, peer) ? undefined : 'admin') // [first-admin-sets-secret]
@@ -97,6 +98,7 @@ export function arrive(
   { peer, name }: Pick<PeerEntry, 'peer' | 'name'>,
   role: Role,
 ): void {
+  if (isAttached(peer)) return
   const { left, ...known }: Partial<MemberEntry> = memberOf(table, peer) ?? {}
   if (left || known.name !== name) enter(table, { ...known, peer, name, role })
   const { members } = table.access
@@ -112,7 +114,7 @@ export function mayReturn(
   { peer, boot, canKeep, removed, addresses }: PeerEntry,
 ): void {
   const member = memberOf(table, peer)
-  if (member === undefined) return
+  if (member === undefined || isAttached(peer)) return
   const kept = canKeep && !removed
   const isMissed = kept && tolerance([...table.peers.values()].filter((each) => each.canKeep).length) < 1
   if (member.invitedBy || isMissed || table.boots.get(boot)?.planned)
@@ -171,10 +173,10 @@ export function expel(
 ): CommandResult {
   if (isExpelled(table, peer)) return done
   const member = memberOf(table, peer)
-  if (member === undefined) return unknown
+  if (member?.peer !== peer) return unknown
   const result = takeRights(table, by, member, key)
   if (!result.ok) return result
-  table.peers.delete(peer)
+  for (const each of table.peers.keys()) if (machineOf(each) === peer) table.peers.delete(each)
   lowerCopies(table)
   endBoots(table, peer) // [expulsion-is-final]
   const { members, expelled } = table.access
@@ -190,12 +192,12 @@ export function setRole(
   { peer, role, key }: CommandOf<'role'>,
 ): CommandResult {
   const member = memberOf(table, peer)
-  if (member === undefined) return unknown
+  if (member?.peer !== peer) return unknown
   if (!losesRights(member.role, role)) return enter(table, { ...member, role })
   const result = takeRights(table, by, member, key)
   if (!result.ok) return result
-  const entry = table.peers.get(peer)
-  if (entry) table.peers.set(peer, withinRole(entry, role))
+  for (const entry of table.peers.values())
+    if (machineOf(entry.peer) === peer) table.peers.set(entry.peer, withinRole(entry, role))
   if (!isAmong(role, KEEPERS)) lowerCopies(table)
   if (!isAmong(role, HOSTS)) endBoots(table, peer) // Replicas now refuse its records, so it cannot hand over.
   return enter(table, { ...member, role })
@@ -208,7 +210,8 @@ function takeRights(
   { peer, role }: MemberEntry,
   key: string | undefined,
 ): CommandResult {
-  if (peer === by) return reject('not-allowed', 'only another admin can take rights from this peer')
+  if (peer === machineOf(by))
+    return reject('not-allowed', 'only another admin can take rights from this peer')
   if (role !== 'admin' || !hasSecret(table)) return change(table, { invites: [] })
   if (key === undefined || table.access.secrets.includes(key))
     return reject(
@@ -220,7 +223,7 @@ function takeRights(
 
 function endBoots({ boots }: RegistryTable, peer: PeerId): void {
   for (const entry of boots.values())
-    if (entry.status === 'live' && peerOfBoot(entry.boot) === peer)
+    if (entry.status === 'live' && machineOf(peerOfBoot(entry.boot)) === peer)
       boots.set(entry.boot, { ...entry, status: 'superseded' })
 }
 

@@ -11,12 +11,12 @@
 //   is every command of a dead boot.
 // - [registry-checks-placement] A boot offers the resources that all shards hosted there need together. This is checked
 //   here, whatever the head planned, because here everything before is applied.
+// - [one-copy-per-machine] An attached process never keeps copies, whatever it offers. Its machine would count twice.
 // - [owner-can-read-state] A shard's owner has a version of its class that can read its state. The registry knows a
 //   version before any record has it.
 
-import { type BootId, peerOfBoot, type StoreId } from '../ids.ts'
+import { type BootId, isAttached, peerOfBoot, type StoreId } from '../ids.ts'
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
-import { attach, detach } from './attached.ts'
 import { sameClass } from './class.ts'
 import { markCold, rekeep, stored, surveyed } from './cold-segments.ts'
 import { raiseCopies } from './copies.ts'
@@ -100,10 +100,6 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return done
     case 'admit':
       return admit(table, command)
-    case 'attach':
-      return attach(table, command.boot)
-    case 'detach':
-      return detach(table, command.boot)
     case 'leaving':
       return leaving(table, command)
     case 'stopping':
@@ -211,7 +207,7 @@ function admit(
 ): CommandResult {
   const role = roleIn(table, offered.peer)
   if (role === undefined) return reject('not-allowed', 'that peer is no member')
-  const entry = withinRole(offered, role)
+  const entry = withinRole({ ...offered, canKeep: offered.canKeep && !isAttached(offered.peer) }, role) // [one-copy-per-machine]
   const known = table.peers.get(entry.peer)
   const foreign = reject(
     'store-foreign',

@@ -12,11 +12,12 @@
 //   it. Only a higher number than before counts. So a peer without a link to the head knows that it works, and stale
 //   messages cannot keep a lost head alive.
 // - [blocks-from-writer] Blocks count only from the log's writer, or with its signature. A peer that was away takes an
-//   expelled host for a member, and would pass its blocks on, or begin a term with them.
+//   expelled host for a member, and would pass its blocks on, or begin a term with them. An attached process also takes them
+//   from its holder, which passes on only what it has applied.
 
 import type { Env } from '../env.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
-import { peerOfBoot } from '../ids.ts'
+import { machineOf, peerOfBoot } from '../ids.ts'
 import { areLarge } from '../large-messages.ts'
 import type { Pointer } from '../log-types.ts'
 import type { RegistryMessage } from '../messages.ts'
@@ -77,6 +78,12 @@ export class Follower {
   #round = -1
   /** The last host to connect while no head was heard, and when. Older links may be half-open. */
   #met: { readonly peer: PeerId; readonly at: number } | undefined
+
+  /** What the attached processes have been sent. */
+  #passedOn: { readonly log?: LogKey; readonly length: number; readonly round: number } = {
+    length: 0,
+    round: -1,
+  }
 
   /** `onEnd` hears the committed length of each journal that the registry is about to forget. */
   constructor(env: Env, validates = false, onEnd: (journal: LogKey, length: number) => void = () => {}) {
@@ -182,7 +189,8 @@ export class Follower {
     const { signature = '' } = message
     const fresh = length < message.from ? [] : message.blocks.slice(length - message.from)
     const writer = peerOfBoot(pointer.writer)
-    if (fresh.length > 0 && from !== writer && !this.#areSignedBy(writer, fresh, signature)) return [] // [blocks-from-writer]
+    const isTrusted = from === writer || from === machineOf(this.#env.self)
+    if (fresh.length > 0 && !isTrusted && !this.#areSignedBy(writer, fresh, signature)) return [] // [blocks-from-writer]
     this.#knownCommit = Math.max(this.#knownCommit, message.commit)
     if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // [round-proves-head]
     const applied = fresh.flatMap((block) => this.apply(block))
@@ -313,6 +321,27 @@ export class Follower {
     })
   }
 
+  /** Sends the attached processes what is new here, so that the head has to push only to machines. Called after each step. */
+  passOn(): void {
+    const [pointer, passed, length, round] = [this.#pointer, this.#passedOn, this.applied, this.#round]
+    if (!pointer || (passed.log === pointer.key && passed.length === length && passed.round === round)) return
+    const { key: log } = pointer
+    const from = passed.log === log ? passed.length : 0
+    this.#passedOn = { log, length, round }
+    for (const peer of this.#env.attached) {
+      if (passed.log !== log) this.#env.send(peer, { kind: 'pointer', pointer })
+      const blocks = this.#blocks.slice(from)
+      this.#env.send(peer, {
+        kind: 'records',
+        log,
+        from,
+        blocks,
+        commit: length,
+        ...(round >= 0 && { round }),
+      })
+    }
+  }
+
   /** After a partition, a peer learns the latest decisions from the first peer that it meets. */
   reconnected(peer: PeerId): void {
     if (!this.#env.isHost(peer)) return
@@ -328,11 +357,13 @@ export class Follower {
   tick(): void {
     const pointer = this.#pointer
     if (!pointer) return
+    const { self } = this.#env
     const writer = peerOfBoot(pointer.writer)
     // The head may be out of reach for this peer only, so it asks others before it considers the head lost.
     const unheard = !this.#env.reaches(writer) || this.#isUnheard
     const behind = this.#blocks.length < this.#knownCommit || this.#blocks.length === 0 || unheard
     if (!behind || !this.#overdue) return
+    if (machineOf(self) !== self) return this.#askFrom(machineOf(self))
     // A peer that has just relayed a message of the head has a link to it. Others may be as far behind as this peer.
     const nearest = unheard ? this.#env.relays.answering(writer) : writer
     if (nearest && this.#env.random.number() < 0.7) return this.#askFrom(nearest)

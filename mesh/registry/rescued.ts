@@ -28,7 +28,6 @@ export function rescueRegistry(table: RegistryTable, { generation, boot, at, cau
     table.lostOrdinals.push(lost === known ? table.nextOrdinal : firstOf(lost))
   table.nextOrdinal = firstOf(generation)
   resetCopies(table)
-  table.attached.clear() // The lost end of the registry may have taken any of them off [detached-is-final].
   for (const entry of table.peers.values()) table.peers.set(entry.peer, { ...entry, outdated: true })
   const writers = new Set([...table.journals.values()].map((journal) => journal.boot))
   for (const entry of table.boots.values()) {

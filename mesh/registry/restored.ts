@@ -93,7 +93,6 @@ export function cutRegistry(
   }
   table.access = NO_ACCESS
   table.peers.clear()
-  table.attached.clear()
   table.issued.clear()
   table.cutJournals.clear()
   table.reports.length = 0

@@ -39,7 +39,6 @@ export interface RegistryTable extends RegistryState {
   replicas: readonly Replica[]
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
-  attached: Set<BootId>
   journals: JournalTable
   shards: ShardTable
   droppedEpoch: number
@@ -78,7 +77,6 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     replicas: [],
     peers: new Map(),
     boots: new Map(),
-    attached: new Set(),
     journals: new JournalTable(),
     shards: new ShardTable(shards),
     droppedEpoch: 0,
@@ -109,7 +107,6 @@ export function encodeRegistry(table: RegistryTable): unknown {
     replicas: table.replicas,
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
-    ...(table.attached.size > 0 && { attached: [...table.attached] }),
     journals: packJournals(journals),
     types: [...table.shards.types],
     shards: shards.map(({ segments: _, ...shard }) => shard),
@@ -156,7 +153,6 @@ type Encoded = {
   replicas: Replica[]
   peers: PeerEntry[]
   boots: BootEntry[]
-  attached?: BootId[]
   journals: PackedJournals
   types: [string, KnownType][]
   shards: Omit<ShardEntry, 'segments'>[]
@@ -198,7 +194,6 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     replicas: encoded.replicas,
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
-    attached: new Set(encoded.attached),
     journals: new JournalTable(journals),
     shards: new ShardTable(encoded.shardsPerType, shards, encoded.types).succeed(former?.shards),
     droppedEpoch: encoded.droppedEpoch,

@@ -353,8 +353,6 @@ export interface RegistryState {
   readonly replicas: readonly Replica[]
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
   readonly boots: ReadonlyMap<BootId, BootEntry>
-  /** The callers that are processes beside the holder of a data directory, oldest first (attached.ts). */
-  readonly attached: ReadonlySet<BootId>
   readonly journals: JournalsByKey
   readonly shards: Shards
   /** The highest epoch of all shards that were dropped. */
@@ -563,9 +561,6 @@ export type Command =
   | { readonly kind: 'purged'; readonly round: number; readonly retains: boolean }
   /** The mesh's time was set back, so that its stamps are now this far ahead. */
   | { readonly kind: 'clockSetBack'; readonly aheadMs: number }
-  /** `boot`: the ID under which an attached process calls. */
-  | { readonly kind: 'attach'; readonly boot: BootId }
-  | { readonly kind: 'detach'; readonly boot: BootId }
   /** Sets {@link RegistryState.succeeds}. */
   | { readonly kind: 'succeed'; readonly timeline: string }
   /** Sets or removes {@link RegistryState.isSuperseded}. */

@@ -17,7 +17,7 @@ export const store = (name: string): StoreId => storeId(`store-${name}`)
 
 /** Nothing is known of any other peer. */
 export const noOpinions: PeerOpinions = {
-  get: () => undefined,
+  verdict: () => ({ boot: undefined }),
   isGone: () => false,
   reach: () => ({ areApart: () => false }),
 }

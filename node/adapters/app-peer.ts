@@ -1,6 +1,7 @@
 // A peer with its gateway, whose app can be replaced (ADR 0064). The peer then leaves, and starts again on its directory.
 // So an edit takes the path of every deployment, and needs no rules of its own.
 
+import { asServer } from '../api/as-server.ts'
 import { CLOSE } from '../api/close.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import type { ServicesOption } from '../api/services.ts'
@@ -33,7 +34,8 @@ export class AppPeer {
   #overtake = (): void => {}
 
   /** Rejects like `createNode`. */
-  static async start(app: App, options: NodeOptions): Promise<AppPeer> {
+  static async start(app: App, given: NodeOptions): Promise<AppPeer> {
+    const options = asServer(given)
     gatewayOf(app)
     const node = (await createNode({ ...app, ...options })) as ReloadableNode
     try {

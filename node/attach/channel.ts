@@ -1,13 +1,11 @@
-// Requests and answers between two processes, in both directions and in order.
-//
-// A request may be aborted, and its handler may ask back before it answers. That is all that the API needs: a watch is a
-// request that asks back with each value, and a transaction one that asks back for each run of its function.
+// The socket between a holder and an attached process. It carries the packets of the mesh, and requests in both directions.
+// A request may be aborted, and its handler may ask back before it answers, as for the progress of a backup.
 
 import type { Duplex } from 'node:stream'
 import { decodeUser, encode } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { outside } from '../api/running-call.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../kernel/messages/remote-error.ts'
+import type { Pipe, PipeListener } from '../net/attached/packets.ts'
 
 /** Answers a question that the handler of a request asks back. */
 export type AskBackHandler<Question = never> = (question: Question, signal?: AbortSignal) => unknown
@@ -36,78 +34,80 @@ export class ChannelClosed extends Error {
 }
 
 const LENGTH_BYTES = 4
+/** Is added to the length of a packet. Any other message is CBOR. */
+const PACKET = 2 ** 31
 
 export class Channel {
   /** Set it before the first request can arrive. */
   handler: Handler = () => {}
-  /** Both ends are in this process, so values are not copied. */
-  readonly isLocal: boolean
-  /** The bytes that the other process has not read yet. */
-  queued = (): number => 0
-  readonly #post: (message: ChannelMessage) => void
-  readonly #hangUp: () => void
+  readonly #socket: Duplex
+  readonly #makeRef: MakeRef
   readonly #closed = Promise.withResolvers<void>()
   readonly #asking = new Map<number, PromiseWithResolvers<unknown> & Pick<AskOptions, 'back'>>()
   readonly #aborts = new Map<number, AbortController>()
+  #packets: PipeListener | undefined
+  /** That of the message that is being read. */
+  #header: number | undefined
   #next = 1
   #isOpen = true
 
-  /** Each message is CBOR behind its length. Only the owner of the data directory gets such a socket, so shapes are trusted. */
-  static over(socket: Duplex, makeRef: MakeRef): Channel {
-    const post = (message: ChannelMessage): void => {
-      const bytes = encode(message[0] === 'error' ? ['error', message[1], toFrame(message[2])] : message)
-      const length = Buffer.allocUnsafe(LENGTH_BYTES)
-      length.writeUInt32BE(bytes.length)
-      if (!socket.writableCorked) {
-        socket.cork() // The answers to a block of calls share one write.
-        process.nextTick(() => socket.uncork())
-      }
-      socket.write(length)
-      socket.write(bytes)
-    }
-    // A frozen process would never read the rest. What is lost with it gets repeated.
-    const hangUp = (): void => {
-      socket.uncork()
-      socket.destroy()
-    }
-    const channel = new Channel(post, hangUp, false)
-    channel.queued = () => socket.writableLength
-    let length: number | undefined
-    socket.on('close', () => channel.close())
-    socket.on('readable', () => {
-      try {
-        for (;;) {
-          const bytes: Buffer | null = socket.read(length ?? LENGTH_BYTES)
-          if (bytes?.length !== (length ?? LENGTH_BYTES)) return
-          length = length === undefined ? bytes.readUInt32BE() : undefined
-          if (length !== undefined) continue
-          const message = decodeUser(bytes, makeRef) as ChannelMessage
-          const [type, id, value] = message
-          channel.#hear(type === 'error' ? [type, id, fromFrame(value as ErrorFrame, makeRef)] : message)
-        }
-      } catch {
-        channel.close()
-      }
+  /** Only the owner of the data directory gets such a socket, so the shapes of requests are trusted. */
+  constructor(socket: Duplex, makeRef: MakeRef) {
+    this.#socket = socket
+    this.#makeRef = makeRef
+    socket.on('close', () => this.close())
+    socket.on('readable', () => this.#read())
+  }
+
+  /** From now on, packets go to the listener that `connect` makes for this channel's pipe. */
+  carry(connect: (pipe: Pipe) => PipeListener): void {
+    if (!this.#isOpen) return
+    this.#packets = connect({
+      send: (packet) => this.#write(PACKET + packet.length, packet),
+      queued: () => this.#socket.writableLength,
+      flush: () => this.#socket.uncork(),
     })
-    return channel
   }
 
-  /** For a holder and its own app. A request has reached its handler when `ask` returns. */
-  static pair(): readonly [Channel, Channel] {
-    const towards = (other: () => Channel): Channel =>
-      new Channel(
-        (message) => outside(() => other().#hear(message)),
-        () => other().close(),
-        true,
-      )
-    const ends: readonly [Channel, Channel] = [towards(() => ends[1]), towards(() => ends[0])]
-    return ends
+  #write(header: number, bytes: Uint8Array): void {
+    const socket = this.#socket
+    if (!this.#isOpen) return
+    const length = Buffer.allocUnsafe(LENGTH_BYTES)
+    length.writeUInt32BE(header)
+    if (!socket.writableCorked) {
+      socket.cork() // The packets of one turn of the event loop share a write.
+      setImmediate(() => socket.uncork())
+    }
+    socket.write(length)
+    socket.write(bytes)
   }
 
-  private constructor(post: (message: ChannelMessage) => void, hangUp: () => void, isLocal: boolean) {
-    this.#post = (message) => this.#isOpen && post(message)
-    this.#hangUp = hangUp
-    this.isLocal = isLocal
+  #post(message: ChannelMessage): void {
+    const bytes = encode(message[0] === 'error' ? ['error', message[1], toFrame(message[2])] : message)
+    this.#write(bytes.length, bytes)
+  }
+
+  #read(): void {
+    while (this.#isOpen) {
+      const header = this.#header
+      const length = header === undefined ? LENGTH_BYTES : header % PACKET
+      const bytes: Buffer | null = this.#socket.read(length)
+      if (bytes?.length !== length) return
+      this.#header = header === undefined ? bytes.readUInt32BE() : undefined
+      if (header === undefined) continue
+      if (header >= PACKET) this.#packets?.receive(bytes)
+      else this.#decode(bytes)
+    }
+  }
+
+  #decode(bytes: Uint8Array): void {
+    try {
+      const message = decodeUser(bytes, this.#makeRef) as ChannelMessage
+      const [type, id, value] = message
+      this.#hear(type === 'error' ? [type, id, fromFrame(value as ErrorFrame, this.#makeRef)] : message)
+    } catch {
+      this.close()
+    }
   }
 
   get closed(): Promise<void> {
@@ -138,14 +138,15 @@ export class Channel {
   close(): void {
     if (!this.#isOpen) return
     this.#isOpen = false
-    this.#hangUp()
+    this.#socket.uncork()
+    this.#socket.destroy() // A frozen process would never read the rest.
+    this.#packets?.closed()
     for (const { reject } of this.#asking.values()) reject(new ChannelClosed())
     for (const controller of this.#aborts.values()) controller.abort()
     this.#closed.resolve()
   }
 
   #hear(message: ChannelMessage): void {
-    if (!this.#isOpen) return
     const [type, id, value] = message
     if (message[0] === 'ask') void this.#answer(id, value, message[3], message[4])
     else if (type === 'answer') this.#asking.get(id)?.resolve(value)

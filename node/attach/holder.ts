@@ -1,71 +1,69 @@
-// What the holder of a data directory does for the other processes on it: it lets them attach, tells each its place in the
-// succession, and finds out when it should step down.
+// What the holder of a data directory does for the processes on it: it gives each a pipe into the mesh, tells each its place in the
+// succession, runs the operations that need the directory, and finds out when it should step down.
 
 import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { peerOfBoot } from '../../mesh/ids.ts'
-import type { Logger } from '../api/logger.ts'
+import { attachedPeer } from '../../mesh/ids.ts'
+import { MeshError } from '../api/errors.ts'
 import type { NodeOptions, NodeStatus } from '../api/node.ts'
 import { MESH } from '../driver/mesh-handle.ts'
 import { fileOf } from '../kernel/type/class-origins.ts'
 import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
-import type { MetricsResponse } from '../ops/metrics/server.ts'
-import { isView, OPERATION_NAMES } from '../ops/operations.ts'
+import { OPERATIONS } from '../ops/operations.ts'
+import type { CheckedOptions } from '../peer/create-node.ts'
+import { sweepProcessFolders } from '../peer/directory/process-folders.ts'
 import type { Node } from '../peer/node.ts'
 import { realClock } from '../ports/real-world.ts'
 import { within } from '../ports/timing.ts'
-import type { BatchReceipt } from '../web/http/stream-socket.ts'
-import { type MessageBatch, routeOf } from '../web/http/streams.ts'
-import { Attachment, detach } from './attachment.ts'
-import { Channel } from './channel.ts'
-import { LAST_SOCKETS_MS } from './connections.ts'
+import { Channel, type IncomingRequest } from './channel.ts'
 import {
-  type AttachKind,
-  type Envelope,
+  ASK_NEXT_HOLDER,
   type Hello,
-  type NodeView,
+  type HolderOperation,
+  type HolderView,
   type Notices,
+  type Refusal,
   VERSION,
+  type Welcome,
 } from './protocol.ts'
 import { KnownReleases, lineOf, outranks, type SuccessionCandidate } from './succession.ts'
 
 const VIEW_EVERY_MS = 1000
-/** A process that has not come to a new holder after this time has died with the last one. */
-const ABSENT_MS = 5 * 60_000
+/** A killed process loses the lock of its folder a moment after its socket. */
+const SWEEP_AFTER_MS = 1000
 
 export interface DirectoryHolderInit {
   readonly options: NodeOptions
-  readonly dataDir: string
-  readonly logger: Logger
+  readonly checked: CheckedOptions
   readonly hello: Hello
   readonly makeRef: MakeRef
-  readonly page: (path: string) => Promise<MetricsResponse>
+  /** The number of the machine's processes that run actors has changed. */
+  readonly hostsChanged: (hosts: number) => void
 }
 
-/** Why a process may not attach. It makes the error itself. */
-export type Refusal = 'version' | 'key' | 'mesh'
-
 export class DirectoryHolder {
+  /** The running operations that the next holder could not repeat. */
+  unrepeatable = 0
+  /** {@link announceEnd} was called. */
+  isEnding = false
   readonly #init: DirectoryHolderInit
   readonly #releases: KnownReleases
   readonly #started = Promise.withResolvers<Node>()
   readonly #outranked = Promise.withResolvers<void>()
-  readonly #channels = new Set<Channel>()
-  readonly #candidates = new Map<Channel, SuccessionCandidate>()
-  /** Including that of its own app. */
-  readonly #attachments = new Map<Channel, Attachment>()
+  /** Each with its hello, once that was accepted. The attached peer of this process has a channel like any other. */
+  readonly #channels = new Map<Channel, Hello | undefined>()
   /** Those that have not confirmed their last view get no further one. */
   readonly #behind = new Set<Channel>()
-  readonly #timers: NodeJS.Timeout[] = []
+  #showing: NodeJS.Timeout | undefined
+  #sweeping: NodeJS.Timeout | undefined
   #server: ControlServer | undefined
   #dash: DashServer | undefined
-  #isEnding = false
 
   constructor(init: DirectoryHolderInit) {
     this.#init = init
-    this.#releases = new KnownReleases(init.dataDir)
+    this.#releases = new KnownReleases(init.checked.dataDir)
   }
 
   /** Resolves when a process has attached for which this one should step down. */
@@ -79,28 +77,24 @@ export class DirectoryHolder {
   get successors(): number {
     return this.#line().length
   }
-  get hasUnrepeatableWork(): boolean {
-    return this.#attachments.values().some(({ unrepeatable }) => unrepeatable > 0)
-  }
 
   readonly processes = (): NodeStatus['processes'] => {
-    if (this.#candidates.size === 0) return undefined
-    const all = new Set([this.#init.hello.candidate, ...this.#line(), ...this.#candidates.values()])
+    const others = this.#others().map(([, { candidate }]) => candidate)
+    if (others.length === 0) return undefined
+    const all = new Set([this.#init.hello.candidate, ...this.#line(), ...others])
     return [...all].map(({ pid, releaseName }) => ({ pid, ...(releaseName && { release: releaseName }) }))
   }
 
-  /** Serves the peer, which has started. Resolves with the channel for this process's own app. */
-  async open(peer: Node): Promise<Channel> {
-    const { options, dataDir, logger, hello } = this.#init
+  /** Serves the peer, which has started. */
+  async open(peer: Node): Promise<void> {
+    const { options, hello } = this.#init
+    const { dataDir, logger } = this.#init.checked
     const isControlled = options.control === true || options.dashboard === true
     await this.#releases.read()
     this.#releases.meet(hello.candidate)
     const control = isControlled ? await import('../ops/control/routes.ts') : undefined
-    const routes = control?.controlRoutes(
-      peer,
-      fileOf(options.actors ?? {}),
-      (...backup) => runningRows(peer.runtime.parts, ...backup),
-      () => this.#closeSockets(),
+    const routes = control?.controlRoutes(peer, fileOf(options.actors ?? {}), (...backup) =>
+      runningRows(peer.runtime.parts, ...backup),
     )
     try {
       this.#server = await serveNode(dataDir, routes, (socket) => this.#accept(socket))
@@ -108,129 +102,135 @@ export class DirectoryHolder {
       if (isControlled) throw err
       logger.info({ err }, `no other process can attach, because ${dataDir} takes no socket`)
     }
+    this.#started.resolve(peer)
     if (options.dashboard === true) {
       const { serveDash } = await import('../ops/dash/serve-dash.ts')
       this.#dash = await serveDash({ dataDir, changed: (text) => logger.warn(text) })
     }
-    routeOf(peer[MESH]).onBatch((batch) => this.#deliver(batch))
-    this.#timers.push(
-      setInterval(() => this.#showAll(peer), VIEW_EVERY_MS).unref(),
-      setInterval(() => this.#forgetAbsent(peer), ABSENT_MS).unref(),
-    )
-    const [ours, apps] = Channel.pair()
-    this.#channels.add(ours)
-    this.#attach(peer, ours)
-    this.#started.resolve(peer)
-    return apps
   }
 
-  announceEnd(ending: Notices['ending']): void {
-    this.#isEnding = true
-    for (const channel of this.#channels) void tell(channel, 'ending', ending)
-  }
-
-  /** The app of this process makes no more calls under its ID as an attached one. */
-  endOwnCalls(): void {
-    for (const [channel, attachment] of this.#attachments) if (channel.isLocal) void attachment.end()
+  /** Resolves when the processes have answered. A frozen one must not keep the peer from leaving. */
+  async announceEnd(ending: Notices['ending']): Promise<void> {
+    this.isEnding = true
+    const answers = Array.from(this.#channels.keys(), (channel) => tell(channel, 'ending', ending))
+    await within(realClock, Promise.all(answers), this.#init.checked.settings.leaveTimeoutMs, undefined)
   }
 
   /** The others take the end of their channels as the sign to take over. So `unlock` comes before that. */
   async close(unlock: () => Promise<void>): Promise<void> {
-    for (const timer of this.#timers) clearInterval(timer)
     this.#dash?.close()
     await this.#server?.close().catch(() => {})
     await this.#releases.close()
     await unlock()
-    for (const channel of this.#channels) channel.close()
-  }
-
-  /** A frozen process must not keep the peer from leaving. */
-  async #closeSockets(): Promise<void> {
-    const answers = Array.from(this.#attachments.keys(), (channel) => tell(channel, 'leaving', undefined))
-    await within(realClock, Promise.all(answers), LAST_SOCKETS_MS, undefined)
+    const channels = [...this.#channels.keys()]
+    this.#channels.clear()
+    for (const channel of channels) channel.close()
+    clearInterval(this.#showing)
+    clearTimeout(this.#sweeping)
   }
 
   #accept(socket: Duplex): void {
-    const channel = Channel.over(socket, this.#init.makeRef)
+    const channel = new Channel(socket, this.#init.makeRef)
     channel.handler = (_, hello) => this.#welcome(channel, hello as Hello)
-    this.#channels.add(channel)
-    void channel.closed.then(async () => {
-      this.#channels.delete(channel)
-      if (this.#candidates.delete(channel)) this.#tellPlaces()
-      await this.#attachments.get(channel)?.end()
-      this.#attachments.delete(channel)
+    this.#channels.set(channel, undefined)
+    void channel.closed.then(() => {
+      if (!this.#channels.delete(channel)) return
+      this.#tellStandings()
+      const isAttached = (nonce: string) => this.#channels.values().some((hello) => hello?.nonce === nonce)
+      clearTimeout(this.#sweeping)
+      this.#sweeping = setTimeout(
+        sweepProcessFolders,
+        SWEEP_AFTER_MS,
+        this.#init.checked.dataDir,
+        isAttached,
+      ).unref()
     })
   }
 
-  async #welcome(
-    channel: Channel,
-    { version, candidate, hasArchiveKey, meshId }: Hello,
-  ): Promise<NodeView | Refusal | undefined> {
-    const own = this.#init.hello
+  async #welcome(channel: Channel, hello: Hello): Promise<Welcome | Refusal | undefined> {
+    const { version, candidate, hasArchiveKey, meshId, nonce } = hello
+    const { hello: own, options } = this.#init
     const peer = await this.#started.promise
+    const { self, pointer } = peer[MESH]
     if (version !== VERSION) return 'version'
     // Either process may come to write the backups of the other [no-plain-copy-by-accident].
     if (hasArchiveKey !== own.hasArchiveKey) return 'key'
-    if (meshId !== undefined && meshId !== (peer[MESH].pointer?.meshId ?? meshId)) return 'mesh'
+    if (meshId !== undefined && meshId !== (pointer?.meshId ?? meshId)) return 'mesh'
     if (!channel.isOpen) return undefined
     this.#releases.meet(candidate)
-    this.#candidates.set(channel, candidate)
-    this.#tellPlaces()
-    if (this.#isEnding) void tell(channel, 'ending', 'process')
+    this.#channels.set(channel, hello)
+    this.#tellStandings()
+    if (this.isEnding) void tell(channel, 'ending', 'process')
     const isOutranked = outranks(candidate, own.candidate, this.#releases.all)
     if (isOutranked) this.#outranked.resolve()
     // Its app starts only with the next holder, which has all the methods that it calls.
     if (isOutranked || peer.isClosing) return void (await channel.closed)
-    this.#attach(peer, channel)
-    return this.#view(peer)
+    channel.handler = (kind, body, asked) =>
+      kind === 'pipe'
+        ? channel.carry((pipe) => peer.router.attach(attachedPeer(self, nonce), pipe))
+        : this.#operate(peer, channel, body as HolderOperation, asked)
+    this.#showing ??= setInterval(() => this.#showAll(peer), VIEW_EVERY_MS).unref()
+    const machine = { peer: self, name: peer.name, labels: options.labels ?? {} }
+    return { machine, isVisitor: peer.isVisitor, view: this.#view(peer) }
   }
 
-  #attach(peer: Node, channel: Channel): void {
-    const show = (): void => void (channel.isLocal || tell(channel, 'view', this.#view(peer)))
-    const attachment = new Attachment({ peer, channel, show, page: this.#init.page })
-    this.#attachments.set(channel, attachment)
-    channel.handler = (kind, envelope, asked) =>
-      attachment.handle(kind as AttachKind, envelope as Envelope, asked)
+  async #operate(
+    peer: Node,
+    channel: Channel,
+    { name, args, options, hasProgress }: HolderOperation,
+    { signal, back }: IncomingRequest,
+  ): Promise<unknown> {
+    if (peer.isEnding) throw new MeshError(ASK_NEXT_HOLDER, 'this holder is ending')
+    const count = Number(OPERATIONS[name].kind === 'once')
+    const onProgress = (progress: unknown) => void back(progress).catch(() => {})
+    const last = options && { ...options, ...(signal && { signal }), ...(hasProgress && { onProgress }) }
+    this.unrepeatable += count
+    try {
+      return await Reflect.apply(peer[name], peer, last ? [...args, last] : args)
+    } catch (error) {
+      if (peer.isClosing) await channel.closed // The process then decides as after a crash of this holder.
+      throw error
+    } finally {
+      this.unrepeatable -= count
+      void tell(channel, 'view', this.#view(peer)) // The next `status()` shows what it has done.
+    }
+  }
+
+  /** The other processes that have attached. */
+  #others(): readonly (readonly [Channel, Hello])[] {
+    return [...this.#channels].flatMap(([channel, hello]) =>
+      hello && hello.nonce !== this.#init.hello.nonce ? [[channel, hello] as const] : [],
+    )
   }
 
   #line(): readonly SuccessionCandidate[] {
-    return lineOf([...this.#candidates.values()], this.#init.hello.candidate, this.#releases.all)
+    const others = this.#others().map(([, { candidate }]) => candidate)
+    return lineOf(others, this.#init.hello.candidate, this.#releases.all)
   }
 
-  #tellPlaces(): void {
-    const line = this.#line()
-    for (const [channel, candidate] of this.#candidates)
-      void tell(channel, 'place', line.includes(candidate) ? line.indexOf(candidate) : Infinity)
+  #tellStandings(): void {
+    const [line, others] = [this.#line(), this.#others()]
+    const servers = others.filter(([, { candidate }]) => candidate.isServer).length
+    const hosts = Math.max(1, servers + Number(this.#init.hello.candidate.versions.size > 0))
+    this.#init.hostsChanged(hosts)
+    for (const [channel, { candidate }] of others) {
+      const place = line.includes(candidate) ? line.indexOf(candidate) : Infinity
+      void tell(channel, 'standing', { place, hosts, hasOtherServers: servers > Number(candidate.isServer) })
+    }
   }
 
-  #view(peer: Node): NodeView {
-    const answers = Object.fromEntries(OPERATION_NAMES.filter(isView).map((name) => [name, peer[name]()]))
-    return { ...answers, dashboard: this.dashboard, isCutOff: routeOf(peer[MESH]).isCutOff() } as NodeView
+  #view(peer: Node): HolderView {
+    return { status: peer.status(), dashboard: this.dashboard }
   }
 
   #showAll(peer: Node): void {
-    let view: NodeView | undefined
-    for (const channel of this.#candidates.keys()) {
+    let view: HolderView | undefined
+    for (const [channel] of this.#others()) {
       if (this.#behind.has(channel) || peer.isClosing) continue
       view ??= this.#view(peer)
       this.#behind.add(channel)
       void tell(channel, 'view', view).then(() => this.#behind.delete(channel))
     }
-  }
-
-  #forgetAbsent(peer: Node): void {
-    const present = new Set(this.#attachments.values().map(({ caller }) => caller))
-    for (const caller of [...(peer[MESH].registry?.attached ?? [])])
-      if (peerOfBoot(caller) === peer.peerId && !present.has(caller)) detach(peer, caller)
-  }
-
-  /** The address of an event stream names only its peer, so each process is asked whether it has it. */
-  #deliver(batch: MessageBatch): Promise<BatchReceipt> {
-    const receipts = [...this.#attachments.keys()].map(async (channel) => {
-      const receipt = await channel.ask('batch', batch)
-      return receipt === 'gone' ? Promise.reject(receipt) : (receipt as BatchReceipt)
-    })
-    return Promise.any(receipts).catch(() => 'gone')
   }
 }
 

@@ -1,69 +1,77 @@
-// The node that an app gets. It lasts as long as the app wants, whichever process runs the peer meanwhile (ADR 0078). So do
-// its references, watches, sockets, feeds and listeners.
-//
-// While this process is the holder, a request goes straight to its peer. So does every request of an actor's code, which ends
-// with that peer. All others go to forwarder.ts.
+// The node that an app gets. It lasts as long as the app wants, also when the peer beneath it changes (current-peer.ts). So do its
+// references, watches, sockets, feeds and listeners. Only the operations that need the data directory go to its holder.
 
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
-import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
-import { type PeerId, parseActorKey } from '../../mesh/ids.ts'
-import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
+import type { MakeRef } from '../../checkpoint/records/reference.ts'
+import { machineOf, type PeerId, parseActorKey } from '../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
-import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
-import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
-import type { ImportedActor } from '../api/inspection.ts'
+import { BadInputError, MeshError, MeshUnavailableError } from '../api/errors.ts'
+import type { ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { LeaveOutcome, MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
 import { outside } from '../api/running-call.ts'
 import { needed, type Services } from '../api/services.ts'
-import type { ActorStatus } from '../api/status.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import type { Watch } from '../api/watch.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { checkCaller } from '../driver/rights.ts'
 import { CULPRITS, type Culprits } from '../kernel/activation/culprits.ts'
-import { about, throwHere } from '../kernel/call/call-errors.ts'
+import { throwHere } from '../kernel/call/call-errors.ts'
+import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
 import { checkedOptions, makeRef } from '../kernel/call/ref.ts'
 import { asNode, currentScope, OF_NODE } from '../kernel/call/scope.ts'
 import { encodedWithin, makeTarget, type Target } from '../kernel/call/target.ts'
-import { Bypass, indexThrough, kvThrough } from '../kernel/call/through.ts'
+import { indexThrough, kvThrough } from '../kernel/call/through.ts'
 import { watchStrayErrors } from '../kernel/execute/stray-errors.ts'
-import { fromFrame, typeOfError } from '../kernel/messages/remote-error.ts'
 import { isBuiltIn, KV_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
 import { CLIENT_BYTES, memoryBudget } from '../limits/memory-budget.ts'
-import { defaultLimits, weightOfCall } from '../limits/runtime-limits.ts'
+import { defaultLimits } from '../limits/runtime-limits.ts'
 import { SocketHolder } from '../modules/connections/socket-holder.ts'
 import { KeyValue } from '../modules/kv/kv.ts'
-import type { PassEnd } from '../modules/queries/feed/change-feed.ts'
 import { cursorOf } from '../modules/queries/feed/cursor.ts'
-import { feedLoops, onceEach, type ReadBatch } from '../modules/queries/feed/feed-loops.ts'
-import type { Selection } from '../modules/queries/query-requests.ts'
-import { makeIndexRef, namesIn, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
-import { WatchReader } from '../modules/watches/reader.ts'
+import { feedLoops, onceEach } from '../modules/queries/feed/feed-loops.ts'
+import { makeIndexRef, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
+import { WatchReader, type WatchRelay } from '../modules/watches/reader.ts'
 import { serveMetrics } from '../ops/metrics/server.ts'
 import { isView, OPERATION_NAMES, OPERATIONS, type OperationName, type ViewName } from '../ops/operations.ts'
 import { checkOptions } from '../peer/checked-options.ts'
 import { HolderLock } from '../peer/directory/holder-lock.ts'
-import type { Node } from '../peer/node.ts'
 import { guardedListener } from '../peer/node-events.ts'
+import type { RealNode } from '../peer/real-node.ts'
 import { meshErrorOf } from '../peer/transport-errors.ts'
-import { realClock, realMemoryLimits, realPause } from '../ports/real-world.ts'
+import { realClock, realMemoryLimits, realPause, until } from '../ports/real-world.ts'
 import { within } from '../ports/timing.ts'
-import { tracing } from '../ports/tracing.ts'
+import type { Runtime } from '../runtime.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
-import { type Channel, ChannelClosed } from './channel.ts'
-import { LAST_SOCKETS_MS, pathThrough } from './connections.ts'
-import { Forwarder, type HolderRequest, nodeClosed } from './forwarder.ts'
-import type { AttachKind, Queried, WatchSource } from './protocol.ts'
+import { type AskOptions, type Channel, ChannelClosed } from './channel.ts'
+import { CurrentPeer, nodeClosed, type WaitOptions } from './current-peer.ts'
+import { type Follow, LastingWatch, lastingChanges, lastingPath } from './lasting.ts'
+import { ASK_NEXT_HOLDER, type HolderOperation } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
-import { currentRun, forwardTransaction } from './transactions.ts'
-import { type Holders, LastingWatch } from './watches.ts'
 
 type Type = string | ActorClass
+
+interface NodeListener {
+  readonly event: keyof NodeEvents
+  readonly hear: (detail: object) => void
+  /** Ends it at each peer. */
+  readonly stops: Map<RealNode, () => void>
+}
+
+/** How long a leave waits for the actors to take the ends of its sockets. */
+const LAST_SOCKETS_MS = 1000
+/** Every peer of a process sees these, and the app should hear of each once. */
+const EVENTS_OF_MESH: ReadonlySet<keyof NodeEvents> = new Set([
+  'peer:joined',
+  'peer:lost',
+  'head:changed',
+  'actor:recovered',
+  'audit',
+])
 
 export type ReloadableNode = MeshNode & Pick<ProcessNode, 'reload'>
 
@@ -77,19 +85,20 @@ class ProcessNode {
   readonly dataDir: string
   readonly kv: KeyValueStore
   readonly [CLIENT_BYTES]: number
-  readonly #forwarder: Forwarder
-  readonly #holders: Holders
+  readonly #current = new CurrentPeer()
   readonly #sockets: SocketHolder
   readonly #forTenancy: TenancyInit
   readonly #closed = Promise.withResolvers<void>()
-  readonly #warningListeners = new Set<(warning: NodeEvents['warning']) => void>()
+  /** The peers that run in this process. */
+  readonly #peers = new Set<RealNode>()
+  readonly #listeners = new Set<NodeListener>()
   /** What has to end with the node. */
   readonly #stops: (() => void)[] = []
   #tenancy: Tenancy
   /** That which has started last. It answers `status()` and the like while an edited app starts. */
   #shown: Tenancy
   #isReloading = false
-  #receive: TenancyInit['receive'] = () => 'gone'
+  #receive: Parameters<StreamRoute['onBatch']>[0] = () => 'gone'
 
   static async start(options: NodeOptions): Promise<ReloadableNode> {
     const node = new ProcessNode(options)
@@ -117,28 +126,26 @@ class ProcessNode {
   private constructor(options: NodeOptions) {
     this.dataDir = resolve(options.dataDir)
     const { limits, clientBytes } = memoryBudget(Number(options.memoryBytes) || undefined, realMemoryLimits())
-    const [forwarder, makeRef] = [new Forwarder(this.dataDir, limits.pendingBytes), this.#makeRef]
+    const [current, makeRef] = [this.#current, this.#makeRef]
     this[CLIENT_BYTES] = clientBytes
-    this.#forwarder = forwarder
-    this.#holders = { forwarder, makeRef, peer: () => this.#tenancy.peer }
     this.#sockets = new SocketHolder({
       clock: realClock,
       limits,
       logger: { warn: (...line) => this.#tenancy.checked.logger.warn(...line) },
       makeRef,
       checkOpen: () => {
-        if (forwarder.isClosed) throw nodeClosed('no')
-        if (this.#tenancy.direct) checkCaller(this.#tenancy.direct[MESH], 'a connection')
+        if (current.isClosed) throw nodeClosed()
+        if (current.ready) checkCaller(current.ready[MESH], 'a connection')
       },
       self: () => this.peerId as PeerId,
       newKey: randomUUID,
-      pathTo: (request) => pathThrough(forwarder, request),
+      pathTo: (request) => lastingPath(current, request),
     })
     this.#forTenancy = {
-      forwarder,
+      current,
       makeRef,
       lock: new HolderLock(this.dataDir),
-      receive: (batch) => this.#receive(batch),
+      assembled: (peer) => this.#assembled(peer),
       closeSockets: () => this.#closeSockets(),
     }
     this.#tenancy = new Tenancy(options, this.#forTenancy)
@@ -148,7 +155,7 @@ class ProcessNode {
       watch: (shard, ...watch) => this.#watch(this.#target(KV_TYPE, shard), ...watch),
       makeRef: ({ type, name, init }) => this.#refTo({ ...this.#target(type, name), init, isOfNode: true }),
       clock: realClock,
-      closed: () => forwarder.isClosed,
+      closed: () => current.isClosed,
     })
     this.kv = kvThrough(kv, OF_NODE)
   }
@@ -213,64 +220,46 @@ class ProcessNode {
 
   #fail(text: string): Promise<void> {
     this.#tenancy.checked.logger.fatal(text)
-    for (const listener of this.#warningListeners) listener({ code: 'STOPPED', text })
+    for (const { event, hear } of this.#listeners) if (event === 'warning') hear({ code: 'STOPPED', text })
     return this.#finish()
   }
 
   async #finish(): Promise<void> {
     this.#sockets.stop()
-    this.#forwarder.close()
+    this.#current.close()
     await realPause() // Event streams pass the end of their watches on, before an app closes its server or exits.
     await this.#forTenancy.lock.unlock()
     for (const stop of this.#stops.splice(0)) stop()
     this.#closed.resolve()
   }
 
-  // The two ways
-
-  /** The peer, if the running code can use it directly. */
-  #peer(): Node | undefined {
-    if (currentScope() !== undefined) return this.#tenancy.peer
-    return currentRun() ? undefined : this.#tenancy.direct
+  #assembled(peer: RealNode): void {
+    this.#peers.add(peer)
+    routeOf(peer[MESH]).onBatch((batch) => this.#receive(batch))
+    for (const listener of this.#listeners) this.#listenAt(peer, listener)
+    void peer.closed.then(() => {
+      this.#peers.delete(peer)
+      for (const { stops } of this.#listeners) stops.delete(peer)
+    })
   }
 
-  async #forward<K extends AttachKind>(request: HolderRequest<K>): Promise<unknown> {
-    if (currentScope() !== undefined)
-      throw new MeshUnavailableError(
-        `${request.what} comes from an actor that does not run on this node, or has left it. Use this.context in an actor`,
-        { executed: 'no' },
-      )
-    const run = currentRun()
-    if (run === undefined && request.to !== undefined) Bypass.note(request.to)
-    try {
-      return await this.#forwarder.ask({ ...request, run })
-    } catch (error) {
-      if (!(error instanceof ChannelClosed)) throw error
-      const next = run
-        ? 'The transaction runs again'
-        : 'It may have taken effect, so look before you repeat it'
-      throw new MeshUnavailableError(
-        `the process that held ${this.dataDir} has ended during ${request.what}. ${next}`,
-        {
-          executed: run ? 'no' : 'unknown',
-        },
-      )
-    }
+  // Which peer takes a request
+
+  /** Undefined if the request has to wait for the next peer. The code of an actor stays with the peer that runs it. */
+  #peer(): RealNode | undefined {
+    const scope = currentScope()
+    if (scope === undefined) return this.#current.ready
+    const actor = scope.chain.at(-1)
+    const runsActor = ({ [MESH]: { registry, boot } }: RealNode) =>
+      registry?.shards.of(actor!)?.owner === boot
+    const owner =
+      this.#peers.size > 1 && actor !== undefined ? this.#peers.values().find(runsActor) : undefined
+    return owner ?? (this.#peers.size === 1 ? this.#peers.values().next().value : this.#current.newest)
   }
 
-  async #either<Result>(
-    directly: (peer: Node) => Promise<Result>,
-    otherwise: () => Promise<unknown>,
-  ): Promise<Result> {
-    const [peer, tenancy] = [this.#peer(), this.#tenancy]
-    if (peer === undefined) return otherwise() as Promise<Result>
-    if (currentScope() !== undefined) return directly(peer)
-    tenancy.directRequests++
-    try {
-      return await directly(peer)
-    } finally {
-      tenancy.directRequests--
-    }
+  #withPeer<Result>(request: (peer: RealNode) => Promise<Result>, options?: WaitOptions): Promise<Result> {
+    const peer = currentScope() && this.#peer()
+    return peer ? (async () => request(peer))() : this.#current.run(request, options)
   }
 
   // References
@@ -302,74 +291,43 @@ class ProcessNode {
   readonly #makeRef: MakeRef = ({ type, name, init }) => this.#refTo({ ...this.#target(type, name), init })
 
   #refTo(target: Target): AnyRef {
-    const { key } = target
     return makeRef(target, {
       call: (method, args, options) => this.#call(target, method, args, options),
       send: (method, args, options) => this.#send(target, method, args, options),
       watch: (method, args, options) => this.#watch(target, method, args, options),
       connect: (given, options) => this.#sockets.connect(target, given, options),
-      status: () => this.#statusOf(target),
-      history: (given) =>
-        this.#either(
-          (peer) => peer.runtime.invokeOn(target).history(given),
-          () =>
-            this.#forward({
-              kind: 'history',
-              what: `the history of ${key}`,
-              body: () => ({ target: referentOf(target), given }),
-              lasts: 'at the holder',
-            }),
-        ),
+      status: () => this.#newest.runtime.invokeOn(target).status(),
+      history: (given) => this.#withPeer((peer) => peer.runtime.invokeOn(target).history(given)),
     })
   }
 
   #call(target: Target, method: string, args: readonly unknown[], options: CallOptions): Promise<unknown> {
     return (
       this.#peer()?.runtime.client.call(target, method, args, options) ??
-      this.#forwardCall(target, method, args, options).catch(throwHere)
+      this.#callLater(target, method, args, options).catch(throwHere)
     )
   }
 
-  async #forwardCall(
-    target: Target,
-    method: string,
-    args: readonly unknown[],
-    options: CallOptions,
-  ): Promise<unknown> {
-    const span = tracing.tracer?.call({ type: target.type, method })
-    try {
-      const result = await this.#forward({
-        kind: 'call',
-        ...callTo(target, method, args, options),
-        trace: span?.headers,
-      })
-      span?.end(undefined)
-      return decodeUser(result as Uint8Array, this.#makeRef)
-    } catch (error) {
-      span?.end(typeOfError(error))
-      throw about(target.key, error)
-    }
+  /** The arguments are encoded now, because the app may change them while the call waits. */
+  async #callLater(target: Target, method: string, values: readonly unknown[], options: CallOptions) {
+    const args = encodedWithin(target, method, values, defaultLimits.maxBytes)
+    const call = ({ runtime }: RealNode) =>
+      runtime.client.callBytes(runtime.targetOf(target), method, args, options)
+    return decodeUser(await this.#current.wait(call, options), this.#makeRef)
   }
 
-  async #send(target: Target, method: string, args: readonly unknown[], options: CallOptions): Promise<void> {
+  async #send(
+    target: Target,
+    method: string,
+    values: readonly unknown[],
+    options: CallOptions,
+  ): Promise<void> {
     const peer = this.#peer()
-    if (peer !== undefined) return peer.runtime.invokeOn(target).send(method, args, options)
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const call = callTo(target, method, args, options)
-    this.#forward({
-      kind: 'send',
-      ...call,
-      body: () => ({ ...call.body(), workVersion: target.info?.workVersion }),
-      trace: tracing.tracer?.later(),
-      lasts: 'for ever',
-      back: () => resolve(),
-    }).catch((err) => {
-      reject(err)
-      const warn = () =>
-        this.#tenancy.checked.logger.warn({ err }, `a send of ${call.what} is lost unless its method has run`)
-      promise.then(warn, () => {})
-    })
-    return promise
+    if (peer !== undefined) return peer.runtime.invokeOn(target).send(method, values, options)
+    const args = encodedWithin(target, method, values, defaultLimits.maxBytes)
+    await this.#current.wait(({ runtime }) =>
+      runtime.client.send(runtime.targetOf(target), method, args, options),
+    )
   }
 
   #watch(target: Target, method: string, values: readonly unknown[], options: CallOptions): Watch<unknown> {
@@ -378,128 +336,81 @@ class ProcessNode {
     const args =
       peer?.runtime.watches.queryOf(target, method, values).args ??
       encodedWithin(target, method, values, defaultLimits.maxBytes)
-    const source = {
-      target: referentOf(target),
-      method,
-      args,
-      ...(options.durability && { isSynced: true as const }),
-    }
-    return this.#reader(target.key, method, options, () => source)
+    return this.#reader(target.key, method, options, (relay) => (runtime, listener) => {
+      const own = runtime.targetOf(target)
+      const query = {
+        ...runtime.watches.queryOf(own, method, args),
+        ...(options.durability && { isSynced: true as const }),
+      }
+      return runtime.watches.subscriptions.follow(own, query, listener, relay)
+    })
   }
 
   #reader(
     key: string,
     method: string,
     options: CallOptions,
-    source: (channel: Channel) => WatchSource,
+    follow: (relay: WatchRelay | undefined) => Follow,
   ): Watch<unknown> {
-    if (this.#forwarder.isClosed) throw nodeClosed('no')
+    if (this.#current.isClosed) throw nodeClosed()
     return new WatchReader({
       target: { key: parseActorKey(key) },
       method,
       options,
       clock: realClock,
-      follow: (listener, relay) => new LastingWatch(this.#holders, source, { listener, relay }),
+      follow: (listener, relay) => new LastingWatch(this.#current, follow(relay), listener),
     })
-  }
-
-  #statusOf(target: Target): ActorStatus | undefined {
-    const { peer } = this.#shown
-    if (peer !== undefined) return peer.runtime.invokeOn(target).status()
-    const groups = this.#viewed('groups').filter(({ type }) => type === target.type)
-    const group =
-      groups.find(({ name }) => name === target.name) ??
-      groups.find(({ shard }) => shard && shard.number === shardNumberOf(target.key, shard.of))
-    if (group === undefined) return undefined
-    const { shard: _, count: __, ...status } = group
-    return { ...status, name: target.name }
   }
 
   // Transactions and queries
 
   transaction<Result>(work: TransactionWork<Result>, options: TransactionOptions = {}): Promise<Result> {
-    return this.#either(
-      (peer) => peer.transaction(work, options),
-      () =>
-        forwardTransaction(
-          this.#forwarder,
-          { node: this as unknown as MeshNode, makeRef: this.#makeRef },
-          work,
-          options,
-        ),
-    )
+    return this.#withPeer((peer) => peer.transaction(work, options), options)
   }
 
   readonly index = ((given: Type, index: string) => {
     const what = `${queriedIndex(this.#tenancy.types, given, index).type}.indexes.${index}`
-    const at = (peer: Node) => peer.runtime.queries.index(given, index)
-    const named = (channel: Channel) => ({ type: this.#queried(given, channel), index })
-    const select = (selection: Selection | undefined, options: QueryOptions) => () =>
-      this.#forward({ kind: 'select', what, options, body: (channel) => ({ ...named(channel), selection }) })
+    const at = (runtime: Runtime) => runtime.queries.index(given, index)
     const ref = makeIndexRef({
       select: (selection, options) =>
-        this.#either((peer) => at(peer).select(selection, options), select(selection, options)),
-      status: (options) => this.#either((peer) => at(peer).status(options), select(undefined, options)),
+        this.#withPeer(({ runtime }) => at(runtime).select(selection, options), options),
+      status: (options) => this.#withPeer(({ runtime }) => at(runtime).status(options), options),
       watch: (selection, options) =>
-        this.#reader(what, 'watch', options, (channel) => ({ ...named(channel), selection })),
+        this.#reader(
+          what,
+          'watch',
+          options,
+          (relay) => (runtime, listener) => at(runtime).follow(selection, listener, relay),
+        ),
     })
     return indexThrough(ref, OF_NODE)
   }) as IndexOf
 
   readonly states = ((given: Type, all: Iterable<string>, options: QueryOptions = {}) =>
-    this.#either(
-      (peer) => asNode(() => peer.states(given as never, all, options)),
-      () => {
-        const { type } = queriedType(this.#tenancy.types, given)
-        const names = namesIn(type, all)
-        const body = (channel: Channel) => ({ type: this.#queried(given, channel), names })
-        return this.#forward({ kind: 'states', what: `a read of states of ${type}`, options, body })
-      },
-    )) as StatesOf
+    this.#withPeer((peer) => asNode(() => peer.states(given as never, all, options)), options)) as StatesOf
 
   readonly changes = ((given: Type, options: ChangesOptions = {}) => {
     const { type } = queriedType(this.#tenancy.types, given)
-    if (options.after !== undefined && options.after !== null) cursorOf(options.after)
-    return feedLoops(type, options, (signal) => this.#feed(given, options, signal))
-  }) as MeshNode['changes']
-
-  /** The holder reads on when the app asks for more. The next holder begins after the last change that has arrived [finite-pass-keeps-cut]. */
-  #feed(given: Type, { after, follow }: ChangesOptions, signal: AbortSignal): ReadBatch {
-    const changes = new TransformStream<readonly Change[], readonly Change[]>()
-    const [writer, reader] = [changes.writable.getWriter(), changes.readable.getReader()]
-    let end: PassEnd | undefined
-    const reading = this.#forwarder.ask({
-      kind: 'changes',
-      what: 'a feed',
-      body: (channel) => ({ type: this.#queried(given, channel), after, follow, end }),
-      back: ([batch, itsEnd]) => {
-        end ??= itsEnd
-        after = batch.at(-1)!.cursor
-        return writer.write(batch)
-      },
-      options: { signal },
-      lasts: 'for ever',
-      isSubscription: true,
+    const { after, follow } = options
+    if (after !== undefined && after !== null) cursorOf(after)
+    return feedLoops(type, options, (signal) => {
+      const batches = lastingChanges(this.#current, given, { after, follow, signal })
+      const next = async () => (await outside(() => batches.next())).value
+      return follow === false ? onceEach(next) : next
     })
-    const close = () => writer.close().catch(() => {})
-    reading.then(close, close)
-    signal.addEventListener('abort', () => void reader.cancel())
-    const next = async () => (await reader.read()).value ?? void (await reading)
-    return follow === false ? onceEach(next) : next
-  }
-
-  #queried(given: Type, channel: Channel): Queried {
-    const info = typeof given === 'string' || channel.isLocal ? undefined : this.#tenancy.types.find(given)
-    return info ? [info.name, info.version] : given
-  }
+  }) as MeshNode['changes']
 
   // The rest of the API
 
+  /** Answers the methods that cannot wait, also while the next peer starts. */
+  get #newest(): RealNode {
+    return this.#current.newest!
+  }
   get peerId(): string {
-    return (this.#shown.peer ?? this.#shown.view!.status).peerId
+    return machineOf(this.#newest[MESH].self)
   }
   get name(): string {
-    return (this.#shown.peer ?? this.#shown.view!.status).name
+    return (this.#shown.holding ?? this.#shown.view!.status).name
   }
   get dashboard(): string | undefined {
     return this.#shown.dashboard
@@ -507,104 +418,97 @@ class ProcessNode {
   get services(): Services {
     return needed(this.#tenancy.services ?? this.#shown.services)
   }
-  /** Undefined in an attached process. */
-  get [MESH](): MeshHandle | undefined {
-    return this.#shown.peer?.[MESH]
+  get [MESH](): MeshHandle {
+    return this.#newest[MESH]
   }
-  /** Likewise. */
-  get [CULPRITS](): Culprits | undefined {
-    return this.#shown.peer?.[CULPRITS]
+  get [CULPRITS](): Culprits {
+    return this.#newest[CULPRITS]
   }
 
   readonly [ROUTE]: StreamRoute = {
-    self: () => this.peerId,
-    isCutOff: () => {
-      const { direct, view } = this.#tenancy
-      return direct ? routeOf(direct[MESH]).isCutOff() : this.#forwarder.isSilent || view?.isCutOff === true
-    },
+    self: () => this[MESH].self,
+    isCutOff: () => routeOf(this[MESH]).isCutOff(),
     onBatch: (receive) => {
       this.#receive = receive
     },
-    forward: (peer, batch) =>
-      this.#forwarder.ask({ kind: 'batch', what: 'a POST', body: () => ({ peer, batch }) }) as never,
+    forward: (peer, batch) => routeOf(this[MESH]).forward(peer, batch),
   }
 
-  #viewed<Name extends ViewName>(name: Name): ReturnType<MeshNode[Name]> {
-    const { peer, view } = this.#shown
-    const answer = peer?.[name]() ?? (name === 'status' ? { ...view!.status, attached: true } : view![name])
-    return answer as ReturnType<MeshNode[Name]>
+  /** The status is that of the machine, so only its holder knows it. */
+  #viewed(name: ViewName): unknown {
+    const { holding, view } = this.#shown
+    if (name !== 'status') return this.#newest[name]()
+    return holding?.status() ?? { ...view!.status, attached: true }
   }
 
-  #method(name: OperationName, given: readonly unknown[]): Promise<unknown> {
-    return this.#either(
-      (peer) => Reflect.apply(peer[name], peer, given),
-      () => this.#forward(this.#requestFor(name, given)),
+  async #method(name: OperationName, args: readonly unknown[]): Promise<unknown> {
+    const run = (peer: RealNode) => Reflect.apply(peer[name], peer, args)
+    if (OPERATIONS[name].kind === 'local') return this.#withPeer(run)
+    const isHolding = (): boolean => this.#tenancy.holding !== undefined && this.#current.ready !== undefined
+    if (currentScope() !== undefined && this.#tenancy.holding) return run(this.#tenancy.holding)
+    for (let ended: Channel | undefined; ; ) {
+      const isThere = () =>
+        isHolding() || (this.#tenancy.channel?.isOpen === true && this.#tenancy.channel !== ended)
+      if (!isThere() && !(await until(() => isThere() || this.#current.isClosed, DEFAULT_TIMEOUT_MS)))
+        throw new MeshUnavailableError(
+          `no process holds ${this.dataDir} at present. Check that the server runs, and try again`,
+          { executed: 'no' },
+        )
+      if (isHolding()) return this.#current.run(() => run(this.#tenancy.holding!))
+      if (this.#current.isClosed) throw nodeClosed()
+      ended = this.#tenancy.channel!
+      try {
+        return await ended.ask('operation', ...this.#requestFor(name, args))
+      } catch (error) {
+        if (error instanceof MeshError && error.code === ASK_NEXT_HOLDER) continue
+        if (!(error instanceof ChannelClosed)) throw error
+        if (OPERATIONS[name].kind === 'once')
+          throw new MeshUnavailableError(
+            `the process that held ${this.dataDir} has ended during node.${name}. It may have taken effect, so look before you repeat it`,
+            { executed: 'unknown' },
+          )
+      }
+    }
+  }
+
+  #requestFor(name: OperationName, given: readonly unknown[]): readonly [HolderOperation, AskOptions] {
+    const named = given.map((type) =>
+      typeof type === 'function' ? this.#tenancy.types.find(type as ActorClass)!.name : type,
     )
-  }
-
-  #requestFor(name: OperationName, given: readonly unknown[]): HolderRequest<'method'> {
-    const { kind, forHolder } = OPERATIONS[name]
-    const nameOf = <Given>(type: Given): Given | string =>
-      typeof type === 'function' ? this.#tenancy.types.find(type as unknown as ActorClass)!.name : type
-    const named = given.map(nameOf)
-    const args = forHolder?.(named, nameOf) ?? named
-    const last = Object(args.at(-1))
-    const hasOptions = 'signal' in last || 'onProgress' in last
+    const args = OPERATIONS[name].forHolder?.(named) ?? named
+    const { signal, onProgress, ...options } = Object(args.at(-1))
+    const hasOptions = (signal ?? onProgress) !== undefined
     if (hasOptions) args.pop()
     try {
       checkUser(args, 'arguments')
     } catch (cause) {
       throw new BadInputError(`${name}: ${(cause as Error).message}. Give plain data`, { cause })
     }
-    const [type, actor] = args as [string, string | ImportedActor]
-    const actorName = typeof actor === 'string' ? actor : actor?.name
-    return {
-      kind: 'method',
-      what: `node.${name}`,
-      body: () => ({ name, args, hasOptions }),
-      options: hasOptions ? last : {},
-      ...(kind === 'call' ? { to: this.#target(type, actorName).key } : { lasts: 'at the holder' }),
-      isOnce: kind === 'once',
+    const operation = {
+      name,
+      args,
+      options: hasOptions ? options : undefined,
+      hasProgress: onProgress !== undefined,
     }
+    return [operation, { signal, back: (progress) => void onProgress(progress) }]
   }
 
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {
-    const hear = guardedListener(event, listener, (...line) =>
-      this.#tenancy.checked.logger.warn(...line),
-    ) as (detail: object) => void
-    const stopped = new AbortController()
-    const { signal } = stopped
-    if (event === 'warning') this.#warningListeners.add(hear)
-    this.#forwarder
-      .ask({
-        kind: 'events',
-        what: event,
-        body: () => event,
-        back: ([detail, error]) =>
-          signal.aborted || hear(error ? { ...detail, error: fromFrame(error, this.#makeRef) } : detail),
-        options: { signal },
-        lasts: 'for ever',
-        isSubscription: true,
-      })
-      .catch(() => {}) // It ends with the listener, or with the node.
+    const hear = guardedListener(event, listener, (...line) => this.#tenancy.checked.logger.warn(...line))
+    const added: NodeListener = { event, hear: hear as NodeListener['hear'], stops: new Map() }
+    for (const peer of this.#peers) this.#listenAt(peer, added)
+    this.#listeners.add(added)
     return () => {
-      this.#warningListeners.delete(hear)
-      stopped.abort()
+      this.#listeners.delete(added)
+      for (const stop of added.stops.values()) stop()
     }
   }
-}
 
-const referentOf = ({ type, name, init }: Referent): Referent => ({ type, name, init })
-
-/** What the requests of a call and of a send share. Throws if the arguments cannot be sent. */
-function callTo(target: Target, method: string, values: readonly unknown[], options: CallOptions) {
-  const args = encodedWithin(target, method, values, defaultLimits.maxBytes)
-  const maxRetries = options.maxRetries ?? target.info?.maxRetries
-  return {
-    what: `${target.key}.${method}`,
-    to: target.key,
-    body: () => ({ target: referentOf(target), method, args }),
-    weight: weightOfCall(args),
-    options: { ...options, ...(maxRetries !== undefined && { maxRetries }) },
+  #listenAt(peer: RealNode, { event, hear, stops }: NodeListener): void {
+    const isHeard = (): boolean => !EVENTS_OF_MESH.has(event) || peer === this.#current.newest
+    stops.set(
+      peer,
+      peer.on(event, (detail) => isHeard() && hear(detail)),
+    )
   }
 }

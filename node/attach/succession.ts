@@ -1,17 +1,23 @@
 // Which of the processes on a data directory should hold it. The lock makes that safe; this only makes it sensible.
 //
+//     a server holds, and anything attaches       nothing changes: an attached server runs actors anyway
+//     a script holds, and a server attaches       the script steps down
+//
+// A process that has not said that it is a server runs actors only as the holder. So among those, the newest release holds:
+//
 //     v1 holds, and another v1 attaches           nothing changes
 //     v2 attaches                                 v1 steps down, so that v2's pages find their new methods
 //     a script with a few classes attaches        nothing changes, whatever its release
-//     v2 is killed, and the script takes over     it steps down as soon as a whole server is back
 //     v1 attaches again, for a rollback           it takes over when v2 leaves
 //
 // Names of releases have no order, so the newer of two is the one that this directory has met later.
 
+import cluster from 'node:cluster'
 import { hash } from 'node:crypto'
 import { join } from 'node:path'
 import { list, object, text } from '../../checkpoint/shapes.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
+import { IS_SERVER } from '../api/as-server.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { sourceDigestOf } from '../loader/source-digest.ts'
 import { readOrDiscard, writeCheckedFile } from '../net/transport/checked-file.ts'
@@ -29,6 +35,8 @@ export interface SuccessionCandidate {
   readonly versions: ReadonlyMap<string, number>
   /** Those of {@link DUTIES} that it has. */
   readonly duties: readonly string[]
+  /** It runs actors while it is attached, too. */
+  readonly isServer: boolean
 }
 
 /** Options whose lack would be felt if their process took the place of one that has them. */
@@ -62,6 +70,7 @@ export function candidateOf(
     release: hash('sha256', JSON.stringify([given.release, hosted]), 'base64url').slice(0, 16),
     versions: new Map(hosted.map(([type, { version }]) => [type, version])),
     duties: DUTIES.filter((name) => given[name]),
+    isServer: options.host ?? (IS_SERVER in options || options.keep === true || cluster.isWorker),
   }
 }
 
@@ -77,7 +86,8 @@ export function outranks(
   holder: SuccessionCandidate,
   releases: readonly string[],
 ): boolean {
-  if (!covers(other, holder)) return false
+  if (holder.isServer || !covers(other, holder)) return false
+  if (other.isServer) return true
   if (releases.indexOf(other.release) > releases.indexOf(holder.release)) return true
   // An older release that has more is no reason: the new one may have dropped a class on purpose.
   // But a holder without any is a script that has found the lock free during a restart.
@@ -99,7 +109,7 @@ export function lineOf(
   releases: readonly string[],
 ): readonly SuccessionCandidate[] {
   const merit = (each: SuccessionCandidate): number =>
-    Number(outranks(each, holder, releases)) + Number(covers(each, holder))
+    4 * Number(each.isServer) + 2 * Number(outranks(each, holder, releases)) + Number(covers(each, holder))
   return others
     .filter(({ uid }) => uid === holder.uid)
     .filter(({ versions }) => versions.size > 0 || holder.versions.size === 0)

@@ -1,28 +1,34 @@
-// The life of a process on a data directory. It holds the directory and runs the peer, or is attached to the process that does.
+// The life of a process on a data directory (ADR 0078). The first process *holds* the directory, and runs its peer. Each other one
+// is *attached*: it runs a peer of its own, which keeps no copies, and reaches the mesh through the holder.
 //
 //                      the lock is free                      the peer has closed
 //          ┌──────────────────────────────▶ holding ───────────────────────────────┐
-//      seeking ◀─── it has stepped down for a newer release ──┘                    ▼
+//      seeking ◀─── it has stepped down ──────┘                                    ▼
 //          │ ▲                                                                    over
 //          │ └──── the holder has ended ───┐                                       ▲
 //          └──────────────────────────────▶ attached ── leave, close ──────────────┘
 //                      a holder answers
 //
+// The attached peer lasts through `seeking`, and so do its actors. If its process takes the lock, it runs both peers, and the
+// attached one gets its pipe from the holder beside it.
+//
 // - [lock-makes-holder] Only the process with the lock opens the peer's files. The system frees the lock when its process
 //   dies, and nothing else takes it away. So a frozen holder stops the machine, but never shares it with a second one.
-// - [step-down-loses-nothing] The holder's own app calls under the peer's boot, which ends with the peer. So before it steps
-//   down, its new calls go the way of attached ones, and it waits for the others.
+// - [sole-process-has-one-peer] Two peers in one process cost more than one. So a new holder retires its attached peer if that runs
+//   no actors, or if a reload has left no other server. After a crash it does not, and its actors stay in memory.
 
 import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
+import { machineOf } from '../../mesh/ids.ts'
 import { CLOSE } from '../api/close.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { LeaveOutcome, NodeOptions } from '../api/node.ts'
 import { CLOSE_SERVICES_MS, type OpenServices, openServices } from '../api/services.ts'
+import { MESH } from '../driver/mesh-handle.ts'
 import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
-import { LAST_CALLS_MS } from '../kernel/kernel.ts'
 import { ActorTypes } from '../kernel/type/known-types.ts'
 import { RECHECKS_TYPE } from '../kernel/type/reserved.ts'
+import { memoryBudget } from '../limits/memory-budget.ts'
 import { checkConsumers } from '../modules/consumers/declaration.ts'
 import { declaredIntervals } from '../modules/intervals/declaration.ts'
 import { checkJobs } from '../modules/jobs/declared-jobs.ts'
@@ -35,19 +41,28 @@ import { ControlError } from '../ops/control/wire.ts'
 import type { MeasuredNode } from '../ops/metrics/peer-state.ts'
 import { type MetricsPages, type MetricsResponse, pagesOf, unavailablePage } from '../ops/metrics/server.ts'
 import { NOT_ADMITTED } from '../ops/observe/readiness.ts'
-import { readOptions, startPeer } from '../peer/create-node.ts'
+import { type AttachedNode, startAttachedPeer } from '../peer/attached-node.ts'
+import { type CheckedOptions, readOptions, startPeer } from '../peer/create-node.ts'
 import type { HolderLock } from '../peer/directory/holder-lock.ts'
 import { readMembership } from '../peer/directory/peer-file.ts'
+import { newNonce } from '../peer/directory/process-folders.ts'
 import { JOIN_TIMEOUT_MS } from '../peer/joining.ts'
 import type { Node } from '../peer/node.ts'
-import { realClock, until } from '../ports/real-world.ts'
+import type { RealNode } from '../peer/real-node.ts'
+import { realClock, realMemoryLimits, until } from '../ports/real-world.ts'
 import { sleep, within } from '../ports/timing.ts'
-import type { BatchReceipt } from '../web/http/stream-socket.ts'
-import type { MessageBatch } from '../web/http/streams.ts'
 import { Channel } from './channel.ts'
-import type { Forwarder } from './forwarder.ts'
-import { DirectoryHolder, type Refusal } from './holder.ts'
-import { type Hello, type NodeView, type Notices, VERSION } from './protocol.ts'
+import type { CurrentPeer } from './current-peer.ts'
+import { DirectoryHolder } from './holder.ts'
+import {
+  type Hello,
+  type HolderView,
+  type Notices,
+  type Refusal,
+  type Standing,
+  VERSION,
+  type Welcome,
+} from './protocol.ts'
 import { candidateOf } from './succession.ts'
 
 const LOOK_EVERY_MS = 15
@@ -57,45 +72,53 @@ const TURN_MS = 300
 const REPORT_AFTER_MS = 5000
 /** How long a process of another user waits for a server that may be handing over. */
 const OTHER_USER_MS = 2000
-/** For the answer of the holder to a health check. */
-const PAGE_MS = 5000
+/** A process waits this long for the head to accept its classes. Without a head it starts anyway, and its calls wait. */
+const ADMISSION_MS = 5000
+/** To retire its attached peer, a process holds new requests back for so long, and tries again after a pause if one is still open. */
+const [RETIRE_DRAIN_MS, RETIRE_PAUSE_MS] = [150, 5000]
 
 export interface TenancyInit {
   readonly lock: HolderLock
-  readonly forwarder: Forwarder
+  readonly current: CurrentPeer
   readonly makeRef: MakeRef
-  /** Gives a POST to an event stream of this process. */
-  readonly receive: (batch: MessageBatch) => BatchReceipt | Promise<BatchReceipt>
+  /** Is called for each peer of the process, before the peer runs actors. */
+  readonly assembled: (peer: RealNode) => void
   /** Closes the sockets of this process that nobody can resume. */
   readonly closeSockets: () => Promise<void> | undefined
 }
 
-type TenancyPhase =
-  | { readonly kind: 'seeking' | 'starting' | 'over' }
-  | { readonly kind: 'attached'; readonly channel: Channel }
-  | { readonly kind: 'holding' | 'stepping down'; readonly peer: Node; readonly holder: DirectoryHolder }
+/** `reload` leaves, but keeps the lock for the edited app. */
+type End = 'leave' | 'reload' | 'close'
 
 export class Tenancy {
   readonly types: ActorTypes
-  readonly checked: ReturnType<typeof readOptions>
-  /** The peer of this process, from before it joins until the process is attached to another. */
-  peer: Node | undefined
+  readonly checked: CheckedOptions
+  /** The peer of the data directory, from before it joins until the process is attached to another holder. */
+  holding: Node | undefined
+  attached: AttachedNode | undefined
   /** What the last other holder has shown. */
-  view: NodeView | undefined
-  /** Requests of the app that went straight to the peer, and are still open. The runtime knows of calls itself. */
-  directRequests = 0
+  view: HolderView | undefined
+  /** To a holder that has welcomed this process. */
+  channel: Channel | undefined
   readonly #options: NodeOptions
   readonly #init: TenancyInit
-  readonly #hello: Hello
   readonly #started = Promise.withResolvers<void>()
+  readonly #pages = new Map<RealNode, MetricsPages>()
+  #hello: Hello
   #ended: Promise<void> = Promise.resolve()
-  #phase: TenancyPhase = { kind: 'seeking' }
+  #holder: DirectoryHolder | undefined
+  /** The channel whose holder has not welcomed this process yet, too. */
+  #opening: Channel | undefined
   #services: OpenServices | undefined
-  #pages: MetricsPages | undefined
-  #place = 0
+  #standing: Standing = { place: 0, hosts: 1, hasOtherServers: false }
+  /** The last holder has announced its end. */
+  #wasPlanned = false
   #hasStarted = false
-  /** How it is to end. `reload` leaves, but keeps the lock for the edited app. */
-  #end: 'leave' | 'reload' | 'close' | undefined
+  #end: End | undefined
+  /** The attached peer has ended for good, so no holder is needed any more. */
+  #isOver = false
+  #failure: unknown
+  #handedOver = true
 
   /** Throws BadInputError. */
   constructor(options: NodeOptions, init: TenancyInit) {
@@ -109,6 +132,7 @@ export class Tenancy {
     this.#init = init
     this.#hello = {
       version: VERSION,
+      nonce: newNonce(),
       candidate: candidateOf(options, this.checked.release, classes),
       hasArchiveKey: this.checked.archive?.cipher !== undefined,
       meshId: options.invite === undefined ? undefined : decodeInvite(options.invite).meshId,
@@ -123,13 +147,7 @@ export class Tenancy {
     return this.#services?.services
   }
   get dashboard(): string | undefined {
-    return 'holder' in this.#phase ? this.#phase.holder.dashboard : this.view?.dashboard
-  }
-  /** The peer, if requests of the app can go straight to it [step-down-loses-nothing]. One that has ended for good refuses them. */
-  get direct(): Node | undefined {
-    const { kind } = this.#phase
-    const isFinal = kind === 'holding' || (kind === 'over' && this.#init.forwarder.isClosed)
-    return isFinal && !this.#init.forwarder.hasUnsentCalls ? this.peer : undefined
+    return this.#holder ? this.#holder.dashboard : this.view?.dashboard
   }
 
   /** Resolves when it holds the directory or is attached. Rejects like `createNode`. */
@@ -140,73 +158,60 @@ export class Tenancy {
 
   /** A page of the option `metrics`. */
   readonly page = async (path: string): Promise<MetricsResponse> => {
-    if (this.#pages !== undefined) return this.#pages.answer(path)
-    const { forwarder } = this.#init
-    if (!this.#hasStarted) return unavailablePage(NOT_ADMITTED)
-    if (this.#end) return unavailablePage('this process is ending')
-    const asking = forwarder.ask({
-      kind: 'page',
-      body: () => path,
-      what: path,
-      options: { timeoutMs: PAGE_MS },
-    })
-    return (asking as Promise<MetricsResponse>).catch(() => unavailablePage(forwarder.why))
+    const peer = this.holding ?? this.attached
+    const pages = peer && this.#pages.get(peer)
+    return pages?.answer(path) ?? unavailablePage(this.#end ? 'this process is ending' : NOT_ADMITTED)
   }
 
-  /** Lets the open requests finish first, if need be by taking over. */
   async leave(): Promise<LeaveOutcome> {
-    if (this.direct === undefined) await this.#finishRequests()
+    const { current } = this.#init
+    // Requests that wait for the next peer are open work, too.
+    if (current.hasWaiting) await until(() => !current.hasWaiting, this.checked.settings.leaveTimeoutMs)
     await this.stop('leave')
-    return (await this.peer?.leave()) ?? { handedOver: true }
-  }
-
-  /** What `Runtime.finishCalls` does for the app of a holder. */
-  async #finishRequests(): Promise<void> {
-    const { forwarder } = this.#init
-    const deadline = performance.now() + this.checked.settings.leaveTimeoutMs
-    const finish = (counts: (request: object) => boolean, mostMs = Infinity) =>
-      until(
-        () => this.#end !== undefined || this.direct !== undefined || !forwarder.work.some(counts),
-        Math.min(mostMs, deadline - performance.now()),
-      )
-    const first = new Set(forwarder.work)
-    await finish((request) => first.has(request))
-    await finish(() => true, LAST_CALLS_MS)
-    forwarder.shut()
-    await finish(() => true)
+    return { handedOver: this.#handedOver }
   }
 
   /** Never rejects. `close` cuts the others short. */
-  stop(how: 'leave' | 'reload' | 'close'): Promise<void> {
-    if (this.#end !== 'close') this.#end = how
-    this.#carryOutEnd()
+  stop(how: End): Promise<void> {
+    const isFirst = this.#end === undefined
+    if (isFirst || how === 'close') this.#end = how
+    if (isFirst && how === 'reload') void this.#init.current.drain(0)
+    void this.#endAttached().then(() => {
+      this.#isOver = true
+      if (this.#holder === undefined) this.#opening?.close()
+      else this.#endHolding()
+    })
     return this.#ended.catch(() => {})
   }
 
-  #carryOutEnd(): void {
-    const phase = this.#phase
-    if (phase.kind === 'attached') {
-      if (this.#end === 'reload') this.#init.forwarder.keepId()
-      phase.channel.close()
-    }
-    if (!('peer' in phase)) return
-    phase.holder.announceEnd('process')
-    if (this.#end === 'reload') this.#phase = { ...phase, kind: 'stepping down' }
-    else if (this.#init.forwarder.work.length === 0) phase.holder.endOwnCalls()
-    void (this.#end === 'close' ? phase.peer[CLOSE]() : handOver(phase.peer))
+  /** The attached peer goes first. It needs a holder for that, and this process may yet become one [holder-leaves-last]. */
+  async #endAttached(): Promise<void> {
+    if (this.attached) await this.#endPeer(this.attached)
+  }
+
+  #endHolding(): void {
+    if (!this.#isOver || !this.holding || !this.#holder) return
+    if (!this.holding.isEnding) void this.#holder.announceEnd('process')
+    void this.#endPeer(this.holding)
+  }
+
+  async #endPeer(peer: RealNode): Promise<void> {
+    if (this.#end === 'close') await peer[CLOSE]()
+    else if (!(await handOver(peer))) this.#handedOver = false
   }
 
   async #run(): Promise<void> {
     this.#services = await openServices(this.#options.services)
     try {
-      while (this.#end === undefined) {
-        this.#phase = { kind: 'seeking' }
+      while (!this.#isOver) {
         const found = await this.#seek()
         if (found === 'lock') await this.#hold()
-        else if (found !== undefined) await this.#attach(Channel.over(found, this.#init.makeRef))
+        else if (found !== undefined) await this.#attach(found)
       }
+      if (this.#failure && !this.#hasStarted) throw this.#failure
     } finally {
-      this.#phase = { kind: 'over' }
+      this.#end ??= 'close'
+      await this.attached?.[CLOSE]()
       const { logger } = this.checked
       const closing = this.#services
         .close()
@@ -223,9 +228,9 @@ export class Tenancy {
     const what = `the process that holds ${dataDir}`
     const silent = `${what} does not answer. It may be starting, frozen, or on another machine that shares the disk. Wait for it, or stop it`
     let hasReported = false
-    for (; this.#end === undefined; await sleep(realClock, LOOK_EVERY_MS)) {
+    for (; !this.#isOver; await sleep(realClock, LOOK_EVERY_MS)) {
       const waitedMs = performance.now() - began
-      if (waitedMs >= this.#place * TURN_MS && (await this.#init.lock.take())) return 'lock' // [lock-makes-holder]
+      if (waitedMs >= this.#standing.place * TURN_MS && (await this.#init.lock.take())) return 'lock' // [lock-makes-holder]
       if (!this.#hasStarted) await prepareTakeOver(dataDir)
       try {
         return await new ControlSocket(dataDir, { what, notRunning: silent }).upgrade()
@@ -247,7 +252,7 @@ export class Tenancy {
       if (waitedMs < REPORT_AFTER_MS || hasReported) continue
       hasReported = true
       logger.warn(
-        this.#place === Infinity
+        this.#standing.place === Infinity
           ? `this process would run no actors, keep no copies or write files as another user, so it waits for a server on ${dataDir}. Start one, or restart this one`
           : silent,
       )
@@ -255,119 +260,206 @@ export class Tenancy {
     return undefined
   }
 
-  async #attach(channel: Channel): Promise<void> {
-    this.#phase = { kind: 'attached', channel }
+  /** Resolves when the channel has closed. */
+  async #attach(socket: Duplex): Promise<void> {
+    const channel = new Channel(socket, this.#init.makeRef)
+    const { dataDir, logger } = this.checked
+    const isOwn = this.#holder !== undefined
+    this.#opening = channel
     this.#listen(channel)
-    if (this.#end) channel.close()
-    const answer = (await channel.ask('hello', this.#hello).catch(() => channel.close())) as
-      | NodeView
-      | Refusal
-      | undefined
-    if (typeof answer === 'string') {
+    if (this.#isOver) channel.close()
+    const asking = channel.ask('hello', this.#hello) as Promise<Welcome | Refusal | undefined>
+    const welcome = await asking.catch(() => channel.close())
+    if (welcome === undefined) return
+    try {
+      if (typeof welcome === 'string') throw REFUSALS[welcome](dataDir)
+      if (this.attached && machineOf(this.attached[MESH].self) !== welcome.machine.peer)
+        throw REFUSALS.replaced(dataDir)
+      if (!isOwn) {
+        this.view = welcome.view
+        this.holding = undefined
+        logger.info(
+          `this process is attached to process ${this.view.status.processes?.[0]?.pid}, which holds ${dataDir}`,
+        )
+      }
+      const peer = this.attached ?? (await this.#startAttached(welcome))
+      this.channel = channel
+      this.#wasPlanned = false
+      channel.ask('pipe', undefined).catch(() => {})
+      channel.carry((pipe) => peer.network.connect(pipe))
+    } catch (error) {
       channel.close()
-      throw REFUSALS[answer](this.checked.dataDir)
+      throw error
     }
-    if (answer === undefined) return
-    this.view = answer
-    this.peer = undefined
-    this.#connect(channel)
     await channel.closed
+  }
+
+  async #startAttached({ machine, isVisitor }: Welcome): Promise<AttachedNode> {
+    const mayWrite = this.#init.lock.refusal === undefined
+    const peer = await startAttachedPeer(this.#options, this.checked, {
+      machine,
+      nonce: this.#hello.nonce,
+      hosts: this.#hello.candidate.isServer && mayWrite && (!isVisitor || this.#options.host === true),
+      mayWrite,
+      services: this.services,
+      makeRef: this.#init.makeRef,
+      assembled: (node, measured) => this.#assembled(node, measured),
+    })
+    this.attached = peer
+    this.#shareMemory(this.#standing.hosts)
+    if (this.#end) void this.stop(this.#end)
+    void peer.closed.then(() => {
+      if (this.attached !== peer || this.#end) return
+      this.#failure = peer.failure
+      void this.stop('close')
+    })
+    void until(() => peer[MESH].admitted || peer.isEnding, ADMISSION_MS).then(
+      () => peer.isEnding || this.#serve(peer),
+    )
+    return peer
+  }
+
+  #assembled(peer: RealNode, measured: MeasuredNode): void {
+    const pages = pagesOf(measured, this.#options.metrics !== undefined)
+    this.#pages.set(peer, pages)
+    void peer.closed.then(() => this.#pages.delete(peer) && pages.close())
+    this.#init.assembled(peer)
+  }
+
+  /** The app's requests go through that peer from now on. */
+  #serve(peer: RealNode): void {
+    this.#init.current.use(peer)
+    this.#hasStarted = true
+    this.#started.resolve()
+  }
+
+  /** The budget is that of the machine. The caches keep the size with which they began. */
+  #shareMemory(hosts: number): void {
+    const { limits } = memoryBudget(this.#options.memoryBytes, realMemoryLimits(), hosts)
+    for (const peer of [this.holding, this.attached])
+      if (peer) Object.assign(peer.runtime.parts.limits, limits)
   }
 
   async #hold(): Promise<void> {
     const { lock, makeRef } = this.#init
+    const { attached, checked } = this
+    const keepsAttached = attached?.hosts === true && (!this.#wasPlanned || this.#standing.hasOtherServers)
     const holder = new DirectoryHolder({
-      ...this.checked,
       options: this.#options,
+      checked,
       hello: this.#hello,
       makeRef,
-      page: this.page,
+      hostsChanged: (hosts) => this.#shareMemory(hosts),
     })
-    const assembled = (peer: Node, measured: MeasuredNode): void => {
-      this.peer = peer
-      this.#pages?.close()
-      this.#pages = pagesOf(measured, this.#options.metrics !== undefined)
-    }
-    this.#phase = { kind: 'starting' }
     let peer: Node | undefined
     try {
       peer = await startPeer(this.#options, {
         services: this.services,
         makeRef,
-        assembled,
+        assembled: (node, measured) => {
+          this.holding = node
+          this.#assembled(node, measured)
+        },
         processes: holder.processes,
+        hasAttachedHost: keepsAttached,
+        beforeLeave: () => this.#beforeLeave(holder),
       })
-      const channel = await holder.open(peer)
+      this.#holder = holder
+      await holder.open(peer)
       if (peer.failure) throw peer.failure
-      await this.#serve(peer, holder, channel)
+      if (this.view !== undefined) checked.logger.info(`this process has taken ${checked.dataDir} over`)
+      if (attached === undefined) this.#serve(peer)
+      else if (!attached.isClosing) void this.#attachToOwn(attached, keepsAttached ? undefined : peer)
+      this.#endHolding()
+      await this.#whileHolding(peer, holder)
     } finally {
       await peer?.[CLOSE]()
-      this.#pages = void this.#pages?.close()
-      this.#place = holder.successors
+      this.#holder = undefined
+      this.#standing = { ...this.#standing, place: holder.successors }
       await holder.close(async () =>
         this.#end === 'reload' || !this.#hasStarted ? undefined : lock.unlock(),
       )
     }
   }
 
-  async #serve(peer: Node, holder: DirectoryHolder, channel: Channel): Promise<void> {
-    this.#phase = { kind: 'holding', peer, holder }
-    this.#listen(channel)
-    this.#connect(channel)
-    if (this.#end) this.#carryOutEnd()
+  /** `successor`: the peer for which `attached` retires [sole-process-has-one-peer]. */
+  async #attachToOwn(attached: AttachedNode, successor: Node | undefined): Promise<void> {
+    const { current } = this.#init
+    const { dataDir, logger } = this.checked
+    new ControlSocket(dataDir, { what: 'this process', notRunning: `${dataDir} takes no socket` })
+      .upgrade()
+      .then((socket) => this.#attach(socket))
+      .catch((err) => {
+        logger.error({ err }, 'this process stops, because its peers cannot reach each other')
+        void this.stop('close')
+      })
+    const isWanted = (): boolean => successor?.isEnding === false && !attached.isEnding && this.#hasStarted
+    await until(
+      () =>
+        !isWanted() ||
+        (successor![MESH].admitted && attached[MESH].registry?.boots.has(successor![MESH].boot) === true),
+      Infinity,
+    )
+    for (; isWanted(); await sleep(realClock, RETIRE_PAUSE_MS)) {
+      const isDrained = await current.drain(RETIRE_DRAIN_MS)
+      if (this.#end === 'reload') return
+      if (!isDrained || !isWanted()) current.use(attached)
+      else {
+        this.attached = undefined
+        this.#serve(successor!)
+        await handOver(attached)
+        return this.#opening?.close()
+      }
+    }
+  }
+
+  async #whileHolding(peer: Node, holder: DirectoryHolder): Promise<void> {
     await Promise.race([peer.closed, holder.outranked])
     if (!peer.isEnding) {
-      this.#phase = { kind: 'stepping down', peer, holder }
-      // [step-down-loses-nothing]
-      const isFinished = () =>
-        this.directRequests === 0 && !holder.hasUnrepeatableWork && !peer.runtime.hasOwnCalls
-      await until(() => isFinished() || peer.isEnding, DEFAULT_TIMEOUT_MS)
+      if (this.attached === undefined) await this.#init.current.drain(DEFAULT_TIMEOUT_MS)
+      await until(() => holder.unrepeatable === 0 || peer.isEnding, DEFAULT_TIMEOUT_MS)
     }
     if (!peer.isEnding) {
-      holder.announceEnd('process')
+      void holder.announceEnd('process')
+      if (this.attached === undefined) this.#hello = { ...this.#hello, nonce: newNonce() } // An attached peer never returns.
       return void (await handOver(peer))
     }
     await peer.closed
-    // `mesh leave` and `mesh members remove` mean the member. After a failure, another process may do better.
-    if (this.#end === undefined && !peer.failure) holder.announceEnd('member')
-    this.#end ??= 'close'
+    // After a failure, another process may do better with the directory. This one ends.
+    this.#end = this.#end === 'reload' ? 'reload' : 'close'
+    this.#isOver = true
+  }
+
+  /** `mesh leave` and `mesh members remove` mean the member, and so all its processes. They hand over before their holder. */
+  #beforeLeave(holder: DirectoryHolder): Promise<void> | undefined {
+    if (holder.isEnding) return undefined
+    return Promise.all([this.#init.closeSockets(), holder.announceEnd('member')]).then(() => {})
   }
 
   #listen(channel: Channel): void {
-    const { forwarder, receive, closeSockets } = this.#init
     const handlers: { readonly [Name in keyof Notices]: (notice: Notices[Name]) => unknown } = {
       view: (view) => {
         this.view = view
-        forwarder.heard()
       },
-      place: (place) => {
-        this.#place = place
+      standing: (standing) => {
+        this.#standing = standing
+        this.#shareMemory(standing.hosts)
       },
-      ending: (who) => {
-        forwarder.expectEnd(channel)
+      ending: async (who) => {
+        this.#wasPlanned = true
         // A process that has not started yet was not meant, and `createNode` must not resolve with a closed node.
-        if (who === 'member' && this.#hasStarted) this.#end = 'close'
+        if (who === 'process' || !this.#hasStarted) return
+        this.#standing = { ...this.#standing, place: Infinity }
+        await this.#init.closeSockets()
+        void this.stop('leave')
+        await this.attached?.closed
       },
-      leaving: closeSockets,
-      batch: receive,
     }
     channel.handler = (name, notice) => handlers[name as keyof Notices](notice as never)
   }
-
-  #connect(channel: Channel): void {
-    const { logger, dataDir } = this.checked
-    if (!channel.isLocal)
-      logger.info(
-        `this process is attached to process ${this.view?.status.processes?.[0]?.pid}, which holds ${dataDir}`,
-      )
-    else if (this.view !== undefined) logger.info(`this process has taken ${dataDir} over`)
-    this.#init.forwarder.connect(channel)
-    this.#hasStarted = true
-    this.#started.resolve()
-  }
 }
 
-const REFUSALS: Readonly<Record<Refusal, (dataDir: string) => Error>> = {
+const REFUSALS: Readonly<Record<Refusal | 'replaced', (dataDir: string) => Error>> = {
   version: (dataDir) =>
     new DataDirectoryError(
       'DATA_DIR_IN_USE',
@@ -376,6 +468,11 @@ const REFUSALS: Readonly<Record<Refusal, (dataDir: string) => Error>> = {
   key: (dataDir) =>
     new BadInputError(
       `of this process and the one that holds ${dataDir}, only one has a key for the archive. Give the key to both, or stop that one first`,
+    ),
+  replaced: (dataDir) =>
+    new DataDirectoryError(
+      'DATA_DIR_OTHER_MESH',
+      `${dataDir} has become the directory of another peer while this process was attached to it. Start this one again`,
     ),
   mesh: (dataDir) =>
     new DataDirectoryError(

@@ -16,6 +16,7 @@ import {
   type BootId,
   bootId,
   type LogKey,
+  machineOf,
   type PeerId,
   peerOfBoot,
   type StoreId,
@@ -58,7 +59,7 @@ import { runInStore } from './store-effects.ts'
 export interface DriverOptions
   extends Pick<
     CoreInit,
-    'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'prepares' | 'moved'
+    'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'prepares' | 'moved' | 'survivors'
   > {
   readonly store: LogStore
   readonly retention: RetentionOptions
@@ -177,6 +178,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       expect,
       prepares,
       moved,
+      survivors: this.#options.survivors,
       settings,
       door: this.#door,
       validatesRegistry: this.#options.validatesRegistry,
@@ -317,6 +319,14 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   roleOf(peer: PeerId): Role | undefined {
     return this.#door.roleOf(peer)
+  }
+  /** The peer has a role, and its machine follows the history of this mesh. */
+  hears(peer: PeerId): boolean {
+    return !this.#stopped && this.roleOf(peer) !== undefined && !this.#core?.ignores(machineOf(peer))
+  }
+  /** There is a link to the peer's machine. */
+  isLinked(peer: PeerId): boolean {
+    return this.#core?.relays.isLinked(peer) === true
   }
   head(): PeerId | undefined {
     return this.#core?.headPeer
@@ -466,7 +476,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void {
     this.#received++
-    if (this.#stopped || this.roleOf(from) === undefined || this.#core?.ignores(from)) return
+    if (!this.hears(from)) return
     this.stamps.witness(frame.stamp ?? 0, isHost(this, from))
     // A relay can forge the frames that it forwards [relay-must-be-host].
     if (frame.from === undefined || (isHost(this, from) && this.roleOf(peerOfBoot(frame.from)) !== undefined))
@@ -583,6 +593,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.#network?.relink(effect.peer, effect.boot)
       case 'forwarding':
         return this.#reportWay(effect.peer, 'forwarding')
+      case 'attachedLink':
+        if (!effect.isOpen) this.#requests.linkLost(effect.peer)
+        return this.#reportWay(effect.peer, effect.isOpen ? 'link' : 'none')
       case 'probe':
         void this.#network
           ?.probe(effect.addresses, peerOfBoot(effect.boot))

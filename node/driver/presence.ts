@@ -1,6 +1,8 @@
 // Live peers and missing registry replicas, as this peer sees them.
 
+import type { BootId } from '../../mesh/ids.ts'
 import type { Replica } from '../../mesh/log-types.ts'
+import { processesOf } from '../../mesh/membership/attached.ts'
 import { hasFullDisk, isLive, isLost } from '../../mesh/membership/facts.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import { majority } from '../../mesh/quorum.ts'
@@ -8,6 +10,10 @@ import type { MeshHandle } from './mesh-handle.ts'
 
 export const live = (mesh: MeshHandle): readonly Member[] =>
   mesh.members().filter(({ liveness }) => isLive(liveness))
+
+/** The boots of these machines, and of the processes that are attached to them. */
+export const bootsOn = (machines: readonly Member[]): readonly BootId[] =>
+  machines.flatMap((machine) => [machine.boot, ...processesOf(machine).flatMap(({ boot }) => boot ?? [])])
 
 /** Whether most replicas of the registry are here, and their disks are not full. */
 export function majorityHasRoom(mesh: MeshHandle): boolean {

@@ -22,7 +22,7 @@ export const MAX_TEXT = 512
 
 export const MAX_ID = 256
 
-const matching = <Text extends string>(pattern: RegExp, wanted: string): ShapeReader<Text> =>
+export const matching = <Text extends string>(pattern: RegExp, wanted: string): ShapeReader<Text> =>
   where((value) => typeof value === 'string' && pattern.test(value), wanted)
 /** IDs become object keys, so names on Object.prototype, such as `constructor`, are refused. No other pattern matches one. */
 const NOT_INHERITED = `(?!(${Object.getOwnPropertyNames(Object.prototype).join('|')})$)`

@@ -257,7 +257,7 @@ export class Kernel {
   }
   /** Whether the app has open calls or sends that would end with this peer. */
   get hasOwnCalls(): boolean {
-    return this.client.ofApp().some((call) => !call.isForwarded)
+    return this.client.ofApp().length > 0
   }
   /** The actors of the current boot. */
   get host(): Hosting['host'] {
@@ -361,7 +361,6 @@ export class Kernel {
     const first = new Set(open())
     const isFinishing = (): boolean => this.#modules.some(({ isFinishing }) => isFinishing)
     await until(() => !isFinishing() && !open().some((work) => first.has(work)))
-    // Calls of attached processes are not awaited here, because they go on through the next process that holds the peer.
     const isIdle = () => this.transactions.open.size === 0 && !this.hasOwnCalls
     await until(isIdle, LAST_CALLS_MS)
     this.client.shut()

@@ -46,13 +46,14 @@ export interface MemoryBudget {
   readonly writeBufferBytes: number
 }
 
-/** `wanted`: the option `memoryBytes`. */
+/** `wanted`: the option `memoryBytes`, which is for the whole machine. `processes`: how many run actors on its data directory. */
 export function memoryBudget(
   wanted: number | undefined,
   { container, machine, heap }: MemoryLimits,
+  processes = 1,
 ): MemoryBudget {
   const granted = wanted ?? (container > 0 && container < machine ? container * CONTAINER_SHARE : undefined)
-  const bytes = Math.floor(granted ?? machine / 2)
+  const bytes = Math.floor((granted ?? machine / 2) / processes)
   const part = (share: number, most: number): number => Math.floor(Math.min(bytes * share, most))
   const forActors = Math.max(bytes / 20, (bytes - BASE_BYTES) / BUDGET_PER_ACTOR_BYTE)
   return {

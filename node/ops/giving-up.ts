@@ -24,7 +24,7 @@ const RECOVERED_WITHIN_MS = 30_000
 
 export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RegistryRescue> {
   checkHost(driver, 'a rescue')
-  if (driver.members().some(({ peer, description }) => peer === driver.self && !mayLead(description)))
+  if (driver.members().some(({ peer, description }) => peer === driver.self && !mayLead(peer, description)))
     throw new BadInputError(
       'a rescue makes its peer the head, and this one neither hosts nor keeps. Run it on another peer',
     )

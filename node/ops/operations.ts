@@ -1,7 +1,7 @@
 // The operations of a node, each declared once (ADR 0099). A new method of `MeshNode` needs one entry here:
 //
 //     runJob: {
-//       kind: 'once',                                              what an attached process does if the holder ends
+//       kind: 'once',                                              where it runs for an attached process
 //       run: ({ runtime }, name) => runtime.jobs.run(name),        the method itself
 //       route: ['POST /v1/jobs/run', field('name', filled)],       optional: offers it on the control socket
 //     },
@@ -53,15 +53,14 @@ export type OperationName = Exclude<
 >
 
 /**
- * How a process that is attached to a data directory gets the answer, and what it does if the holder ends before answering.
+ * Where an operation runs for a process that is attached to a data directory, and what the process does if the holder ends first.
  *
- * - `view`: the method is synchronous. The holder sends its answer in advance, every second.
- * - `read`: the next holder is asked.
- * - `repeatable`: likewise, because a second time does no harm.
- * - `call`: it calls the actor that its first two arguments name, and is repeated under the ID of that call.
- * - `once`: it fails, because an operator has to look before repeating it.
+ * - `view`: the method is synchronous, and runs at the process's own peer.
+ * - `local`: it runs there too.
+ * - `repeatable`: the holder runs it. The next holder is asked again, because a second time does no harm.
+ * - `once`: the holder runs it. It then fails, because an operator has to look before repeating it.
  */
-type OperationKind = 'view' | 'read' | 'repeatable' | 'call' | 'once'
+type OperationKind = 'view' | 'local' | 'repeatable' | 'once'
 
 interface NodeOperation<Parts, Args extends unknown[], Result> {
   readonly kind: Result extends Promise<unknown> ? Exclude<OperationKind, 'view'> : 'view'
@@ -69,7 +68,7 @@ interface NodeOperation<Parts, Args extends unknown[], Result> {
   /** The request on the control socket, and for each argument the reader that takes it from the body. */
   readonly route?: readonly [`${'GET' | 'POST'} /v1/${string}`, ...ArgumentReaders<Args>]
   /** Rewrites arguments that mean something only in the caller's process, such as a relative path. Nothing is validated yet. */
-  readonly forHolder?: (args: Args, nameOf: <Type>(type: Type) => Type | string) => unknown[]
+  readonly forHolder?: (args: Args) => unknown[]
 }
 
 type ArgumentReaders<Args extends unknown[]> = { [At in keyof Args]: (body: unknown) => Args[At] }
@@ -127,32 +126,31 @@ export const OF_ANY_PEER = {
   },
 
   actors: {
-    kind: 'read',
+    kind: 'local',
     run: ({ driver, runtime }, query = {}) => actorPage(driver, runtime, query),
-    forHolder: ([query], nameOf) => [query && { ...query, type: nameOf(query.type) }],
   },
-  hasActor: { kind: 'read', run: ({ runtime }, type, name) => runtime.has(type, name) },
+  hasActor: { kind: 'local', run: ({ runtime }, type, name) => runtime.has(type, name) },
   actorState: {
-    kind: 'read',
+    kind: 'local',
     run: ({ actorView, runtime }, type, name, options) =>
       actorView.state(runtime.nameOf(type), name, options),
   },
   explainActor: {
-    kind: 'read',
+    kind: 'local',
     run: ({ actorView, runtime }, type, name) => actorView.explain(runtime.nameOf(type), name),
     route: ['POST /v1/explain', type, name],
   },
   createActor: {
-    kind: 'call',
+    kind: 'local',
     run: ({ runtime }, type, name, options) => runtime.create(type, name, options),
     route: ['POST /v1/create', type, name, fields({ init: list(anything) })],
   },
   importActor: {
-    kind: 'call',
+    kind: 'local',
     run: ({ runtime }, type, actor, options = {}) => runtime.import(type, actor, options),
   },
   restartActor: {
-    kind: 'call',
+    kind: 'local',
     run: ({ runtime }, type, name, options = {}) => {
       checkNames(options, { force: true }, 'options')
       return runtime.restart(type, name, options)
@@ -160,7 +158,7 @@ export const OF_ANY_PEER = {
     route: ['POST /v1/restart', type, name, force],
   },
   deleteActor: {
-    kind: 'call',
+    kind: 'local',
     run: ({ runtime }, type, name, options) => runtime.deleteActor(type, name, options),
     route: ['POST /v1/delete', type, name, fields({ force: optional(flag), keepName: optional(flag) })],
   },
@@ -185,9 +183,9 @@ export const OF_ANY_PEER = {
     route: ['POST /v1/erase', fields({ check: optional(flag), all: optional(flag) })],
   },
 
-  deadLetters: { kind: 'read', run: ({ runtime }, query) => runtime.deadLetters.list(query) },
+  deadLetters: { kind: 'local', run: ({ runtime }, query) => runtime.deadLetters.list(query) },
   deadLetterGroups: {
-    kind: 'read',
+    kind: 'local',
     run: ({ runtime }, query) => runtime.deadLetters.groups(query),
     route: ['POST /v1/dead-letters/groups', fields({ actor: optional(filled) })],
   },
@@ -202,22 +200,22 @@ export const OF_ANY_PEER = {
     route: ['POST /v1/dead-letters/drop', ids],
   },
   workflows: {
-    kind: 'read',
+    kind: 'local',
     run: ({ runtime }, query) => runtime.workflows.open.page(query),
     route: ['POST /v1/workflows', fields({ type: optional(filled), method: optional(filled), ...page })],
   },
   terminateWorkflow: {
-    kind: 'call',
+    kind: 'local',
     run: ({ runtime }, type, name, id) => runtime.workflows.terminate(type, name, id),
     route: ['POST /v1/terminate', type, name, id],
   },
-  consumers: { kind: 'read', run: ({ runtime }) => runtime.consumers.list(), route: ['POST /v1/consumers'] },
+  consumers: { kind: 'local', run: ({ runtime }) => runtime.consumers.list(), route: ['POST /v1/consumers'] },
   resetConsumer: {
     kind: 'once',
     run: ({ runtime }, name) => runtime.consumers.reset(name),
     route: ['POST /v1/consumers/reset', name],
   },
-  jobs: { kind: 'read', run: ({ runtime }) => runtime.jobs.list(), route: ['POST /v1/jobs'] },
+  jobs: { kind: 'local', run: ({ runtime }) => runtime.jobs.list(), route: ['POST /v1/jobs'] },
   runJob: {
     kind: 'once',
     run: ({ runtime }, name) => runtime.jobs.run(name),
@@ -228,7 +226,7 @@ export const OF_ANY_PEER = {
 
 /** A test mesh rejects these. */
 export const OF_REAL_PEER = {
-  metrics: { kind: 'read', run: ({ metrics }) => metrics.all(), route: ['GET /v1/metrics'] },
+  metrics: { kind: 'repeatable', run: ({ metrics }) => metrics.all(), route: ['GET /v1/metrics'] },
 
   invite: { kind: 'repeatable', run: makeInvite },
   withdrawInvite: { kind: 'once', run: withdrawInvite, route: ['POST /v1/withdraw', id] },
@@ -258,7 +256,7 @@ export const OF_REAL_PEER = {
     forHolder: ([file, ...options]) => [resolve(file), ...options],
   },
   verifyArchive: {
-    kind: 'read',
+    kind: 'repeatable',
     run: ({ runtime }, options = {}) => runtime.past.archiver.verify(options.onProgress),
   },
   takeOverArchive: {
@@ -282,7 +280,7 @@ export type ViewName = {
 interface AnyOperation {
   readonly kind: OperationKind
   readonly route?: readonly [string, ...((body: unknown) => unknown)[]]
-  forHolder?(args: unknown[], nameOf: <Type>(type: Type) => Type | string): unknown[]
+  forHolder?(args: unknown[]): unknown[]
 }
 
 export const OPERATIONS: Readonly<Record<OperationName, AnyOperation>> = { ...OF_ANY_PEER, ...OF_REAL_PEER }

@@ -19,6 +19,8 @@ import type { NodeEventSource } from './node-events.ts'
 
 export interface BaseParts extends Omit<AnyPeerParts, 'copyProgress'> {
   readonly events: NodeEventSource
+  /** What has to end before the peer leaves. Undefined if there is nothing. */
+  readonly beforeLeave?: (() => Promise<void> | undefined) | undefined
 }
 
 export interface BaseNode extends Pick<MeshNode, OperationName> {}
@@ -108,10 +110,16 @@ export abstract class BaseNode {
   }
 
   async leave(): Promise<LeaveOutcome> {
-    this.#leaving ??=
-      this.#closing ?? leave(this.#parts.driver, this.#parts.runtime).then(() => this.#closeOnce('leaving'))
+    this.#leaving ??= this.#closing ?? this.#leave()
     await this.#leaving
     return { handedOver: this.#parts.driver.handedOver }
+  }
+
+  async #leave(): Promise<void> {
+    const before = this.#parts.beforeLeave?.()
+    if (before) await before
+    await leave(this.#parts.driver, this.#parts.runtime)
+    await this.#closeOnce('leaving')
   }
 
   [CLOSE](): Promise<void> {

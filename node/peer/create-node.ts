@@ -4,17 +4,14 @@
 import { rm } from 'node:fs/promises'
 import { availableParallelism, hostname } from 'node:os'
 import { resolve } from 'node:path'
-import { openObjects } from '../../checkpoint/archive/address.ts'
 import { DirectoryObjects } from '../../checkpoint/archive/directory.ts'
-import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
-import { peerId } from '../../mesh/ids.ts'
+import { capabilityAt } from '../../mesh/capabilities.ts'
+import { attachedPeer, peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { CPU } from '../../mesh/resources.ts'
 import { CLOSE } from '../api/close.ts'
 import type { Audit } from '../api/membership.ts'
 import type { NodeOptions } from '../api/node.ts'
-import type { Services } from '../api/services.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live, majorityHasRoom } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
@@ -22,13 +19,14 @@ import { checkLabels, checkResources } from '../kernel/type/placement.ts'
 import { checkLastingNames } from '../kernel/type/type-names.ts'
 import { memoryBudget } from '../limits/memory-budget.ts'
 import { threadsEnded } from '../modules/workers/thread.ts'
+import { HolderNetwork } from '../net/attached/holder-network.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { peerIdOf, startNetwork } from '../net/transport/index.ts'
 import { auditsOf } from '../net/trust/audit.ts'
 import { Authorizer } from '../net/trust/authorizer.ts'
 import { Credentials } from '../net/trust/credentials.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
-import { type MeasuredNode, peerState } from '../ops/metrics/peer-state.ts'
+import { peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
 import { ArchiveWarnings } from '../ops/observe/archive-warnings.ts'
 import { BucketWarnings } from '../ops/observe/bucket-warnings.ts'
@@ -38,21 +36,14 @@ import { HeadChanges } from '../ops/observe/head-changes.ts'
 import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
 import { MetricsCollector } from '../ops/observe/metrics.ts'
 import { classWarnings } from '../ops/observe/migration-warnings.ts'
-import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
+import { missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
 import { releaseOf } from '../ops/observe/releases.ts'
 import { risksOf } from '../ops/observe/risks.ts'
 import { visitorAdvice } from '../ops/observe/visitors.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
-import {
-  collectWithin,
-  realClock,
-  realHeapUsed,
-  realMemoryLimits,
-  realPause,
-  realRandom,
-} from '../ports/real-world.ts'
-import { Runtime } from '../runtime.ts'
+import { collectWithin, realClock, realMemoryLimits, realRandom } from '../ports/real-world.ts'
+import type { Runtime } from '../runtime.ts'
 import { archiveOf } from './archive-option.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
@@ -60,27 +51,24 @@ import { openDataDirectory } from './directory/data-directory.ts'
 import { watchDisk } from './directory/disk-probe.ts'
 import { storeIn } from './directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
+import { sweepProcessFolders } from './directory/process-folders.ts'
 import { Reserve, retainedFor } from './directory/reserve.ts'
 import { Duties } from './duties.ts'
 import { firstMoment, foundOrRestore } from './founder.ts'
+import { openRuntime, type ProcessParts } from './hosting.ts'
 import { join, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node, type NodeParts } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { typesWithoutClass } from './types-without-class.ts'
-import { watchProcess } from './watchdog.ts'
 
-/** Code that blocks this long is reported while the other peers still wait for this one. */
-const LEAST_HANG_MS = 1000
-
-/** What a peer gets from its process, which may outlast it. */
-export interface ProcessParts extends Pick<NodeParts, 'processes'> {
-  readonly services: Services | undefined
-  readonly makeRef: MakeRef
-  /** Is called before the peer joins. Actors may run and health checks may come while it does. */
-  readonly assembled: (node: Node, measured: MeasuredNode) => void
+export interface HolderParts extends ProcessParts<Node>, Pick<NodeParts, 'processes' | 'beforeLeave'> {
+  /** The process has an attached peer too, which runs its actors. */
+  readonly hasAttachedHost: boolean
 }
+
+export type CheckedOptions = ReturnType<typeof readOptions>
 
 /** What follows from the options. Opens nothing. Throws BadInputError. */
 export function readOptions(options: NodeOptions) {
@@ -97,8 +85,9 @@ export function readOptions(options: NodeOptions) {
 }
 
 /** Resolves as on-demand.ts says for `createNode`. `restored`: the peer has just restored its mesh, and starts again. */
-export async function startPeer(options: NodeOptions, around: ProcessParts, restored = false): Promise<Node> {
-  const { settings, memory, archive, release, logger, dataDir } = readOptions(options)
+export async function startPeer(options: NodeOptions, around: HolderParts, restored = false): Promise<Node> {
+  const checked = readOptions(options)
+  const { settings, memory, archive, release, logger, dataDir } = checked
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const warnFile = (text: string) => logger.warn(text)
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
@@ -189,9 +178,10 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
       expect: joining.kind === 'vote' ? options.expect : undefined,
       prepares,
       moved: options.moved,
+      survivors: (await watch.wait(sweepProcessFolders(dataDir))).map((nonce) => attachedPeer(self, nonce)),
       onEvent: (event) => {
         if (fatal) return
-        if (event.kind === 'fenced') network?.reboot()
+        if (event.kind === 'fenced') for (const links of [network, router]) links?.reboot()
         if (event.kind === 'warning') return warn(event.code, withNames(event.text, knownNames(driver)))
         if (event.kind === 'deed') return auditsOf(driver, event).forEach(report)
         logger.debug(event, event.kind)
@@ -215,6 +205,7 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
     const finishFiles = () =>
       watch.wait(Promise.all([authorizer.stop(), peerFile.idle(), driver.retained.stop()]))
     undo.push(finishFiles, () => driver.stop())
+    const router = new HolderNetwork(driver)
     const wanted = options.listen?.length ? options.listen : DEFAULT_LISTEN
     const network = await listenAgain(directory, wanted, (listen) =>
       startNetwork(
@@ -237,53 +228,24 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
           name,
           logger,
         },
-        driver,
+        router,
       ),
     )
+    router.links = network
     undo.push(() => network.stop())
     authorizer.start(driver, network)
-    const table = new RocksTable(resolve(dataDir, 'inventory'), memory.writeBufferBytes)
-    undo.push(() => table.close())
-    const rows = new RocksTable(resolve(dataDir, 'rows'), memory.writeBufferBytes)
-    undo.push(() => rows.close())
-    const objects = archive && (await openObjects(archive))
-    const runtime: Runtime = new Runtime({
-      rows,
-      table,
-      heapUsed: realHeapUsed,
-      limits: memory.limits,
-      mesh: driver,
+    const { runtime, objects, stopWatchdog, closeTables } = await openRuntime({
+      options,
+      checked,
+      around,
+      driver,
       store,
-      clock: realClock,
-      pause: realPause,
-      types: options.actors ?? {},
-      services: around.services,
-      makeRef: around.makeRef,
-      jobs: options.jobs,
-      consumers: options.consumers,
-      archive: archive && {
-        objects: objects!,
-        key: archive.cipher,
-        retentionMs: archive.retentionMs,
-      },
-      // After a fatal error, the warnings about actors are only its consequences, and would hide it.
-      logger: {
-        info: logger.info.bind(logger),
-        warn: (detail: object, text: string) => fatal ?? logger.warn(detail, text),
-      },
-      events: events.ofActors,
-      statusOf: (actor) => actorStatusOf(driver, runtime, actor),
+      events,
+      folder: dataDir,
+      mayHost: duties.offer.canHost || duties.mayBeListed,
+      hasFailed: () => fatal !== undefined,
     })
-    undo.push(() => runtime.close())
-    const stopWatchdog =
-      (!duties.offer.canHost && !duties.mayBeListed) || Object.keys(options.actors ?? {}).length === 0
-        ? () => {}
-        : watchProcess(
-            Math.max(LEAST_HANG_MS, settings.busyTimeoutMs / 2),
-            runtime.culprits.reportRunning,
-            (err) => logger.info({ err }, 'there is no watchdog, so a call that hangs can end three hosts'),
-          )
-    undo.push(stopWatchdog)
+    undo.push(closeTables, () => runtime.close(), stopWatchdog)
     let isCompared = false
     driver.onRegistry((state) => {
       events.registry(state)
@@ -300,7 +262,9 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
       store: store.hardState.storeId,
       addresses: network.addresses(),
       labels: options.labels ?? {},
-      types: runtime.parts.types.names,
+      types: runtime.parts.types.names.filter(
+        (type) => !around.hasAttachedHost || needsMachine(runtime, type),
+      ),
       ...(release !== undefined && { release }),
       resources: { ...(duties.offer.canHost && { [CPU]: availableParallelism() }), ...options.resources },
       ...duties.offer,
@@ -353,6 +317,8 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
       name,
       driver,
       network,
+      router,
+      duties,
       runtime,
       events,
       description,
@@ -361,10 +327,11 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
       startedAt,
       failure: () => fatal,
       processes: around.processes,
+      beforeLeave: around.beforeLeave,
       closeDisk: async () => {
         // A disk that has failed cannot be closed cleanly. Its lock ends with the process.
         await finishFiles().catch(() => {})
-        await watch.wait(Promise.all([table.close(), rows.close()])).catch(() => {})
+        await watch.wait(closeTables()).catch(() => {})
         await store.close().catch(() => {})
         await watch.wait(reserve.stop()).catch(() => {})
         watch.stop()
@@ -406,7 +373,7 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
       ),
     )
     if (joining.kind === 'return') await runtime.past.archiver.checkLease()
-    await driver.start(network, description, runtime.capabilities)
+    await driver.start(router, description, runtime.capabilities)
     const over = new AbortController()
     const parts = { driver, logger, signal: over.signal }
     const isVoted = joining.kind === 'vote'
@@ -452,6 +419,12 @@ export async function startPeer(options: NodeOptions, around: ProcessParts, rest
     await undoAll(undo)
     throw meshErrorOf(error)
   }
+}
+
+/** Only the peer of the directory offers the machine's resources, or two processes would each book its one GPU. Only it can be head. */
+function needsMachine(runtime: Runtime, type: string): boolean {
+  const { placement } = capabilityAt(runtime, type)?.options ?? {}
+  return placement?.resources !== undefined || placement?.owner === 'head'
 }
 
 async function undoAll(steps: readonly (() => unknown)[]): Promise<void> {

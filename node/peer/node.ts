@@ -1,53 +1,41 @@
-// A running peer, in the process that holds its data directory. Apps reach it through attach/process-node.ts.
+// The peer of a data directory, in the process that holds it.
 
+import { isAttached } from '../../mesh/ids.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import type { DeactivateReason } from '../api/actor.ts'
 import type { MeshNode } from '../api/node.ts'
+import type { HolderNetwork } from '../net/attached/holder-network.ts'
 import type { PeerPrivateKey } from '../net/transport/identity.ts'
 import type { LibP2pNetwork } from '../net/transport/index.ts'
 import type { Authorizer } from '../net/trust/authorizer.ts'
 import { handOver } from '../ops/control/hand-over.ts'
 import { LastingGaps } from '../ops/observe/lasting-gaps.ts'
 import { inSentences } from '../ops/observe/link-sentences.ts'
-import type { MetricsCollector } from '../ops/observe/metrics.ts'
 import { missingLinksOf } from '../ops/observe/node-status.ts'
-import { Readiness } from '../ops/observe/readiness.ts'
-import type { Warnings } from '../ops/observe/warnings.ts'
 import { addOperations, OF_REAL_PEER } from '../ops/operations.ts'
-import { realClock } from '../ports/real-world.ts'
-import type { Runtime } from '../runtime.ts'
-import { onLook } from '../scheduling/blocked-loop.ts'
-import { BaseNode, type BaseParts } from './base-node.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
+import type { Duties } from './duties.ts'
+import { RealNode, type RealNodeParts } from './real-node.ts'
 
-export interface NodeParts extends BaseParts {
+export interface NodeParts extends RealNodeParts {
   readonly directory: DataDirectory
   readonly network: LibP2pNetwork
-  readonly metrics: MetricsCollector
-  readonly warnings: Warnings
+  readonly router: HolderNetwork
+  readonly duties: Duties
   /** The first description that other peers get of this one. */
   readonly description: PeerDescription
   readonly authorizer: Authorizer
   readonly identity: PeerPrivateKey
-  readonly failure: () => Error | undefined
   /** Finishes what is being written, and closes the store. Resolves also if the disk has failed or hangs. */
   readonly closeDisk: () => Promise<void>
 }
 
-/** How often the node looks for missing links, and updates the load and addresses that others know of it. */
-const LOOK_EVERY_MS = 1000
-
 /** Of the members that have left, it dials this many that kept replicas, and as many others. */
 const DEPARTED = 3
 
-export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
-  readonly readiness: Readiness
+export class Node extends RealNode implements Omit<MeshNode, 'dashboard'> {
   readonly #parts: NodeParts
-  readonly #looking: NodeJS.Timeout
-  readonly #unwatchLoop = onLook(
-    (_, block) => block && this.#parts.warnings.blocked(block, performance.now()),
-  )
   readonly #gaps = new LastingGaps(({ to }) =>
     this.#parts.driver.warning('NO_LINK', `over: this peer does not miss its link to ${to.name} any more`),
   )
@@ -57,34 +45,24 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
     super(parts)
     this.#parts = parts
     addOperations(this, OF_REAL_PEER, { ...parts, isEnding: () => this.isEnding })
-    this.readiness = new Readiness(
-      parts.driver,
-      realClock,
-      () => this.isEnding,
-      () => parts.runtime.queries.replicas.statuses,
-      () => parts.runtime.queries.trials.verdicts(),
-    )
     this.#addresses = parts.description.addresses.join()
-    this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS)
-    this.#looking.unref()
   }
 
   get dataDir(): string {
     return this.#parts.directory.path
   }
-  /** Why it has stopped by itself, such as a failed disk. */
-  get failure(): Error | undefined {
-    return this.#parts.failure()
+  /** Attached processes open their pipes here. */
+  get router(): HolderNetwork {
+    return this.#parts.router
   }
-  get runtime(): Runtime {
-    return this.#parts.runtime
+  /** Nobody has said that this machine is a server [replicas-are-declared]. */
+  get isVisitor(): boolean {
+    return this.#parts.duties.isVisitor
   }
 
-  #look(): void {
-    const { driver, runtime, metrics, warnings } = this.#parts
-    driver.load(runtime.load())
-    metrics.look()
-    warnings.look(performance.now())
+  protected override look(): void {
+    const { driver } = this.#parts
+    super.look()
     this.#lookForAddresses()
     this.#lookForDeparted()
     this.#stopIfRemoved()
@@ -110,7 +88,8 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
       alike.slice(-DEPARTED),
     )
     // A peer that has stopped but is still a replica remains in `peers`.
-    for (const { peer, addresses } of [...peers.values(), ...last]) network.lookFor(peer, addresses)
+    for (const { peer, addresses } of [...peers.values(), ...last])
+      if (!isAttached(peer)) network.lookFor(peer, addresses)
   }
 
   /** A machine's interfaces can change, and its addresses with them: a laptop, a new lease, a container's second network. */
@@ -123,20 +102,8 @@ export class Node extends BaseNode implements Omit<MeshNode, 'dashboard'> {
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {
-    const { driver, network, runtime, metrics, closeDisk } = this.#parts
-    clearInterval(this.#looking)
-    this.#unwatchLoop()
-    metrics.stop()
-    await Promise.all([runtime.finish(reason), driver.announceStop()])
-    await runtime.past.archiver.finish()
-    const { address, newest, problem } = runtime.past.archiver.status ?? {}
-    if (problem !== undefined && newest !== undefined)
-      driver.warning(
-        'ARCHIVE_BEHIND',
-        `this peer stops while the archive ${address} has nothing after ${new Date(newest).toISOString()}. Later changes are only on the disks of the mesh, so keep those`,
-      )
-    runtime.close()
-    driver.stop()
+    const { network, closeDisk } = this.#parts
+    await super.end(reason)
     await network.stop()
     await closeDisk()
   }

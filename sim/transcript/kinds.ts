@@ -49,6 +49,7 @@ const SHOWN: Readonly<Record<Kind, boolean>> = {
   view: false,
   ping: false,
   pong: false,
+  mirror: false,
   pingReq: false,
   pingAck: false,
 }

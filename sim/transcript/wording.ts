@@ -102,6 +102,7 @@ export function wording(message: MeshMessage, names: Names): string {
       return `from ${message.from}: ${wording(message.message, names)}`
     case 'notRelayed':
       return `can't pass on to ${message.to}`
+    case 'mirror':
     case 'pingReq':
     case 'pingAck':
       return `${message.kind} of ${message.target}`

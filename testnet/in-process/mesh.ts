@@ -7,17 +7,20 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { MeshEvent } from '../../mesh/effect.ts'
-import { type PeerId, peerId } from '../../mesh/ids.ts'
+import { isAttached, type PeerId, peerId } from '../../mesh/ids.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { hash53 } from '../../mesh/placement/hash.ts'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { DiskWatch } from '../../node/driver/disk-watch.ts'
 import { MeshDriver } from '../../node/driver/driver.ts'
+import { HolderNetwork } from '../../node/net/attached/holder-network.ts'
+import { ProcessNetwork } from '../../node/net/attached/process-network.ts'
 import { registryCodec } from '../../node/net/transport/codec.ts'
 import { randomHex, seededRandom } from '../random.ts'
 import { PeerClock, VirtualClock } from './clock.ts'
 import { SimNetwork } from './network.ts'
+import { SimPipes } from './pipes.ts'
 
 export interface SimPeer {
   readonly id: PeerId
@@ -82,6 +85,7 @@ export class SimMesh {
   readonly clock: VirtualClock
   readonly random: () => number
   readonly network: SimNetwork
+  readonly pipes: SimPipes
   readonly peers = new Map<PeerId, SimPeer>()
   readonly failures: string[] = []
   /** Called for every operation of a peer's disk as it takes effect. May end the peer. */
@@ -110,6 +114,7 @@ export class SimMesh {
     this.random = seededRandom(options.seed)
     this.#delays = options.steady ? () => 0.5 : this.random
     this.network = new SimNetwork(this.clock, this.#delays, options.wire)
+    this.pipes = new SimPipes(this.clock)
     const maintain = () => {
       this.network.maintain()
       this.clock.set(1000, maintain)
@@ -146,7 +151,7 @@ export class SimMesh {
     return this.#starting.has(id)
   }
 
-  /** Begins to start a peer, which needs virtual time to finish. */
+  /** Begins to start a peer, which needs virtual time to finish. The ID says whether it is attached to another one. */
   async begin(id: PeerId, found = false): Promise<SimPeer> {
     this.#starting.add(id)
     const disk = this.#disks.get(id) ?? new MemoryDisk()
@@ -200,10 +205,13 @@ export class SimMesh {
       expect: founding?.expect,
       prepares: founding?.prepares,
       moved: this.moved.has(id),
+      survivors: this.pipes.processesOf(id),
       onEvent: (event) => {
         events.push(event)
         this.#options.onEvent?.(id, event)
-        if (event.kind === 'fenced') this.network.reboot(id)
+        if (event.kind !== 'fenced') return
+        this.network.reboot(id)
+        network.reboot()
       },
       validatesRegistry: true,
       onSurvived: (error) => this.failures.push(`${id} has halted an actor: ${error}`),
@@ -222,15 +230,18 @@ export class SimMesh {
     this.peers.set(id, peer)
     this.network.contact.runs(id)
     const seeds = new Set([...this.#joinTo(id), ...named])
-    const network = this.network.attach({
-      peer: id,
-      boot: () => driver.boot,
-      listener: driver,
-      schedule,
-      seeds,
-      isVoting: () => founding !== undefined && driver.pointer === undefined,
-      wanted: seeds,
-    })
+    const network = isAttached(id) ? new ProcessNetwork(driver) : new HolderNetwork(driver)
+    if (network instanceof HolderNetwork)
+      network.links = this.network.attach({
+        peer: id,
+        boot: () => driver.boot,
+        listener: network,
+        schedule,
+        seeds,
+        isVoting: () => founding !== undefined && driver.pointer === undefined,
+        wanted: seeds,
+      })
+    this.pipes.started(id, { network, schedule })
     this.#options.onStart?.(peer)
     const types = this.#options.types ?? ['Counter']
     const description = {
@@ -240,7 +251,7 @@ export class SimMesh {
       labels: {},
       types,
       canHost: true,
-      canKeep: true,
+      canKeep: !isAttached(id),
       ...this.#options.describe?.(id),
     }
     await driver.start(network, description, this.#options.capabilities?.(id) ?? {})
@@ -258,6 +269,7 @@ export class SimMesh {
     peer.clock.stop()
     peer.driver.stop()
     this.network.detach(id)
+    this.pipes.ended(id)
     peer.disk.crash(typeof crash === 'boolean' ? { loseUnsynced: crash } : crash)
   }
 
@@ -339,7 +351,7 @@ export class SimMesh {
   }
 
   #joinTo(id: PeerId): PeerId[] {
-    return [...this.peers.keys()].filter((other) => other !== id)
+    return [...this.peers.keys()].filter((other) => other !== id && !isAttached(other))
   }
 }
 

@@ -19,7 +19,7 @@ export type CallerStanding = 'live' | 'over' | 'unknown'
 export function standingOf(registry: RegistryState, caller: CallerId): CallerStanding {
   if (isBoot(caller)) {
     const boot = registry.boots.get(caller)
-    if (boot === undefined) return registry.attached.has(caller) ? 'live' : 'unknown' // [attached-outlives-holder]
+    if (boot === undefined) return 'unknown'
     return boot.status === 'dead' ? 'over' : 'live'
   }
   const { digests } = registry.endedSenders

@@ -8,12 +8,12 @@
 // This is a hint: if it gets lost, the count of lost hosts still applies.
 
 import { flag, object, optional } from '../../../checkpoint/shapes.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, peerOfBoot } from '../../../mesh/ids.ts'
 import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { HostWork } from '../../../mesh/registry/types.ts'
 import { type CodeOrigin, outside } from '../../api/running-call.ts'
 import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
-import { absentRegistryReplicas, live } from '../../driver/presence.ts'
+import { absentRegistryReplicas, bootsOn, live } from '../../driver/presence.ts'
 import { name, singleActor } from '../../driver/registry-shapes.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { runningOrigin } from '../call/app-code.ts'
@@ -113,8 +113,8 @@ export class Culprits {
   }
 
   #tell(report: CulpritReport): void {
-    for (const { peer, description } of live(this.#mesh))
-      if (peer !== this.#mesh.self && description.canHost)
+    for (const peer of bootsOn(live(this.#mesh)).map(peerOfBoot))
+      if (peer !== this.#mesh.self && this.#mesh.registry?.peers.get(peer)?.canHost)
         this.#mesh.ask(peer, CULPRIT, report, ASK_MS).catch(() => {}) // The report is only a hint.
   }
 }

@@ -13,6 +13,7 @@ import {
 } from '../../../mesh/ids.ts'
 import type { JournalEntry, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
+import { bootsOn } from '../../driver/presence.ts'
 import { checkCaller } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
 import { noSuchActor } from '../call/call-errors.ts'
@@ -228,7 +229,7 @@ export class Directory {
   ): Promise<TraceRows & { readonly doubt?: string }> {
     const { mesh, reader } = this.#init
     if (extent.length > 0) return reader.range(extent, range)
-    const isThere = mesh.members().some(({ boot, liveness }) => boot === writer && liveness === 'alive')
+    const isThere = bootsOn(mesh.members().filter(({ liveness }) => liveness === 'alive')).includes(writer)
     const rows =
       isThere &&
       (await mesh.ask(peerOfBoot(writer), RANGE, { ...extent, ...range }, GLANCE_MS).catch(() => undefined))

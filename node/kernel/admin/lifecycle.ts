@@ -20,7 +20,6 @@ import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { type AdminCallOptions, EXISTS, type SentState } from '../activation/system-calls.ts'
 import { noSuchActor } from '../call/call-errors.ts'
-import { isForwardedAgain } from '../call/forwarded.ts'
 import { currentScope } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
@@ -138,7 +137,7 @@ export class Lifecycle {
         return mayReplace
       }
       // The owner would refuse an existing actor too, but only after the admin call has ended its running object.
-      if (!mayReplace && !isForwardedAgain() && (await this.#directory.has(target.key))) return false
+      if (!mayReplace && (await this.#directory.has(target.key))) return false
       await client.call(target, IMPORT, [sent], { maxRetries: -1 }, 'system')
       return true
     } catch (error) {

@@ -44,14 +44,10 @@ type CopiedFields =
 
 export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly target: Target
-  /** Given for nested calls, forwarded calls and the sends of actors. Any other call takes this peer's next number. */
+  /** Given for nested calls and the sends of actors. Any other call takes this peer's next number. */
   readonly identity?: CallIdentity
   /** If undefined, the seed follows from the call's ID and the present time. */
   readonly seed?: Seed | undefined
-  /** Set if `identity` is that of an attached process (forwarded.ts). `again`: an earlier holder may have sent the call. */
-  readonly forwarded?: 'first' | 'again'
-  /** For a forwarded call: true once the attached process has ended, or has gone to another holder. */
-  readonly isDetached?: () => boolean
   /** For a nested call: true once the run that made the call was discarded [abandoned-run-stops-calling]. */
   readonly isOrphan?: (() => boolean) | undefined
   readonly timeoutMs: number

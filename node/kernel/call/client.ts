@@ -32,7 +32,6 @@ import {
 } from './call-errors.ts'
 import type { CallServices, OutgoingCallInit } from './call-init.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
-import { goesToNextHolder, takeForwarded } from './forwarded.ts'
 import { type InternalOptions, ON_COST } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
@@ -188,7 +187,7 @@ export class CallClient {
       if (scope !== undefined && this.#isFullForNested(prepared)) return this.#refuseNested(scope, prepared)
       const weight = scope === undefined ? 0 : weightOfCall(prepared.args)
       const span =
-        how === 'call' && target.type !== LIMITS_TYPE && !prepared.forwarded
+        how === 'call' && target.type !== LIMITS_TYPE
           ? tracing.tracer?.call({ type: target.type, method })
           : undefined
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
@@ -273,7 +272,6 @@ export class CallClient {
       ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(key ? { key } : options.keyOwner !== undefined && { owner: ownerOf(options) }),
-      ...(scope === undefined && takeForwarded(target.key)),
     }
   }
 
@@ -288,7 +286,7 @@ export class CallClient {
     options: CallOptions = {},
     ended = nothing,
   ): Promise<void> {
-    const { mesh, clock, closed, sendFailed } = this.#services
+    const { mesh, clock, sendFailed } = this.#services
     const scope = currentScope()
     if (scope !== undefined && target.isOfNode && scope.chain.length > 0)
       return withoutScope(() => this.send(target, method, args, options, ended)) // [node-is-never-undone]
@@ -306,7 +304,7 @@ export class CallClient {
       ...options,
       timeoutMs: NO_LIMIT_MS,
     })
-    if (prepared.isTooLate && !prepared.forwarded) throw isLeaving('Send')
+    if (prepared.isTooLate) throw isLeaving('Send')
     // Sends wait while the disks are full. They may take only half of the limit, so that reads and deletions still get through.
     if (mesh.quota.isFull && this.#pendingBytes >= this.#limits.pendingBytes / 2) {
       const error = mesh.quota.error()
@@ -317,7 +315,6 @@ export class CallClient {
     const version = versionOfSend(target, prepared.args, mesh.registry)
     const call = { trace: tracing.tracer?.later(), ...prepared, version, dropsResult: true as const }
     this.#start(undefined, call, ended, (error, sent) => {
-      if (call.forwarded && closed() && goesToNextHolder(call.retries, error)) return
       sendFailed(call, about(target.key, error), sent?.seed, sent?.failure?.isInterrupted === true)
       ended()
     })
@@ -392,7 +389,7 @@ export class CallClient {
     call: SystemCall,
   ): Promise<{ readonly answer?: ResultAnswer | ErrorAnswer | undefined; readonly error?: unknown }> {
     const init = { ...call, system: true, chain: [], retries: -1, signal: undefined } as const
-    const outgoing = new OutgoingCall(this.#services, { ...init, ...takeForwarded(call.target.key) })
+    const outgoing = new OutgoingCall(this.#services, init)
     return new Promise((resolve) =>
       this.#send(outgoing, this.#calls, false, (result, error) =>
         resolve({ answer: result ?? outgoing.failure, error }),

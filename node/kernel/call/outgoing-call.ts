@@ -179,9 +179,6 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   get to(): ActorKey {
     return this.#init.target.key
   }
-  get isForwarded(): boolean {
-    return this.#init.forwarded !== undefined
-  }
   /** The host that had the call when its caller abandoned it. Undefined if the call was answered, or never sent. */
   get givenUpAt(): BootId | undefined {
     return this.isFinal || this.#attempt?.isDelivered !== true ? undefined : this.#attempt.boot
@@ -409,7 +406,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   /** One round of the loop. A throw ends the call with that error. */
   async #step(): Promise<void> {
     const { mesh, clock, closed } = this.#services
-    const { target, identity, isDetached, isTooLate } = this.#init
+    const { target, isTooLate } = this.#init
     this.#stopAwaitingOwner?.()
     const answer = this.#answer
     this.#stopAwaitingOwner = this.#answer = this.#seenShard = undefined
@@ -420,13 +417,6 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     if (now >= this.#deadline) this.#timeOut()
     if (this.#reliesOnKey && now - (this.#runningAt ?? this.#startedAt) >= REPEAT_MS)
       throw repeatedTooLate(target)
-    if (
-      this.isForwarded &&
-      !mesh.registry?.attached.has(must(identity, 'a forwarded ID').id.caller as BootId)
-    )
-      return this.#expire('the mesh has forgotten the process that made this call. Make a new one', 'unknown')
-    if (this.isLeased && isDetached?.())
-      return this.#expire('the process that made this call has gone', 'unknown') // [lease-needs-a-waiter]
     if (isTooLate) return this.#unavailable('this peer is leaving its mesh', PAUSE_MOST_MS)
     if (this.#refusedBoot === mesh.boot) return this.#awaitBoot()
     const located = locate(mesh, this.to)
@@ -697,7 +687,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   }
   /** Calls of actors get the same ID in each run of their method, so an earlier run may have made this call. */
   get #mayBeRepeat(): boolean {
-    return this.#init.identity !== undefined && this.#init.forwarded !== 'first'
+    return this.#init.identity !== undefined
   }
   get #executed(): Executed {
     return this.#attempts > 0 || this.#mayBeRepeat ? 'unknown' : 'no'

@@ -22,8 +22,6 @@ export interface Target {
   readonly info: TypeInfo | undefined
   /** The encoded arguments of the constructor. */
   readonly init: Uint8Array
-  /** For a send of an attached process: the version of its class, which may differ from `info` [work-knows-its-version]. */
-  readonly workVersion?: number | undefined
   /**
    * The reference came from `node.actor`, so many methods may share it, as in a batcher. Its calls inherit neither the
    * signal nor the deadline of the method that happens to make them, and that method cannot undo them [node-is-never-undone].
@@ -124,9 +122,9 @@ export function versionOfSend(
   args: Uint8Array,
   registry?: RegistryState,
 ): number | undefined {
-  const { key, type, info, init, workVersion } = target
+  const { key, type, info, init } = target
   if (!hasArguments(args) && !hasArguments(init)) return undefined
-  const declared = workVersion ?? info?.workVersion
+  const declared = info?.workVersion
   if (declared !== undefined || registry === undefined) return declared
   const shard = registry.shards.of(key)
   const hosts = liveHostsOf(registry, type)

@@ -55,21 +55,18 @@ type KeptResult = { readonly digest: string; readonly returned?: Returned }
 type FunctionOutcome = Returned | { readonly error: unknown }
 
 /** The call that asks the primary to commit. */
-export interface Commit {
+interface Commit {
   readonly primary: ActorKey
   readonly args: Uint8Array
   readonly attempt: TransactionAttempt
   readonly timeoutMs: number
 }
 
-/** Resolves with undefined if the attempt has committed, or with its setback if another may succeed. Otherwise rejects. */
-export type Committer = (commit: Commit) => Promise<AttemptFailure | undefined>
-
-/** Runs the app's function once, in this process or in an attached one. */
-export type RunAppFunction = (enter: EnterScope, signal: AbortSignal) => Promise<unknown>
+/** Runs the app's function once. */
+type RunAppFunction = (enter: EnterScope, signal: AbortSignal) => Promise<unknown>
 
 /** Throws BadInputError. */
-export function checkTransaction(work: unknown, options: TransactionOptions): void {
+function checkTransaction(work: unknown, options: TransactionOptions): void {
   checkNames(options, OPTIONS, 'options')
   if (typeof work !== 'function') throw new BadInputError('write node.transaction(async (tx) => { … })')
   const { name: _, args: __, ...ofCall } = options as KeyedTransaction
@@ -146,15 +143,10 @@ export class AppTransactions {
   async run<Result>(work: TransactionWork<Result>, options: TransactionOptions = {}): Promise<Result> {
     checkTransaction(work, options)
     const perform: RunAppFunction = (enter, signal) => runWithTx(work, this.#parts, enter, signal)
-    return (await this.coordinate(perform, options)) as Result
+    return (await this.#coordinate(perform, options)) as Result
   }
 
-  /** An attached process passes its own `commit`: it calls the primary itself, to learn the outcome even if this peer dies. */
-  async coordinate(
-    work: RunAppFunction,
-    options: TransactionOptions,
-    commit = this.commit,
-  ): Promise<unknown> {
+  async #coordinate(work: RunAppFunction, options: TransactionOptions): Promise<unknown> {
     const { mesh, clock, client } = this.#coordinator.init
     const { signal } = options
     const key = keyOfTransaction(options)
@@ -187,7 +179,7 @@ export class AppTransactions {
     this.open.add(transaction)
     try {
       const receipt = actorKey(RECEIPTS_TYPE, key?.name ?? seed.id)
-      return await this.#runAttempts(transaction, work, receipt, key, deadline, commit)
+      return await this.#runAttempts(transaction, work, receipt, key, deadline)
     } finally {
       signal?.removeEventListener('abort', cancel)
       this.open.delete(transaction)
@@ -201,7 +193,6 @@ export class AppTransactions {
     receipt: ActorKey,
     key: CallKey | undefined,
     deadline: number,
-    commit: Committer,
   ): Promise<unknown> {
     const { clock } = this.#coordinator.init
     for (;;) {
@@ -209,7 +200,7 @@ export class AppTransactions {
       const returned = calls.failure ? undefined : this.#perform(transaction, work, receipt, key)
       const outcome = returned && (await calls.outcomeOf(returned))
       const failure = outcome
-        ? await this.#conclude(transaction, outcome, deadline, commit)
+        ? await this.#conclude(transaction, outcome, deadline)
         : must(calls.failure, 'the failure of an attempt without an outcome')
       calls.isCommitted = failure === undefined
       if (failure === undefined) return (outcome as Returned).value
@@ -256,7 +247,6 @@ export class AppTransactions {
     transaction: CoordinatedTransaction,
     outcome: FunctionOutcome,
     deadline: number,
-    commit: Committer,
   ): Promise<AttemptFailure | undefined> {
     const { init, steps } = this.#coordinator
     const { calls } = transaction
@@ -268,10 +258,11 @@ export class AppTransactions {
     if (primary === undefined) return new Voting(steps, calls).validate()
     const args = encode({ participants, ranges: calls.ranges, workMs: 0 })
     const timeoutMs = deadline - init.clock.now()
-    return commit({ primary: primary.actor, args, attempt: calls.attempt, timeoutMs }).catch(fatal)
+    return this.#commit({ primary: primary.actor, args, attempt: calls.attempt, timeoutMs }).catch(fatal)
   }
 
-  readonly commit: Committer = async ({ primary, attempt, ...call }) => {
+  /** Resolves with undefined if the attempt has committed, or with its setback if another may succeed. Otherwise rejects. */
+  async #commit({ primary, attempt, ...call }: Commit): Promise<AttemptFailure | undefined> {
     const { client, target } = this.#coordinator.init
     const { answer, error } = await client.system({
       ...call,

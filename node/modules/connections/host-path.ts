@@ -1,6 +1,5 @@
 // The way from a peer to the host of one actor. It follows the registry, and gives each stream to a host its token.
-// The sockets are behind it in a `HeldStream`, which may be in another process (node/attach/connections.ts). So all that the two
-// tell each other is plain data, and may arrive late.
+// The sockets are behind it in a `HeldStream`, which may outlast the peer (node/attach/lasting.ts).
 //
 // - [deposed-host-is-unheard] Each stream has a new token, and frames with any other token are dropped.
 // - [move-loses-no-message] If the former host lives, the holder waits for its `moved`, which follows all its output.

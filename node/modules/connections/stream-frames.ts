@@ -14,7 +14,7 @@ import {
   variants,
   where,
 } from '../../../checkpoint/shapes.ts'
-import type { ActorKey, PeerId } from '../../../mesh/ids.ts'
+import { type ActorKey, machineOf, type PeerId } from '../../../mesh/ids.ts'
 import type { CloseReason } from '../../api/connections.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { errorFrame } from '../../kernel/messages/frames.ts'
@@ -94,7 +94,8 @@ export type StreamFrame =
 export const idOfConnection = (
   peer: PeerId,
   { key, user, attempt }: Pick<JoinItem, 'key' | 'user' | 'attempt'>,
-): string => hashOf(`${attempt === undefined ? peer : ''} ${Buffer.from(user).toString('base64')} ${key}`)
+): string =>
+  hashOf(`${attempt === undefined ? machineOf(peer) : ''} ${Buffer.from(user).toString('base64')} ${key}`)
 
 const bytesUpTo = (most: number) =>
   where<Uint8Array>((value) => bytes(value).length <= most, `at most ${most} bytes`)

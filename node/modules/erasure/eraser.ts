@@ -5,7 +5,7 @@
 //   the purge waits until they are dropped from the store [retain-before-drop].
 
 import { generationOf } from '../../../mesh/generation.ts'
-import type { PeerId } from '../../../mesh/ids.ts'
+import { machineOf, type PeerId } from '../../../mesh/ids.ts'
 import type { LogHardState } from '../../../mesh/log-types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import {
@@ -76,7 +76,7 @@ export class Eraser implements Module {
     const isAway = (peer: PeerId): boolean =>
       !mesh
         .members()
-        .some((each) => each.peer === peer && each.liveness !== 'dead' && each.liveness !== 'left')
+        .some((each) => each.peer === machineOf(peer) && each.liveness !== 'dead' && each.liveness !== 'left')
     await pollUntil(
       clock,
       () =>

@@ -3,7 +3,6 @@
 import { MemoryTable, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import { BadInputError } from '../../api/errors.ts'
 import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import { Elsewhere } from '../../kernel/activation/elsewhere.ts'
@@ -47,22 +46,12 @@ import { followState } from './reads/state-watch.ts'
 import { IndexService } from './replica/index-service.ts'
 import { RangeCache } from './replica/range-cache.ts'
 import { isLive } from './rows/index-hosts.ts'
-import { forOlderReader, indexesOf } from './rows/indexes.ts'
+import { indexesOf } from './rows/indexes.ts'
 import { indexGuard } from './unique/index-guard.ts'
 import { UniqueValues } from './unique/unique-values.ts'
 
 /** How long a planned stop waits for a migration, and then for the indexes. Enough for some thousand states. */
 const FINISH_MS = 1500
-
-/** Adapts the class to a reader with an older `version`, which gets what an older peer would. Throws for a newer one. */
-function inVersion<Named extends Pick<Followed, 'info'>>(named: Named, version: number | undefined): Named {
-  const { info } = named
-  if (info === undefined || version === undefined || version === info.version) return named
-  if (version < info.version) return { ...named, info: forOlderReader(info, version) }
-  throw new BadInputError(
-    `this process has version ${version} of ${info.name}, but the one that runs the actors has version ${info.version}. Deploy this release first, or read the states by a method`,
-  )
-}
 
 export interface QueriesOptions {
   /** For the rows of the app's indexes. Default: a table in memory. */
@@ -125,12 +114,12 @@ export class Queries implements Module {
     }
   }
 
-  /** Throws BadInputError. Here and below, `version` is that of the reader's class, if that is in an attached process. */
-  index(given: string | ActorClass, index: string, version?: number): IndexClient {
+  /** Throws BadInputError. */
+  index(given: string | ActorClass, index: string): IndexClient {
     const nextId = (): string => `${this.#parts.mesh.boot} ${this.#watches++}`
     return new IndexClient(
       { ...this.#parts, ranges: this.#ranges, shown: this.replicas.shown },
-      inVersion(queriedIndex(this.#parts.types, given, index), version),
+      queriedIndex(this.#parts.types, given, index),
       nextId,
     )
   }
@@ -143,19 +132,13 @@ export class Queries implements Module {
   relayedChanges(
     given: string | ActorClass,
     options: ChangesOptions,
-    version?: number,
     end?: PassEnd,
   ): AsyncIterable<RelayedBatch> {
-    return relayedChangesOf(this.#parts, inVersion(this.#followed(given), version), options, end)
+    return relayedChangesOf(this.#parts, this.#followed(given), options, end)
   }
 
-  async readStates(
-    given: string | ActorClass,
-    names: Iterable<string>,
-    options: QueryOptions = {},
-    version?: number,
-  ) {
-    return readStates(this.#parts, inVersion(this.#followed(given), version), names, options)
+  async readStates(given: string | ActorClass, names: Iterable<string>, options: QueryOptions = {}) {
+    return readStates(this.#parts, this.#followed(given), names, options)
   }
 
   readonly states = ((given: string | ActorClass, names: Iterable<string>, options?: QueryOptions) =>

@@ -10,6 +10,7 @@ import { DEFAULT_PAGE, LARGEST_PAGE } from '../../api/actor-list.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { WorkflowCount, WorkflowPage, WorkflowQuery } from '../../api/workflow-types.ts'
+import { bootsOn } from '../../driver/presence.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import {
@@ -72,7 +73,7 @@ export class OpenWorkflows {
     try {
       const answer = await mesh.ask(peerOfBoot(owner), WORKFLOWS, wanted, ANSWER_MS)
       const hosted = hostedWorkflows(decode(answer))
-      const isLive = mesh.members().some(({ boot }) => boot === owner)
+      const isLive = bootsOn(mesh.members()).includes(owner)
       return isLive ? hosted : { ...hosted, doubt: 'it has restarted, and its actors are being recovered' }
     } catch (error) {
       return { counts: [], workflows: [], doubt: reasonOf(error) }

@@ -35,8 +35,9 @@ import type {
   Replica,
   Successor,
 } from '../../../mesh/log-types.ts'
-import { MAX_RELAYED, MAX_UNREACHED } from '../../../mesh/membership/settings.ts'
+import { MAX_ATTACHED, MAX_RELAYED, MAX_UNREACHED } from '../../../mesh/membership/settings.ts'
 import {
+  type AttachedEntry,
   type ClockReading,
   type Fact,
   MAX_RELEASE_LENGTH,
@@ -64,6 +65,7 @@ import {
   labels,
   log,
   MAX_ID,
+  matching,
   name,
   peer,
   publicKey,
@@ -134,6 +136,15 @@ const description = object<PeerDescription>({
   ),
 })
 const clock = optional(object<ClockReading>({ wall: time, standing: oneOf('wrong', 'new', 'used') }))
+const behind = optional(list(object<LogCopy>({ log, peer }), 1_000))
+const nonce = matching(/^[\w-]{1,100}$/, 'a nonce')
+const attachedEntry = object<AttachedEntry>({
+  nonce,
+  bootNonce: optional(nonce),
+  standing: oneOf('new', 'stable', 'silent'),
+  release: optional(text(MAX_RELEASE_LENGTH)),
+  behind,
+})
 const anyFact = object<Fact>({
   peer,
   boot,
@@ -145,7 +156,8 @@ const anyFact = object<Fact>({
   load: amount(),
   unreached: optional(list(peer, MAX_UNREACHED)),
   relayed: optional(list(object<RelayedPeer>({ peer, relay: peer }), MAX_RELAYED)),
-  behind: optional(list(object<LogCopy>({ log, peer }), 1_000)),
+  behind,
+  attached: optional(list(attachedEntry, MAX_ATTACHED)),
 })
 const fact: ShapeReader<Fact> = (value) => {
   const read = anyFact(value)
@@ -311,8 +323,6 @@ export const commands: Variants<Command, 'kind'> = {
   copied: { journal: log, length: count, shards },
   compacted: { term: count },
   purged: { round: count, retains: flag },
-  attach: { boot },
-  detach: { boot },
   clockSetBack: { aheadMs: count },
   succeed: { timeline: text(64) },
   superseded: { isSuperseded: flag },
@@ -450,6 +460,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   view: { facts, reply: flag, clock },
   ping: { seq: count, facts },
   pong: { seq: count, facts, blocked: optional(flag), clock },
+  mirror: { seq: count, facts, linked: list(peer, MANY) },
   pingReq: { seq: count, target: peer },
   pingAck: { seq: count, target: peer, ok: flag },
 }

@@ -16,8 +16,8 @@
 import { createHash } from 'node:crypto'
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Door } from '../../../mesh/door.ts'
-import type { PeerId } from '../../../mesh/ids.ts'
-import { hasSecret, isOpenInvite, memberOf } from '../../../mesh/registry/access.ts'
+import { machineOf, type PeerId } from '../../../mesh/ids.ts'
+import { hasSecret, isExpelled, isOpenInvite, memberOf, roleIn } from '../../../mesh/registry/access.ts'
 import { HOSTS, isAmong, isPromotion, type Role } from '../../../mesh/registry/roles.ts'
 import type { Command, MeshAccess, RegistryState, RejectReason } from '../../../mesh/registry/types.ts'
 import { WrongSecretError } from '../../api/errors.ts'
@@ -45,6 +45,8 @@ const REFUSALS: Partial<Record<RejectReason, RefusalCode>> = {
 export class Authorizer implements Trust, Door {
   readonly credentials: Credentials
   readonly isProof = isProof
+  readonly isSignedBy = isSignedBy
+  readonly digest = digest
   readonly #self: PeerId
   readonly #ownKey: SigningKey
   #running: { readonly driver: MeshDriver; readonly network: LibP2pNetwork } | undefined
@@ -89,7 +91,8 @@ export class Authorizer implements Trust, Door {
     return this.credentials.isExpelled(peer) ? 'expelled' : 'stranger'
   }
 
-  roleOf(peer: PeerId): Role | undefined {
+  roleOf(given: PeerId): Role | undefined {
+    const peer = machineOf(given)
     const { roles, secret, version } = this.credentials
     const role = this.#guests.get(peer)?.role ?? roles.get(peer)
     if (peer !== this.#self || role === 'admin') return role
@@ -98,22 +101,11 @@ export class Authorizer implements Trust, Door {
   }
 
   isExpelled(peer: PeerId): boolean {
-    return this.credentials.isExpelled(peer)
+    return this.credentials.isExpelled(machineOf(peer))
   }
 
   sign(text: string): string {
     return `${this.#ownKey.publicKey}.${this.#ownKey.sign(text)}`
-  }
-
-  isSignedBy(peer: PeerId, text: string, signed: string): boolean {
-    const [key = '', signature = ''] = signed.split('.')
-    return (
-      isSigned(signature, key, text) && publicKeyFromRaw(Buffer.from(key, 'base64url')).toString() === peer
-    )
-  }
-
-  digest(before: string, next: Uint8Array | string): string {
-    return createHash('sha256').update(before).update(next).digest('hex')
   }
 
   credentialsFor(self: PeerId, other: PeerId): PeerCredentials {
@@ -271,6 +263,31 @@ export class Authorizer implements Trust, Door {
       .then(() => this.#asking.delete(peer))
   }
 }
+
+function isSignedBy(peer: PeerId, text: string, signed: string): boolean {
+  const [key = '', signature = ''] = signed.split('.')
+  return isSigned(signature, key, text) && publicKeyFromRaw(Buffer.from(key, 'base64url')).toString() === peer
+}
+
+function digest(before: string, next: Uint8Array | string): string {
+  return createHash('sha256').update(before).update(next).digest('hex')
+}
+
+/** The door of a process that is attached to `machine`. Until it has the registry from its holder, it knows no other machine. */
+export const attachedDoor = (machine: PeerId, registry: () => RegistryState | undefined): Door => ({
+  roleOf: (peer) => {
+    const state = registry()
+    return (state && roleIn(state, peer)) ?? (machineOf(peer) === machine ? 'host' : undefined)
+  },
+  isExpelled: (peer) => {
+    const state = registry()
+    return state !== undefined && isExpelled(state, peer)
+  },
+  isProof,
+  sign: () => '', // Only a head signs, and an attached process never leads.
+  isSignedBy,
+  digest,
+})
 
 function proofOf({ proofs, peer }: Applicant, key: string): { key: string; proof: string } | undefined {
   const proof = proofs.find((each) => isProof(each, key, peer))

@@ -66,14 +66,9 @@ const restores = new Map<string, RestoreProgress>()
 
 /**
  * Results, states and values are readable JSON (readable.ts). Paths are absolute, and on the node's machine. `actors`: the file
- * with the node's actors, if there is one. `rowsIn` serves `mesh check`. `mesh leave` awaits `beforeLeave`.
+ * with the node's actors, if there is one. `rowsIn` serves `mesh check`.
  */
-export const controlRoutes = (
-  node: ControlledNode,
-  actors: string | undefined,
-  rowsIn: RowsIn,
-  beforeLeave?: () => Promise<void>,
-) => ({
+export const controlRoutes = (node: ControlledNode, actors: string | undefined, rowsIn: RowsIn) => ({
   ...operationRoutes(node),
 
   'POST /v1/actors': route(
@@ -103,10 +98,7 @@ export const controlRoutes = (
     async (options) => ({ invite: await node.invite(options), ...(actors && { actors }) }),
   ),
   /** Answers once the node has closed. `handedOver` is false if the others have to recover some of its actors. */
-  'POST /v1/leave': route({}, async () => {
-    await beforeLeave?.()
-    return { handedOver: await handOver(node) }
-  }),
+  'POST /v1/leave': route({}, async () => ({ handedOver: await handOver(node) })),
 
   /** `result` is left out if the method returned undefined. */
   'POST /v1/call': route(

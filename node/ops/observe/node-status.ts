@@ -133,7 +133,7 @@ export const missingLinksOf = ({
 /** Such a peer may be a script that has ended, and nobody misses it. */
 function onlyCalls({ registry }: MeshDriver, ref: PeerRef): boolean {
   const entry = registry?.peers.get(peerId(ref.peerId))
-  return entry !== undefined && !mayLead(entry)
+  return entry !== undefined && !mayLead(entry.peer, entry)
 }
 
 export function memberStatuses(driver: MeshDriver): MemberStatus[] {

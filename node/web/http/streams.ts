@@ -5,8 +5,9 @@
 
 import { randomUUID } from 'node:crypto'
 import { count, object, text, where } from '../../../checkpoint/shapes.ts'
+import { peerOfBoot } from '../../../mesh/ids.ts'
 import { MESH, type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
-import { missingRegistryReplicas } from '../../driver/presence.ts'
+import { bootsOn, missingRegistryReplicas } from '../../driver/presence.ts'
 import { RequestRefused } from './problems.ts'
 import { BEAT_MS, STREAM_HEADER } from './protocol.ts'
 import { type BatchReceipt, RECEIPTS, StreamSocket } from './stream-socket.ts'
@@ -37,7 +38,7 @@ export interface StreamRoute {
   forward(peer: string, batch: MessageBatch): Promise<BatchReceipt | undefined>
 }
 
-/** The key under which a node has its route, if its peer can be in another process. */
+/** The key under which a node has its route, if it can outlast its peer. */
 export const ROUTE = Symbol.for('actor-mesh.route')
 
 export const routeOf = (mesh: MeshHandle): StreamRoute => ({
@@ -45,7 +46,9 @@ export const routeOf = (mesh: MeshHandle): StreamRoute => ({
   isCutOff: () => !mesh.admitted || missingRegistryReplicas(mesh).length > 0,
   onBatch: (receive) => mesh.answer(BATCH, receive),
   async forward(named, batch) {
-    const peer = mesh.members().find(({ peer }) => peer === named)?.peer
+    const peer = bootsOn(mesh.members())
+      .map(peerOfBoot)
+      .find((peer) => peer === named)
     return peer && mesh.ask(peer, BATCH, batch, FORWARD_MS)
   },
 })

@@ -10,7 +10,7 @@ import { idOf, Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { OtherFormat } from '../../../../checkpoint/format.ts'
 import { count, list, number, object, optional, text } from '../../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
-import { compareIds, type LogKey, type PeerId } from '../../../../mesh/ids.ts'
+import { compareIds, isAttached, type LogKey, machineOf, type PeerId } from '../../../../mesh/ids.ts'
 import { isLost } from '../../../../mesh/membership/facts.ts'
 import { majority } from '../../../../mesh/quorum.ts'
 import { roleIn } from '../../../../mesh/registry/access.ts'
@@ -106,7 +106,7 @@ export const hostsAndKeepers = (registry: RegistryState): readonly PeerEntry[] =
 
 /**
  * The peer that should be the archiver. A leaving peer is chosen only if no other can archive. A peer without a key comes last,
- * because it would refuse.
+ * because it would refuse. An attached process comes after the machines, because it has to fetch the blocks that they have.
  *
  * The boot of a lost peer stays `live` while its recovery waits, which can be days. So peers that membership has lost are left
  * out, unless `mesh` itself is cut off. While peers disagree, [one-manifest-per-number] keeps their archivers apart.
@@ -119,12 +119,13 @@ export function archiverOf(mesh: MeshView): PeerEntry | undefined {
     members.flatMap(({ peer, liveness }) => (isLost(liveness) && peer !== mesh.self ? peer : [])),
   )
   return hostsAndKeepers(registry)
-    .filter((each) => each.canArchive && !lost.has(each.peer))
+    .filter((each) => each.canArchive && !lost.has(machineOf(each.peer)))
     .filter((each) => isAmong(roleIn(registry, each.peer), HOSTS))
     .sort(
       (a, b) =>
         Number(!a.hasArchiveKey) - Number(!b.hasArchiveKey) ||
         Number(a.leaving) - Number(b.leaving) ||
+        Number(isAttached(a.peer)) - Number(isAttached(b.peer)) ||
         compareIds(a.peer, b.peer),
     )[0]
 }

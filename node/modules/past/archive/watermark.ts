@@ -13,7 +13,7 @@ import { majority } from '../../../../mesh/quorum.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../../api/errors.ts'
 import { type MeshHandle, requestType } from '../../../driver/mesh-handle.ts'
-import { live } from '../../../driver/presence.ts'
+import { bootsOn, live } from '../../../driver/presence.ts'
 import type { Watermark } from '../../../kernel/storage/write/journal-writer.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
 import type { PastParts } from '../parts.ts'
@@ -65,7 +65,7 @@ export function serveWatermarks({ mesh, hosting, store }: PastParts): void {
 
 /** A request to a peer that is not live would only wait for its time-out. */
 const isLive = (mesh: MeshHandle, peer: PeerId): boolean =>
-  peer === mesh.self || live(mesh).some((each) => each.peer === peer)
+  peer === mesh.self || bootsOn(live(mesh)).some((boot) => peerOfBoot(boot) === peer)
 
 export const liveReplicasOf = (mesh: MeshHandle, { replicas }: JournalEntry): readonly PeerId[] =>
   replicas.flatMap(({ peer }) => (isLive(mesh, peer) ? peer : []))

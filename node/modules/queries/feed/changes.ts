@@ -264,8 +264,6 @@ export function isUsable(
   if (version > own.version || bytes.length === 0) return true
   const isHosted = types.find(own.name)?.type === own.type
   if (isHosted && content.owner === mesh.boot && version === own.version) return true
-  // `own` is the older class of an attached process, whose constructor cannot be asked for its fields.
-  if (isHosted && version === own.version && version < types.find(own.name)!.version) return true
   if (shapes.fits(own, { version, fields })) return true
   const shard = mesh.registry!.shards.of(actor)!
   return shapes.canUse(own, actor, decodeState(parts, actor, content)).then((canUse) => {
