@@ -16,7 +16,7 @@
 //   boot. Otherwise it comes back for a moment, and then looks crashed.
 
 import type { Leadership } from './head/leadership.ts'
-import type { BootId, PeerId } from './ids.ts'
+import { type BootId, isAttached, type PeerId } from './ids.ts'
 import type { Journals } from './journals.ts'
 import { processesOf } from './membership/attached.ts'
 import type { Member } from './membership/types.ts'
@@ -124,8 +124,11 @@ export class Leaving {
   }
 
   #giveUp(why: string): void {
+    const { env, follower } = this.#parts
+    // An attached process keeps no copies, so without shards it has nothing that it could have handed over.
+    if (isAttached(env.self) && !(follower.state && this.#hosts(follower.state))) return this.#done()
     const text = `this peer leaves without handing its actors over: ${why}. The others recover them from their copies, and its data directory stays as it is`
-    this.#parts.env.event({ kind: 'warning', code: 'NOT_HANDED_OVER', text })
+    env.event({ kind: 'warning', code: 'NOT_HANDED_OVER', text })
     this.#done(false)
   }
 
