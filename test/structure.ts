@@ -47,7 +47,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     attach: ['peer', 'web'],
     adapters: ['attach'],
   },
-  'node/net': { http: [], transport: [], trust: ['transport'] },
+  'node/net': { http: [], transport: [], attached: ['transport'], trust: ['transport'] },
   'node/web': { http: [], client: ['http'], react: ['client'] },
   'node/ops': { observe: [], metrics: ['observe'], otel: ['metrics'], control: [], dash: ['control'] },
   'node/peer': { platform: [], directory: [] },

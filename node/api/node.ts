@@ -59,8 +59,8 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   /** A name for people, which need not be unique. Default: the host name and the end of the peer ID. */
   readonly name?: string
   /**
-   * Names the release of the app, such as a version or a commit, in up to 128 characters. Of the processes on
-   * one data directory, that with the newest release runs the actors. Default: `MESH_RELEASE` of the environment.
+   * Names the release of the app, such as a version or a commit, in up to 128 characters. It also decides which
+   * process takes a data directory over. Default: `MESH_RELEASE` of the environment.
    */
   readonly release?: string
   /** Multiaddresses or `host:port`. Default `/ip4/127.0.0.1/tcp/0`: this machine only, on the last port or any free one. */
@@ -117,7 +117,10 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly resources?: Readonly<Record<string, number>>
   /** Find peers of the same mesh on the local network. Default false. */
   readonly mdns?: boolean
-  /** Run actors here. Default true, except for a visitor: see `keep`. */
+  /**
+   * Run actors here. Default true, except for a visitor: see `keep`. While another process holds the data directory, the default is
+   * true only for a server: with `keep: true`, in a worker of `node:cluster`, or started by `startMesh`, `mesh node` or `mesh dev`.
+   */
   readonly host?: boolean
   /**
    * Keep copies, and count for the quorum. Say `true` for a server that joins, and never for a script.
@@ -130,6 +133,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    * The app's own objects come on top. Beyond their share, the least recently used actors are passivated, whatever their
    * `idleMs` says. Actors with running work stay. If V8's heap limit is above this number, the whole process
    * collects garbage more often, as it would in a small container.
+   * The processes that run actors on one data directory divide it among them, so give all the same number.
    * Default: three quarters of the container's limit; without one, up to half of the machine, for actors that are in use.
    */
   readonly memoryBytes?: number

@@ -3,6 +3,7 @@
 import { fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { readdir } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,11 +14,19 @@ import { temporaryDirectory } from '../../checkpoint/store/test-support/temporar
 import { CLOSE } from '../api/close.ts'
 import type { Transaction } from '../api/transactions.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions, PublicError, type RefOf } from '../index.ts'
+import {
+  Actor,
+  createNode,
+  index,
+  type MeshNode,
+  type NodeOptions,
+  PublicError,
+  type RefOf,
+} from '../index.ts'
 import { type InternalOptions, ON_COST, SESSION } from '../kernel/call/internal-options.ts'
-import { AppTransactions } from '../kernel/transaction/app-transactions.ts'
 import { restoreOne } from '../modules/past/backup/test-support/restore-one.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
+import { Runtime } from '../runtime.ts'
 import { createClient } from '../web/client/index.ts'
 import { balance, listening } from '../web/client/test-support/balancer.ts'
 import { createGateway } from '../web/http/index.ts'
@@ -91,7 +100,7 @@ test('an attached node has the API of its holder, and is no member of its own', 
   await node.leave()
   expect(await holder.actor(Purse, 'ada').coins()).toBe(43)
   await expect(purse.add()).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE', executed: 'no' })
-  await soon(() => meshOf(holder).registry!.attached.size).toBe(0)
+  await soon(() => [...meshOf(holder).registry!.peers.keys()]).toEqual([holder.peerId])
 })
 
 test('its transactions commit together or not at all', async () => {
@@ -125,23 +134,6 @@ test('its transactions commit together or not at all', async () => {
   await expect(node.transaction((_) => node.actor(Purse, 'stranger').add())).rejects.toThrow('tx.actor')
   const coins = (name: string) => node.actor(Purse, name).coins()
   expect(await Promise.all(['ada', 'bob', 'stranger'].map(coins))).toEqual([-11, 11, 2])
-})
-
-test('[process-owns-commit]: a transaction whose holder ends just after the commit does not run again', async () => {
-  const { start } = await machine()
-  const [holder, node] = [await start(), await start()]
-  // The holder has the outcome, and never passes it on.
-  const { coordinate } = AppTransactions.prototype
-  using _ = vi.spyOn(AppTransactions.prototype, 'coordinate').mockImplementationOnce(async function (
-    this: AppTransactions,
-    ...args
-  ) {
-    await coordinate.apply(this, args)
-    await holder[CLOSE]()
-  })
-  const addBoth = (tx: Transaction) => Promise.all(['ada', 'bob'].map((name) => tx.actor(Purse, name).add()))
-  expect(await node.transaction(addBoth)).toEqual([1, 1])
-  expect(await node.actor(Purse, 'bob').coins()).toBe(1)
 })
 
 /** Keeps a node busy with every kind of change. The returned function ends that, and checks that each took effect once. */
@@ -182,10 +174,10 @@ function load(node: MeshNode, prefix = ''): () => Promise<void> {
 }
 
 test.each([1, 3])(
-  '[forwarded-keeps-id], [process-owns-commit]: nothing is lost or doubled when holders end, in a mesh of %i',
+  '[processes-outlive-holder]: nothing is lost or doubled when holders end, in a mesh of %i',
   { timeout: 120_000 },
   async (machines) => {
-    const { start, spawn } = await machine()
+    const { start, spawn } = await machine({ host: true })
     let holder = await spawn()
     const script = await start({ host: false })
     for (let n = 1; n < machines; n++)
@@ -206,6 +198,97 @@ test.each([1, 3])(
   },
 )
 
+/** The process and the object that run each of some actors, whose shards differ. */
+const placesOf = (node: MeshNode) =>
+  Promise.all(Array.from({ length: 24 }, (_, n) => node.actor(Purse, `p${n}`).place()))
+const pidsOf = async (node: MeshNode) => new Set((await placesOf(node)).map(({ pid }) => pid))
+
+test('all servers run actors, a script only calls, and a kill moves only the actors of its process', async () => {
+  const { start, spawn, dataDir } = await machine({ host: true })
+  const servers = [await spawn(), await spawn(), await spawn(), await spawn()]
+  const script = await createNode({ dataDir, actors: { Purse } })
+  onTestFinished(() => script[CLOSE]())
+  const folders = async () => (await readdir(join(dataDir, 'processes'))).length
+  await soon(() => pidsOf(script)).toEqual(new Set(servers.map(({ child }) => child.pid)))
+  const check = load(script)
+  // First a server that is attached, and then the holder.
+  for (const [{ child, end }, left] of [
+    [servers[1]!, 3],
+    [servers[0]!, 3],
+  ] as const) {
+    const kept = (await placesOf(script)).filter(({ pid }) => pid !== child.pid)
+    await end()
+    expect(await placesOf(script)).toEqual(expect.arrayContaining(kept))
+    await soon(folders).toBe(left)
+  }
+  await check()
+  expect([holds(script), script.members().length]).toEqual([false, 1])
+
+  await script.leave()
+  await Promise.all(servers.map(({ end }) => end('SIGTERM')))
+  expect([servers[2]!.child.exitCode, servers[3]!.child.exitCode, await folders()]).toEqual([0, 0, 0])
+  expect(await (await start()).actor(Purse, 'outer').coins()).toBeGreaterThan(0)
+})
+
+test('[sole-process-has-one-peer]: after a reload, the new server hands its actors to the peer of the directory', async () => {
+  const { start, dataDir } = await machine({ host: true })
+  const [old, next] = [await start(), await start()]
+  const check = load(next)
+  expect(await old.leave()).toEqual({ handedOver: true })
+  await next.invite() // Waits for the take-over.
+  await check()
+  await soon(() => readdir(join(dataDir, 'processes'))).toEqual([])
+  expect([meshOf(next).self, await next.leave()]).toEqual([next.peerId, { handedOver: true }])
+})
+
+test('the servers share the memory budget, and a script takes no part of it', async () => {
+  using loads = vi.spyOn(Runtime.prototype, 'load') // Each peer calls it once a second.
+  const { start } = await machine({ memoryBytes: 2 ** 29 })
+  const shares = (...nodes: MeshNode[]) =>
+    nodes.map((node) => {
+      const runtime = (loads.mock.contexts as Runtime[]).find(({ parts }) => parts.mesh === meshOf(node))
+      return runtime && 2 ** 29 / 8 / runtime.parts.limits.keyBytes
+    })
+  const [holder, server] = [await start({ host: true }), await start({ host: true }), await start()]
+  await soon(() => shares(holder, server)).toEqual([2, 2])
+  await server.leave()
+  await soon(() => shares(holder)).toEqual([1])
+})
+
+test('a new release uses its methods, classes and indexes while a server of the old one holds', async () => {
+  class Next extends Purse {
+    static override readonly indexes = {
+      ...Purse.indexes,
+      byDebt: index((state: { coins: number }) => ({ key: -state.coins })),
+    }
+    double() {
+      return this.add(this.state.coins)
+    }
+  }
+  const { start } = await machine({ host: true })
+  const old = await start({ release: 'v1' })
+  await old.actor(Purse, 'ada').add(2)
+  const next = await start({ release: 'v2', actors: { Purse: Next, Lobby } })
+  expect([await next.actor(Next, 'ada').double(), await next.actor(Lobby, 'a').events()]).toEqual([4, []])
+  expect((await next.index(Next, 'byDebt').get(-4))?.name).toBe('ada')
+  expect([holds(old), await old.actor(Purse, 'ada').add()]).toEqual([true, 5])
+})
+
+test('a script without classes reads the past and large results, and leaves quietly while no server runs', async () => {
+  const { start } = await machine()
+  const holder = await start({ host: true })
+  const script = await start({ actors: {}, host: false })
+  const warnings: string[] = []
+  script.on('warning', ({ code }) => warnings.push(code))
+  await script.transaction((tx) => tx.actor('Purse', 'ada').add!(2))
+  expect(await script.actor('Purse', 'ada').history()).toEqual(await holder.actor(Purse, 'ada').history())
+  expect([await script.jobs(), await script.consumers()]).toEqual([[], []])
+  const bytes = randomBytes(20 * 2 ** 20)
+  expect(bytes.equals((await script.call('Purse', 'ada', 'echo', [bytes])) as Uint8Array)).toBe(true)
+  await holder[CLOSE]()
+  expect([await script.leave(), warnings]).toEqual([{ handedOver: true }, []])
+})
+
 test('a watch is told if an unsaved value has died with the holder', async () => {
   const { start, spawn } = await machine()
   const holder = await spawn()
@@ -219,7 +302,7 @@ test('a watch is told if an unsaved value has died with the holder', async () =>
   await soon(() => seen.at(-1)).toBe('1 after 1')
 })
 
-test('[step-down-loses-nothing]: a new release takes over, and all that the old one has open goes on', async () => {
+test('[requests-end-with-their-peer]: a new release takes over, and all that the old one has open goes on', async () => {
   class Next extends Purse {
     double() {
       return this.add(this.state.coins)
@@ -247,12 +330,12 @@ test('[step-down-loses-nothing]: a new release takes over, and all that the old 
   expect(await next.actor(Next, 'ada').double()).toBe(2_000_000)
   await watch.fresh()
   expect([seen.coins, await long, holds(old), holds(next)]).toEqual([2_000_000, 1, false, true])
-  await old.actor(Purse, 'fresh').add()
-  await soon(() => seen).toEqual({ coins: 2_000_000, rich: 1, fed: 2_000_000, activations: 1 })
+  await soon(() => seen).toMatchObject({ coins: 2_000_000, rich: 1, fed: 2_000_000 })
 
   await next.leave()
   await purse.add(-2_000_000)
-  await soon(() => seen).toMatchObject({ coins: 0, rich: 0, fed: 0 })
+  await old.actor(Purse, 'fresh').add()
+  await soon(() => seen).toEqual({ coins: 0, rich: 0, fed: 0, activations: 1 })
   await check()
   await old[CLOSE]()
   expect(await feed).toBe('MESH_UNAVAILABLE')
@@ -476,20 +559,6 @@ test('[lock-makes-holder]: a frozen holder keeps the directory, and calls keep t
     executed: 'unknown',
   })
   expect(await purse.add()).toBe(2)
-})
-
-test('[detached-is-final]: a process that the mesh has forgotten repeats no call, and makes new ones', async () => {
-  const { start } = await machine()
-  const [holder, node] = [await start(), await start()]
-  const open = node
-    .actor(Purse, 'outer')
-    .addTo('inner', 20_000)
-    .catch((error) => error.code)
-  await soon(() => node.actor(Purse, 'inner').coins()).toBe(1)
-  for (const boot of meshOf(holder).registry!.attached) await meshOf(holder).command({ kind: 'detach', boot })
-  await holder[CLOSE]()
-  expect(await open).toBe('CALL_EXPIRED')
-  expect(await node.actor(Purse, 'inner').add()).toBe(2)
 })
 
 test('the session of a call and the cost of a query pass through the holder', async () => {

@@ -13,7 +13,7 @@ import type { RealNode } from '../peer/real-node.ts'
 import { until } from '../ports/real-world.ts'
 import { NO_LIMIT_MS } from '../ports/timing.ts'
 
-export type WaitOptions = Pick<CallOptions, 'timeoutMs'> & { readonly signal?: AbortSignal | undefined }
+export type PeerWaitOptions = Pick<CallOptions, 'timeoutMs'> & { readonly signal?: AbortSignal | undefined }
 
 export const nodeClosed = (): Error =>
   new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
@@ -71,7 +71,7 @@ export class CurrentPeer {
   /** Runs `request` with the ready peer, or waits for one within the limits of `options`. */
   async run<Result>(
     request: (peer: RealNode) => Promise<Result>,
-    options: WaitOptions = {},
+    options: PeerWaitOptions = {},
   ): Promise<Result> {
     const counted = async (peer: RealNode): Promise<Result> => {
       this.#requests++
@@ -87,7 +87,7 @@ export class CurrentPeer {
   /** Calls `start` with the next peer, in the asynchronous context of the caller. */
   wait<Result>(
     start: (peer: RealNode) => Result | Promise<Result>,
-    options: WaitOptions = {},
+    options: PeerWaitOptions = {},
   ): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<Result>()
     const { signal } = options

@@ -12,7 +12,7 @@ import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
 import { OPERATIONS } from '../ops/operations.ts'
-import type { CheckedOptions } from '../peer/create-node.ts'
+import type { CheckedOptions } from '../peer/checked-options.ts'
 import { sweepProcessFolders } from '../peer/directory/process-folders.ts'
 import type { Node } from '../peer/node.ts'
 import { realClock } from '../ports/real-world.ts'
@@ -23,10 +23,11 @@ import {
   type Hello,
   type HolderOperation,
   type HolderView,
+  type HolderWelcome,
   type Notices,
+  type ProcessState,
   type Refusal,
   VERSION,
-  type Welcome,
 } from './protocol.ts'
 import { KnownReleases, lineOf, outranks, type SuccessionCandidate } from './succession.ts'
 
@@ -48,12 +49,15 @@ export class DirectoryHolder {
   unrepeatable = 0
   /** {@link announceEnd} was called. */
   isEnding = false
+  /** {@link outranked} has resolved. */
+  isOutranked = false
   readonly #init: DirectoryHolderInit
   readonly #releases: KnownReleases
   readonly #started = Promise.withResolvers<Node>()
   readonly #outranked = Promise.withResolvers<void>()
   /** Each with its hello, once that was accepted. The attached peer of this process has a channel like any other. */
   readonly #channels = new Map<Channel, Hello | undefined>()
+  readonly #states = new WeakMap<SuccessionCandidate, ProcessState>()
   /** Those that have not confirmed their last view get no further one. */
   readonly #behind = new Set<Channel>()
   #showing: NodeJS.Timeout | undefined
@@ -97,7 +101,7 @@ export class DirectoryHolder {
       runningRows(peer.runtime.parts, ...backup),
     )
     try {
-      this.#server = await serveNode(dataDir, routes, (socket) => this.#accept(socket))
+      this.#server = await serveNode(dataDir, routes, (socket) => this.accept(socket))
     } catch (err) {
       if (isControlled) throw err
       logger.info({ err }, `no other process can attach, because ${dataDir} takes no socket`)
@@ -129,7 +133,7 @@ export class DirectoryHolder {
     clearTimeout(this.#sweeping)
   }
 
-  #accept(socket: Duplex): void {
+  accept(socket: Duplex): void {
     const channel = new Channel(socket, this.#init.makeRef)
     channel.handler = (_, hello) => this.#welcome(channel, hello as Hello)
     this.#channels.set(channel, undefined)
@@ -147,7 +151,7 @@ export class DirectoryHolder {
     })
   }
 
-  async #welcome(channel: Channel, hello: Hello): Promise<Welcome | Refusal | undefined> {
+  async #welcome(channel: Channel, hello: Hello): Promise<HolderWelcome | Refusal | undefined> {
     const { version, candidate, hasArchiveKey, meshId, nonce } = hello
     const { hello: own, options } = this.#init
     const peer = await this.#started.promise
@@ -162,13 +166,16 @@ export class DirectoryHolder {
     this.#tellStandings()
     if (this.isEnding) void tell(channel, 'ending', 'process')
     const isOutranked = outranks(candidate, own.candidate, this.#releases.all)
+    this.isOutranked ||= isOutranked
     if (isOutranked) this.#outranked.resolve()
     // Its app starts only with the next holder, which has all the methods that it calls.
     if (isOutranked || peer.isClosing) return void (await channel.closed)
-    channel.handler = (kind, body, asked) =>
-      kind === 'pipe'
-        ? channel.carry((pipe) => peer.router.attach(attachedPeer(self, nonce), pipe))
-        : this.#operate(peer, channel, body as HolderOperation, asked)
+    channel.handler = (kind, body, asked) => {
+      if (kind === 'operation') return this.#operate(peer, channel, body as HolderOperation, asked)
+      if (kind === 'pipe') return channel.carry((pipe) => peer.router.attach(attachedPeer(self, nonce), pipe))
+      this.#states.set(candidate, body as ProcessState)
+      return this.#tellStandings()
+    }
     this.#showing ??= setInterval(() => this.#showAll(peer), VIEW_EVERY_MS).unref()
     const machine = { peer: self, name: peer.name, labels: options.labels ?? {} }
     return { machine, isVisitor: peer.isVisitor, view: this.#view(peer) }
@@ -205,17 +212,23 @@ export class DirectoryHolder {
 
   #line(): readonly SuccessionCandidate[] {
     const others = this.#others().map(([, { candidate }]) => candidate)
-    return lineOf(others, this.#init.hello.candidate, this.#releases.all)
+    const isEnding = (each: SuccessionCandidate): number => Number(this.#states.get(each)?.isEnding === true)
+    // A process that ends takes over only if no other can, because its own hand-over needs a holder.
+    const line = lineOf(others, this.#init.hello.candidate, this.#releases.all)
+    return line.toSorted((a, b) => isEnding(a) - isEnding(b))
   }
 
   #tellStandings(): void {
     const [line, others] = [this.#line(), this.#others()]
-    const servers = others.filter(([, { candidate }]) => candidate.isServer).length
-    const hosts = Math.max(1, servers + Number(this.#init.hello.candidate.versions.size > 0))
+    const servers = others
+      .map(([, { candidate }]) => candidate)
+      .filter((each) => this.#states.get(each)?.hosts)
+    const hosts = Math.max(1, servers.length + Number(this.#init.hello.candidate.versions.size > 0))
     this.#init.hostsChanged(hosts)
     for (const [channel, { candidate }] of others) {
       const place = line.includes(candidate) ? line.indexOf(candidate) : Infinity
-      void tell(channel, 'standing', { place, hosts, hasOtherServers: servers > Number(candidate.isServer) })
+      const hasOtherServers = servers.some((each) => each !== candidate && !this.#states.get(each)?.isEnding)
+      void tell(channel, 'standing', { place, hosts, hasOtherServers })
     }
   }
 

@@ -48,7 +48,7 @@ import { within } from '../ports/timing.ts'
 import type { Runtime } from '../runtime.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type AskOptions, type Channel, ChannelClosed } from './channel.ts'
-import { CurrentPeer, nodeClosed, type WaitOptions } from './current-peer.ts'
+import { CurrentPeer, nodeClosed, type PeerWaitOptions } from './current-peer.ts'
 import { type Follow, LastingWatch, lastingChanges, lastingPath } from './lasting.ts'
 import { ASK_NEXT_HOLDER, type HolderOperation } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
@@ -233,14 +233,14 @@ class ProcessNode {
     this.#closed.resolve()
   }
 
-  #assembled(peer: RealNode): void {
+  #assembled(peer: RealNode): () => void {
     this.#peers.add(peer)
     routeOf(peer[MESH]).onBatch((batch) => this.#receive(batch))
     for (const listener of this.#listeners) this.#listenAt(peer, listener)
-    void peer.closed.then(() => {
+    return () => {
       this.#peers.delete(peer)
       for (const { stops } of this.#listeners) stops.delete(peer)
-    })
+    }
   }
 
   // Which peer takes a request
@@ -257,7 +257,10 @@ class ProcessNode {
     return owner ?? (this.#peers.size === 1 ? this.#peers.values().next().value : this.#current.newest)
   }
 
-  #withPeer<Result>(request: (peer: RealNode) => Promise<Result>, options?: WaitOptions): Promise<Result> {
+  #withPeer<Result>(
+    request: (peer: RealNode) => Promise<Result>,
+    options?: PeerWaitOptions,
+  ): Promise<Result> {
     const peer = currentScope() && this.#peer()
     return peer ? (async () => request(peer))() : this.#current.run(request, options)
   }
@@ -444,8 +447,13 @@ class ProcessNode {
   async #method(name: OperationName, args: readonly unknown[]): Promise<unknown> {
     const run = (peer: RealNode) => Reflect.apply(peer[name], peer, args)
     if (OPERATIONS[name].kind === 'local') return this.#withPeer(run)
-    const isHolding = (): boolean => this.#tenancy.holding !== undefined && this.#current.ready !== undefined
-    if (currentScope() !== undefined && this.#tenancy.holding) return run(this.#tenancy.holding)
+    const isHolding = (): boolean => {
+      const [{ ready }, { holding, serving }] = [this.#current, this.#tenancy]
+      return ready !== undefined && (ready === holding || serving !== undefined)
+    }
+    const { holding } = this.#tenancy
+    // The code of an actor must not wait for the end of its own peer.
+    if (holding && currentScope() !== undefined && this.#peer() === holding) return run(holding)
     for (let ended: Channel | undefined; ; ) {
       const isThere = () =>
         isHolding() || (this.#tenancy.channel?.isOpen === true && this.#tenancy.channel !== ended)

@@ -2,7 +2,7 @@
 
 import type { NodeStatus } from '../api/node.ts'
 import type { OperationName } from '../ops/operations.ts'
-import type { Machine } from '../peer/attached-node.ts'
+import type { MachineIdentity } from '../peer/attached-node.ts'
 import type { SuccessionCandidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
@@ -19,8 +19,8 @@ export interface Hello {
 }
 
 /** The answer to `hello`. */
-export interface Welcome {
-  readonly machine: Machine
+export interface HolderWelcome {
+  readonly machine: MachineIdentity
   /** The machine is a visitor, so its processes run no actors unless their options say so [replicas-are-declared]. */
   readonly isVisitor: boolean
   readonly view: HolderView
@@ -35,12 +35,19 @@ export interface HolderView {
   readonly dashboard: string | undefined
 }
 
+/** What a process tells each holder after the welcome, and when it begins to end. */
+export interface ProcessState {
+  /** Its attached peer runs actors. That of a server does not if the machine is a visitor, or the directory another user's. */
+  readonly hosts: boolean
+  readonly isEnding: boolean
+}
+
 export interface Standing {
   /** How many processes come before this one in the succession. Infinity if it must not take over. */
   readonly place: number
   /** The processes of the machine that run actors, with the holder. They share its memory. */
   readonly hosts: number
-  /** Whether a further attached process is a server. */
+  /** Whether a further attached process runs actors, and stays. */
   readonly hasOtherServers: boolean
 }
 

@@ -17,7 +17,7 @@
 // - [sole-process-has-one-peer] Two peers in one process cost more than one. So a new holder retires its attached peer if that runs
 //   no actors, or if a reload has left no other server. After a crash it does not, and its actors stay in memory.
 
-import type { Duplex } from 'node:stream'
+import { type Duplex, duplexPair } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { machineOf } from '../../mesh/ids.ts'
 import { CLOSE } from '../api/close.ts'
@@ -42,7 +42,8 @@ import type { MeasuredNode } from '../ops/metrics/peer-state.ts'
 import { type MetricsPages, type MetricsResponse, pagesOf, unavailablePage } from '../ops/metrics/server.ts'
 import { NOT_ADMITTED } from '../ops/observe/readiness.ts'
 import { type AttachedNode, startAttachedPeer } from '../peer/attached-node.ts'
-import { type CheckedOptions, readOptions, startPeer } from '../peer/create-node.ts'
+import { type CheckedOptions, readOptions } from '../peer/checked-options.ts'
+import { startPeer } from '../peer/create-node.ts'
 import type { HolderLock } from '../peer/directory/holder-lock.ts'
 import { readMembership } from '../peer/directory/peer-file.ts'
 import { newNonce } from '../peer/directory/process-folders.ts'
@@ -57,11 +58,12 @@ import { DirectoryHolder } from './holder.ts'
 import {
   type Hello,
   type HolderView,
+  type HolderWelcome,
   type Notices,
+  type ProcessState,
   type Refusal,
   type Standing,
   VERSION,
-  type Welcome,
 } from './protocol.ts'
 import { candidateOf } from './succession.ts'
 
@@ -81,14 +83,14 @@ export interface TenancyInit {
   readonly lock: HolderLock
   readonly current: CurrentPeer
   readonly makeRef: MakeRef
-  /** Is called for each peer of the process, before the peer runs actors. */
-  readonly assembled: (peer: RealNode) => void
+  /** Is called for each peer of the process, before the peer runs actors. The result is called when that peer has ended. */
+  readonly assembled: (peer: RealNode) => () => void
   /** Closes the sockets of this process that nobody can resume. */
   readonly closeSockets: () => Promise<void> | undefined
 }
 
 /** `reload` leaves, but keeps the lock for the edited app. */
-type End = 'leave' | 'reload' | 'close'
+type TenancyEnd = 'leave' | 'reload' | 'close'
 
 export class Tenancy {
   readonly types: ActorTypes
@@ -103,6 +105,7 @@ export class Tenancy {
   readonly #options: NodeOptions
   readonly #init: TenancyInit
   readonly #started = Promise.withResolvers<void>()
+  /** Has each peer that runs in this process, also one that retires. */
   readonly #pages = new Map<RealNode, MetricsPages>()
   #hello: Hello
   #ended: Promise<void> = Promise.resolve()
@@ -114,7 +117,7 @@ export class Tenancy {
   /** The last holder has announced its end. */
   #wasPlanned = false
   #hasStarted = false
-  #end: End | undefined
+  #end: TenancyEnd | undefined
   /** The attached peer has ended for good, so no holder is needed any more. */
   #isOver = false
   #failure: unknown
@@ -146,6 +149,10 @@ export class Tenancy {
   get services(): OpenServices['services'] {
     return this.#services?.services
   }
+  /** The directory's peer, from the end of its start until it begins to end. */
+  get serving(): Node | undefined {
+    return this.#holder?.isEnding === false ? this.holding : undefined
+  }
   get dashboard(): string | undefined {
     return this.#holder ? this.#holder.dashboard : this.view?.dashboard
   }
@@ -158,7 +165,8 @@ export class Tenancy {
 
   /** A page of the option `metrics`. */
   readonly page = async (path: string): Promise<MetricsResponse> => {
-    const peer = this.holding ?? this.attached
+    // Of two peers, the attached one is the first to start and the first to end.
+    const peer = (this.#end ? undefined : this.serving) ?? this.attached ?? this.holding
     const pages = peer && this.#pages.get(peer)
     return pages?.answer(path) ?? unavailablePage(this.#end ? 'this process is ending' : NOT_ADMITTED)
   }
@@ -172,16 +180,22 @@ export class Tenancy {
   }
 
   /** Never rejects. `close` cuts the others short. */
-  stop(how: End): Promise<void> {
+  stop(how: TenancyEnd): Promise<void> {
     const isFirst = this.#end === undefined
     if (isFirst || how === 'close') this.#end = how
     if (isFirst && how === 'reload') void this.#init.current.drain(0)
+    this.#tellState()
     void this.#endAttached().then(() => {
       this.#isOver = true
       if (this.#holder === undefined) this.#opening?.close()
       else this.#endHolding()
     })
     return this.#ended.catch(() => {})
+  }
+
+  #tellState(): void {
+    const state: ProcessState = { hosts: this.attached?.hosts === true, isEnding: this.#end !== undefined }
+    this.channel?.ask('state', state).catch(() => {})
   }
 
   /** The attached peer goes first. It needs a holder for that, and this process may yet become one [holder-leaves-last]. */
@@ -206,12 +220,12 @@ export class Tenancy {
       while (!this.#isOver) {
         const found = await this.#seek()
         if (found === 'lock') await this.#hold()
-        else if (found !== undefined) await this.#attach(found)
+        else if (found !== undefined) await this.#attach(new Channel(found, this.#init.makeRef))
       }
       if (this.#failure && !this.#hasStarted) throw this.#failure
     } finally {
       this.#end ??= 'close'
-      await this.attached?.[CLOSE]()
+      await Promise.all(Array.from(this.#pages.keys(), (peer) => peer[CLOSE]()))
       const { logger } = this.checked
       const closing = this.#services
         .close()
@@ -261,14 +275,13 @@ export class Tenancy {
   }
 
   /** Resolves when the channel has closed. */
-  async #attach(socket: Duplex): Promise<void> {
-    const channel = new Channel(socket, this.#init.makeRef)
+  async #attach(channel: Channel): Promise<void> {
     const { dataDir, logger } = this.checked
     const isOwn = this.#holder !== undefined
     this.#opening = channel
     this.#listen(channel)
     if (this.#isOver) channel.close()
-    const asking = channel.ask('hello', this.#hello) as Promise<Welcome | Refusal | undefined>
+    const asking = channel.ask('hello', this.#hello) as Promise<HolderWelcome | Refusal | undefined>
     const welcome = await asking.catch(() => channel.close())
     if (welcome === undefined) return
     try {
@@ -285,6 +298,7 @@ export class Tenancy {
       const peer = this.attached ?? (await this.#startAttached(welcome))
       this.channel = channel
       this.#wasPlanned = false
+      this.#tellState()
       channel.ask('pipe', undefined).catch(() => {})
       channel.carry((pipe) => peer.network.connect(pipe))
     } catch (error) {
@@ -294,7 +308,7 @@ export class Tenancy {
     await channel.closed
   }
 
-  async #startAttached({ machine, isVisitor }: Welcome): Promise<AttachedNode> {
+  async #startAttached({ machine, isVisitor }: HolderWelcome): Promise<AttachedNode> {
     const mayWrite = this.#init.lock.refusal === undefined
     const peer = await startAttachedPeer(this.#options, this.checked, {
       machine,
@@ -319,16 +333,19 @@ export class Tenancy {
     return peer
   }
 
-  #assembled(peer: RealNode, measured: MeasuredNode): void {
+  #assembled(peer: RealNode, measured: MeasuredNode): () => void {
     const pages = pagesOf(measured, this.#options.metrics !== undefined)
     this.#pages.set(peer, pages)
-    void peer.closed.then(() => this.#pages.delete(peer) && pages.close())
-    this.#init.assembled(peer)
+    const forget = this.#init.assembled(peer)
+    return () => {
+      if (this.#pages.delete(peer)) pages.close()
+      forget()
+    }
   }
 
   /** The app's requests go through that peer from now on. */
   #serve(peer: RealNode): void {
-    this.#init.current.use(peer)
+    if (this.#end !== 'reload') this.#init.current.use(peer) // Otherwise they wait for the edited app.
     this.#hasStarted = true
     this.#started.resolve()
   }
@@ -358,18 +375,21 @@ export class Tenancy {
         makeRef,
         assembled: (node, measured) => {
           this.holding = node
-          this.#assembled(node, measured)
+          return this.#assembled(node, measured)
         },
         processes: holder.processes,
         hasAttachedHost: keepsAttached,
         beforeLeave: () => this.#beforeLeave(holder),
       })
-      this.#holder = holder
       await holder.open(peer)
+      this.#holder = holder
       if (peer.failure) throw peer.failure
       if (this.view !== undefined) checked.logger.info(`this process has taken ${checked.dataDir} over`)
       if (attached === undefined) this.#serve(peer)
-      else if (!attached.isClosing) void this.#attachToOwn(attached, keepsAttached ? undefined : peer)
+      else {
+        const channel = this.#attachToOwn(holder)
+        if (!keepsAttached) void this.#retire(attached, peer, holder).then((has) => has && channel.close())
+      }
       this.#endHolding()
       await this.#whileHolding(peer, holder)
     } finally {
@@ -382,35 +402,37 @@ export class Tenancy {
     }
   }
 
-  /** `successor`: the peer for which `attached` retires [sole-process-has-one-peer]. */
-  async #attachToOwn(attached: AttachedNode, successor: Node | undefined): Promise<void> {
+  /** Gives the attached peer its pipe to the directory's peer in the same process. */
+  #attachToOwn(holder: DirectoryHolder): Channel {
+    const [near, far] = duplexPair()
+    near.on('close', () => far.destroy())
+    far.on('close', () => near.destroy())
+    holder.accept(far)
+    const channel = new Channel(near, this.#init.makeRef)
+    this.#attach(channel).catch((err) => {
+      this.checked.logger.fatal({ err }, err.message)
+      void this.stop('close')
+    })
+    return channel
+  }
+
+  /** [sole-process-has-one-peer] Resolves with whether `attached` has ended in favour of `successor`. */
+  async #retire(attached: AttachedNode, successor: Node, holder: DirectoryHolder): Promise<boolean> {
     const { current } = this.#init
-    const { dataDir, logger } = this.checked
-    new ControlSocket(dataDir, { what: 'this process', notRunning: `${dataDir} takes no socket` })
-      .upgrade()
-      .then((socket) => this.#attach(socket))
-      .catch((err) => {
-        logger.error({ err }, 'this process stops, because its peers cannot reach each other')
-        void this.stop('close')
-      })
-    const isWanted = (): boolean => successor?.isEnding === false && !attached.isEnding && this.#hasStarted
-    await until(
-      () =>
-        !isWanted() ||
-        (successor![MESH].admitted && attached[MESH].registry?.boots.has(successor![MESH].boot) === true),
-      Infinity,
-    )
+    const isWanted = (): boolean => !successor.isEnding && !attached.isEnding && !holder.isOutranked
+    const isKnown = (): boolean =>
+      successor[MESH].admitted && attached[MESH].registry?.boots.has(successor[MESH].boot) === true
+    await until(() => !isWanted() || (this.#hasStarted && isKnown()), Infinity)
     for (; isWanted(); await sleep(realClock, RETIRE_PAUSE_MS)) {
-      const isDrained = await current.drain(RETIRE_DRAIN_MS)
-      if (this.#end === 'reload') return
-      if (!isDrained || !isWanted()) current.use(attached)
-      else {
+      if ((await current.drain(RETIRE_DRAIN_MS)) && isWanted()) {
         this.attached = undefined
-        this.#serve(successor!)
+        this.#serve(successor)
         await handOver(attached)
-        return this.#opening?.close()
+        return true
       }
+      this.#serve(attached)
     }
+    return false
   }
 
   async #whileHolding(peer: Node, holder: DirectoryHolder): Promise<void> {
@@ -425,8 +447,9 @@ export class Tenancy {
       return void (await handOver(peer))
     }
     await peer.closed
+    if (!(await handOver(peer))) this.#handedOver = false // Also if an operator has ended the peer.
     // After a failure, another process may do better with the directory. This one ends.
-    this.#end = this.#end === 'reload' ? 'reload' : 'close'
+    this.#end ??= 'close'
     this.#isOver = true
   }
 

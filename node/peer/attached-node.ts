@@ -29,7 +29,7 @@ import { peerRef } from '../ops/observe/node-status.ts'
 import { risksOf } from '../ops/observe/risks.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
 import { collectWithin, realClock, realRandom } from '../ports/real-world.ts'
-import type { CheckedOptions } from './create-node.ts'
+import type { CheckedOptions } from './checked-options.ts'
 import { makeProcessFolder, type ProcessFolder } from './directory/process-folders.ts'
 import { openRuntime, type ProcessParts } from './hosting.ts'
 import { NodeEventSource } from './node-events.ts'
@@ -37,14 +37,14 @@ import { RealNode, type RealNodeParts } from './real-node.ts'
 import { meshErrorOf } from './transport-errors.ts'
 
 /** What a holder tells a process about their machine. */
-export interface Machine {
+export interface MachineIdentity {
   readonly peer: PeerId
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
 }
 
 export interface AttachedNodeInit extends ProcessParts<AttachedNode> {
-  readonly machine: Machine
+  readonly machine: MachineIdentity
   readonly nonce: string
   /** It runs actors. Otherwise it only calls. */
   readonly hosts: boolean
@@ -147,7 +147,7 @@ export async function startAttachedPeer(
       driver,
       store,
       events,
-      folder: folder?.path ?? dataDir,
+      folder: folder?.path,
       mayHost: hosts,
       hasFailed: () => fatal !== undefined,
     })
@@ -205,7 +205,7 @@ export async function startAttachedPeer(
       })
     const measured = { peer: self, name, readiness: node.readiness, state }
     void node.closed.then(offerMetrics(measured))
-    init.assembled(node, measured)
+    void node.closed.then(init.assembled(node, measured))
     await driver.start(
       pipes,
       {

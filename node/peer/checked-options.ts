@@ -1,12 +1,19 @@
 // Checks the options of createNode before anything is opened. Otherwise a mistyped name would have no effect, and a
 // text instead of a number would fail much later, in the middle of the protocol.
 
+import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { NodeOptions, NodeSettings } from '../api/node.ts'
 import { checkDefined, checkNames } from '../api/option-names.ts'
-import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
+import { checkLabels, checkResources } from '../kernel/type/placement.ts'
+import { checkLastingNames } from '../kernel/type/type-names.ts'
+import { MIN_MEMORY_BYTES, memoryBudget } from '../limits/memory-budget.ts'
+import { releaseOf } from '../ops/observe/releases.ts'
+import { realMemoryLimits } from '../ports/real-world.ts'
+import { archiveOf } from './archive-option.ts'
+import { defaultLog } from './default-log.ts'
 
 type OptionRule = readonly [isRight: (value: unknown) => boolean, wanted: string]
 
@@ -120,3 +127,19 @@ const shownValue = (value: unknown): string => inspect(value, { depth: 1, breakL
 
 const wrong = (what: string, shown: string, wanted: string): BadInputError =>
   new BadInputError(`${what} is ${shown}: give ${wanted}`)
+
+export type CheckedOptions = ReturnType<typeof readOptions>
+
+/** What follows from the options. Opens nothing. Throws BadInputError. */
+export function readOptions(options: NodeOptions) {
+  checkOptions(options)
+  const settings = settingsOf(options.settings, options.expect)
+  if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
+  if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
+  const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
+  const archive = archiveOf(options)
+  checkLastingNames(options.actors ?? {})
+  const release = releaseOf(options.release ?? process.env['MESH_RELEASE'])
+  const logger = options.logger ?? defaultLog
+  return { settings, memory, archive, release, logger, dataDir: resolve(options.dataDir) }
+}

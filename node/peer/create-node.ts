@@ -15,9 +15,6 @@ import type { NodeOptions } from '../api/node.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live, majorityHasRoom } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
-import { checkLabels, checkResources } from '../kernel/type/placement.ts'
-import { checkLastingNames } from '../kernel/type/type-names.ts'
-import { memoryBudget } from '../limits/memory-budget.ts'
 import { threadsEnded } from '../modules/workers/thread.ts'
 import { HolderNetwork } from '../net/attached/holder-network.ts'
 import { registryCodec } from '../net/transport/codec.ts'
@@ -38,15 +35,12 @@ import { MetricsCollector } from '../ops/observe/metrics.ts'
 import { classWarnings } from '../ops/observe/migration-warnings.ts'
 import { missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
-import { releaseOf } from '../ops/observe/releases.ts'
 import { risksOf } from '../ops/observe/risks.ts'
 import { visitorAdvice } from '../ops/observe/visitors.ts'
 import { Warnings } from '../ops/observe/warnings.ts'
-import { collectWithin, realClock, realMemoryLimits, realRandom } from '../ports/real-world.ts'
+import { collectWithin, realClock, realRandom } from '../ports/real-world.ts'
 import type { Runtime } from '../runtime.ts'
-import { archiveOf } from './archive-option.ts'
-import { checkOptions, settingsOf } from './checked-options.ts'
-import { defaultLog } from './default-log.ts'
+import { readOptions } from './checked-options.ts'
 import { openDataDirectory } from './directory/data-directory.ts'
 import { watchDisk } from './directory/disk-probe.ts'
 import { storeIn } from './directory/own-store.ts'
@@ -63,29 +57,17 @@ import { NodeEventSource } from './node-events.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { typesWithoutClass } from './types-without-class.ts'
 
-export interface HolderParts extends ProcessParts<Node>, Pick<NodeParts, 'processes' | 'beforeLeave'> {
+export interface HoldingProcess extends ProcessParts<Node>, Pick<NodeParts, 'processes' | 'beforeLeave'> {
   /** The process has an attached peer too, which runs its actors. */
   readonly hasAttachedHost: boolean
 }
 
-export type CheckedOptions = ReturnType<typeof readOptions>
-
-/** What follows from the options. Opens nothing. Throws BadInputError. */
-export function readOptions(options: NodeOptions) {
-  checkOptions(options)
-  const settings = settingsOf(options.settings, options.expect)
-  if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
-  if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
-  const memory = memoryBudget(options.memoryBytes, realMemoryLimits())
-  const archive = archiveOf(options)
-  checkLastingNames(options.actors ?? {})
-  const release = releaseOf(options.release ?? process.env['MESH_RELEASE'])
-  const logger = options.logger ?? defaultLog
-  return { settings, memory, archive, release, logger, dataDir: resolve(options.dataDir) }
-}
-
 /** Resolves as on-demand.ts says for `createNode`. `restored`: the peer has just restored its mesh, and starts again. */
-export async function startPeer(options: NodeOptions, around: HolderParts, restored = false): Promise<Node> {
+export async function startPeer(
+  options: NodeOptions,
+  around: HoldingProcess,
+  restored = false,
+): Promise<Node> {
   const checked = readOptions(options)
   const { settings, memory, archive, release, logger, dataDir } = checked
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
@@ -353,10 +335,10 @@ export async function startPeer(options: NodeOptions, around: HolderParts, resto
         risks: () => risksOf(driver),
       })
     const measured = { peer: self, name, readiness, state }
-    const endMetrics = offerMetrics(measured)
-    undo.push(endMetrics)
-    void node.closed.then(endMetrics)
-    around.assembled(node, measured)
+    for (const end of [offerMetrics(measured), around.assembled(node, measured)]) {
+      undo.push(end)
+      void node.closed.then(end)
+    }
     if (mayFound) {
       // Saved before the mesh exists. After a crash, peer.info lets the peer still found it, and the secret lets others
       // join.

@@ -5,6 +5,7 @@ import { openObjects } from '../../checkpoint/archive/address.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
+import { MemoryTable } from '../../checkpoint/store/sorted-table.ts'
 import type { NodeOptions } from '../api/node.ts'
 import type { Services } from '../api/services.ts'
 import type { MeshDriver } from '../driver/driver.ts'
@@ -12,7 +13,7 @@ import type { MeasuredNode } from '../ops/metrics/peer-state.ts'
 import { actorStatusOf } from '../ops/observe/node-status.ts'
 import { realClock, realHeapUsed, realPause } from '../ports/real-world.ts'
 import { Runtime } from '../runtime.ts'
-import type { CheckedOptions } from './create-node.ts'
+import type { CheckedOptions } from './checked-options.ts'
 import type { NodeEventSource } from './node-events.ts'
 import { watchProcess } from './watchdog.ts'
 
@@ -23,29 +24,33 @@ const LEAST_HANG_MS = 1000
 export interface ProcessParts<Peer> {
   readonly services: Services | undefined
   readonly makeRef: MakeRef
-  /** Is called before the peer joins. Actors may run and health checks may come while it does. */
-  readonly assembled: (node: Peer, measured: MeasuredNode) => void
+  /**
+   * Is called before the peer joins. Actors may run and health checks may come while it does. The result is called when the peer
+   * has closed, or its start has failed.
+   */
+  readonly assembled: (node: Peer, measured: MeasuredNode) => () => void
 }
 
-export interface HostingInit {
+export interface OpenRuntimeInit {
   readonly options: NodeOptions
   readonly checked: CheckedOptions
   readonly around: Pick<ProcessParts<unknown>, 'services' | 'makeRef'>
   readonly driver: MeshDriver
   readonly store: LogStore
   readonly events: NodeEventSource
-  /** For the inventories and the rows of indexes, which are made there at their first use. */
-  readonly folder: string
+  /** For the inventories and the rows of indexes, which are made there at their first use. Without it, they are in memory. */
+  readonly folder: string | undefined
   readonly mayHost: boolean
   readonly hasFailed: () => boolean
 }
 
-/** Call `close` after `runtime.close()`. */
-export async function openRuntime(init: HostingInit) {
+/** Call `closeTables` after `runtime.close()`. */
+export async function openRuntime(init: OpenRuntimeInit) {
   const { options, around, driver, store, events, folder } = init
   const { memory, archive, logger, settings } = init.checked
-  const table = new RocksTable(resolve(folder, 'inventory'), memory.writeBufferBytes)
-  const rows = new RocksTable(resolve(folder, 'rows'), memory.writeBufferBytes)
+  const open = (name: string) =>
+    folder === undefined ? new MemoryTable() : new RocksTable(resolve(folder, name), memory.writeBufferBytes)
+  const [table, rows] = [open('inventory'), open('rows')]
   const objects = archive && (await openObjects(archive))
   const runtime: Runtime = new Runtime({
     rows,

@@ -24,12 +24,19 @@ export class Lobby extends Actor {
 
 export class Purse extends Actor {
   static readonly options = {
-    readOnly: ['coins', 'tokens', 'friend'],
+    readOnly: ['coins', 'tokens', 'friend', 'echo'],
     checkpointPerMethod: { guess: 'manual' },
   } as const
   static readonly indexes = { byCoins: index((state: { coins: number }) => ({ key: state.coins })) }
   override state = { coins: 0, tokens: [] as number[] }
+  readonly #object = crypto.randomUUID()
 
+  place() {
+    return { pid: process.pid, object: this.#object }
+  }
+  echo(value: unknown) {
+    return value
+  }
   add(coins = 1) {
     this.state.coins += coins
     return this.state.coins

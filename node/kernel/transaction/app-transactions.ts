@@ -62,9 +62,6 @@ interface Commit {
   readonly timeoutMs: number
 }
 
-/** Runs the app's function once. */
-type RunAppFunction = (enter: EnterScope, signal: AbortSignal) => Promise<unknown>
-
 /** Throws BadInputError. */
 function checkTransaction(work: unknown, options: TransactionOptions): void {
   checkNames(options, OPTIONS, 'options')
@@ -142,11 +139,6 @@ export class AppTransactions {
 
   async run<Result>(work: TransactionWork<Result>, options: TransactionOptions = {}): Promise<Result> {
     checkTransaction(work, options)
-    const perform: RunAppFunction = (enter, signal) => runWithTx(work, this.#parts, enter, signal)
-    return (await this.#coordinate(perform, options)) as Result
-  }
-
-  async #coordinate(work: RunAppFunction, options: TransactionOptions): Promise<unknown> {
     const { mesh, clock, client } = this.#coordinator.init
     const { signal } = options
     const key = keyOfTransaction(options)
@@ -179,7 +171,7 @@ export class AppTransactions {
     this.open.add(transaction)
     try {
       const receipt = actorKey(RECEIPTS_TYPE, key?.name ?? seed.id)
-      return await this.#runAttempts(transaction, work, receipt, key, deadline)
+      return (await this.#runAttempts(transaction, work, receipt, key, deadline)) as Result
     } finally {
       signal?.removeEventListener('abort', cancel)
       this.open.delete(transaction)
@@ -189,7 +181,7 @@ export class AppTransactions {
 
   async #runAttempts(
     transaction: CoordinatedTransaction,
-    work: RunAppFunction,
+    work: TransactionWork<unknown>,
     receipt: ActorKey,
     key: CallKey | undefined,
     deadline: number,
@@ -216,7 +208,7 @@ export class AppTransactions {
   /** Runs the function for one attempt. It keeps the app's asynchronous context, which may hold a web request or a session. */
   async #perform(
     transaction: CoordinatedTransaction,
-    work: RunAppFunction,
+    work: TransactionWork<unknown>,
     receipt: ActorKey,
     key: CallKey | undefined,
   ): Promise<FunctionOutcome> {
@@ -231,7 +223,7 @@ export class AppTransactions {
     try {
       const first = key && ((await ask('open')) as KeptResult | undefined)
       if (first) return repeated(first, key)
-      const value = await work(enter, scope.signal)
+      const value = await runWithTx(work, this.#parts, enter, scope.signal)
       if (key || sends.length > 0)
         await ask('close', sends, key && { digest: key.digest, returned: { value } })
       return { value }

@@ -88,7 +88,10 @@ export function packetOf(
 }
 
 /** Gives the listener the content of a packet that has reached its peer. Content that makes no sense is dropped with a warning. */
-export function deliver({ kind, from, payload }: Packet, listener: NetworkListener): void {
+export function deliver(
+  { kind, from, payload }: Packet,
+  listener: Pick<NetworkListener, 'message' | 'service' | 'warning'>,
+): void {
   const sender = peerOfBoot(from)
   const packed = kind === 'frame' ? readBytesFrame(payload) : undefined
   if (packed !== undefined) return listener.service(sender, from, packed)

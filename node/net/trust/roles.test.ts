@@ -140,8 +140,6 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     const host = insideOf(a).driver
     expect(await allowedCommands(b)).toEqual([
       'admit',
-      'attach',
-      'detach',
       'leaving',
       'left',
       'noop',

@@ -33,6 +33,7 @@ import {
 } from '../../../node/kernel/storage/inventory/journal-requests.ts'
 import { CONNECTION_SECTION, readStreamFrame } from '../../../node/modules/connections/index.ts'
 import { digestOfValue, nextValue, readWatchFrame } from '../../../node/modules/watches/index.ts'
+import { deliver, NO_PAYLOAD, packetOf, readPacket, writePacket } from '../../../node/net/attached/packets.ts'
 import {
   acrossNetworks,
   dialable,
@@ -353,6 +354,12 @@ const codec = { encode, decode }
 export const registry = tableAfter([...beginning, sample('trying'), sample('recover')])
 const issued = commands.map((command, n) => ({ boot, n, lowWaterMark: 0, command }) as IssuedCommand)
 
+const framesOfProcesses = [
+  { service: 'call', body: Buffer.of(1, 2, 3) },
+  { service: 'watch', body: { id: 1 } },
+  { service: 'watch', body: { id: 1 }, to: peer },
+]
+
 export const network: Targets = {
   'noise-handshake': target({
     seeds: [packet(32), Buffer.concat([packet(32), packet(168)])],
@@ -395,6 +402,20 @@ export const network: Targets = {
     check: (message) => message === undefined || same(decodeHandshake(encodeHandshake(message)), message),
   }),
   messages: passedOn(samples, decodeMeshMessage),
+  packets: target({
+    seeds: [
+      ...[...samples.slice(-6), ...framesOfProcesses].map(
+        (content) => packetOf(boot as BootId, `${peer}.a1` as PeerId, content as MeshMessage)!,
+      ),
+      writePacket({ kind: 'boot', from: boot as BootId, to: peer as PeerId, payload: NO_PAYLOAD }),
+    ],
+    read: (bytes) => {
+      const read = readPacket(bytes)
+      if (read) deliver(read, { message() {}, service() {}, warning() {} })
+      return read
+    },
+    check: (read, bytes) => read === undefined || ok(bytes.equals(writePacket(read))),
+  }),
   gossip: passedOn(
     [[fact], [fact, { ...fact, liveness: 'suspect', unreached: [peer], relayed: [{ peer, relay: peer }] }]],
     decodeFacts,

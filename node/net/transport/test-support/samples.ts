@@ -117,8 +117,6 @@ export const commands = [
   { kind: 'compacted', term: 1 },
   { kind: 'purged', round: 2, retains: false },
   { kind: 'clockSetBack', aheadMs: 86_400_000 },
-  { kind: 'attach', boot },
-  { kind: 'detach', boot },
   { kind: 'succeed', timeline: 'c0ffee' },
   { kind: 'superseded', isSuperseded: true },
   { kind: 'resume' },
@@ -243,6 +241,26 @@ export const samples = [
   { kind: 'view', facts: [fact], reply: true },
   { kind: 'ping', seq: 1, facts: [fact] },
   { kind: 'pong', seq: 1, facts: [] },
+  {
+    kind: 'mirror',
+    seq: 1,
+    facts: [
+      {
+        ...fact,
+        attached: [
+          {
+            nonce: 'a1',
+            bootNonce: '0'.repeat(32),
+            standing: 'stable',
+            release: 'v2',
+            behind: [{ log, peer }],
+          },
+          { nonce: 'b2', standing: 'silent' },
+        ],
+      },
+    ],
+    linked: [peer],
+  },
   { kind: 'pingReq', seq: 1, target: peer },
   { kind: 'pingAck', seq: 1, target: peer, ok: false },
 ]
