@@ -493,12 +493,11 @@ export class FeedService {
     const { want } = asked
     const { version } = stored
     const isReadable = (host: Able): boolean => versionAt(host, typeOfActor(key)) >= version
+    const hosts =
+      want.kind === 'rows' && shard.owner === null ? liveHostsOf(mesh.registry!, typeOfActor(key)) : []
     // Happens after a rollback without a downgrade. Report the state as unfit, or the index would wait for a host.
-    if (
-      want.kind === 'rows' &&
-      shard.owner === null &&
-      !liveHostsOf(mesh.registry!, typeOfActor(key)).some(isReadable)
-    )
+    // Without any host, the index does wait: its holder outlasts the attached processes, and the next ones can read the state.
+    if (hosts.length > 0 && !hosts.some(isReadable))
       return { version, unfit: `no running host has a class for its version, ${version}` }
     const info = shard.owner === null ? undefined : types.find(typeOfActor(key))
     // During a downgrade, this newer release goes on making rows from the states that were taken back. But its feeds wait,

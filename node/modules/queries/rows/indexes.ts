@@ -39,13 +39,6 @@ export function indexesOf(info: TypeInfo | undefined): readonly IndexInfo[] {
   return indexes
 }
 
-/** The class for a reader with an older version. Its states are downgraded, so the index functions here do not apply to them. */
-export function forOlderReader(info: TypeInfo, version: number): TypeInfo {
-  const older = { ...info, version }
-  known.set(older, [])
-  return older
-}
-
 /** Checks `static indexes`, and tells other peers their definitions. */
 export const declaredIndexes: Declaration = (info) => {
   const definitions = indexesOf(info).map(({ name, definition }) => [name, definition] as const)
