@@ -289,6 +289,58 @@ test('a script without classes reads the past and large results, and leaves quie
   expect([await script.leave(), warnings]).toEqual([{ handedOver: true }, []])
 })
 
+test('the servers go on through a reload of the holder and of each other', async () => {
+  const { start, dataDir } = await machine({ host: true })
+  const options = { dataDir, actors: { Purse }, host: true }
+  const nodes = [await start(), await start(), await start()] as ReloadableNode[]
+  const checks = nodes.map((node, n) => load(node, `${n} `))
+  const watch = nodes[2]!.actor(Purse, 'ada').watch.coins()
+  const seen: unknown[] = []
+  watch.subscribe(({ value }) => seen.push(value))
+  for (const node of nodes.slice(0, 2)) await node.reload(options, options)
+  await nodes[0]!.actor(Purse, 'ada').add()
+  await soon(() => seen.at(-1)).toBe(1)
+  for (const check of checks) await check()
+})
+
+test.each(['leave', 'mesh leave'])(
+  '"%s" ends a process with two peers and its neighbours in order',
+  async (how) => {
+    const { start, dataDir } = await machine({ host: true, control: true })
+    const [first, ...nodes] = [await start(), await start(), await start(), await start()]
+    const warnings: string[] = []
+    for (const node of nodes) node.on('warning', ({ code }) => warnings.push(code))
+    await placesOf(first)
+    await first.leave()
+    await nodes[0]!.invite() // Waits for the take-over.
+    await Promise.all(Array.from({ length: 24 }, (_, n) => nodes[0]!.actor(Purse, `p${n}`).add()))
+    if (how === 'mesh leave') {
+      await new ControlSocket(dataDir, { what: 'the node', notRunning: 'no node' }).send(
+        'POST /v1/leave',
+        {},
+        20_000,
+      )
+      await Promise.all(nodes.map(({ closed }) => closed))
+    }
+    for (const outcome of await Promise.all(nodes.map((node) => node.leave())))
+      expect(outcome).toEqual({ handedOver: true })
+    expect([warnings, await readdir(join(dataDir, 'processes'))]).toEqual([[], []])
+    expect(await (await start()).index(Purse, 'byCoins').count({ gte: 1 })).toBe(24)
+  },
+)
+
+test('classes that need the machine run at the peer of the directory, also beside an attached peer', async () => {
+  class Trainer extends Purse {
+    static override readonly options = { ...Purse.options, resources: { gpu: 1 } }
+  }
+  const { start } = await machine({ host: true, actors: { Purse, Trainer }, resources: { gpu: 1 } })
+  const [first, node] = [await start(), await start(), await start()]
+  expect(await node.actor(Trainer, 'a').add()).toBe(1)
+  await first.leave()
+  expect(await node.actor(Trainer, 'a').add()).toBe(2)
+  await expect(node.actor(Trainer, 'b').with({ timeoutMs: 500 }).add()).rejects.toThrow('gpu')
+})
+
 test('a watch is told if an unsaved value has died with the holder', async () => {
   const { start, spawn } = await machine()
   const holder = await spawn()
@@ -373,7 +425,7 @@ test('after a migration, the old release reads states in its own shape', async (
   const old = await start()
   await old.actor(Purse, 'ada').add(2)
   const script = await start({ actors: { Purse: InCents }, host: false })
-  await expect(script.states(InCents, ['ada'])).rejects.toThrow('Deploy this release first')
+  await expect(script.states(InCents, ['ada'], { timeoutMs: 1000 })).rejects.toThrow('an older class')
   await start({ actors: { Purse: InCents } })
   expect(await script.states(InCents, ['ada'])).toMatchObject([{ coins: 200 }])
   expect(await old.states(Purse, ['ada'])).toMatchObject([{ coins: 2 }])
@@ -552,7 +604,7 @@ test('[lock-makes-holder]: a frozen holder keeps the directory, and calls keep t
   const purse = (await start()).actor(Purse, 'ada')
   await purse.add()
   child.kill('SIGSTOP')
-  await expect(purse.with({ timeoutMs: 200 }).coins()).rejects.toThrow(/holds .* does not answer/)
+  await expect(purse.with({ timeoutMs: 200 }).coins()).rejects.toThrow('did not answer within 200 ms')
   child.kill('SIGCONT')
   await expect(purse.with({ maxRetries: 0 }).crash()).rejects.toMatchObject({
     code: 'ACTOR_UNAVAILABLE',
