@@ -41,7 +41,7 @@ import { ControlError } from '../ops/control/wire.ts'
 import type { MeasuredNode } from '../ops/metrics/peer-state.ts'
 import { type MetricsPages, type MetricsResponse, pagesOf, unavailablePage } from '../ops/metrics/server.ts'
 import { NOT_ADMITTED } from '../ops/observe/readiness.ts'
-import { type AttachedNode, startAttachedPeer } from '../peer/attached-node.ts'
+import type { AttachedNode } from '../peer/attached-node.ts'
 import { type CheckedOptions, readOptions } from '../peer/checked-options.ts'
 import { startPeer } from '../peer/create-node.ts'
 import type { HolderLock } from '../peer/directory/holder-lock.ts'
@@ -310,6 +310,7 @@ export class Tenancy {
 
   async #startAttached({ machine, isVisitor }: HolderWelcome): Promise<AttachedNode> {
     const mayWrite = this.#init.lock.refusal === undefined
+    const { startAttachedPeer } = await import('../peer/attached-node.ts') // A process alone never needs it.
     const peer = await startAttachedPeer(this.#options, this.checked, {
       machine,
       nonce: this.#hello.nonce,

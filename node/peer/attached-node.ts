@@ -110,7 +110,8 @@ export async function startAttachedPeer(
     const events = new NodeEventSource(
       self,
       (peer) => peerRef(driver, peer),
-      (detail, text) => logger.warn(detail, text),
+      // The holder logs the reports of recoveries, once for the machine.
+      (detail, text) => void ('report' in detail || logger.warn(detail, text)),
     )
     let fatal: Error | undefined
     const driver: MeshDriver = new MeshDriver({
