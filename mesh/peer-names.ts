@@ -1,6 +1,6 @@
 // How people refer to peers: by name. If two peers have the same name, the end of the peer ID distinguishes them.
 
-import { machineOf, type PeerId } from './ids.ts'
+import { isAttached, machineOf, nonceOfAttached, type PeerId } from './ids.ts'
 import type { Member } from './membership/types.ts'
 
 interface NamedPeer {
@@ -32,11 +32,14 @@ export const shortId = (id: string): string => (id.length > 12 ? `…${id.slice(
 export function namesOf(peers: Iterable<NamedPeer>): (peer: string) => string {
   const names = new Map([...peers].map(({ peer, name }) => [peer, name]))
   const all = [...names.values()]
-  return (peer) => {
-    const name = names.get(peer) ?? names.get(machineOf(peer as PeerId)) // An attached process is soon forgotten.
-    if (!name) return shortId(peer)
-    return all.indexOf(name) === all.lastIndexOf(name) ? name : `${name}${shortId(peer)}`
+  const nameOf = (peer: string): string => {
+    const [name, id] = [names.get(peer), peer as PeerId]
+    if (name) return all.indexOf(name) === all.lastIndexOf(name) ? name : `${name}${shortId(peer)}`
+    // The registry soon forgets a process that has ended. Its machine's name alone would say that the machine is lost.
+    const isOfKnownMachine = isAttached(id) && names.has(machineOf(id))
+    return isOfKnownMachine ? `${nameOf(machineOf(id))}.${nonceOfAttached(id).slice(0, 6)}` : shortId(peer)
   }
+  return nameOf
 }
 
 const presentPeers = (known: KnownPeers): readonly NamedPeer[] => [
