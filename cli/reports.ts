@@ -1,6 +1,6 @@
 // `mesh reports`: lists the shards of lost peers, and whether each was recovered.
 
-import { isHashed } from '../mesh/ids.ts'
+import { isAttached, isHashed, machineOf, peerOfBoot } from '../mesh/ids.ts'
 import { withNames } from '../mesh/peer-names.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
 import type { Report } from '../mesh/registry/types.ts'
@@ -36,7 +36,8 @@ export const describeReports = (reports: readonly Report[], nameOf: NameOf, all:
   reports.map((report) => describe(report, nameOf, all)).join('\n')
 
 function describe(report: Report, nameOf: NameOf, all: boolean): string {
-  const name = nameOf(report.boot.slice(0, report.boot.indexOf('/')))
+  const peer = peerOfBoot(report.boot)
+  const name = `${isAttached(peer) ? 'a process of ' : ''}${nameOf(machineOf(peer))}`
   const by = (outcome: string): number => actorsIn(report.shards.filter((shard) => shard.outcome === outcome))
   const counts = (['recovered', 'uncertain', 'lost', 'waiting'] as const)
     .filter((outcome) => by(outcome) > 0)

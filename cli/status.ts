@@ -1,5 +1,6 @@
 // `mesh status`: shows the state of a peer and its mesh.
 
+import { machineOf, peerId } from '../mesh/ids.ts'
 import { withNames } from '../mesh/peer-names.ts'
 import type { ConsumerStatus } from '../node/api/consumers.ts'
 import type { NodeStatus } from '../node/api/node.ts'
@@ -23,7 +24,8 @@ export const statusCommand: CommandSpec = {
     // A stuck actor or an index replica is known to its host only.
     const measured = metrics.flatMap((each) => (each.missing === undefined ? [each] : []))
     const all = [own, ...measured.filter(({ peer }) => peer.peerId !== own.peerId)]
-    const warnings = [...new Set(all.flatMap((each) => each.warnings))]
+    const elsewhere = measured.filter(({ peer }) => machineOf(peerId(peer.peerId)) !== own.peerId)
+    const warnings = [...new Set([own, ...elsewhere].flatMap((each) => each.warnings))]
     const indexes = all.flatMap((each) => each.indexes ?? [])
     const status: NodeStatus = { ...own, warnings, ...(indexes.length > 0 && { indexes }) }
     const nameOf = await peerNames(run, status.head ? [status.head] : [])
@@ -33,6 +35,22 @@ export const statusCommand: CommandSpec = {
     return undefined
   },
 }
+
+const processText = ({
+  pid,
+  release,
+  host,
+  actors,
+  silent,
+}: NonNullable<NodeStatus['processes']>[number]): string =>
+  [
+    `process ${pid}`,
+    release && `release ${release}`,
+    host ? count(actors, 'actor') : 'only calls',
+    silent && 'silent',
+  ]
+    .filter(Boolean)
+    .join(', ')
 
 function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], nameOf: NameOf): string {
   const head = status.head === null ? 'none yet' : status.isHead ? 'this peer' : nameOf(status.head.peerId)
@@ -51,8 +69,7 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
     ],
     ['members', status.members],
     ...(status.processes ?? []).map(
-      ({ pid, release }, n) =>
-        [n === 0 ? 'holder' : 'attached', `process ${pid}${release ? `, release ${release}` : ''}`] as const,
+      (each, n) => [n === 0 ? 'holder' : 'attached', processText(each)] as const,
     ),
     ...(status.rollOut ? ([['roll-out', status.rollOut]] as const) : []),
     ...(status.migrations ?? []).map((each) => ['migration', migrationText(each)] as const),

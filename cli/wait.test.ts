@@ -144,7 +144,7 @@ test('a host whose class fails for many states stops a roll-out, but one unfit a
     actor.status === 'running' ? { ...actor, status: 'waiting', unfit: true } : actor,
   )
   expect((await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).code).toBe(0)
-  node.readiness.whyUnproven = 'its class Counter fails'
+  node.readiness.whyUnproven = async () => 'its class Counter fails'
   expect(await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).toMatchObject({
     code: 10,
     err: 'mesh: not after 150 ms: replicas-ok: its class Counter fails\n',

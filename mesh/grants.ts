@@ -124,6 +124,9 @@ export const GRANTS = {
   request: {
     // The lengths of logs, for the readiness of any peer.
     copies: MEMBERS,
+    // Answered only among the processes of one machine, which have the same role.
+    exposition: MEMBERS,
+    warnings: MEMBERS,
 
     // Which actors exist, the rows of indexes, and what a client posts to its event stream.
     member: CALLERS,

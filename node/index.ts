@@ -217,6 +217,7 @@ export type {
   NodeEvents,
   NodeOptions,
   NodeStatus,
+  ProcessStatus,
   RegistryRescue,
   RelayedLink,
   ResourceStatus,

@@ -44,5 +44,5 @@ export const backup = (file: string) => node.backup(file)
 export async function sample() {
   const [measured] = measuredNodes
   const { disk, journals } = await measured!.state()
-  return { used: disk.used, journals, rss: process.memoryUsage.rss() }
+  return { used: disk!.used, journals, rss: process.memoryUsage.rss() }
 }

@@ -85,7 +85,7 @@ async function tableOf(run: CommandRun, actors: readonly ActorStatus[]): Promise
 const columns = (nameOf: NameOf): readonly Column<ActorStatus>[] => [
   { title: 'actor', value: ({ type, name }) => `${type}/${name}` },
   { title: 'state', value: (actor) => actor.status },
-  { title: 'host', value: ({ peer }) => (peer === null ? '-' : nameOf(peer.peerId)) },
+  { title: 'host', value: ({ peer, process }) => (peer === null ? '-' : nameOf((process ?? peer).peerId)) },
   { title: 'restarts', value: (actor) => actor.restarts, align: 'right' },
   { title: 'replicas', value: (actor) => actor.replicas.map(({ peerId }) => nameOf(peerId)).join(' ') },
 ]

@@ -10,6 +10,9 @@ export type NameOf = (peer: string) => string
 export async function peerNames(run: CommandRun, others: readonly PeerRef[] = []): Promise<NameOf> {
   const { dataDir, verbose } = run.options()
   const members = await run.services.control(dataDir).send('GET /v1/members')
-  const nameOf = namesOf([...others, ...members].map(({ peerId, name }) => ({ peer: peerId, name })))
+  const processes = members.flatMap((member) => member.processes ?? [])
+  const nameOf = namesOf(
+    [...others, ...members, ...processes].map(({ peerId, name }) => ({ peer: peerId, name })),
+  )
   return verbose ? (peer) => `${nameOf(peer)} (${peer})` : nameOf
 }

@@ -2,7 +2,7 @@
 
 import { shortId } from '../../mesh/peer-names.ts'
 import { HOSTS, isAmong, KEEPERS, type Roles } from '../../mesh/registry/roles.ts'
-import type { MemberStatus } from '../../node/api/node.ts'
+import type { MemberStatus, ProcessStatus } from '../../node/api/node.ts'
 import type { CommandSpec } from '../helpers/command.ts'
 import { type Column, duration, shortAddress, table, usage, wrap } from '../helpers/output.ts'
 import { expelCommand } from './expel.ts'
@@ -15,7 +15,7 @@ export const membersCommand: CommandSpec = {
   usage: 'members',
   summary: 'List the peers as the running node sees them.',
   details:
-    'Every key that can open a link is listed, with its role. Columns that do not fit are left out; --verbose shows them all, with whole IDs.',
+    'Every key that can open a link is listed, with its role. A machine with several processes has them below it. Columns that do not fit are left out; --verbose shows them all, with whole IDs.',
   subcommands: [
     inviteCommand,
     invitesCommand,
@@ -35,11 +35,28 @@ export const membersCommand: CommandSpec = {
     run.print(
       members,
       () =>
-        table(members, columns(verbose), { isWide: verbose }) + (rollOut ? wrap(`roll-out: ${rollOut}`) : ''),
+        table(members.flatMap(rowsOf), columns(verbose), { isWide: verbose }) +
+        (rollOut ? wrap(`roll-out: ${rollOut}`) : ''),
     )
     return undefined
   },
 }
+
+/** A machine, or one of its processes. */
+type MemberRow = MemberStatus | (ProcessStatus & { readonly isHolder: boolean })
+
+const rowsOf = (member: MemberStatus): readonly MemberRow[] => [
+  member,
+  ...(member.processes ?? []).map((process, n) => ({ ...process, isHolder: n === 0 })),
+]
+
+const either =
+  (
+    ofMachine: Column<MemberStatus>['value'],
+    ofProcess: (process: Exclude<MemberRow, MemberStatus>) => string = () => '',
+  ): Column<MemberRow>['value'] =>
+  (row) =>
+    'isHolder' in row ? ofProcess(row) : ofMachine(row)
 
 /** Whether the role allows that duty. Only then is it worth showing that the peer has opted out. */
 const isChoice = ({ liveness, role = 'admin' }: MemberStatus, roles: Roles): boolean =>
@@ -60,23 +77,30 @@ const roles = (member: MemberStatus): string =>
 const state = ({ expelled, liveness, relay }: MemberStatus): string =>
   expelled ? 'expelled' : `${liveness}${relay ? ` via ${relay.name}` : ''}`
 
-const columns = (isVerbose: boolean): readonly Column<MemberStatus>[] => [
-  { title: 'name', value: (member) => member.name },
-  { title: 'peer', value: ({ peerId }) => (isVerbose ? peerId : shortId(peerId)) },
-  { title: 'state', value: state },
-  { title: 'for', value: ({ sinceMs }) => (sinceMs > 0 ? duration(sinceMs) : '') },
-  { title: 'role', value: roles },
+const columns = (isVerbose: boolean): readonly Column<MemberRow>[] => [
+  {
+    title: 'name',
+    value: either(
+      ({ name }) => name,
+      ({ name, isHolder }) => `  ${isHolder ? 'holder' : name}`,
+    ),
+  },
+  { title: 'peer', value: either(({ peerId }) => (isVerbose ? peerId : shortId(peerId))) },
+  { title: 'state', value: either(state, ({ silent }) => (silent ? 'silent' : '')) },
+  { title: 'for', value: either(({ sinceMs }) => (sinceMs > 0 ? duration(sinceMs) : '')) },
+  { title: 'role', value: either(roles, ({ host }) => (host ? '' : 'only calls')) },
   { title: 'actors', value: (member) => member.actors, align: 'right' },
   { title: 'release', value: ({ release = '' }) => (isVerbose ? release : release.slice(0, 16)) },
-  { title: 'types', value: (member) => member.types.join(' ') },
+  { title: 'types', value: either((member) => member.types.join(' ')) },
   {
     title: 'labels',
-    value: (member) =>
+    value: either((member) =>
       Object.entries(member.labels)
         .map(([key, value]) => `${key}=${value}`)
         .join(' '),
+    ),
   },
-  { title: 'used', value: (member) => usage(member.resources) },
-  { title: 'invited by', value: ({ invitedBy }) => invitedBy?.name ?? '' },
-  { title: 'addresses', value: (member) => member.addresses.map(shortAddress).join(' ') },
+  { title: 'used', value: either((member) => usage(member.resources)) },
+  { title: 'invited by', value: either(({ invitedBy }) => invitedBy?.name ?? '') },
+  { title: 'addresses', value: either((member) => member.addresses.map(shortAddress).join(' ')) },
 ]

@@ -22,6 +22,8 @@ export interface PeerDescription {
   readonly types: readonly string[]
   /** The release of its app, only for people; left out if it has none. */
   readonly release?: string
+  /** The nonce of the attached peer that runs in the same process, only for people; left out if there is none. */
+  readonly holderNonce?: string
   /** The resources that its actors share; left out if there are none. */
   readonly resources?: Resources
   readonly canHost: boolean

@@ -7,7 +7,11 @@ export const TIME_BOUNDS_MS: readonly number[] = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000,
 ]
 
-/** The measurements of one peer, or why there are none. Durations are in milliseconds. */
+/**
+ * The measurements of one peer, or why there are none. Durations are in milliseconds. Each attached process is a peer here, with
+ * the ID `<machine's ID>.<nonce>`. To add up `processor` or `memory`, take the IDs from `processes` of `members()`: a holder
+ * that has taken over has two entries.
+ */
 export type PeerMetrics = MeasuredPeer | MissingPeer
 
 /** A peer that did not answer. */
@@ -40,7 +44,8 @@ export interface MeasuredPeer {
   readonly processor: number
   /** Bytes. */
   readonly memory: { readonly rss: number; readonly heapUsed: number }
-  readonly disk: DiskMetrics
+  /** Left out for an attached process: the entry of its machine has the disk. */
+  readonly disk?: DiskMetrics
 }
 
 /** What a peer had counted `agoMs` before its answer: see {@link MethodMetrics}. */

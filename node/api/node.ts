@@ -170,7 +170,7 @@ export interface NodeStatus {
   readonly name: string
   readonly boot: string
   /** The processes on this data directory: its holder, then the others in the order of succession. Left out if there is only one. */
-  readonly processes?: readonly { readonly pid: number; readonly release?: string }[]
+  readonly processes?: readonly (ProcessStatus & { readonly pid: number })[]
   /** This process is not the holder. All else here is the holder's status, from up to a second ago. */
   readonly attached?: true
   /** ID of the mesh; empty until the peer has seen the registry. */
@@ -181,8 +181,9 @@ export interface NodeStatus {
   readonly generation: number
   /** Term of the registry that this peer knows; -1 if there is none yet. */
   readonly term: number
-  /** Peers that are alive or suspect, including this one. */
+  /** Machines that are alive or suspect, including this one. */
   readonly members: number
+  /** In all processes of this machine. */
   readonly actorsHere: number
   /** Actors of the app that are neither stopped nor dead. All counts of actors may be a second behind. */
   readonly actorsTotal: number
@@ -217,7 +218,7 @@ export interface NodeStatus {
   readonly paused: boolean
   /** How far the continuous backup has got. Left out if this peer lacks the option, and no archiver has reported to it. */
   readonly archive?: ArchiveStatus
-  /** While live peers with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
+  /** While live processes with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
   readonly rollOut?: string
   /** The migrations that wait, run or have failed, and downgrades until their rollback is over. Left out if there is none. */
   readonly migrations?: readonly MigrationStatus[]
@@ -228,7 +229,7 @@ export interface NodeStatus {
    * wall-clock milliseconds. They reach back at least so far. Left out if there is none.
    */
   readonly retained?: { readonly bytes: number; readonly since: number }
-  /** Sentences for people about what is wrong, including the risks that are not intended. */
+  /** Sentences for people about what is wrong, including the risks that are not intended, and the warnings of attached processes. */
   readonly warnings: readonly string[]
   readonly uptimeMs: number
   /** Bytes. */
@@ -267,7 +268,20 @@ export interface ResourceStatus {
   readonly used: number
 }
 
-/** Another peer, as this one sees it. */
+/** One of several processes on a data directory (docs/operating/one-machine.md). */
+export interface ProcessStatus {
+  /** The holder has the ID and the name of its machine. An attached process is called `<machine>:<pid>`. */
+  readonly peerId: string
+  readonly name: string
+  readonly release?: string
+  readonly actors: number
+  /** It runs actors. Otherwise it only calls. */
+  readonly host: boolean
+  /** Left out unless it is attached, and does not answer its holder. */
+  readonly silent?: true
+}
+
+/** A machine, as this peer sees it: a data directory with all its processes. `actors`, `types` and `host` cover them all. */
 export interface MemberStatus {
   readonly peerId: string
   readonly name: string
@@ -295,6 +309,8 @@ export interface MemberStatus {
   readonly indexes?: readonly { readonly type: string; readonly name: string }[]
   /** Number of actors there. */
   readonly actors: number
+  /** The holder first. Left out if there is only one, or the machine is lost. */
+  readonly processes?: readonly ProcessStatus[]
   readonly host: boolean
   readonly keep: boolean
   /** It has joined without saying whether it keeps copies, so it keeps none. See the option `keep`. */

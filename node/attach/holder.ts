@@ -5,12 +5,13 @@ import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { attachedPeer } from '../../mesh/ids.ts'
 import { MeshError } from '../api/errors.ts'
-import type { NodeOptions, NodeStatus } from '../api/node.ts'
+import type { NodeOptions } from '../api/node.ts'
 import { MESH } from '../driver/mesh-handle.ts'
 import { fileOf } from '../kernel/type/class-origins.ts'
 import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
+import type { LocalProcess } from '../ops/observe/node-status.ts'
 import { OPERATIONS } from '../ops/operations.ts'
 import type { CheckedOptions } from '../peer/checked-options.ts'
 import { sweepProcessFolders } from '../peer/directory/process-folders.ts'
@@ -82,11 +83,14 @@ export class DirectoryHolder {
     return this.#line().length
   }
 
-  readonly processes = (): NodeStatus['processes'] => {
-    const others = this.#others().map(([, { candidate }]) => candidate)
-    if (others.length === 0) return undefined
-    const all = new Set([this.#init.hello.candidate, ...this.#line(), ...others])
-    return [...all].map(({ pid, releaseName }) => ({ pid, ...(releaseName && { release: releaseName }) }))
+  readonly processes = (): readonly LocalProcess[] => {
+    const hellos = [this.#init.hello, ...this.#others().map(([, hello]) => hello)]
+    const nonces = new Map(hellos.map(({ candidate, nonce }) => [candidate, nonce]))
+    return [...new Set([this.#init.hello.candidate, ...this.#line(), ...nonces.keys()])].map((each) => ({
+      pid: each.pid,
+      nonce: nonces.get(each)!,
+      ...(each.releaseName && { release: each.releaseName }),
+    }))
   }
 
   /** Serves the peer, which has started. */

@@ -3,7 +3,7 @@
 
 import { generationOf, withinGeneration } from '../../mesh/generation.ts'
 import { mayLead } from '../../mesh/head/election.ts'
-import { type BootId, parseBootId, peerOfBoot } from '../../mesh/ids.ts'
+import { type BootId, machineOf, parseBootId, peerOfBoot } from '../../mesh/ids.ts'
 import { isCalled, knownNames, withNames } from '../../mesh/peer-names.ts'
 import { journalsOf, needsRecovery } from '../../mesh/registry/recover.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
@@ -102,14 +102,14 @@ const maybeAccepted = (name: string): MeshUnavailableError =>
     { executed: 'unknown' },
   )
 
-/** A boot, or the one boot of a peer (by name, ID or short ID) that still has something to recover. */
+/** A boot, or the one boot of a machine or a process (by name, ID or short ID) that still has something to recover. */
 function findBoot(state: RegistryState, target: string, nameOf: (peer: string) => string): BootId {
   const exact = state.boots.get(parseBootId(target))
   if (exact) return exact.boot
   const isMeant = (boot: BootId): boolean => {
-    const id = peerOfBoot(boot)
-    const peer = state.peers.get(id) ?? state.access.expelled.find((each) => each.peer === id)
-    return peer !== undefined && (isCalled(peer, target) || withNames(boot, nameOf) === target)
+    const ids = [peerOfBoot(boot), machineOf(peerOfBoot(boot))]
+    const peers = [...state.peers.values(), ...state.access.expelled].filter(({ peer }) => ids.includes(peer))
+    return peers.some((peer) => isCalled(peer, target)) || withNames(boot, nameOf) === target
   }
   const boots = [...state.boots.values()]
     .filter(

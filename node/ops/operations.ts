@@ -13,7 +13,7 @@ import { isAbsolute, resolve } from 'node:path'
 import { anything, flag, list, number, optional } from '../../checkpoint/shapes.ts'
 import { migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { ActorClass } from '../api/actor.ts'
-import type { MeshNode, NodeStatus } from '../api/node.ts'
+import type { MeshNode } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 import type { RestoreActorsOptions } from '../api/restoring.ts'
 import { role } from '../driver/registry-shapes.ts'
@@ -84,7 +84,6 @@ type OperationTable<Parts> = {
 export interface AnyPeerParts extends StatusParts {
   readonly actorView: ActorView
   readonly copyProgress: CopyProgress
-  readonly processes?: (() => NodeStatus['processes']) | undefined
 }
 
 export interface RealPeerParts extends TrustParts, Pick<StatusParts, 'runtime'> {
@@ -105,10 +104,7 @@ const page = { after: optional(filled), limit: optional(positive) }
 export const OF_ANY_PEER = {
   status: {
     kind: 'view',
-    run: (parts) => {
-      const processes = parts.processes?.()
-      return { ...nodeStatus(parts, parts.copyProgress.status), ...(processes && { processes }) }
-    },
+    run: (parts) => nodeStatus(parts, parts.copyProgress.status),
     route: ['GET /v1/status'],
   },
   members: { kind: 'view', run: ({ driver }) => memberStatuses(driver), route: ['GET /v1/members'] },

@@ -118,7 +118,7 @@ groups:
           description: mesh consumers shows its last error, or the progress of its first copy.
 
       - alert: ActorMeshCopiesMissing
-        expr: actor_mesh_replicas_missing > 0 and actor_mesh_members > 2
+        expr: actor_mesh_replicas_missing > 0 and on (job, instance) actor_mesh_members > 2
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -128,6 +128,7 @@ const description = object<PeerDescription>({
   canArchive: optional(flag),
   hasArchiveKey: optional(flag),
   release: optional(text(MAX_RELEASE_LENGTH)),
+  holderNonce: optional(text(32)),
   damaged: optional(flag),
   torn: optional(flag),
   clockAheadMs: optional(number),

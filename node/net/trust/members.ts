@@ -1,6 +1,6 @@
 // Changes the secret, removes and expels members, and changes their roles. mesh/registry/access.ts has the rules.
 
-import { type PeerId, peerId } from '../../../mesh/ids.ts'
+import { isAttached, machineOf, type PeerId, peerId } from '../../../mesh/ids.ts'
 import type { Replica } from '../../../mesh/log-types.ts'
 import { isLive } from '../../../mesh/membership/facts.ts'
 import { isCalled, knownNames, knownPeers, shortId } from '../../../mesh/peer-names.ts'
@@ -151,6 +151,11 @@ function findPeer(driver: MeshDriver, target: string): PeerId {
   const [peer, ...others] = all.filter((each) => memberOf(driver.registry!, each))
   if (peer === undefined && all.some((each) => isExpelled(driver.registry!, each)))
     throw new NotNeededError(`${target} was expelled before`)
+  const process = all.find(isAttached)
+  if (peer === undefined && process !== undefined)
+    throw new BadInputError(
+      `${target} is a process, and has the key and the role of its machine. Stop the process, or name the machine: ${knownNames(driver)(machineOf(process))}`,
+    )
   if (peer === undefined)
     throw new BadInputError(
       `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh members rotate-secret" keeps it out`,

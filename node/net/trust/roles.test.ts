@@ -153,9 +153,13 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     const answered: string[] = []
     for (const kind of Object.keys(GRANTS.request) as RequestKind[]) {
       const answer = await driver
-        .ask(host.self, requestType(kind, anything, anything), {}, 10_000)
+        .ask(host.self, requestType(kind, anything, anything), kind === 'warnings' ? [] : {}, 10_000)
         .catch(String)
-      if (answer !== `Error: does not tell that to a peer with the role "${role}"`) answered.push(kind)
+      const refusals = [
+        `does not tell that to a peer with the role "${role}"`,
+        'tells that only to its own machine',
+      ]
+      if (!refusals.some((why) => answer === `Error: ${why}`)) answered.push(kind)
     }
     expect(answered.sort()).toEqual(
       role === 'keep' ? ['copies'] : ['batch', 'copies', 'member', 'metrics', 'query', 'range', 'traces'],

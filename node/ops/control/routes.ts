@@ -35,7 +35,7 @@ import { fromTagged, toTagged } from './tagged.ts'
 import { errorToWire, fields, filled, positive } from './wire.ts'
 
 type ControlledNode = Omit<MeshNode, 'dashboard'> & {
-  readonly readiness: { readonly whyUnproven: string | undefined }
+  readonly readiness: { whyUnproven(): Promise<string | undefined> }
 }
 
 type RowsIn = (
@@ -164,7 +164,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
     },
   ),
   /** Has the host try its classes on stored states. `why` is left out once they have passed. */
-  'POST /v1/trials': route({}, () => ({ why: node.readiness.whyUnproven })),
+  'POST /v1/trials': route({}, async () => ({ why: await node.readiness.whyUnproven() })),
   /** The digests of the index rows that the node makes of the states in a backup. */
   'POST /v1/rows': stream(
     { file: text(), key: someText, types: list(text()) },

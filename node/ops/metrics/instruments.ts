@@ -2,6 +2,7 @@
 // conventions. An actor's name is never an attribute, because there may be millions.
 
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { isAttached, peerId } from '../../../mesh/ids.ts'
 import type { ArchiveStatus } from '../../api/archive.ts'
 import type { ChannelMessages } from '../../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
@@ -20,6 +21,8 @@ type Value = readonly [value: number, attributes?: Attributes]
 interface Observed {
   readonly name: string
   readonly isCounter?: true
+  /** It describes the machine or the mesh, so attached processes do not repeat it. */
+  readonly isOfMachine?: true
   readonly unit: string
   readonly description: string
   readonly values: (state: PeerGauges, node: MeasuredNode) => readonly Value[]
@@ -53,18 +56,21 @@ const ofArchive =
 const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.ready',
+    isOfMachine: true,
     unit: '{peer}',
     description: '1 if the peer takes part in its mesh, else 0.',
     values: (_state, { readiness }) => [[readiness.whyAbsent === undefined ? 1 : 0]],
   },
   {
     name: 'actor_mesh.heads',
+    isOfMachine: true,
     unit: '{peer}',
     description: '1 if the peer is the head, which writes the registry, else 0.',
     values: ({ isHead }) => [[Number(isHead)]],
   },
   {
     name: 'actor_mesh.head.changes',
+    isOfMachine: true,
     isCounter: true,
     unit: '{change}',
     description: 'How often the head was replaced without a hand-over, as the peer saw it.',
@@ -78,12 +84,14 @@ const OBSERVED: readonly Observed[] = [
   },
   {
     name: 'actor_mesh.clocks.wrong',
+    isOfMachine: true,
     unit: '{peer}',
     description: 'Peers whose clock is far from those of the others. "mesh status" names them.',
     values: ({ wrongClocks }) => [[wrongClocks]],
   },
   {
     name: 'actor_mesh.risks',
+    isOfMachine: true,
     unit: '{risk}',
     description: 'Reasons why one more lost peer would stop or lose something. "mesh status" shows them.',
     values: ({ risks }) =>
@@ -94,6 +102,7 @@ const OBSERVED: readonly Observed[] = [
   },
   {
     name: 'actor_mesh.members',
+    isOfMachine: true,
     unit: '{peer}',
     description: 'Peers of the mesh that this one does not consider lost, with itself.',
     values: ({ members }) => [[members]],
@@ -106,6 +115,7 @@ const OBSERVED: readonly Observed[] = [
   },
   {
     name: 'actor_mesh.registry.actors',
+    isOfMachine: true,
     unit: '{actor}',
     description: "Actors of the whole mesh by status, in the peer's copy of the registry.",
     values: ({ registered }) =>
@@ -138,6 +148,7 @@ const OBSERVED: readonly Observed[] = [
   },
   {
     name: 'actor_mesh.registry.journals',
+    isOfMachine: true,
     unit: '{journal}',
     description:
       'Journals of the whole mesh, with the cold segments. Their number should follow the amount of data.',
@@ -220,12 +231,14 @@ const OBSERVED: readonly Observed[] = [
   },
   {
     name: 'actor_mesh.migration.progress',
+    isOfMachine: true,
     unit: '{migration}',
     description: "About how far the type's states have been brought to the shape of its class, from 0 to 1.",
     values: ofMigrations('progress'),
   },
   {
     name: 'actor_mesh.migration.failed',
+    isOfMachine: true,
     unit: '{actor}',
     description: 'Actors of the type whose states cannot be converted. "mesh actors migrate" lists them.',
     values: ofMigrations('failed'),
@@ -252,8 +265,9 @@ const OBSERVED: readonly Observed[] = [
   },
   {
     name: 'actor_mesh.memory.budget',
+    isOfMachine: true,
     unit: 'By',
-    description: 'Memory that the peer plans with.',
+    description: 'Memory that the machine plans with. Its processes that run actors have equal shares.',
     values: ({ memoryBytes }) => [[memoryBytes]],
   },
   {
@@ -265,36 +279,42 @@ const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.memory.actors_limit',
     unit: 'By',
-    description: 'Their share of the budget. Beyond it, the least recently used are passivated.',
+    description:
+      'Their share of the budget in this process. Beyond it, the least recently used are passivated.',
     values: ({ actorMemory }) => [[actorMemory.limit]],
   },
   {
     name: 'actor_mesh.disk.used',
+    isOfMachine: true,
     unit: 'By',
     description: "Size of the peer's data directory by content.",
     values: ({ disk }) =>
-      Object.entries(disk.used).map(([content, bytes]) => [bytes, { 'actor_mesh.disk.content': content }]),
+      Object.entries(disk!.used).map(([content, bytes]) => [bytes, { 'actor_mesh.disk.content': content }]),
   },
   {
     name: 'actor_mesh.disk.free',
+    isOfMachine: true,
     unit: 'By',
     description: 'What the file system has left for the peer.',
-    values: ({ disk }) => [[disk.free]],
+    values: ({ disk }) => [[disk!.free]],
   },
   {
     name: 'actor_mesh.disk.reserve',
+    isOfMachine: true,
     unit: 'By',
     description: 'With less free space than this, the disk counts as full.',
     values: ({ diskReserveBytes }) => [[diskReserveBytes]],
   },
   {
     name: 'actor_mesh.disk.full',
+    isOfMachine: true,
     unit: '{state}',
     description: '1 while this peer refuses new data, because its disk or that of a replica is full.',
     values: ({ isDiskFull }) => [[Number(isDiskFull)]],
   },
   {
     name: 'actor_mesh.paused',
+    isOfMachine: true,
     unit: '{state}',
     description:
       '1 from a restore until "mesh resume". Alarms, jobs, workflows and consumers wait meanwhile.',
@@ -302,36 +322,42 @@ const OBSERVED: readonly Observed[] = [
   },
   {
     name: 'actor_mesh.archive.age',
+    isOfMachine: true,
     unit: 's',
     description: 'Age of the newest moment that the archive can restore. It also stays low at rest.',
     values: ofArchive(({ newest }, now) => newest && Math.max(0, now - newest) / 1000),
   },
   {
     name: 'actor_mesh.archive.newest_timestamp',
+    isOfMachine: true,
     unit: 's',
     description: 'The newest moment that the archive can restore, since 1970.',
     values: ofArchive(({ newest }) => newest && newest / 1000),
   },
   {
     name: 'actor_mesh.archive.oldest_timestamp',
+    isOfMachine: true,
     unit: 's',
     description: 'The oldest moment that the archive can restore, since 1970.',
     values: ofArchive(({ oldest }) => oldest && oldest / 1000),
   },
   {
     name: 'actor_mesh.archive.size',
+    isOfMachine: true,
     unit: 'By',
     description: 'What the logs of this mesh take in the archive.',
     values: ofArchive(({ bytes }) => bytes),
   },
   {
     name: 'actor_mesh.archive.gaps',
+    isOfMachine: true,
     unit: '{gap}',
     description: 'Times between those two moments that cannot be restored. It counts up to ten.',
     values: ofArchive(({ gaps }) => gaps.length),
   },
   {
     name: 'actor_mesh.archive.failing',
+    isOfMachine: true,
     unit: '{state}',
     description: '1 while the archiver reports a problem, such as a store that refuses.',
     values: ofArchive(({ problem }) => Number(problem !== undefined)),
@@ -460,6 +486,7 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
       if (isMeasured(peer)) activated.record(durationMs / 1000, attributes({ type, method: '' }).type)
     },
     'actor-mesh:recovery': ({ peer, durationMs }) => {
+      if (isAttached(peerId(peer))) return // Its holder records the same recovery.
       if (isMeasured(peer) && durationMs !== undefined) recovered.record(durationMs / 1000)
     },
   }
@@ -478,12 +505,12 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
 type Listeners = { readonly [Name in keyof ChannelMessages]: (message: ChannelMessages[Name]) => void }
 
 function makeObserved(meter: Meter, nodes: () => Iterable<MeasuredNode>) {
-  const observed = OBSERVED.map(({ name, isCounter, unit, description, values }) => {
+  const observed = OBSERVED.map(({ name, isCounter, isOfMachine, unit, description, values }) => {
     const options = { unit, description }
     const instrument = isCounter
       ? meter.createObservableCounter(name, options)
       : meter.createObservableGauge(name, options)
-    return { instrument, values }
+    return { instrument, values, isOfMachine }
   })
   const instruments = observed.map(({ instrument }) => instrument)
   const observe: Observe = async (observer) => {
@@ -492,7 +519,8 @@ function makeObserved(meter: Meter, nodes: () => Iterable<MeasuredNode>) {
       const state = await node.state()
       // Most processes have one node, and the collector knows its name.
       const whose = all.length > 1 ? { 'actor_mesh.peer.name': node.name } : {}
-      for (const { instrument, values } of observed)
+      const own = observed.filter(({ isOfMachine }) => !(isOfMachine && isAttached(node.peer)))
+      for (const { instrument, values } of own)
         for (const [value, attributes] of values(state, node))
           observer.observe(instrument, value, { ...attributes, ...whose })
     }

@@ -9,6 +9,7 @@ import type { ArchiveStatus } from '../../api/archive.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { isCounted } from '../../kernel/type/reserved.ts'
 import type { UnreadyType } from '../../modules/queries/migration/trials.ts'
 import type { ReplicaStatus } from '../../modules/queries/replica/index-service.ts'
@@ -61,11 +62,12 @@ export interface PeerGauges {
   readonly migrations: readonly MigrationStatus[]
   /** Of the trials of this host's classes. */
   readonly verdicts: readonly UnreadyType[]
-  /** The budget. */
+  /** The budget of the machine. */
   readonly memoryBytes: number
   readonly diskReserveBytes: number
   readonly actorMemory: Runtime['host']['actorMemory']
-  readonly disk: DiskMetrics
+  /** Undefined for an attached process. */
+  readonly disk: DiskMetrics | undefined
   readonly background: BackgroundMetrics
 }
 
@@ -73,6 +75,9 @@ export interface PeerGauges {
 export interface MeasuredNode {
   readonly peer: PeerId
   readonly name: string
+  readonly mesh: MeshHandle
+  /** Its process has an attached peer too, which reports the processor time and the memory. */
+  readonly sharesProcess: boolean
   readonly readiness: Pick<Readiness, keyof Readiness>
   readonly state: () => Promise<PeerGauges>
 }
@@ -85,7 +90,7 @@ export interface PeerStateParts {
   readonly runtime: Pick<Runtime, 'host' | 'watches' | 'queries' | 'consumers' | 'past'>
   readonly memoryBytes: number
   readonly diskReserveBytes: number
-  readonly disk: () => Promise<DiskMetrics>
+  readonly disk: (() => Promise<DiskMetrics>) | undefined
   readonly warnings: { readonly texts: readonly string[] }
   readonly risks: () => readonly Risk[]
   readonly headChanges: { readonly count: number }
@@ -96,7 +101,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerGauges> {
   const living = driver.members().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect')
   const shards = [...(driver.registry?.shards.values() ?? [])]
   return {
-    disk: await disk(),
+    disk: await disk?.(),
     background: driver.background.metrics,
     isHead: driver.isHead,
     headChanges: headChanges.count,

@@ -150,3 +150,19 @@ export class PrometheusMeter implements Meter {
     return this.#metrics.map((metric) => metric.text(observed.get(metric))).join('')
   }
 }
+
+/** Joins the texts of several meters, and adds its attributes to the samples of each. The format allows each metric only once. */
+export function joinTexts(parts: readonly (readonly [text: string, attributes: Attributes])[]): string {
+  const metrics = new Map<string, string>()
+  for (const [text, attributes] of parts) {
+    const labels = labelsOf(attributes)
+    const labelled = (_: string, name: string, brace = '') => `${name}{${labels}${brace ? ',' : '}'}`
+    for (const [, head, name, samples] of text.matchAll(
+      /^(# HELP (\w+) [^\n]*\n# TYPE [^\n]*\n)((?:\w[^\n]*\n)*)/gm,
+    )) {
+      const lines = labels === '' ? samples : samples!.replace(/(?<![^\n])(\w+)(\{)?/g, labelled)
+      metrics.set(name!, `${metrics.get(name!) ?? head}${lines}`)
+    }
+  }
+  return [...metrics.values()].join('')
+}

@@ -37,7 +37,7 @@ class Counter extends Actor<{ count: number }> {
 const hanging = Promise.withResolvers<void>()
 const open: { readonly node: MeshNode; readonly dir: string }[] = []
 afterEach(async () => {
-  for (const { node, dir } of open.splice(0)) {
+  for (const { node, dir } of open.splice(0).reverse()) {
     await node[CLOSE]()
     rmSync(dir, { recursive: true, force: true })
   }
@@ -118,6 +118,47 @@ test('a node serves what it measures, and never the names of its actors', async 
   const { error, status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: text })
   if (error === undefined) expect(`${stdout}${stderr}`).toBe('')
   if (error === undefined) expect(status).toBe(0)
+})
+
+test('the process with the port shows all processes of its machine, and the machine once', async () => {
+  const holder = await start({ name: 'shop' })
+  const attached = await start({ dataDir: holder.node.dataDir })
+  const processes = () => holder.node.members()[0]!.processes?.filter(({ host }) => host)
+  await expect.poll(processes, { timeout: 20_000 }).toHaveLength(2)
+  const names = Array.from({ length: 40 }, (_, n) => `${n}`)
+  await Promise.all(names.map((name) => attached.node.actor(Counter, name).increment()))
+  const label = `shop:${process.pid}`
+  for (const { url } of [holder, attached]) {
+    const samples = readExposition(await (await fetch(`${url}/metrics`)).text())
+    const all = (name: string) => samples.filter((each) => each.name === name)
+    const processesIn = (name: string) =>
+      all(name)
+        .map(({ labels }) => labels.actor_mesh_process)
+        .sort()
+    const runs = all('rpc_server_call_duration_seconds_count').filter(
+      ({ labels }) => labels.rpc_method === 'Counter/increment',
+    )
+    expect(runs.reduce((sum, { value }) => sum + value, 0)).toBe(40)
+    expect(processesIn('actor_mesh_actors')).toEqual([label, undefined])
+    for (const name of ['actor_mesh_members', 'actor_mesh_disk_free_bytes', 'actor_mesh_memory_budget_bytes'])
+      expect(processesIn(name)).toEqual([undefined])
+    await expect.poll(async () => (await fetch(`${url}/readyz`)).text(), { timeout: 20_000 }).toBe('ok\n')
+  }
+  await expect(holder.node.expel(label)).rejects.toThrow(/is a process.*name the machine: shop/)
+  expect(await attached.node.metrics()).toMatchObject([
+    { peer: { name: 'shop' }, disk: {} },
+    { peer: { name: label } },
+  ])
+  await expect
+    .poll(() => holder.node.status(), { timeout: 20_000 })
+    .toMatchObject({
+      actorsHere: 40,
+      processes: [
+        { name: 'shop', pid: process.pid },
+        { name: label, host: true },
+      ],
+      warnings: [],
+    })
 })
 
 test('transactions are counted by outcome, with their retries and their waits for locks', async () => {

@@ -6,6 +6,7 @@ import type { Logger } from '../../api/logger.ts'
 import { listenAt, placeOf } from '../../net/http/http-listening.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
 import { report } from './instruments.ts'
+import { machineText } from './machine-text.ts'
 import type { MeasuredNode } from './peer-state.ts'
 import { reportProcess } from './process.ts'
 import { PrometheusMeter } from './prometheus.ts'
@@ -34,12 +35,15 @@ export const unavailablePage = (why: string): MetricsResponse => [503, `${why}\n
 /** Measuring has a cost, so without `isWanted` it begins at the first request. */
 export function pagesOf(node: MeasuredNode, isWanted: boolean): MetricsPages {
   const meter = new PrometheusMeter()
-  const measure = () => [report(meter, () => [node]), reportProcess(meter)]
+  const measure = () => [report(meter, () => [node]), ...(node.sharesProcess ? [] : [reportProcess(meter)])]
   let stops = isWanted ? measure() : undefined
+  const text = machineText(node.mesh, () => {
+    stops ??= measure()
+    return meter.text()
+  })
   return {
     async answer(path) {
-      stops ??= measure()
-      if (path === '/metrics') return [200, await meter.text(), METRICS]
+      if (path === '/metrics') return [200, await text(), METRICS]
       const why = await (path === '/readyz' ? node.readiness.whyNotReady() : node.readiness.whyNotServing())
       return why === undefined ? OK : unavailablePage(why)
     },
@@ -51,7 +55,7 @@ export function pagesOf(node: MeasuredNode, isWanted: boolean): MetricsPages {
 
 /**
  * `listen`: `host:port`, or only a port of the loopback address. Resolves with the function that ends the server. Rejects with
- * BAD_INPUT or PORT_IN_USE. But if the data directory `isShared`, its other processes give the same answers, so this one
+ * BAD_INPUT or PORT_IN_USE. But if the data directory `isShared`, its other processes answer for the whole machine too, so this one
  * takes the port when it becomes free.
  */
 export async function serveMetrics(

@@ -7,6 +7,7 @@ import {
   type ActorKey,
   actorKey,
   type BootId,
+  machineOf,
   type PeerId,
   peerOfBoot,
   typeOfActor,
@@ -33,6 +34,7 @@ import { roughly } from './lasting-warnings.ts'
 import { ANSWER_MS, METRICS } from './metrics-schema.ts'
 import { actorStatus } from './node-status.ts'
 import { type PlacedActor, placedActor, placedAsFound } from './placed-actor.ts'
+import { livePeers } from './processes.ts'
 import { taskQueueText, timelines } from './task-queue-text.ts'
 
 /** The longest wait-for chain that is followed. */
@@ -149,12 +151,12 @@ export class ActorView {
     const nameOf = knownNames(driver)
     const here = new Set<string>(peers.map(({ peer }) => peer))
     const { labels } = entry.options
-    const able = peers.filter(
-      ({ description: each }) => each.canHost && each.types.includes(type) && hasLabels(each.labels, labels),
-    )
+    const able = livePeers(driver)
+      .filter((each) => each.canHost && each.types.includes(type) && hasLabels(each.labels, labels))
+      .map(({ peer }) => nameOf(machineOf(peer)))
     const explained = explain({
       chain,
-      able: able.map(({ peer }) => nameOf(peer)).sort(),
+      able: [...new Set(able)].sort(),
       canKeep: peers.filter(({ description }) => description.canKeep).length,
       isLive: (peer) => here.has(peer),
       nameOf,
@@ -226,7 +228,7 @@ export class ActorView {
   async #see(entry: PlacedActor): Promise<SeenActor> {
     const { driver, runtime } = this.#init
     const status = actorStatus(entry, driver, runtime)
-    const isLost = entry.owner !== null && !live(driver).some(({ boot }) => boot === entry.owner)
+    const isLost = entry.owner !== null && !livePeers(driver).some(({ boot }) => boot === entry.owner)
     const recovery = isLost ? await this.#recoveryOf(entry.owner!) : ''
     const seen = { entry, status, calls: undefined, problem: '', silence: '', isLost, recovery }
     if (entry.owner === null || status.cause) return seen

@@ -156,14 +156,14 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
   if (cause || problem) return no(`${key} answers no calls: ${ended(cause || problem)}`)
   if (silence)
     return no(
-      `${key} answers no calls, because its host ${status.peer?.name} ${ended(silence)}`,
+      `${key} answers no calls, because its host ${(status.process ?? status.peer)?.name} ${ended(silence)}`,
       `See whether the process on ${status.peer?.name} is stopped or its machine too busy. If it stays silent, the mesh gives its actors to other peers.`,
     )
   return busy(key, calls)
 }
 
 function lost({ entry: { key }, status, recovery }: SeenActor): Answering {
-  const name = status.peer?.name
+  const name = (status.process ?? status.peer)?.name
   const why = status.cause ?? `its host ${name} is lost and being recovered`
   return no(
     recovery === ''
@@ -256,14 +256,17 @@ function failures({ status }: SeenActor, { methods, now }: ActorEvidence): reado
   )
   return failing.length === 0
     ? []
-    : [`Methods of ${status.type} that failed on ${status.peer?.name}: ${some(failing)}.`, ...own]
+    : [
+        `Methods of ${status.type} that failed on ${(status.process ?? status.peer)?.name}: ${some(failing)}.`,
+        ...own,
+      ]
 }
 
 /** Where it lives, and why there. */
 function place({ entry, status }: SeenActor, { able }: ActorEvidence): readonly string[] {
   const { labels, placement = {} } = entry.options
   if (status.peer === null) return []
-  const at = `${entry.key} lives on ${status.peer.name}`
+  const at = `${entry.key} lives on ${(status.process ?? status.peer).name}`
   if (placement.owner === 'head') return [`${at}, because its type lives on the head.`]
   const needs = [
     ...Object.entries(labels).map(([name, value]) => `${name}=${value}`),

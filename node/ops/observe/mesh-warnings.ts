@@ -2,6 +2,8 @@
 
 import { isHashed, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { describeDamage } from '../../../mesh/logs/damage.ts'
+import { processesOf } from '../../../mesh/membership/attached.ts'
+import { isLive } from '../../../mesh/membership/facts.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { actorsIn } from '../../../mesh/registry/reports.ts'
@@ -100,8 +102,14 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
 const busyPeers = (driver: MeshDriver): readonly Warning[] =>
   driver
     .members()
-    .filter(({ liveness }) => liveness === 'busy')
-    .map(({ peer, description: { name } }) => ({
+    .flatMap((machine) => {
+      if (machine.liveness === 'busy') return machine.peer
+      // A process without a boot is only attaching.
+      const peers = isLive(machine.liveness) ? processesOf(machine) : []
+      return peers.flatMap(({ peer, boot, standing }) => (boot && standing === 'silent' ? peer : []))
+    })
+    .map((peer) => ({ peer, name: knownNames(driver)(peer) }))
+    .map(({ peer, name }) => ({
       key: `busy ${peer}`,
       code: 'PEER_BUSY',
       text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause. If that is a method, its class needs the option isolation: 'worker'`,

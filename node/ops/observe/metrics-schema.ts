@@ -77,10 +77,12 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
   eventLoop: object({ p50Ms: number, p99Ms: number, maxMs: number }),
   processor: number,
   memory: object({ rss: number, heapUsed: number }),
-  disk: object({
-    used: object({ journals: number, registry: number, retained: number, other: number }),
-    free: number,
-  }),
+  disk: optional(
+    object({
+      used: object({ journals: number, registry: number, retained: number, other: number }),
+      free: number,
+    }),
+  ),
 })
 
 export const METRICS = requestType('metrics', anything, metrics)

@@ -9,14 +9,16 @@ import type { Runtime } from '../../runtime.ts'
 import { indexNotices } from './index-notices.ts'
 import { MethodTable } from './method-table.ts'
 import { ANSWER_MS, METRICS } from './metrics-schema.ts'
+import { peersOn } from './processes.ts'
 import { Vitals } from './vitals.ts'
 import type { Warnings } from './warnings.ts'
 
 export interface MetricsCollectorInit {
-  readonly mesh: Pick<MeshHandle, 'background' | 'self' | 'members' | 'answer' | 'ask'>
+  readonly mesh: Pick<MeshHandle, 'background' | 'self' | 'registry' | 'members' | 'answer' | 'ask'>
   readonly runtime: Pick<Runtime, 'host' | 'queries'>
   readonly refOf: (peer: PeerId) => PeerRef
-  readonly disk: () => Promise<DiskMetrics>
+  /** Undefined for an attached process. */
+  readonly disk: (() => Promise<DiskMetrics>) | undefined
   readonly warnings: Pick<Warnings, 'texts'>
 }
 
@@ -92,24 +94,27 @@ export class MetricsCollector {
       ...this.#vitals.read(),
       background: mesh.background.metrics,
       memory: { rss, heapUsed },
-      disk: await disk(),
+      ...(disk && { disk: await disk() }),
     }
   }
 
-  /** The metrics of all known peers, this one first. Resolves within about two seconds, even if some are silent. */
+  /** The metrics of all known machines and their processes, this peer first. Resolves within about two seconds, even if some are silent. */
   async all(): Promise<readonly PeerMetrics[]> {
     const { mesh, refOf } = this.#init
-    const others = mesh.members().filter(({ peer, liveness }) => peer !== mesh.self && liveness !== 'left')
-    return Promise.all([
-      this.own(),
-      ...others.map(({ peer, liveness }): Promise<PeerMetrics> | PeerMetrics =>
-        liveness === 'dead' || liveness === 'busy'
-          ? { peer: refOf(peer), missing: liveness === 'busy' ? 'is busy' : 'is lost' }
-          : mesh
-              .ask(peer, METRICS, null, ANSWER_MS)
-              .catch((error: Error) => ({ peer: refOf(peer), missing: error.message })),
-      ),
-    ])
+    const others = mesh.members().flatMap<PeerMetrics | Promise<PeerMetrics>>((machine) => {
+      const { liveness } = machine
+      if (liveness === 'left') return []
+      if (liveness === 'dead' || liveness === 'busy')
+        return { peer: refOf(machine.peer), missing: liveness === 'busy' ? 'is busy' : 'is lost' }
+      return peersOn(mesh, machine)
+        .filter(({ peer }) => peer !== mesh.self)
+        .map(async ({ peer, isSilent }): Promise<PeerMetrics> => {
+          const missing = (why: string) => ({ peer: refOf(peer), missing: why })
+          if (isSilent) return missing('is busy')
+          return mesh.ask(peer, METRICS, null, ANSWER_MS).catch((error: Error) => missing(error.message))
+        })
+    })
+    return Promise.all([this.own(), ...others])
   }
 
   #count(): Counting {

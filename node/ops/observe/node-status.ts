@@ -4,8 +4,11 @@ import { generationOf, withinGeneration } from '../../../mesh/generation.ts'
 import { mayLead } from '../../../mesh/head/election.ts'
 import {
   type ActorKey,
+  attachedPeer,
   type BootId,
+  isAttached,
   isHashed,
+  machineOf,
   nameOfActor,
   numberOfShard,
   type PeerId,
@@ -14,7 +17,8 @@ import {
   typeOfActor,
 } from '../../../mesh/ids.ts'
 import type { Replica } from '../../../mesh/log-types.ts'
-import type { PeerDescription } from '../../../mesh/membership/types.ts'
+import { isLost } from '../../../mesh/membership/facts.ts'
+import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { isExpelled, memberOf } from '../../../mesh/registry/access.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
@@ -24,7 +28,7 @@ import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../../mesh/resources.ts'
-import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
+import type { MemberStatus, MissingLink, NodeStatus, ProcessStatus, ResourceStatus } from '../../api/node.ts'
 import type { ActorStatus, CopyStatus, GroupStatus, PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
@@ -36,6 +40,7 @@ import type { Runtime } from '../../runtime.ts'
 import { indexNotices } from './index-notices.ts'
 import { missingLinks } from './missing-links.ts'
 import { isUnfit, type PlacedActor, partsOf, placedActor, stateOf } from './placed-actor.ts'
+import { livePeers, type PeerOnMachine, peersByProcess, peersOn } from './processes.ts'
 import { relayedLinks } from './relayed-links.ts'
 import { rollOutOf } from './releases.ts'
 import { risksOf, unsoundCopiesOf } from './risks.ts'
@@ -49,13 +54,21 @@ export interface StatusParts {
   readonly network: Pick<LibP2pNetwork, 'missing'>
   readonly runtime: Runtime
   readonly warnings: Pick<Warnings, 'full'>
+  /** Only a holder knows them: itself, and then the others in the order of succession. */
+  readonly processes?: (() => readonly LocalProcess[]) | undefined
+}
+
+export interface LocalProcess {
+  readonly pid: number
+  readonly nonce: string
+  readonly release?: string
 }
 
 export function peerRef(driver: MeshDriver, peer: PeerId): PeerRef {
   const name =
     driver.members().find((member) => member.peer === peer)?.description.name ??
     driver.registry?.peers.get(peer)?.name
-  return { peerId: peer, name: name ?? peer.slice(-8) }
+  return { peerId: peer, name: name ?? (isAttached(peer) ? knownNames(driver)(peer) : peer.slice(-8)) }
 }
 
 export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): NodeStatus {
@@ -64,7 +77,9 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   const head = driver.head()
   const { rss, heapUsed } = process.memoryUsage()
   const shards = [...(registry?.shards.values() ?? [])].filter(isCounted)
-  const rollOut = rollOutOf(live(driver))
+  const rollOut = rollOutOf(releasesOf(driver))
+  const isHere = (boot: BootId): boolean => machineOf(peerOfBoot(boot)) === machineOf(driver.self)
+  const isCurrent = (boot: BootId): boolean => registry?.boots.get(boot)?.status === 'live'
   const archive = runtime.past.archiver.shown
   const migrations = (registry ? migrationsIn(registry) : []).filter(
     ({ phase, isDowngrade }) => phase !== 'done' || isDowngrade,
@@ -73,13 +88,14 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     peerId: driver.self,
     name,
     boot: driver.boot,
+    ...localProcesses(parts),
     meshId: pointer?.meshId ?? '',
     head: head ? peerRef(driver, head) : null,
     isHead: driver.isHead,
     generation: generationOf(pointer?.term ?? 0),
     term: pointer ? withinGeneration(pointer.term) : -1,
     members: live(driver).length,
-    actorsHere: livingIn(shards.filter(({ owner }) => owner === driver.boot)),
+    actorsHere: livingIn(shards.filter(({ owner }) => owner !== null && isHere(owner) && isCurrent(owner))),
     actorsTotal: livingIn(shards),
     countsComplete: areCountsComplete(driver),
     resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
@@ -105,6 +121,50 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   }
 }
 
+/** The processes that count for a roll-out, in the order of their admission. An attached script is not rolled out. */
+function releasesOf(driver: MeshDriver): readonly PeerOnMachine[] {
+  const admitted = new Map([...(driver.registry?.boots.keys() ?? [])].map((boot, n) => [boot, n]))
+  const placeOf = ({ boot }: PeerOnMachine): number => (boot && admitted.get(boot)) ?? admitted.size
+  return live(driver)
+    .flatMap((machine) => peersByProcess(driver, machine).map((peers) => peers.at(-1)!))
+    .filter(({ peer, canHost }) => canHost || !isAttached(peer))
+    .sort((a, b) => placeOf(a) - placeOf(b))
+}
+
+type ActorsAt = (boot: BootId | undefined) => number
+
+function actorsByBoot({ registry }: MeshDriver): ActorsAt {
+  const hosted = Map.groupBy(registry?.shards.values().filter(isCounted) ?? [], ({ owner }) => owner)
+  return (boot) => livingIn((boot && hosted.get(boot)) ?? [])
+}
+
+function processStatuses(driver: MeshDriver, machine: Member, actorsAt: ActorsAt): readonly ProcessStatus[] {
+  return peersByProcess(driver, machine).map((peers) => {
+    const { peer, release, isSilent } = peers[0]!
+    return {
+      ...peerRef(driver, peer),
+      ...(release !== undefined && { release }),
+      actors: peers.reduce((sum, { boot }) => sum + actorsAt(boot), 0),
+      host: peers.some(({ canHost }) => canHost),
+      ...(isSilent && { silent: true }),
+    }
+  })
+}
+
+function localProcesses({ driver, processes }: StatusParts): Pick<NodeStatus, 'processes'> {
+  const local = processes?.() ?? []
+  const machine = driver.members().find(({ peer }) => peer === driver.self)
+  if (local.length < 2 || machine === undefined) return {}
+  const listed = processStatuses(driver, machine, actorsByBoot(driver))
+  return {
+    processes: local.map(({ nonce, ...process }, n) => {
+      const peer = n === 0 ? driver.self : attachedPeer(driver.self, nonce)
+      const starting = { ...peerRef(driver, peer), actors: 0, host: false }
+      return { ...(listed.find(({ peerId }) => peerId === peer) ?? starting), ...process }
+    }),
+  }
+}
+
 /** The last creations at a lost host are counted when the next owner reads its journal. */
 function areCountsComplete({ admitted, hearsHead, registry }: MeshDriver): boolean {
   if (!admitted || !hearsHead || registry === undefined) return false
@@ -124,7 +184,7 @@ export const missingLinksOf = ({
   network,
 }: Pick<StatusParts, 'driver' | 'network'>): readonly MissingLink[] =>
   missingLinks({
-    self: driver.self,
+    self: machineOf(driver.self),
     members: driver.members(),
     dials: network.missing(),
     refOf: (peer) => peerRef(driver, peer),
@@ -139,49 +199,48 @@ function onlyCalls({ registry }: MeshDriver, ref: PeerRef): boolean {
 export function memberStatuses(driver: MeshDriver): MemberStatus[] {
   const head = driver.head()
   const { now } = driver
+  const self = machineOf(driver.self)
   const relayTo = (peer: PeerId): Pick<MemberStatus, 'relay'> => {
-    const relay = driver.reach().relayBetween(driver.self, peer)
+    const relay = driver.reach().relayBetween(self, peer)
     return relay ? { relay: peerRef(driver, relay) } : {}
   }
-  const hosted = Map.groupBy(driver.registry?.shards.values().filter(isCounted) ?? [], ({ owner }) => owner)
+  const actorsAt = actorsByBoot(driver)
   const { registry } = driver
   const nameOf = knownNames(driver)
   const rightsOf = (peer: PeerId): Pick<MemberStatus, 'role' | 'invitedBy'> => {
     const [role, by] = [driver.roleOf(peer), registry && memberOf(registry, peer)?.invitedBy]
     return { ...(role && { role }), ...(by && { invitedBy: { peerId: by, name: nameOf(by) } }) }
   }
-  // The registry decides what a peer is used for. Gossip can still have what it offered before its admission.
-  const dutiesOf = (
-    peer: PeerId,
-    boot: BootId,
-    offer: PeerDescription,
-  ): Pick<MemberStatus, 'host' | 'keep'> => {
+  const seen = driver.members().map((machine): MemberStatus => {
+    const { peer, boot, liveness, since, description } = machine
     const entry = registry?.peers.get(peer)
-    const { canHost, canKeep } = entry?.boot === boot ? entry : offer
-    return { host: canHost, keep: canKeep }
-  }
-  const seen = driver.members().map(
-    ({ peer, boot, liveness, since, description }): MemberStatus => ({
+    const processes = processStatuses(driver, machine, actorsAt)
+    const types = peersOn(driver, machine).flatMap((each) =>
+      each.canHost || each.peer === peer ? each.types : [],
+    )
+    return {
       peerId: peer,
       name: description.name,
       liveness,
       ...(driver.registry && isExpelled(driver.registry, peer) && { expelled: true }),
       ...rightsOf(peer),
-      self: peer === driver.self,
+      self: peer === self,
       head: peer === head,
       addresses: description.addresses,
       ...relayTo(peer),
       labels: description.labels,
       resources: resourcesOf(driver, boot, description.resources),
-      types: description.types.filter((type) => !isReserved(type)),
+      types: [...new Set(types)].filter((type) => !isReserved(type)),
       ...(description.release !== undefined && { release: description.release }),
-      ...indexesAt(registry?.peers.get(peer)),
-      actors: livingIn(hosted.get(boot) ?? []),
-      ...dutiesOf(peer, boot, description),
+      ...indexesAt(entry),
+      actors: processes.reduce((sum, { actors }) => sum + actors, 0),
+      ...(processes.length > 1 && !isLost(liveness) && { processes }),
+      host: processes.some(({ host }) => host),
+      keep: (entry?.boot === boot ? entry : description).canKeep,
       ...(description.visitor && { visitor: true }),
       sinceMs: Math.max(0, Math.round(now - since)),
-    }),
-  )
+    }
+  })
   // Every key that can open a link is listed, whether gossip knows it or not.
   const isSeen = new Set(seen.map(({ peerId }) => peerId))
   const unseen = (registry?.access.members ?? [])
@@ -199,7 +258,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
         labels: entry?.labels ?? {},
         resources: {},
         types: [],
-        actors: livingIn((entry && hosted.get(entry.boot)) ?? []),
+        actors: actorsAt(entry?.boot),
         host: entry?.canHost === true,
         keep: entry?.canKeep === true,
         sinceMs: 0,
@@ -257,12 +316,14 @@ export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly Gr
 
 export function actorStatus(actor: PlacedActor, driver: MeshDriver, runtime: Runtime): ActorStatus {
   const status = stateOf(actor)
+  const host = actor.owner && status !== 'stopped' ? peerOfBoot(actor.owner) : null
   const cause = status === 'stopped' ? '' : causeOf(actor, driver, runtime)
   return {
     type: typeOfActor(actor.key),
     name: nameOfActor(actor.key),
     status,
-    peer: actor.owner && status !== 'stopped' ? peerRef(driver, peerOfBoot(actor.owner)) : null,
+    peer: host && peerRef(driver, machineOf(host)),
+    ...(host && isAttached(host) && { process: peerRef(driver, host) }),
     epoch: actor.epoch,
     restarts: actor.restarts,
     ...(cause ? { cause } : {}),
@@ -285,7 +346,7 @@ function causeOf(actor: PlacedActor, driver: MeshDriver, runtime: Runtime): stri
 /** Why actors on that boot do not answer; empty if no reason is known. */
 function causeOfLost(owner: BootId, driver: MeshDriver): string {
   const peer = peerOfBoot(owner)
-  const isHere = live(driver).some((member) => member.peer === peer)
+  const isHere = livePeers(driver).some((each) => each.peer === peer)
   const waiting = driver.recoveries().get(owner)?.waitingFor
   if (isHere && !waiting) return ''
   const nameOf = knownNames(driver)

@@ -9,6 +9,7 @@
 //   that is ready nowhere, or whose build fails, delays nothing.
 // - [broken-release-is-not-ready] A host is not ready until its classes have been tried on stored states, nor if they
 //   fail for many. So a roll-out stops at its first host. That host still serves: the other types and states work.
+//   Only one process of a machine has the port, so it answers for the releases of all.
 // - [only-copy-stays] No peer is ready while another one has the only copy of the registry. A visitor is never ready and
 //   does not serve, or a roll-out would replace servers by peers that keep nothing.
 // - [risk-stops-no-serving] A peer that has begun to serve does not stop for a mere risk. Before that, it waits for
@@ -16,9 +17,9 @@
 // - [serving-needs-head] A peer serves only while a head with a majority answers it, and most actors have the replicas
 //   that they need.
 
-import { anything, count, flag, list, object, text, tuple } from '../../../checkpoint/shapes.ts'
+import { anything, count, flag, list, object, optional, text, tuple } from '../../../checkpoint/shapes.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
-import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
+import { type BootId, isAttached, type LogKey, machineOf, type PeerId } from '../../../mesh/ids.ts'
 import { hasFullDisk, isLive, isLost } from '../../../mesh/membership/facts.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { majorityLength } from '../../../mesh/quorum.ts'
@@ -31,6 +32,7 @@ import type { UnreadyType } from '../../modules/queries/migration/trials.ts'
 import type { ReplicaStatus } from '../../modules/queries/replica/index-service.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { pollUntil, sleep } from '../../ports/timing.ts'
+import { peersOn } from './processes.ts'
 import { obstaclesOf, outageOf, type StopObstacle } from './risks.ts'
 import { visitorAdvice, visitorsOf } from './visitors.ts'
 
@@ -48,6 +50,8 @@ interface BootReplicas {
   readonly lengths: readonly (readonly [LogKey, number])[]
   /** Those that are ready, or being built. */
   readonly indexes: readonly (readonly [title: string, isReady: boolean])[]
+  /** Why its release is not ready. Only for the processes of its own machine, because asking begins the trials. */
+  readonly untried?: string | undefined
 }
 
 export const COPIES = requestType(
@@ -57,13 +61,18 @@ export const COPIES = requestType(
     boot: text(),
     lengths: list(tuple(text(), count)),
     indexes: list(tuple(text(), flag)),
+    untried: optional(text()),
   }),
 )
 
 /** The replicas of each boot that has answered. */
 type ReplicaSurvey = ReadonlyMap<
   BootId | undefined,
-  { readonly lengths: ReadonlyMap<LogKey, number>; readonly indexes: ReadonlyMap<string, boolean> }
+  {
+    readonly lengths: ReadonlyMap<LogKey, number>
+    readonly indexes: ReadonlyMap<string, boolean>
+    readonly untried: string | undefined
+  }
 >
 
 const passing = (text: string): StopObstacle => ({ text, isPassing: true })
@@ -87,8 +96,9 @@ export class Readiness {
     this.#clock = clock
     this.#isEnding = isEnding
     this.#verdicts = verdicts
-    driver.answer(COPIES, () => ({
+    driver.answer(COPIES, (_, from) => ({
       boot: driver.boot,
+      ...(this.#isSibling(from) && { untried: this.#whyUntried }),
       // There can be thousands of cold segments, and the registry knows their replicas.
       lengths: driver.soundCopies().filter(([log]) => {
         const journal = driver.registry?.journals.get(log)
@@ -106,19 +116,36 @@ export class Readiness {
     return this.#driver.admitted ? undefined : NOT_ADMITTED
   }
 
-  /** Why this peer, or its release [broken-release-is-not-ready], must not replace another one yet. Asking begins its trials. */
-  get whyUnproven(): string | undefined {
-    if (this.whyAbsent !== undefined) return this.whyAbsent
+  /** Why this machine, or a release on it [broken-release-is-not-ready], must not replace another one yet. Asking begins the trials. */
+  async whyUnproven(): Promise<string | undefined> {
+    const why = this.whyAbsent ?? this.#whyUntried
+    if (why !== undefined) return why
+    const siblings = this.#working().filter(({ peer }) => this.#isSibling(peer))
+    const survey = await this.#survey(this.#clock.now() + CHECK_MS, siblings)
+    for (const { boot, name } of siblings) {
+      if (!survey.has(boot)) return `${name} does not answer`
+      const { untried } = survey.get(boot)!
+      if (untried !== undefined) return `${name}: ${untried}`
+    }
+    return this.#whyDependent
+  }
+
+  get #whyUntried(): string | undefined {
     const verdicts = this.#verdicts()
     const failed = verdicts.find(({ why }) => why !== '')
-    if (failed !== undefined) return failed.why
-    return verdicts[0]
-      ? `it is still trying its class ${verdicts[0].type} on stored states`
-      : this.#whyDependent
+    return failed?.why ?? (verdicts[0] && `it is still trying its class ${verdicts[0].type} on stored states`)
+  }
+
+  get #machine(): PeerId {
+    return machineOf(this.#driver.self)
+  }
+
+  #isSibling(peer: PeerId): boolean {
+    return peer !== this.#driver.self && machineOf(peer) === this.#machine
   }
 
   get #whyVisitor(): string | undefined {
-    const isVisitor = visitorsOf(this.#driver).some(({ peer }) => peer === this.#driver.self)
+    const isVisitor = visitorsOf(this.#driver).some(({ peer }) => peer === this.#machine)
     return isVisitor && this.whyAbsent === undefined ? visitorAdvice('this peer') : undefined
   }
 
@@ -126,7 +153,7 @@ export class Readiness {
   get #whyDependent(): string | undefined {
     if (this.#driver.quota.isSuperseded) return SUPERSEDED
     const [only, second] = this.#driver.pointer?.replicas ?? []
-    if (this.#whyVisitor || !only || second || only.peer === this.#driver.self) return this.#whyVisitor
+    if (this.#whyVisitor || !only || second || only.peer === this.#machine) return this.#whyVisitor
     const name = knownNames(this.#driver)(only.peer)
     return `only ${name} keeps the registry, so it must stay. Run three servers, or move everything to a second one with "mesh members remove ${name}"`
   }
@@ -138,7 +165,7 @@ export class Readiness {
     if (!hasVerdict()) await pollUntil(this.#clock, hasVerdict, TRIAL_MS, this.#isEnding)
     const [obstacle] = await this.#checks.request()
     if (obstacle?.isPassing) return obstacle.text
-    return this.#whyDependent ?? obstacle?.text ?? this.whyUnproven
+    return this.#whyDependent ?? obstacle?.text ?? this.whyUnproven()
   }
 
   /** Why this peer should get no requests. A rolling deployment that knows only this answer waits for the copies, too. */
@@ -187,29 +214,41 @@ export class Readiness {
     )
   }
 
-  async #survey(deadline: number): Promise<ReplicaSurvey> {
+  async #survey(deadline: number, peers = this.#working()): Promise<ReplicaSurvey> {
     const leftMs = Math.max(0, deadline - this.#clock.now())
-    const lost = new Set(
-      this.#driver.members().flatMap(({ boot, liveness }) => (isLost(liveness) ? boot : [])),
-    )
-    const answers = this.#working().map(async ({ peer, boot }) => {
-      if (lost.has(boot)) return [] // waiting for it would use up the time
+    // Waiting for a lost machine, or for a process that its holder does not hear, would use up the time.
+    const isUnheard = (peer: PeerId, boot: BootId): boolean => {
+      const machine = this.#driver.members().find((member) => member.peer === machineOf(peer))
+      if (machine === undefined) return false
+      if (!isAttached(peer)) return machine.boot === boot && isLost(machine.liveness)
+      const process = peersOn(this.#driver, machine).find((each) => each.peer === peer)
+      return isLost(machine.liveness) || process === undefined || process.isSilent
+    }
+    const answers = peers.map(async ({ peer, boot }) => {
+      if (isUnheard(peer, boot)) return []
       const answer = await this.#driver.ask(peer, COPIES, undefined, leftMs).catch(() => undefined)
       if (answer?.boot !== boot) return []
-      return [[boot, { lengths: new Map(answer.lengths), indexes: new Map(answer.indexes) }] as const]
+      const { lengths, indexes, untried } = answer
+      return [[boot, { lengths: new Map(lengths), indexes: new Map(indexes), untried }] as const]
     })
     return new Map((await Promise.all(answers)).flat())
   }
 
   /** [last-index-replica-stays] */
   #lastIndexReplicas(survey: ReplicaSurvey): readonly StopObstacle[] {
-    const all = this.#working().flatMap(({ boot, name }) =>
-      Array.from(survey.get(boot)?.indexes ?? [], ([title, isReady]) => ({ boot, name, title, isReady })),
+    const all = this.#working().flatMap(({ peer, boot, name }) =>
+      Array.from(survey.get(boot)?.indexes ?? [], ([title, isReady]) => ({
+        machine: machineOf(peer),
+        name,
+        title,
+        isReady,
+      })),
     )
     return [...Map.groupBy(all, ({ title }) => title)].flatMap(([title, replicas]) => {
-      const [only, second] = replicas.filter(({ isReady }) => isReady)
+      const only = replicas.find(({ isReady }) => isReady)
+      const second = replicas.find(({ isReady, machine }) => isReady && machine !== only?.machine)
       const building = replicas.find(({ isReady }) => !isReady)
-      if (!only || second || !building || only.boot === this.#driver.boot) return []
+      if (!only || second || !building || only.machine === this.#machine) return []
       return passing(`only ${only.name} has ${title}, and ${building.name} is still building it`)
     })
   }
@@ -217,17 +256,17 @@ export class Readiness {
   /** `first` shows what was acknowledged, and `last` which replicas have it. */
   #judge(first: ReplicaSurvey, last: ReplicaSurvey): readonly StopObstacle[] {
     const { peers, journals } = this.#driver.registry!
-    const members = new Map(this.#driver.members().map((member) => [member.boot, member]))
-    const ofPeers = this.#working().flatMap(({ boot, name, leaving }) => {
-      const member = members.get(boot)
+    const members = new Map(this.#driver.members().map((member) => [member.peer, member]))
+    const ofPeers = this.#working().flatMap(({ peer, boot, name, leaving }) => {
+      const member = members.get(machineOf(peer))
       const hasAnswered = first.has(boot) && last.has(boot) // [readiness-is-fresh]
       // The recovery may need an operator. If it is automatic, the check of the journals below reports it as transient.
-      if (!member || isLost(member.liveness))
+      if (!member || isLost(member.liveness) || (!isAttached(peer) && member.boot !== boot))
         return { text: `${name} is lost, and not recovered yet`, isPassing: hasAnswered }
       if (!isLive(member.liveness) || !hasAnswered) return passing(`${name} does not answer`)
       if (leaving) return passing(`${name} is still handing over`)
       // It could not take over the copies of another peer. The others are ready, so that a larger disk can replace it.
-      const isFull = boot === this.#driver.boot && hasFullDisk(member) && member.description.canKeep
+      const isFull = peer === this.#machine && hasFullDisk(member) && member.description.canKeep
       return isFull ? { text: `the disk of ${name} is full`, isPassing: false } : []
     })
     const lengthAt = (survey: ReplicaSurvey, peer: PeerId, log: LogKey): number =>

@@ -12,9 +12,9 @@ test.each([
   [['v1 A', 'v1 A', 'v2 A B'], '1 of 3 on v2, 2 on v1'],
   [['v1 A', 'v7 B'], undefined],
 ])('peers that started as %j: %s', (peers, expected) => {
-  const live = peers.map((peer, startedAt) => {
+  const live = peers.map((peer) => {
     const [release = '', ...types] = peer.split(' ')
-    return { startedAt, description: { release, types: [...types, 'mesh:kv'] } }
+    return { release, types: [...types, 'mesh:kv'] }
   })
   expect(rollOutOf(live)).toBe(expected)
 })

@@ -1,6 +1,6 @@
 // Which release of the app a peer runs, and whether the peers differ in that.
 
-import { type Fact, MAX_RELEASE_LENGTH } from '../../../mesh/membership/types.ts'
+import { MAX_RELEASE_LENGTH } from '../../../mesh/membership/types.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 
@@ -13,22 +13,17 @@ export function releaseOf(given: string | undefined): string | undefined {
   return given || undefined
 }
 
-type PeerRelease = Pick<Fact, 'startedAt'> & {
-  readonly description: Pick<Fact['description'], 'release' | 'types'>
-}
+type ProcessRelease = { readonly release: string | undefined; readonly types: readonly string[] }
 
-/** Such as `1 of 3 on v2, 2 on v1`, with the release that came last first. Undefined if the peers agree. */
-export function rollOutOf(live: readonly PeerRelease[]): string | undefined {
-  const peers = live.flatMap(({ startedAt, description: { release, types } }) =>
-    release === undefined
-      ? []
-      : { startedAt, release, types: types.filter((type) => !isReserved(type)).sort() },
+/** Such as `1 of 3 on v2, 2 on v1`, with the release that came last first. Undefined if the processes agree. */
+export function rollOutOf(oldestFirst: readonly ProcessRelease[]): string | undefined {
+  const peers = oldestFirst.flatMap(({ release, types }) =>
+    release === undefined ? [] : { release, types: types.filter((type) => !isReserved(type)).sort() },
   )
   const kinds = [...new Map(peers.map((peer) => [`${peer.release} ${peer.types}`, peer])).values()]
   const differing = peers.filter((a) => kinds.some((b) => a.release !== b.release && areComparable(a, b)))
   if (differing.length === 0) return undefined
-  const oldestFirst = differing.sort((a, b) => a.startedAt - b.startedAt)
-  return [...Map.groupBy(oldestFirst, ({ release }) => release)]
+  return [...Map.groupBy(differing, ({ release }) => release)]
     .reverse()
     .map(([release, { length }], n) => `${length}${n === 0 ? ` of ${differing.length}` : ''} on ${release}`)
     .join(', ')

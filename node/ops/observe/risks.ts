@@ -1,4 +1,4 @@
-// What one more lost peer would stop or lose. Status, warnings, the page and the metrics all take it from here. It needs
+// What one more lost machine would stop or lose. Status, warnings, the page and the metrics all take it from here. It needs
 // only the registry and the gossip, so every peer gives the same answer.
 //
 // There are three kinds: a log that would lack a majority of its replicas, a log whose majority is in one zone, and actors
@@ -7,7 +7,9 @@
 import {
   type BootId,
   compareIds,
+  isAttached,
   type LogKey,
+  machineOf,
   type PeerId,
   peerOfBoot,
   typeOfActor,
@@ -28,6 +30,7 @@ import type { Risk } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
 import { isReserved, KV_TYPE } from '../../kernel/type/reserved.ts'
+import { livePeers, type PeerOnMachine } from './processes.ts'
 
 /** The fewest replicas that can lose one. */
 const SAFE_REPLICAS = 3
@@ -39,7 +42,10 @@ const BEING_COPIED = 'actors that are being copied'
 
 interface RiskInputs {
   readonly registry: RegistryState
+  /** The live machines. */
   readonly here: ReadonlyMap<PeerId, Member>
+  /** Their peers, with the attached processes. */
+  readonly running: ReadonlyMap<PeerId, PeerOnMachine>
   readonly reach: Reach
   readonly nameOf: (peer: string) => string
   readonly lacks?: Lacks
@@ -107,7 +113,8 @@ function look(mesh: MeshHandle): { readonly seen: RiskInputs; readonly logs: rea
   if (!registry || !pointer) return undefined
   const members = live(mesh)
   const here = new Map(members.map((member) => [member.peer, member]))
-  const seen: RiskInputs = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
+  const running = new Map(livePeers(mesh).map((each) => [each.peer, each]))
+  const seen: RiskInputs = { registry, here, running, reach: new Reach(members), nameOf: knownNames(mesh) }
   const logs: readonly Log[] = [
     {
       key: pointer.key,
@@ -185,7 +192,7 @@ export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly StopObstac
   const spreading = ofZones(logs, seen).filter(({ isPassing }) => isPassing)
   const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...spreading, ...ofOwners(seen)].filter(
     ({ intended, isPassing, peers }) =>
-      !intended && (isPassing || peers.length !== 1 || peers[0] !== mesh.self),
+      !intended && (isPassing || peers.length !== 1 || peers[0] !== machineOf(mesh.self)),
   )
   return [...Map.groupBy(findings, ({ isPassing = false }) => isPassing)].flatMap(([isPassing, alike]) =>
     inSentences(alike, seen).map(({ text }) => ({ text, isPassing })),
@@ -198,11 +205,11 @@ export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly StopObstac
  */
 export function outageOf(mesh: MeshHandle): string | undefined {
   const { seen, logs } = look(mesh)!
-  const { registry, here } = seen
+  const { registry, running } = seen
   // A writer has a copy, and replaces lost replicas.
   const hasWriter = (key: LogKey): boolean => {
     const { boot } = registry.journals.get(key)!
-    return here.get(peerOfBoot(boot))?.boot === boot
+    return running.get(peerOfBoot(boot))?.boot === boot
   }
   const unreadable = new Set<LogKey>()
   const unrecoverable = new Set<BootId>()
@@ -221,7 +228,7 @@ export function outageOf(mesh: MeshHandle): string | undefined {
     )
       unrecoverable.add(journal.boot)
   }
-  const hasHost = [...here.keys()].some((peer) => registry.peers.get(peer)?.canHost)
+  const hasHost = [...running.keys()].some((peer) => registry.peers.get(peer)?.canHost)
   const waits = ({ owner, segments }: ShardEntry): boolean =>
     !hasHost ||
     (owner !== null && unrecoverable.has(owner)) ||
@@ -317,7 +324,7 @@ type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
 function flawOf(
   { peer, store }: Replica,
   { key, writer, replicas, whole }: Log,
-  { registry, here, lacks }: RiskInputs,
+  { registry, here, running, lacks }: RiskInputs,
 ): Flaw | undefined {
   const member = here.get(peer)
   const entry = registry.peers.get(peer)
@@ -328,7 +335,7 @@ function flawOf(
   const isIt = (replica: Replica): boolean => replica.store === store
   if (replicas.some(isIt) && lacks?.(peer, { key, replicas })) return 'behind'
   if (whole) return replicas.some(isIt) && !whole.some(isIt) ? 'behind' : undefined
-  return here.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
+  return running.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
     ? 'behind'
     : undefined
 }
@@ -414,27 +421,32 @@ const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: RiskInputs): 
         ),
     )
 
-/** Tries to place the actors of each peer on the others. */
-function ofOwners({ registry, here }: RiskInputs): readonly RiskFinding[] {
+/** Tries to place the actors of each machine on the others. The loss of a machine takes all its processes. */
+function ofOwners({ registry, running }: RiskInputs): readonly RiskFinding[] {
   const hosts = [...registry.peers.values()]
     .map(
       (peer): HostCandidate => ({
         ...peer,
-        live: here.has(peer.peer),
-        head: true, // any of them may be the next one
+        live: running.has(peer.peer),
+        head: !isAttached(peer.peer), // any machine may be the next one
         occupancy: registry.shards.at(peer.boot),
       }),
     )
     .filter(isOpen)
-  return hosts.flatMap((lost) => {
+  return [...Map.groupBy(hosts, ({ peer }) => machineOf(peer))].flatMap(([machine, lost]) => {
     const others = hosts.flatMap((host) =>
-      host === lost ? [] : { ...host, occupancy: host.occupancy.copy() },
+      lost.includes(host) ? [] : { ...host, occupancy: host.occupancy.copy() },
     )
-    return registry.shards.alikeAt(lost.boot).flatMap(({ type, options, version, count }): RiskFinding[] => {
+    const shards = lost.flatMap(({ boot, occupancy }) =>
+      registry.shards
+        .alikeAt(boot)
+        .map((alike) => ({ ...alike, count: Math.min(alike.count, occupancy.load) })),
+    )
+    return shards.flatMap(({ type, options, version, count }): RiskFinding[] => {
       const actor = { ...options, type, version }
       const suitable = others.filter((host) => suits(host, actor))
       const found = (why: string): RiskFinding[] => [
-        { peers: [lost.peer], mayLoseData: false, what: [titleOf(type)], why, intended: false },
+        { peers: [machine], mayLoseData: false, what: [titleOf(type)], why, intended: false },
       ]
       if (suitable.length === 0)
         return found(
@@ -443,7 +455,7 @@ function ofOwners({ registry, here }: RiskInputs): readonly RiskFinding[] {
       // Placing one shard is enough, unless the type has resources.
       const takesRoom = options.placement?.resources !== undefined
       // A shard takes room once, however many actors it has.
-      for (let left = takesRoom ? Math.min(count, lost.occupancy.load) : 1; left > 0; left--) {
+      for (let left = takesRoom ? count : 1; left > 0; left--) {
         const owner = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
         if (owner === undefined) return found('the other peers have no room for them. Add a peer that has')
         owner.occupancy.count(actor, { load: 1, room: 1 })

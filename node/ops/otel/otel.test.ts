@@ -236,8 +236,8 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     disk: { used: { journals: 1, registry: 1, retained: 0, other: 1 }, free: 9 },
   })
   const none = async () => undefined
-  const readiness = { whyAbsent: undefined, whyUnproven: undefined, whyNotReady: none, whyNotServing: none }
-  const node = { peer: peer.self, name: 'a', readiness, state }
+  const readiness = { whyAbsent: undefined, whyUnproven: none, whyNotReady: none, whyNotServing: none }
+  const node = { peer: peer.self, name: 'a', mesh: peer, sharesProcess: false, readiness, state }
   const endOffer = offerMetrics(node)
   const call = () => mesh.await(runtime.ref(Counter, 'x').increment())
   const read = async () => {

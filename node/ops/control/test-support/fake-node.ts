@@ -275,7 +275,7 @@ export class FakeNode implements MeshNode {
   ): Promise<void> {
     this.asked.push(`create ${String(type)}/${name} ${JSON.stringify(init)}`)
   }
-  readonly readiness: { whyUnproven: string | undefined } = { whyUnproven: undefined }
+  readonly readiness = { whyUnproven: async (): Promise<string | undefined> => undefined }
   currentMigrations: readonly MigrationStatus[] = []
   migrations = (): readonly MigrationStatus[] => this.currentMigrations
   /** Waits until the test has ended it. */

@@ -64,7 +64,7 @@ export function ActorTable({ mesh, type, actors, keys = [] }) {
             <td>${actor.status && actor.status !== 'running' && html`${badge(toneOf(actor.status), actor.status)}${' '}`}${actorLink(actor, type && actor.name)}</td>
             ${keys.map(({ cells }) => cell(cells[n], 'key'))}
             ${hasStates && fieldsOf(actor)}
-            ${isPlaced && html`<td class="number wide soft">${actor.peer?.name}</td><td class="number">${actor.replicas && copiesOf(mesh, actor)}</td>`}
+            ${isPlaced && html`<td class="number wide soft">${(actor.process ?? actor.peer)?.name}</td><td class="number">${actor.replicas && copiesOf(mesh, actor)}</td>`}
           </tr>`,
           )}
         </tbody>

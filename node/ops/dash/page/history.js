@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks'
 import { html } from './html.js'
-import { ask } from './mesh.js'
+import { ask, machineName } from './mesh.js'
 import { differences } from './tree.js'
 import { time } from './words.js'
 
@@ -25,7 +25,6 @@ export function History({ mesh, history: { value, error }, ...actor }) {
   // The list stands still while a row is open.
   const [open, setOpen] = useState(undefined)
   const records = open?.records ?? value?.records ?? []
-  const names = new Map(mesh.members.map(({ peerId, name }) => [peerId, name]))
   const row = (entry) => {
     const { record, kind, method, caller, at } = entry
     const isNeeded = entry === records.at(-1) || records.some(({ foldedInto }) => foldedInto === record)
@@ -35,7 +34,7 @@ export function History({ mesh, history: { value, error }, ...actor }) {
     return html`<li key=${record}>
       <button class="record" aria-expanded=${isOpen} onClick=${() => setOpen(isOpen ? undefined : { record, records })}>
         <span class="soft">${record}</span>
-        <span class="grow"><strong>${what}</strong> <span class="soft">${caller && `from ${names.get(caller) ?? caller}`}</span></span>
+        <span class="grow"><strong>${what}</strong> <span class="soft">${caller && `from ${machineName(mesh, caller) ?? caller}`}</span></span>
         <span class="soft">${time(at)}</span>
       </button>
       ${isOpen && html`<${Changes} ...${{ ...actor, ...entry, records }} close=${() => setOpen(undefined)} />`}

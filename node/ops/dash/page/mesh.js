@@ -261,3 +261,7 @@ export const liveReplicas = ({ members }, { replicas }) =>
   replicas.filter(({ peerId }) => members.some((member) => member.peerId === peerId && isThere(member)))
 
 export const isThere = ({ liveness }) => liveness !== 'dead' && liveness !== 'left'
+
+/** The name of the machine of a peer or a boot. The ID of an attached process is `<machine>.<nonce>`. */
+export const machineName = ({ members }, id) =>
+  members.find(({ peerId }) => peerId === id.split(/[./]/)[0])?.name

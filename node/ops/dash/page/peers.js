@@ -1,4 +1,4 @@
-// Every peer, with its load and its disk.
+// Every machine, with its load, its disk and its processes.
 
 import { badge, facts, html } from './html.js'
 import { actorsIn, isOfApp, isThere } from './mesh.js'
@@ -9,6 +9,10 @@ const TONES = { alive: 'good', suspect: 'warn', busy: 'warn', dead: 'bad', left:
 /** A commit is known by its beginning, and an image's tag by its end. */
 const short = (release) => (release?.length > 16 ? `${release.slice(0, 7)}…${release.slice(-8)}` : release)
 
+const percent = (share) => `${Math.round(100 * share)} %`
+
+const metricsOf = ({ metrics }, { peerId }) => metrics.find(({ peer }) => peer.peerId === peerId) ?? {}
+
 export const Peers = ({ mesh }) => html`<h1>${plural(mesh.members.length, 'peer')}</h1>
   ${mesh.status.rollOut && html`<p>${badge('active', `roll-out: ${mesh.status.rollOut}`)}</p>`}
   <div class="columns">
@@ -17,8 +21,12 @@ export const Peers = ({ mesh }) => html`<h1>${plural(mesh.members.length, 'peer'
 
 export function PeerCard({ mesh, member, isWhole }) {
   const { peerId, name, liveness, head, expelled, sinceMs, actors, role, relay, labels, addresses } = member
-  const { processor, eventLoop, memory, disk, missing } =
-    mesh.metrics.find(({ peer }) => peer.peerId === peerId) ?? {}
+  const { disk, missing } = metricsOf(mesh, member)
+  const measured = (member.processes ?? [member])
+    .map((each) => metricsOf(mesh, each))
+    .filter(({ memory }) => memory)
+  const sum = (amount) => measured.reduce((total, each) => total + amount(each), 0)
+  const ifMeasured = (text) => (measured.length > 0 ? text : undefined)
   const kept = actorsIn(
     mesh.groups
       .filter(isOfApp)
@@ -26,15 +34,18 @@ export function PeerCard({ mesh, member, isWhole }) {
   )
   const load = [
     ['Actors', actors.toLocaleString('en')],
-    ['Processor', memory && `${Math.round(100 * processor)} %`],
-    ['Memory', memory && bytes(memory.rss)],
+    ['Processor', ifMeasured(percent(sum(({ processor }) => processor)))],
+    ['Memory', ifMeasured(bytes(sum(({ memory }) => memory.rss)))],
   ]
   const more = [
     ['Copies', isThere(member) ? kept.toLocaleString('en') : undefined],
     ['Disk used', disk && bytes(Object.values(disk.used).reduce((sum, each) => sum + each, 0))],
     ['Disk free', disk && bytes(disk.free)],
     ['Role', role],
-    ['Timers late by', eventLoop && duration(eventLoop.p99Ms)],
+    [
+      'Timers late by',
+      ifMeasured(duration(Math.max(0, ...measured.map(({ eventLoop }) => eventLoop.p99Ms)))),
+    ],
     [`${liveness} for`, sinceMs > 0 ? duration(sinceMs) : undefined],
   ]
   const notes = [
@@ -47,7 +58,25 @@ export function PeerCard({ mesh, member, isWhole }) {
       <span>${head && badge('active', 'head')} ${badge(TONES[liveness], expelled ? 'expelled' : liveness)}</span>
     </div>
     ${facts(isWhole ? [...load, ...more] : load)}
+    ${member.processes && html`<${Processes} ...${{ mesh, member }} />`}
     ${isWhole && html`<p class="soft"><code>${notes.join(' · ')}</code></p>`}
     ${liveness === 'alive' && missing && html`<p class="warn">${missing}</p>`}
   </section>`
+}
+
+function Processes({ mesh, member }) {
+  const row = (process, n) => {
+    const { peerId, name, release, host, actors, silent } = process
+    const { processor, memory } = metricsOf(mesh, process)
+    return html`<tr key=${peerId}>
+      <td>${n === 0 ? 'holder' : name} <code class="soft">${short(release)}</code> ${silent && badge('warn', 'silent')}</td>
+      <td class="number">${host ? actors.toLocaleString('en') : 'only calls'}</td>
+      <td class="number">${memory && percent(processor)}</td>
+      <td class="number">${memory && bytes(memory.rss)}</td>
+    </tr>`
+  }
+  return html`<table>
+    <thead><tr><th>Process</th><th class="number">Actors</th><th class="number">Processor</th><th class="number">Memory</th></tr></thead>
+    <tbody>${member.processes.map(row)}</tbody>
+  </table>`
 }

@@ -1,19 +1,19 @@
 // What became of the actors of lost peers, as a time line with the newest first.
 
 import { actorLink, html } from './html.js'
-import { actorsIn } from './mesh.js'
+import { actorsIn, machineName } from './mesh.js'
 import { plural, sentence, time } from './words.js'
 
 export function Reports({ mesh }) {
-  const names = new Map(mesh.members.map(({ peerId, name }) => [peerId, name]))
-  const nameOf = (boot) => names.get(boot.split('/')[0]) ?? boot.slice(0, 12)
+  const nameOf = (boot) =>
+    `${boot.includes('.') ? 'a process of ' : ''}${machineName(mesh, boot) ?? boot.slice(0, 12)}`
   const isBack = (boot) =>
-    mesh.members.some(({ peerId, liveness }) => boot.startsWith(peerId) && liveness === 'alive')
+    mesh.members.some(({ peerId, liveness }) => boot.startsWith(`${peerId}/`) && liveness === 'alive')
   const known = new Map(mesh.actors.map((actor) => [`${actor.type}/${actor.name}`, actor]))
   const row = ({ shard, count, detail }) => {
     const now = known.get(shard)
     const where = now ? `${now.status}${now.peer ? ` on ${now.peer.name}` : ''}` : 'deleted'
-    const then = detail.replace(/12D3\w+/g, nameOf)
+    const then = detail.replace(/12D3\w+(\.[0-9a-f]{12})?/g, nameOf)
     if (!shard.includes('/'))
       return html`<li>${plural(count, 'actor')} of ${shard} <span class="soft">${then}</span></li>`
     return html`<li>${now ? actorLink(now) : shard} <span class="soft">${then}; now ${where}</span></li>`
