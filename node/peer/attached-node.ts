@@ -18,21 +18,13 @@ import { ProcessNetwork } from '../net/attached/process-network.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { auditsOf } from '../net/trust/audit.ts'
 import { attachedDoor } from '../net/trust/authorizer.ts'
-import { offerMetrics } from '../ops/metrics/offer.ts'
-import { peerState } from '../ops/metrics/peer-state.ts'
-import { ActorView } from '../ops/observe/actor-view.ts'
-import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
-import { HeadChanges } from '../ops/observe/head-changes.ts'
-import { MetricsCollector } from '../ops/observe/metrics.ts'
-import { classWarnings } from '../ops/observe/migration-warnings.ts'
 import { peerRef } from '../ops/observe/node-status.ts'
-import { risksOf } from '../ops/observe/risks.ts'
-import { Warnings } from '../ops/observe/warnings.ts'
 import { collectWithin, realClock, realRandom } from '../ports/real-world.ts'
 import type { CheckedOptions } from './checked-options.ts'
 import { makeProcessFolder, type ProcessFolder } from './directory/process-folders.ts'
 import { openRuntime, type ProcessParts } from './hosting.ts'
 import { NodeEventSource } from './node-events.ts'
+import { observersOf } from './observers.ts'
 import { RealNode, type RealNodeParts } from './real-node.ts'
 import { meshErrorOf } from './transport-errors.ts'
 
@@ -153,25 +145,7 @@ export async function startAttachedPeer(
       hasFailed: () => fatal !== undefined,
     })
     driver.onRegistry((state) => events.registry(state))
-    const warnings = new Warnings({
-      background: driver.background,
-      runtime,
-      ofMesh: () => [
-        ...classWarnings(runtime.queries, name),
-        ...consumerWarnings(runtime.consumers.standings),
-      ],
-      roomBytes: () => Number.POSITIVE_INFINITY, // The holder watches the disk.
-      busyTimeoutMs: settings.busyTimeoutMs,
-      warn: (code, text) => driver.warning(code, text),
-    })
-    const disk = async () => ({ used: { journals: 0, registry: 0, retained: 0, other: 0 }, free: 0 })
-    const metrics = new MetricsCollector({
-      mesh: driver,
-      runtime,
-      refOf: (peer) => peerRef(driver, peer),
-      warnings,
-      disk,
-    })
+    const { measure, ...observers } = observersOf({ name, driver, runtime, memoryBytes: memory.bytes })
     const node: AttachedNode = new AttachedNode({
       name,
       startedAt: performance.now(),
@@ -181,9 +155,7 @@ export async function startAttachedPeer(
       pipes,
       hosts,
       network: { missing: () => new Map() },
-      warnings,
-      metrics,
-      actorView: new ActorView({ clock: realClock, driver, runtime }),
+      ...observers,
       failure: () => fatal,
       closeDisk: async () => {
         await closeTables().catch(() => {})
@@ -192,21 +164,7 @@ export async function startAttachedPeer(
         await threadsEnded()
       },
     })
-    const headChanges = new HeadChanges(driver)
-    const state = () =>
-      peerState({
-        driver,
-        runtime,
-        disk,
-        warnings,
-        headChanges,
-        memoryBytes: memory.bytes,
-        diskReserveBytes: 0,
-        risks: () => risksOf(driver),
-      })
-    const measured = { peer: self, name, readiness: node.readiness, state }
-    void node.closed.then(offerMetrics(measured))
-    void node.closed.then(init.assembled(node, measured))
+    void node.closed.then(init.assembled(node, measure(node).measured))
     await driver.start(
       pipes,
       {
@@ -223,6 +181,7 @@ export async function startAttachedPeer(
       },
       runtime.capabilities,
     )
+    if (options.control === true || options.dashboard === true) observers.metrics.keep()
     return node
   } catch (error) {
     await removeFiles()

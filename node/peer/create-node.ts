@@ -22,22 +22,13 @@ import { peerIdOf, startNetwork } from '../net/transport/index.ts'
 import { auditsOf } from '../net/trust/audit.ts'
 import { Authorizer } from '../net/trust/authorizer.ts'
 import { Credentials } from '../net/trust/credentials.ts'
-import { offerMetrics } from '../ops/metrics/offer.ts'
-import { peerState } from '../ops/metrics/peer-state.ts'
-import { ActorView } from '../ops/observe/actor-view.ts'
 import { ArchiveWarnings } from '../ops/observe/archive-warnings.ts'
 import { BucketWarnings } from '../ops/observe/bucket-warnings.ts'
-import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
 import { diskUse, inTime, keptLogs } from '../ops/observe/disk-use.ts'
-import { HeadChanges } from '../ops/observe/head-changes.ts'
 import { meshWarnings } from '../ops/observe/mesh-warnings.ts'
-import { MetricsCollector } from '../ops/observe/metrics.ts'
-import { classWarnings } from '../ops/observe/migration-warnings.ts'
 import { missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
 import { relayWarnings } from '../ops/observe/relayed-links.ts'
-import { risksOf } from '../ops/observe/risks.ts'
 import { visitorAdvice } from '../ops/observe/visitors.ts'
-import { Warnings } from '../ops/observe/warnings.ts'
 import { collectWithin, realClock, realRandom } from '../ports/real-world.ts'
 import type { Runtime } from '../runtime.ts'
 import { readOptions } from './checked-options.ts'
@@ -54,6 +45,7 @@ import { join, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node, type NodeParts } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
+import { observersOf } from './observers.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { typesWithoutClass } from './types-without-class.ts'
 
@@ -248,31 +240,21 @@ export async function startPeer(
         (type) => !around.hasAttachedHost || needsMachine(runtime, type),
       ),
       ...(release !== undefined && { release }),
+      ...(around.hasAttachedHost && { holderNonce: around.processes!()[0]!.nonce }),
       resources: { ...(duties.offer.canHost && { [CPU]: availableParallelism() }), ...options.resources },
       ...duties.offer,
       ...(archive && { canArchive: true }),
       ...(archive?.cipher && { hasArchiveKey: true }),
     }
     const startedAt = performance.now()
-    const headChanges = new HeadChanges(driver)
     const archiveWarnings = new ArchiveWarnings(driver, runtime.past.archiver)
     const bucketWarnings = objects?.probeConditions && new BucketWarnings(objects, archive!.cipher, name)
-    const warnings = new Warnings({
-      background: driver.background,
-      runtime,
-      ofMesh: () => [
-        ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),
-        ...meshWarnings(driver, performance.now() - startedAt),
-        ...classWarnings(runtime.queries, name),
-        ...headChanges.warnings(performance.now()),
-        ...archiveWarnings.look(performance.now()),
-        ...(bucketWarnings?.look(performance.now()) ?? []),
-        ...consumerWarnings(runtime.consumers.standings),
-      ],
-      roomBytes: () => reserve.space.freeBytes - reserve.space.reserveBytes,
-      busyTimeoutMs: settings.busyTimeoutMs,
-      warn: (code, text) => driver.warning(code, text),
-    })
+    const warnings = () => [
+      ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),
+      ...meshWarnings(driver, performance.now() - startedAt),
+      ...archiveWarnings.look(performance.now()),
+      ...(bucketWarnings?.look(performance.now()) ?? []),
+    ]
     const disk = inTime(realClock, () =>
       diskUse(
         directory.path,
@@ -282,19 +264,18 @@ export async function startPeer(
         reserve.space.freeBytes,
       ),
     )
-    const actorView = new ActorView({ clock: realClock, driver, runtime })
-    const metrics = new MetricsCollector({
-      mesh: driver,
+    const machine = { disk, reserve, warnings, sharesProcess: around.hasAttachedHost }
+    const { measure, ...observers } = observersOf({
+      name,
+      driver,
       runtime,
-      refOf: (peer) => peerRef(driver, peer),
-      warnings,
-      disk,
+      memoryBytes: memory.bytes,
+      machine,
     })
+    const { metrics } = observers
     undo.push(() => metrics.stop())
     node = new Node({
-      metrics,
-      actorView,
-      warnings,
+      ...observers,
       directory,
       name,
       driver,
@@ -321,24 +302,10 @@ export async function startPeer(
         await threadsEnded()
       },
     })
-    const { readiness } = node
-    node.on('head:changed', ({ head }) => head && headChanges.began(head, performance.now()))
-    const state = () =>
-      peerState({
-        driver,
-        runtime,
-        disk,
-        warnings,
-        headChanges,
-        memoryBytes: memory.bytes,
-        diskReserveBytes: reserve.space.reserveBytes,
-        risks: () => risksOf(driver),
-      })
-    const measured = { peer: self, name, readiness, state }
-    for (const end of [offerMetrics(measured), around.assembled(node, measured)]) {
-      undo.push(end)
-      void node.closed.then(end)
-    }
+    const { measured, withdraw } = measure(node)
+    const forget = around.assembled(node, measured)
+    undo.push(withdraw, forget)
+    void node.closed.then(forget)
     if (mayFound) {
       // Saved before the mesh exists. After a crash, peer.info lets the peer still found it, and the secret lets others
       // join.

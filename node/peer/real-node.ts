@@ -2,6 +2,7 @@
 // Apps reach either through attach/process-node.ts.
 
 import type { DeactivateReason } from '../api/actor.ts'
+import type { MachineWarnings } from '../ops/observe/machine-warnings.ts'
 import type { MetricsCollector } from '../ops/observe/metrics.ts'
 import { Readiness } from '../ops/observe/readiness.ts'
 import type { Warnings } from '../ops/observe/warnings.ts'
@@ -12,7 +13,8 @@ import { BaseNode, type BaseParts } from './base-node.ts'
 
 export interface RealNodeParts extends BaseParts {
   readonly metrics: MetricsCollector
-  readonly warnings: Warnings
+  readonly ownWarnings: Warnings
+  readonly warnings: MachineWarnings
   readonly failure: () => Error | undefined
 }
 
@@ -23,7 +25,7 @@ export abstract class RealNode extends BaseNode {
   readonly #parts: RealNodeParts
   readonly #looking = setInterval(() => this.look(), LOOK_EVERY_MS).unref()
   readonly #unwatchLoop = onLook(
-    (_, block) => block && this.#parts.warnings.blocked(block, performance.now()),
+    (_, block) => block && this.#parts.ownWarnings.blocked(block, performance.now()),
   )
 
   constructor(parts: RealNodeParts) {
@@ -48,10 +50,11 @@ export abstract class RealNode extends BaseNode {
 
   /** Called each second. */
   protected look(): void {
-    const { driver, runtime, metrics, warnings } = this.#parts
+    const { driver, runtime, metrics, ownWarnings, warnings } = this.#parts
     driver.load(runtime.load())
     metrics.look()
-    warnings.look(performance.now())
+    ownWarnings.look(performance.now())
+    warnings.look()
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {
