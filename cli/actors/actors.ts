@@ -76,7 +76,9 @@ export const actorsCommand: CommandSpec = {
 }
 
 async function tableOf(run: CommandRun, actors: readonly ActorStatus[]): Promise<string> {
-  const refs = actors.flatMap(({ peer, replicas }) => (peer === null ? replicas : [peer, ...replicas]))
+  const refs = actors.flatMap(({ peer, process, replicas }) =>
+    peer === null ? replicas : [process ?? peer, ...replicas],
+  )
   const nameOf = await peerNames(run, refs)
   const note = ({ cause = '' }: ActorStatus) => withNames(cause, nameOf)
   return table(actors, columns(nameOf), { isWide: run.options().verbose, note })

@@ -10,7 +10,7 @@ export type NameOf = (peer: string) => string
 export async function peerNames(run: CommandRun, others: readonly PeerRef[] = []): Promise<NameOf> {
   const { dataDir, verbose } = run.options()
   const members = await run.services.control(dataDir).send('GET /v1/members')
-  const processes = members.flatMap((member) => member.processes ?? [])
+  const processes = members.flatMap((member) => member.processes?.slice(1) ?? [])
   const nameOf = namesOf(
     [...others, ...members, ...processes].map(({ peerId, name }) => ({ peer: peerId, name })),
   )

@@ -82,13 +82,16 @@ const columns = (isVerbose: boolean): readonly Column<MemberRow>[] => [
     title: 'name',
     value: either(
       ({ name }) => name,
-      ({ name, isHolder }) => `  ${isHolder ? 'holder' : name}`,
+      ({ name }) => `  ${name}`,
     ),
   },
   { title: 'peer', value: either(({ peerId }) => (isVerbose ? peerId : shortId(peerId))) },
   { title: 'state', value: either(state, ({ silent }) => (silent ? 'silent' : '')) },
   { title: 'for', value: either(({ sinceMs }) => (sinceMs > 0 ? duration(sinceMs) : '')) },
-  { title: 'role', value: either(roles, ({ host }) => (host ? '' : 'only calls')) },
+  {
+    title: 'role',
+    value: either(roles, ({ isHolder, host }) => (isHolder ? 'holder' : host ? '' : 'only calls')),
+  },
   { title: 'actors', value: (member) => member.actors, align: 'right' },
   { title: 'release', value: ({ release = '' }) => (isVerbose ? release : release.slice(0, 16)) },
   { title: 'types', value: either((member) => member.types.join(' ')) },

@@ -270,7 +270,7 @@ export interface ResourceStatus {
 
 /** One of several processes on a data directory (docs/operating/one-machine.md). */
 export interface ProcessStatus {
-  /** The holder has the ID and the name of its machine. An attached process is called `<machine>:<pid>`. */
+  /** The holder has the ID of its machine. A process that is or was attached is called `<machine>:<pid>`. */
   readonly peerId: string
   readonly name: string
   readonly release?: string

@@ -142,7 +142,8 @@ function processStatuses(driver: MeshDriver, machine: Member, actorsAt: ActorsAt
   return peersByProcess(driver, machine).map((peers) => {
     const { peer, release, isSilent } = peers[0]!
     return {
-      ...peerRef(driver, peer),
+      peerId: peer,
+      name: peerRef(driver, peers.at(-1)!.peer).name,
       ...(release !== undefined && { release }),
       actors: peers.reduce((sum, { boot }) => sum + actorsAt(boot), 0),
       host: peers.some(({ canHost }) => canHost),

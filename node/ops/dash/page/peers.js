@@ -69,7 +69,7 @@ function Processes({ mesh, member }) {
     const { peerId, name, release, host, actors, silent } = process
     const { processor, memory } = metricsOf(mesh, process)
     return html`<tr key=${peerId}>
-      <td>${n === 0 ? 'holder' : name} <code class="soft">${short(release)}</code> ${silent && badge('warn', 'silent')}</td>
+      <td>${name} <code class="soft">${short(release)}</code> ${n === 0 && badge('soft', 'holder')}${silent && badge('warn', 'silent')}</td>
       <td class="number">${host ? actors.toLocaleString('en') : 'only calls'}</td>
       <td class="number">${memory && percent(processor)}</td>
       <td class="number">${memory && bytes(memory.rss)}</td>
