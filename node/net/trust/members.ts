@@ -145,17 +145,21 @@ async function checkUnneeded(
 }
 
 function findPeer(driver: MeshDriver, target: string): PeerId {
+  const peer = findMember(driver, target)
+  if (!isAttached(peer)) return peer
+  throw new BadInputError(
+    `${target} is a process, and has the key and the role of its machine. Stop the process, or name the machine: ${knownNames(driver)(machineOf(peer))}`,
+  )
+}
+
+/** Also finds an attached process, because `memberOf` answers with its machine. */
+function findMember(driver: MeshDriver, target: string): PeerId {
   if (memberOf(driver.registry!, peerId(target))) return peerId(target) // Another may have that as its name.
   const named = knownPeers(driver).filter((each) => isCalled(each, target))
   const all = [...new Set(named.map(({ peer }) => peer as PeerId))]
   const [peer, ...others] = all.filter((each) => memberOf(driver.registry!, each))
   if (peer === undefined && all.some((each) => isExpelled(driver.registry!, each)))
     throw new NotNeededError(`${target} was expelled before`)
-  const process = all.find(isAttached)
-  if (peer === undefined && process !== undefined)
-    throw new BadInputError(
-      `${target} is a process, and has the key and the role of its machine. Stop the process, or name the machine: ${knownNames(driver)(machineOf(process))}`,
-    )
   if (peer === undefined)
     throw new BadInputError(
       `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh members rotate-secret" keeps it out`,
