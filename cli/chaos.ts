@@ -10,6 +10,7 @@ import {
   type FaultKind,
   NETNS_FAULT_KINDS,
   OPT_IN_FAULT_KINDS,
+  PROCESS_FAULT_KINDS,
 } from '../testnet/chaos/plan.ts'
 import { summarise } from '../testnet/chaos/summary.ts'
 import type { Guarantee } from '../testnet/chaos/workload.ts'
@@ -20,7 +21,7 @@ import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { LiveLines, type LiveState } from './helpers/live.ts'
 import { loadActors } from './helpers/load-actors.ts'
-import { MAX_TESTNET_PEERS, parseCount, parseDuration, parseNames } from './helpers/parse.ts'
+import { MAX_PROCESSES, MAX_TESTNET_PEERS, parseCount, parseDuration, parseNames } from './helpers/parse.ts'
 import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 
 /** Its phases last for minutes, so a log needs signs of life. */
@@ -28,6 +29,7 @@ const PLAIN_EVERY_MS = 1000
 
 interface Options extends CommonOptions {
   readonly peers: number
+  readonly processes: number
   /** Milliseconds. */
   readonly time: number
   readonly faults?: readonly FaultKind[]
@@ -58,10 +60,11 @@ export const chaosCommand: CommandSpec = {
     const timed = (flag: string) => (text: string) => parseDuration(text, flag)
     command
       .option('--peers <n>', 'peers, from 3', counted('--peers', 3, MAX_TESTNET_PEERS), 5)
+      .option('--processes <n>', 'of each peer', counted('--processes', 1, MAX_PROCESSES), 1)
       .option('--time <duration>', 'how long faults happen, for example 30s or 2m', timed('--time'), 60_000)
       .option(
         '--faults <kinds>',
-        `of ${NETNS_FAULT_KINDS.join(', ')}; or none; all when left out, the last ones only with --netns; also ${OPT_IN_FAULT_KINDS.join(', ')}, if they are named`,
+        `of ${NETNS_FAULT_KINDS.join(', ')}; or none; all when left out, the last ones only with --netns; with --processes, also ${PROCESS_FAULT_KINDS.join(', ')}; also ${OPT_IN_FAULT_KINDS.join(', ')}, if they are named`,
         (text: string) => (text === NO_FAULTS ? [] : parseNames(text, '--faults', ALL_FAULT_KINDS)),
       )
       .option('--netns', 'give each peer its own network namespace, where packets get lost (Linux)', false)
@@ -73,7 +76,7 @@ export const chaosCommand: CommandSpec = {
       )
       .option('--workload-module <file>', 'your own workloads (docs/operating/chaos.md); needs --actors')
       .option('--actors <file>', 'the actors of your own workloads')
-      .option('--clients <n>', 'per peer', counted('--clients', 1, 1000), 4)
+      .option('--clients <n>', 'per process', counted('--clients', 1, 1000), 4)
       .option('--pace <duration>', 'between two operations of a client, on average', timed('--pace'), 50)
       .option(
         '--gap <duration>',
@@ -84,10 +87,19 @@ export const chaosCommand: CommandSpec = {
   },
   async run(run) {
     const options = run.options<Options>()
-    const { json, time, netns, gap, pace, clients, seed, peers } = options
-    const faults = options.faults ?? (netns ? NETNS_FAULT_KINDS : FAULT_KINDS)
+    const { json, time, netns, gap, pace, clients, seed, peers, processes } = options
+    const faults = options.faults ?? [
+      ...(netns ? NETNS_FAULT_KINDS : FAULT_KINDS),
+      ...(processes > 1 ? PROCESS_FAULT_KINDS : []),
+    ]
+    const ofProcess = PROCESS_FAULT_KINDS.filter((kind) => faults.includes(kind))
+    if (processes === 1 && ofProcess.length > 0)
+      throw new UsageError(
+        `--faults: ${ofProcess.join(', ')}: each peer has only one process; add --processes 3`,
+      )
     const beyond = faults.filter(
-      (kind) => ![...FAULT_KINDS, ...OPT_IN_FAULT_KINDS].some((each) => each === kind),
+      (kind) =>
+        ![...FAULT_KINDS, ...PROCESS_FAULT_KINDS, ...OPT_IN_FAULT_KINDS].some((each) => each === kind),
     )
     if (!netns && beyond.length > 0)
       throw new UsageError(
@@ -101,7 +113,7 @@ export const chaosCommand: CommandSpec = {
       run.io.isTty && !json ? run.io.steer : undefined,
       PLAIN_EVERY_MS,
     )
-    warnIfCrowded(run.io, peers)
+    warnIfCrowded(run.io, peers * processes)
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))
@@ -111,6 +123,7 @@ export const chaosCommand: CommandSpec = {
       const result = await runChaos({
         ...own,
         peers,
+        processes,
         seconds: time / 1000,
         seed,
         kinds: faults,

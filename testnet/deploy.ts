@@ -41,7 +41,7 @@ export async function deploy(net: Net, onStep?: (step: DeployStep) => void): Pro
     const tookMs = await startAndWait(net, stopped, performance.now())
     for (const { number } of stopped) done({ peer: number, tookMs })
     for (const peer of net.peers.filter((each) => !stopped.includes(each))) {
-      await Promise.all([peer.request('rest', undefined), peer.request('unload', undefined)]) // [deploy-drains-first]
+      await Promise.all([peer.requestAll('rest', undefined), peer.requestAll('unload', undefined)]) // [deploy-drains-first]
       const since = performance.now()
       const handedOver = (await peer.stop('leave'))?.handedOver === true
       done({ peer: peer.number, tookMs: await startAndWait(net, [peer], since), handedOver })

@@ -34,15 +34,14 @@ import { Load } from './load.ts'
 // At once, so that the peers of a testnet load side by side while they wait for the founder.
 const { createNode } = await importNative(() => import('../node/attach/process-node.ts'))
 
-const EVENTS: readonly (keyof NodeEvents)[] = [
+/** All processes of a peer hear these, so only its holder reports them. */
+const EVENTS_OF_MESH: readonly (keyof NodeEvents)[] = [
   'peer:joined',
   'peer:lost',
   'actor:recovered',
-  'actor:passivated',
   'head:changed',
-  'fenced',
-  'warning',
 ]
+const EVENTS: readonly (keyof NodeEvents)[] = [...EVENTS_OF_MESH, 'actor:passivated', 'fenced', 'warning']
 
 /** Long enough to send the last messages. */
 const EXIT_AFTER_MS = 100
@@ -83,10 +82,10 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   node = await createNode({ keep: true, ...options, ...(await importApp(actors)), logger })
   started.resolve(node)
   for (const event of EVENTS) {
-    node.on(
-      event,
-      (detail) => void send({ kind: 'event', event: { event, detail, at: Date.now() } as PeerEvent }),
-    )
+    node.on(event, (detail) => {
+      if (EVENTS_OF_MESH.includes(event) && running().status().attached) return
+      void send({ kind: 'event', event: { event, detail, at: Date.now() } as PeerEvent })
+    })
   }
   // If a node stops by itself, for example because its disk has failed, its process ends, as with `mesh node`.
   void node.closed.then(() => {

@@ -1,50 +1,27 @@
-// One peer of a testnet, as the testnet sees it: a data directory, a port, and a child process that may be running,
-// frozen or gone.
+// One peer of a testnet, as the testnet sees it: a data directory, a port, and the processes on that directory, usually one.
+// A peer stands for a machine, so whatever starts, ends or freezes it takes all its processes.
 
-import { type ChildProcess, fork } from 'node:child_process'
-import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { UnsupportedPlatformError } from '../node/api/errors.ts'
 import type { LeaveOutcome } from '../node/api/node.ts'
-import { entryUrl } from '../node/entries.ts'
-import { ControlError } from '../node/ops/control/wire.ts'
-import { IN_A_BUNDLE } from '../node/peer/platform/system.ts'
-import { youngGenerationFlags } from '../node/ports/young-generation.ts'
 import type { OperationEvent } from './chaos/workload.ts'
-import { compileCache } from './compile-cache.ts'
-import {
-  type LoadReport,
-  notForIpc,
-  type PeerEvent,
-  type PeerMessage,
-  type PeerOptions,
-  type PeerSnapshot,
-} from './ipc.ts'
-import { guardChild } from './orphans.ts'
-import type { PeerHandlers } from './peer-process.ts'
+import { PeerChild, type RequestAnswer, type RequestBody, type RequestKind } from './child.ts'
+import type { LoadReport, PeerEvent, PeerOptions, PeerSnapshot } from './ipc.ts'
 
 /** Starting includes joining. Longer than a node itself waits for contact and admission. */
 const START_MS = 60_000
-const CLOSE_MS = 30_000
 const SNAPSHOT_MS = 3_000
-const DEFAULT_REQUEST_MS = 60_000
 const LOG_TAIL_BYTES = 2_000
-
-const PROGRAM = fileURLToPath(entryUrl('peer-process'))
 
 export const canFreeze = (): boolean => process.platform !== 'win32'
 
 export type PeerProcessState =
   | { readonly kind: 'stopped'; readonly why: string }
-  | { readonly kind: 'running'; readonly child: ChildProcess }
-  | { readonly kind: 'frozen'; readonly child: ChildProcess }
+  | { readonly kind: 'running' }
+  | { readonly kind: 'frozen' }
 
-interface PendingPeerRequest {
-  readonly resolve: (value: never) => void
-  readonly reject: (error: Error) => void
-  readonly timer: NodeJS.Timeout
-}
+type GetPeerOptions = () => Promise<Omit<PeerOptions, 'dataDir'>>
 
 export class Peer {
   readonly number: number
@@ -52,21 +29,34 @@ export class Peer {
   onEvent: (event: PeerEvent) => void = () => {}
   onLoad: (report: LoadReport) => void = () => {}
   onOperation: (event: OperationEvent) => void = () => {}
-  #state: PeerProcessState = { kind: 'stopped', why: 'never started' }
+  readonly #size: number
+  readonly #children = new Set<PeerChild>()
+  /** As the last snapshot has said. */
+  #holderPid: number | undefined
+  #whyStopped = 'never started'
   #peerId: string | undefined
   #addresses: readonly string[] = []
   #httpPort: number | undefined
   #starts = 0
-  #requests = 0
-  readonly #waiting = new Map<number, PendingPeerRequest>()
 
-  constructor(number: number, dir: string) {
+  constructor(number: number, dir: string, processes = 1) {
+    this.#size = processes
     this.number = number
     this.dir = dir
   }
 
   get state(): PeerProcessState {
-    return this.#state
+    if (this.#children.size === 0) return { kind: 'stopped', why: this.#whyStopped }
+    return { kind: this.processes.every(({ isFrozen }) => isFrozen) ? 'frozen' : 'running' }
+  }
+  /** @internal The holder of its data directory comes first. */
+  get processes(): readonly PeerChild[] {
+    const isHolder = ({ process }: PeerChild): number => Number(process.pid === this.#holderPid)
+    return [...this.#children].sort((a, b) => isHolder(b) - isHolder(a))
+  }
+  /** @internal The number of its processes that have ended and were not replaced. */
+  get missingProcesses(): number {
+    return this.#size - this.#children.size
   }
   /** Undefined before the first start. A start with a wiped disk gives it another ID. */
   get peerId(): string | undefined {
@@ -80,54 +70,71 @@ export class Peer {
   get httpPort(): number | undefined {
     return this.#httpPort
   }
-  /** How often it was started. */
+  /** How many processes it has had. */
   get starts(): number {
     return this.#starts
   }
   get pid(): number | undefined {
-    return this.#state.kind === 'stopped' ? undefined : this.#state.child.pid
+    return this.processes[0]?.process.pid
   }
   /** The output of its processes, one start after the other. */
   get logFile(): string {
     return join(this.dir, '..', `peer-${this.number}.log`)
   }
 
-  /** The process loads its code while it waits for its options. `command` is put before its program, and must exec it. */
-  async start(
-    getOptions: () => Promise<Omit<PeerOptions, 'dataDir'>>,
-    command: readonly string[] = [],
-  ): Promise<PeerSnapshot> {
-    if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.number} is running already`)
-    if (!existsSync(PROGRAM)) throw new UnsupportedPlatformError(IN_A_BUNDLE)
-    mkdirSync(this.dir, { recursive: true, mode: 0o700 }) // synchronous: nothing may come between the check above and the child
-    const log = openSync(this.logFile, 'a')
-    const [execPath, ...execArgv] = [...command, process.execPath] // without the arguments of a test runner
-    const child = fork(PROGRAM, [], {
-      execPath: execPath!,
-      execArgv: [...execArgv, ...youngGenerationFlags()],
-      env: { ...process.env, NODE_COMPILE_CACHE: compileCache() },
-      serialization: 'advanced',
-      windowsHide: true, // In the background, each peer would open a console.
-      stdio: ['ignore', log, log, 'ipc'],
-    })
-    closeSync(log)
-    guardChild(child)
-    this.#starts += 1
-    this.#state = { kind: 'running', child }
-    child.on('message', (message: PeerMessage) => this.#receive(message))
-    child.on('exit', (code, signal) => this.#gone(child, signal ?? `exit code ${code}`))
-    child.on('error', (error) => this.#gone(child, error.message))
+  /** The processes load their code while they wait for their options. `command` is put before their program, and must exec it. */
+  async start(getOptions: GetPeerOptions, command: readonly string[] = []): Promise<PeerSnapshot> {
+    if (this.#children.size > 0) throw new Error(`peer ${this.number} is running already`)
+    mkdirSync(this.dir, { recursive: true, mode: 0o700 }) // synchronous: nothing may come between the check above and the children
+    const [first, ...others] = Array.from({ length: this.#size }, () => this.#fork(command))
     try {
-      const options = await getOptions()
-      const snapshot = await this.request('start', { ...options, dataDir: this.dir }, START_MS)
+      const snapshot = await this.#startNode(first!, getOptions)
       this.#peerId = snapshot.status.peerId
       const self = snapshot.members.find((member) => member.self)
       this.#addresses = (self?.addresses ?? []).map((each) => each.replace(/\/p2p\/\w+$/, ''))
+      await Promise.all(others.map((child) => this.#startNode(child, getOptions)))
       return snapshot
     } catch (error) {
       await this.kill()
       throw error
     }
+  }
+
+  /** @internal Starts one more process on its data directory. */
+  async addProcess(getOptions: GetPeerOptions, command: readonly string[] = []): Promise<void> {
+    const child = this.#fork(command)
+    await this.#startNode(child, getOptions).catch(async (error: unknown) => {
+      await child.kill()
+      throw error
+    })
+  }
+
+  #fork(command: readonly string[]): PeerChild {
+    const child: PeerChild = new PeerChild({
+      peer: this,
+      serial: ++this.#starts,
+      command,
+      hear: (message) => {
+        if (message.kind === 'event') this.onEvent(message.event)
+        if (message.kind === 'load') this.onLoad(message.report)
+        if (message.kind === 'operation') this.onOperation(message.event)
+      },
+      gone: (why) => {
+        if (!this.#children.delete(child) || this.#children.size > 0) return
+        this.#whyStopped = why
+        this.#httpPort = undefined
+      },
+    })
+    this.#children.add(child)
+    return child
+  }
+
+  async #startNode(child: PeerChild, getOptions: GetPeerOptions): Promise<PeerSnapshot> {
+    const options = await getOptions()
+    if (!this.#children.has(child)) throw this.#notRunning()
+    const snapshot = await child.request('start', { ...options, dataDir: this.dir }, START_MS)
+    child.isServing = true
+    return snapshot
   }
 
   async serve(actors: string): Promise<void> {
@@ -136,21 +143,17 @@ export class Peer {
 
   /** @internal `leave` hands actors over first; `close` does not. Both keep the disk for the next start. */
   async stop(how: 'leave' | 'close'): Promise<LeaveOutcome | undefined> {
-    if (this.#state.kind === 'stopped') return undefined
-    const outcome = await this.request(how, undefined, CLOSE_MS)
-    await this.kill()
-    this.#state = { kind: 'stopped', why: how === 'leave' ? 'left' : 'closed' }
-    return outcome
+    const [holder, ...others] = this.processes
+    if (holder === undefined) return undefined
+    // As in `mesh node`, the holder goes last, because the hand-overs of the others pass through it.
+    const outcomes = [...(await Promise.all(others.map((child) => child.stop(how)))), await holder.stop(how)]
+    this.#whyStopped = how === 'leave' ? 'left' : 'closed'
+    return how === 'leave' ? { handedOver: outcomes.every((outcome) => outcome?.handedOver) } : undefined
   }
 
-  /** Sends SIGKILL, which also ends a frozen process. Resolves when the process is gone. */
-  kill(): Promise<void> {
-    const state = this.#state
-    if (state.kind === 'stopped') return Promise.resolve()
-    return new Promise((resolve) => {
-      state.child.once('exit', () => resolve())
-      state.child.kill('SIGKILL')
-    })
+  /** Sends SIGKILL, which also ends frozen processes. Resolves when they are gone. */
+  async kill(): Promise<void> {
+    await Promise.all(this.processes.map((child) => child.kill()))
   }
 
   freeze(): void {
@@ -158,56 +161,48 @@ export class Peer {
       throw new UnsupportedPlatformError(
         'Windows has no signal that freezes a process. Cut the peer off or kill it instead, or run the testnet in WSL',
       )
-    if (this.#state.kind !== 'running') throw new Error(`peer ${this.number} is not running`)
-    this.#state.child.kill('SIGSTOP')
-    this.#state = { kind: 'frozen', child: this.#state.child }
+    if (this.state.kind !== 'running') throw new Error(`peer ${this.number} is not running`)
+    for (const child of this.#children) child.setFrozen(true)
   }
 
   thaw(): void {
-    if (this.#state.kind !== 'frozen') throw new Error(`peer ${this.number} is not frozen`)
-    this.#state.child.kill('SIGCONT')
-    this.#state = { kind: 'running', child: this.#state.child }
+    if (this.state.kind !== 'frozen') throw new Error(`peer ${this.number} is not frozen`)
+    for (const child of this.#children) child.setFrozen(false)
   }
 
   /** Deletes its disk, so the next start makes a new peer. */
   wipe(): void {
-    if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.number} is running`)
+    if (this.state.kind !== 'stopped') throw new Error(`peer ${this.number} is running`)
     rmSync(this.dir, { recursive: true, force: true })
     this.#peerId = undefined
   }
 
-  request<K extends keyof PeerHandlers>(
+  /** Asks one process: the holder if it can answer. */
+  request<K extends RequestKind>(
     kind: K,
-    body: Parameters<PeerHandlers[K]>[0],
-    timeoutMs: number = DEFAULT_REQUEST_MS,
-  ): Promise<Awaited<ReturnType<PeerHandlers[K]>>> {
-    const state = this.#state
-    if (state.kind === 'stopped') {
-      const lastWords = state.why.startsWith('exit code') ? `\n${this.logTail()}` : ''
-      return Promise.reject(new Error(`peer ${this.number} is not running (${state.why})${lastWords}`))
-    }
-    this.#requests += 1
-    const id = this.#requests
-    return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
-        this.#waiting.delete(id)
-        reject(
-          new Error(`peer ${this.number} did not answer "${kind}" within ${timeoutMs} ms\n${this.logTail()}`),
-        )
-      }, timeoutMs)
-      this.#waiting.set(id, { resolve: resolve as (value: never) => void, reject, timer })
-      try {
-        state.child.send({ id, kind, body }, (error) => {
-          if (error !== null) this.#settle(id)?.reject(error)
-        })
-      } catch (cause) {
-        this.#settle(id)?.reject(notForIpc('an argument', 'no', cause))
-      }
-    })
+    body: RequestBody<K>,
+    timeoutMs?: number,
+  ): Promise<RequestAnswer<K>> {
+    const { processes } = this
+    const child = processes.find(({ isServing, isFrozen }) => isServing && !isFrozen) ?? processes[0]
+    return child?.request(kind, body, timeoutMs) ?? Promise.reject(this.#notRunning())
   }
 
-  snapshot(): Promise<PeerSnapshot> {
-    return this.request('snapshot', undefined, SNAPSHOT_MS)
+  /** @internal Asks all its processes. */
+  async requestAll<K extends RequestKind>(kind: K, body: RequestBody<K>, timeoutMs?: number): Promise<void> {
+    if (this.#children.size === 0) throw this.#notRunning()
+    await Promise.all(this.processes.map((child) => child.request(kind, body, timeoutMs)))
+  }
+
+  #notRunning(): Error {
+    const lastWords = this.#whyStopped.startsWith('exit code') ? `\n${this.logTail()}` : ''
+    return new Error(`peer ${this.number} is not running (${this.#whyStopped})${lastWords}`)
+  }
+
+  async snapshot(): Promise<PeerSnapshot> {
+    const snapshot = await this.request('snapshot', undefined, SNAPSHOT_MS)
+    this.#holderPid = snapshot.status.processes?.[0]?.pid
+    return snapshot
   }
 
   /** The last lines of its output. */
@@ -218,43 +213,5 @@ export class Peer {
 
   copyLog(dir: string): void {
     if (existsSync(this.logFile)) copyFileSync(this.logFile, join(dir, basename(this.logFile)))
-  }
-
-  #receive(message: PeerMessage): void {
-    switch (message.kind) {
-      case 'answer':
-        this.#settle(message.id)?.resolve(message.value as never)
-        break
-      case 'failure':
-        this.#settle(message.id)?.reject(
-          Object.assign(new ControlError(message.error), { executed: message.error.executed }),
-        )
-        break
-      case 'event':
-        this.onEvent(message.event)
-        break
-      case 'load':
-        this.onLoad(message.report)
-        break
-      case 'operation':
-        this.onOperation(message.event)
-        break
-    }
-  }
-
-  #settle(id: number): PendingPeerRequest | undefined {
-    const waiting = this.#waiting.get(id)
-    this.#waiting.delete(id)
-    clearTimeout(waiting?.timer)
-    return waiting
-  }
-
-  #gone(child: ChildProcess, why: string): void {
-    if (this.#state.kind === 'stopped' || this.#state.child !== child) return
-    this.#state = { kind: 'stopped', why }
-    this.#httpPort = undefined
-    for (const id of [...this.#waiting.keys()]) {
-      this.#settle(id)?.reject(new Error(`peer ${this.number} ended (${why})\n${this.logTail()}`))
-    }
   }
 }

@@ -81,6 +81,8 @@ export interface TestnetOptions {
   readonly dir?: string
   /** URL of the module with the actors. Default {@link DEMO_ACTORS}. */
   readonly actors?: string
+  /** How many processes each peer has on its data directory. Default 1. */
+  readonly processes?: number
   /** Called at every start of a peer. */
   readonly peer?: (number: number) => TestPeerOptions
   /**
@@ -146,7 +148,7 @@ export class Testnet {
     this.#links = links
     this.dir = options.dir ?? mkdtempSync(join(tmpdir(), 'mesh-testnet-'))
     this.peers = Array.from({ length: size }, (_, number) => {
-      const peer = new Peer(number, join(this.dir, `peer-${number}`))
+      const peer = new Peer(number, join(this.dir, `peer-${number}`), options.processes)
       peer.onEvent = (event) => options.onEvent?.(number, event)
       peer.onLoad = (report) => options.onLoad?.(number, report)
       peer.onOperation = (event) => options.onOperation?.(number, event)
@@ -158,7 +160,7 @@ export class Testnet {
         // A peer that is starting or gone gets its routes at its next start.
         if (this.peer(number).pid !== undefined)
           void this.peer(number)
-            .request('routes', routes)
+            .requestAll('routes', routes)
             .catch(() => {})
       }
   }
@@ -207,6 +209,23 @@ export class Testnet {
     this.#readSecret()
     if (wipe) peer.wipe()
     if (isLowest) await this.#giveLowestId(peer)
+    const { actors, getOptions } = this.#optionsOf(number, fresh, after)
+    const snapshot = await peer.start(getOptions, this.#links?.command(number))
+    this.#readSecret()
+    if (this.front !== undefined) await peer.serve(actors)
+    return snapshot
+  }
+
+  /** @internal Starts one more process on the data directory of a peer. */
+  async addProcess(number: number): Promise<void> {
+    if (this.#ended) throw new Error('this testnet has ended')
+    await this.peer(number).addProcess(
+      this.#optionsOf(number, false).getOptions,
+      this.#links?.command(number),
+    )
+  }
+
+  #optionsOf(number: number, fresh: boolean, after?: Promise<unknown>) {
     const { actors = this.#options.actors ?? DEMO_ACTORS, ...own } = this.#options.peer?.(number) ?? {}
     const crowded = crowding(this.peers.length)
     const getOptions = async () => {
@@ -224,10 +243,7 @@ export class Testnet {
           this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(number) }),
       }
     }
-    const snapshot = await peer.start(getOptions, this.#links?.command(number))
-    this.#readSecret()
-    if (this.front !== undefined) await peer.serve(actors)
-    return snapshot
+    return { actors, getOptions }
   }
 
   async #addressOf(number: number): Promise<string> {
@@ -261,13 +277,13 @@ export class Testnet {
    * the peer stops by itself. {@link restart} gives the disk room again.
    */
   fillDisk(number: number, spareBytes = 0): void {
-    const { pid, dir } = this.peer(number)
-    if (pid === undefined) throw new Error(`peer ${number} is not running`)
-    fillDisk(pid, dir, spareBytes)
+    const { processes, dir } = this.peer(number)
+    if (processes.length === 0) throw new Error(`peer ${number} is not running`)
+    for (const { process } of processes) fillDisk(process.pid!, dir, spareBytes)
   }
   /** Makes every sync of a peer take this many milliseconds longer, until it is set to 0 or the peer restarts. */
   async slowDisk(number: number, syncMs: number): Promise<void> {
-    await this.peer(number).request('disk', syncMs)
+    await this.peer(number).requestAll('disk', syncMs)
   }
 
   /** Kills a peer if it runs, and starts it again. */

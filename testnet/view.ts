@@ -1,6 +1,6 @@
 // The views of a testnet's peers, as values for conditions, and as text for the dump of a condition that was not met.
 
-import { actorKey } from '../mesh/ids.ts'
+import { actorKey, machineOf, type PeerId } from '../mesh/ids.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
 import { shardNumberOf } from '../mesh/registry/shard-table.ts'
 import type { GroupStatus } from '../node/api/status.ts'
@@ -76,6 +76,10 @@ export function groupOf({ groups }: SeenMesh, type: string, name: string): Group
   )
 }
 
+/** The ID of the member on which the group runs, in whichever of its processes. */
+export const machineOfHost = (group: GroupStatus | undefined): string | undefined =>
+  group?.peer ? machineOf(group.peer.peerId as PeerId) : undefined
+
 /** The number of the peer that a majority of the answering peers names, unless its process has ended. */
 function majorityFor(
   views: readonly PeerView[],
@@ -93,7 +97,7 @@ export const headIn = (views: readonly PeerView[]): number | undefined =>
 
 /** Undefined while the actor moves. */
 export const hostIn = (views: readonly PeerView[], type: string, name: string): number | undefined =>
-  majorityFor(views, (seen) => groupOf(seen, type, name)?.peer?.peerId)
+  majorityFor(views, (seen) => machineOfHost(groupOf(seen, type, name)))
 
 /**
  * The shards that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
@@ -115,8 +119,7 @@ export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] 
       group.status !== 'stopped' &&
       !(
         (group.status === 'running' || group.unfit) &&
-        group.peer !== null &&
-        alive.has(group.peer.peerId) &&
+        alive.has(machineOfHost(group) ?? '') &&
         isKept(group)
       ),
   )

@@ -130,6 +130,9 @@ export function parseCount(text: string, flag: string, min: number, max: number)
   return n
 }
 
+/** More than any machine has cores. It catches a slip, such as a port in this place. */
+export const MAX_PROCESSES = 256
+
 /** Parses `a,b,c`. Each must be one of the given names. */
 export function parseNames<Name extends string>(
   text: string,

@@ -33,6 +33,8 @@ export interface ChaosStage {
 
 export interface ChaosOptions {
   readonly peers: number
+  /** Of each peer. Default 1. */
+  readonly processes?: number
   /** How long random faults happen. */
   readonly seconds: number
   readonly seed: number
@@ -48,6 +50,7 @@ export interface ChaosOptions {
   readonly actorModule?: string
   /** Gives each peer its own network namespace, where packets can be lost (`canLosePackets`). */
   readonly netns?: boolean
+  /** In each of its processes. */
   readonly clientsPerPeer: number
   /** Between two operations of a client, on average. */
   readonly paceMs: number
@@ -116,8 +119,8 @@ class Chaos {
   readonly #losses: PeerLoss[] = []
   readonly #stuck: string[] = []
   readonly #began = machineNow()
-  /** By peer, the start for which clients were begun. */
-  readonly #drivenStart = new Map<number, number>()
+  /** By peer, the serial numbers of the processes in which clients were begun. */
+  readonly #driven = new Map<number, Set<number>>()
   /** Peers that actors have ended: those that are starting again, and how many there were. */
   readonly #starting = new Set<number>()
   #ended = 0
@@ -135,10 +138,20 @@ class Chaos {
   }
 
   async run(): Promise<ChaosResult> {
-    const { peers, netns, links, teardown, actorModule, workloadModule, workloads } = this.#options
+    const {
+      peers,
+      processes = 1,
+      netns,
+      links,
+      teardown,
+      actorModule,
+      workloadModule,
+      workloads,
+    } = this.#options
     this.#workloads = await loadWorkloads(workloadModule ?? CHAOS_WORKLOADS, workloads)
     this.#enter(`starting ${peers} peers`)
     const net = await createTestnet(peers, {
+      processes,
       links: links ?? (netns ? 'packets' : true),
       // A proxy accepts connections while it is cut. So every cut would look like a busy peer, and few would move actors.
       ...(!netns && { peer: () => ({ settings: { busyTimeoutMs: 0 } }) }),
@@ -184,6 +197,9 @@ class Chaos {
     await this.#comesBack('not every actor has its copies again', whole(net))
     await sleep(CALM_MS)
     if (!this.#isHostile) await this.#rest(net)
+    for (const peer of this.#isHostile ? [] : net.peers)
+      if (peer.state.kind === 'running' && peer.missingProcesses > 0)
+        this.#stuck.push(`a process of peer ${peer.number} has ended without a fault:\n${peer.logTail()}`)
     this.#enter('reading every actor')
     this.#stuck.push(...(await readEnds(net, this.#workloads, this.#history)))
   }
@@ -196,7 +212,7 @@ class Chaos {
     this.#enter('the clients finish')
     this.#driving = false
     const running = net.peers.filter(({ state }) => state.kind === 'running')
-    const resting = running.map((peer) => peer.request('rest', undefined, CALL_TIMEOUT_MS * 2))
+    const resting = running.map((peer) => peer.requestAll('rest', undefined, CALL_TIMEOUT_MS * 2))
     // A peer that an actor ends meanwhile takes its clients with it.
     if (this.#isHostile) await Promise.allSettled(resting)
     else await this.#comesBack('not all clients finish', Promise.all(resting))
@@ -229,41 +245,49 @@ class Chaos {
 
   /** Whether a client of a running peer still waits for an answer to a call that it made before that moment. */
   #isAnyoneWaiting(net: Testnet, since: number): boolean {
-    const present = new Set(net.peers.map(({ number, starts }) => clientsOf(number, starts)))
+    const present = new Set(
+      net.peers.flatMap(({ number, processes }) => processes.map(({ serial }) => clientsOf(number, serial))),
+    )
     return this.#history.operations.some(
       ({ id, start, end }) =>
         end === undefined && start < since && present.has(id.slice(0, id.indexOf('.', id.indexOf('.') + 1))),
     )
   }
 
-  /** Begins the clients of a peer that has just started. If the process is the same, it still has its clients. */
+  /** Begins the clients in those processes of a peer that have none yet. */
   async #drive(net: Testnet, peer: number): Promise<void> {
     const { seed, clientsPerPeer, paceMs, workloadModule, workloads } = this.#options
-    const { starts, state } = net.peer(peer)
-    if (state.kind !== 'running' || !this.#driving || this.#drivenStart.get(peer) === starts) return
-    this.#drivenStart.set(peer, starts)
-    await net.peer(peer).request('drive', {
-      workloads: workloadModule ?? CHAOS_WORKLOADS,
-      names: workloads,
-      clients: clientsPerPeer,
-      paceMs,
-      timeoutMs: CALL_TIMEOUT_MS,
-      seed: seed * 1_000_003 + peer * 1009 + starts,
-      prefix: clientsOf(peer, starts),
-    })
+    const { processes, state } = net.peer(peer)
+    if (state.kind !== 'running' || !this.#driving) return
+    const driven = this.#driven.get(peer) ?? new Set()
+    this.#driven.set(peer, driven)
+    const idle = processes.filter(({ serial }) => !driven.has(serial))
+    for (const { serial } of idle) driven.add(serial)
+    await Promise.all(
+      idle.map((child) =>
+        child.request('drive', {
+          workloads: workloadModule ?? CHAOS_WORKLOADS,
+          names: workloads,
+          clients: clientsPerPeer,
+          paceMs,
+          timeoutMs: CALL_TIMEOUT_MS,
+          seed: seed * 1_000_003 + peer * 1009 + child.serial,
+          prefix: clientsOf(peer, child.serial),
+        }),
+      ),
+    )
   }
 
   /** Restarts peers that actors have ended, as a process manager would. */
   #supervise(net: Testnet): void {
     if (!this.#isHostile) return
     const away = new Set(this.#attacker?.active.flatMap(({ peers }) => peers))
-    for (const { number, state } of net.peers) {
-      const isExpected = away.has(number) || !this.#drivenStart.has(number) || this.#starting.has(number)
-      if (state.kind !== 'stopped' || isExpected) continue
+    for (const { number, state, missingProcesses } of net.peers) {
+      const isExpected = away.has(number) || !this.#driven.has(number) || this.#starting.has(number)
+      if (missingProcesses <= 0 || isExpected) continue
       this.#ended++
       this.#starting.add(number)
-      void net
-        .start(number)
+      void (state.kind === 'stopped' ? net.start(number) : net.addProcess(number))
         .then(() => this.#drive(net, number))
         .catch(() => {}) // it ended again, or the run is over
         .finally(() => this.#starting.delete(number))
@@ -362,7 +386,7 @@ class Chaos {
 }
 
 /** The prefix of the operations of a peer's clients. A process that was started again gets a new one. */
-const clientsOf = (peer: number, starts: number): string => `p${peer}.${starts}`
+const clientsOf = (peer: number, serial: number): string => `p${peer}.${serial}`
 
 const whole = (net: Testnet): Promise<unknown> =>
   net.waitUntil('every actor has its copies on live peers', isWholeNow, WHOLE_MS)

@@ -30,7 +30,9 @@ export const FAULT_KINDS = [
 export const NETNS_FAULT_KINDS = [...FAULT_KINDS, 'packet-loss', 'bridge', 'ring', 'grey', 'flap'] as const
 /** They happen only if they are named, so that a seed draws what it always has. */
 export const OPT_IN_FAULT_KINDS = ['rotate', 'expel', 'deploy'] as const
-export const ALL_FAULT_KINDS = [...NETNS_FAULT_KINDS, ...OPT_IN_FAULT_KINDS] as const
+/** They hit one of the processes of a peer, and so need several. */
+export const PROCESS_FAULT_KINDS = ['kill-holder', 'kill-process', 'freeze-process', 'reload'] as const
+export const ALL_FAULT_KINDS = [...NETNS_FAULT_KINDS, ...PROCESS_FAULT_KINDS, ...OPT_IN_FAULT_KINDS] as const
 export type FaultKind = (typeof ALL_FAULT_KINDS)[number]
 
 /** The relative frequency of each fault, and its shortest and longest duration in milliseconds. */
@@ -60,6 +62,11 @@ const SHAPES: Readonly<Record<FaultKind, { weight: number; shortest: number; lon
   expel: { weight: 0.7, shortest: 500, longest: 4000 },
   // It lasts until the last peer is back.
   deploy: { weight: 0.5, shortest: 100, longest: 500 },
+  'kill-holder': { weight: 4, shortest: 200, longest: 8000 },
+  'kill-process': { weight: 3, shortest: 200, longest: 8000 },
+  'freeze-process': { weight: 3, shortest: 300, longest: 12_000 },
+  // It lasts until the last process is replaced.
+  reload: { weight: 2, shortest: 100, longest: 500 },
   'packet-loss': { weight: 2, shortest: 1000, longest: 12_000 },
   bridge: { weight: 1, shortest: 2000, longest: 12_000 },
   ring: { weight: 0.5, shortest: 2000, longest: 12_000 },

@@ -4,7 +4,7 @@ import { type ActorKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import type { Condition } from '../links/condition.ts'
 import type { LinkChange } from '../links/links.ts'
 import type { Testnet } from '../testnet.ts'
-import { answering, groupOf, type PeerView } from '../view.ts'
+import { answering, groupOf, machineOfHost, type PeerView } from '../view.ts'
 
 export interface FaultTarget {
   readonly net: Testnet
@@ -46,7 +46,7 @@ export const spare = ({ net, away }: FaultTarget): number => Math.ceil(net.peers
 
 /** The peers that some peer considers the host of an actor. */
 export function hostsOf({ net, views }: FaultTarget): readonly number[] {
-  const ids = new Set(answering(views).flatMap(({ seen }) => seen.groups.map(({ peer }) => peer?.peerId)))
+  const ids = new Set(answering(views).flatMap(({ seen }) => seen.groups.map(machineOfHost)))
   return net.peers.filter(({ peerId }) => peerId !== undefined && ids.has(peerId)).map(({ number }) => number)
 }
 
@@ -83,7 +83,7 @@ export function hostedBy(
   const ids = new Set(peers.map((peer) => net.peer(peer).peerId))
   const witness = answering(views).find(({ number }) => !peers.includes(number)) ?? answering(views)[0]
   return [...actors].filter((actor) => {
-    const host = witness && groupOf(witness.seen, typeOfActor(actor), nameOfActor(actor))?.peer
-    return host && ids.has(host.peerId)
+    const host = witness && machineOfHost(groupOf(witness.seen, typeOfActor(actor), nameOfActor(actor)))
+    return host && ids.has(host)
   })
 }
