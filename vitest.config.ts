@@ -36,7 +36,7 @@ const LONG_SIDE_BY_SIDE = [
 
 /** Small meshes that start many processes or threads, which takes a second or two each, or that wait for real time-outs. */
 const LONG_MESHES = [
-  'cli/{archive,check,node-http,process,rescue,self-restore,servers}.test.ts',
+  'cli/{archive,check,node-http,node-processes,process,rescue,self-restore,servers}.test.ts',
   'cli/{actors/migrate,actors/restore,members/members,testnet/*}.test.ts',
   'node/**/*.real.test.ts',
   'node/attach/*.test.ts',

@@ -8,22 +8,35 @@ import { readSecret } from '../node/adapters/secret-files.ts'
 import type { ArchiveOptions } from '../node/api/archive.ts'
 import { asServer } from '../node/api/as-server.ts'
 import { CLOSE } from '../node/api/close.ts'
-import type { MeshNode, NodeOptions } from '../node/api/node.ts'
+import type { MeshNode } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
 import { type CommandRun, type CommandSpec, type CommonOptions, collect } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
-import { EXIT } from './helpers/exit-codes.ts'
+import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
-import { loadActors } from './helpers/load-actors.ts'
-import { loadGateway, pageFolder } from './helpers/load-gateway.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startingText, startText } from './helpers/node-text.ts'
-import { parseAddress, parseCount, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
+import {
+  MAX_PROCESSES,
+  parseAddress,
+  parseCount,
+  parseDuration,
+  parseLabels,
+  parseResources,
+} from './helpers/parse.ts'
+import {
+  isOwnWorker,
+  joinPrimary,
+  type OwnWorker,
+  type PlainOptions,
+  runWorkers,
+} from './helpers/processes.ts'
 import { untilStopped } from './helpers/shutdown.ts'
 
 interface Options extends CommonOptions {
   readonly actors?: string
+  readonly processes?: number
   readonly listen?: readonly string[]
   readonly announce?: readonly string[]
   readonly allow?: readonly string[]
@@ -67,6 +80,11 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       .option(
         '--actors <module>',
         'a .js or .ts module that exports actor classes, or the result of defineMesh',
+      )
+      .option(
+        '--processes <n>',
+        'how many processes run actors and share --http; at most one for each core (default: MESH_PROCESSES, or 1)',
+        (text) => parseCount(text, '--processes', 1, MAX_PROCESSES),
       )
       .option(
         '--listen <host:port>',
@@ -167,29 +185,57 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
   },
   async run(run) {
     const options = run.options<Options>()
-    const page = pageFolder(options, options.dataDir, run.io.cwd)
-    const log = nodeLog(run.io, options)
-    const invite = await inviteOf(options, run.io, log)
-    const archive = archiveIn(run.io.env, {
+    const { io } = run
+    const log = nodeLog(io, options)
+    if (isOwnWorker(io)) {
+      const worker = await joinPrimary(io)
+      // The channel would keep the worker alive after its command.
+      return runNode(run, worker.options, log, worker).finally(() => process.channel?.unref())
+    }
+    const processes =
+      options.processes ?? parseCount(io.env['MESH_PROCESSES'] || '1', 'MESH_PROCESSES', 1, MAX_PROCESSES)
+    const invite = await inviteOf(options, io, log)
+    const archive = archiveIn(io.env, {
       ...options,
-      ...(options.archiveKeyFile && { archiveKeyFile: resolve(run.io.cwd, options.archiveKeyFile) }),
+      ...(options.archiveKeyFile && { archiveKeyFile: resolve(io.cwd, options.archiveKeyFile) }),
     })
     const wanted = {
-      ...nodeOptions(options, log, run.io),
+      ...nodeOptions(options, log, io),
       ...(archive && { archive }),
       ...(invite !== undefined && { invite }),
     }
-    if (!options.json) run.io.out(startingText(wanted))
-    const app = options.actors === undefined ? undefined : await loadActors(options.actors, run.io.cwd)
-    const serve = options.http === undefined ? undefined : await loadGateway(options.http, app, page)
-    // Joining can take long, and the first process of a container ignores signals for which it has no listener.
-    const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
-    const node = await run.services.createNode(asServer({ ...wanted, actors: {}, ...app })).finally(unlisten)
-    const gateway = await serve?.(node, log.command).catch(async (error: unknown) => {
-      await node[CLOSE]()
-      throw error
-    })
-    reportStart(run, options, node, Object.keys(app?.actors ?? {}), archive, log)
+    return processes === 1 ? runNode(run, wanted, log) : runWorkers(processes, wanted, io, log.command)
+  },
+}
+
+async function runNode(
+  run: CommandRun,
+  wanted: PlainOptions,
+  log: NodeLog,
+  worker?: OwnWorker,
+): Promise<ExitCode> {
+  const options = run.options<Options>()
+  const isFirst = worker?.isFirst ?? true
+  // The primary of several processes needs neither.
+  const [{ loadActors }, { loadGateway, pageFolder }] = await Promise.all([
+    import('./helpers/load-actors.ts'),
+    import('./helpers/load-gateway.ts'),
+  ])
+  const page = pageFolder(options, options.dataDir, run.io.cwd)
+  if (isFirst && !options.json) run.io.out(startingText(wanted))
+  const app = options.actors === undefined ? undefined : await loadActors(options.actors, run.io.cwd)
+  const serve = options.http === undefined ? undefined : await loadGateway(options.http, app, page)
+  // Joining can take long, and the first process of a container ignores signals for which it has no listener.
+  const unlisten = worker ? undefined : run.io.onSignal(() => run.io.exit(EXIT.interrupted))
+  const node = await run.services
+    .createNode(asServer({ ...wanted, logger: log.library, actors: {}, ...app }))
+    .finally(unlisten)
+  const gateway = await serve?.(node, log.command).catch(async (error: unknown) => {
+    await node[CLOSE]()
+    throw error
+  })
+  if (isFirst) {
+    reportStart(run, options, node, Object.keys(app?.actors ?? {}), wanted.archive, log)
     if (gateway !== undefined) log.command.info(`the gateway is at ${gateway.url}`)
     if (gateway !== undefined && page !== undefined)
       log.command.info(`the page is at ${new URL(gateway.url).origin}`)
@@ -197,17 +243,18 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       log.command.warn(
         '--invite shows the invite to other users of this machine. Use MESH_INVITE or --invite-file',
       )
-    const stopLogging = logEvents(node, log.command)
-    try {
-      return await untilStopped(node, run.io, log.command)
-    } finally {
-      stopLogging()
-      await gateway?.close()
-    }
-  },
+  }
+  const own = worker?.up(node, log.command) ?? { io: run.io, log: log.command }
+  const stopLogging = logEvents(node, own.log)
+  try {
+    return await untilStopped(node, own.io, own.log)
+  } finally {
+    stopLogging()
+    await gateway?.close()
+  }
 }
 
-function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOptions {
+function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): PlainOptions {
   const memory = options.memory ?? (env['MESH_MEMORY'] || undefined)
   const reserve = options.diskReserve ?? (env['MESH_DISK_RESERVE'] || undefined)
   const retained = options.retained ?? (env['MESH_RETAINED'] || undefined)
@@ -215,7 +262,6 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): NodeOpti
   return {
     dataDir: options.dataDir,
     control: true,
-    logger: log.library,
     moved: options.moved,
     mdns: options.mdns,
     host: options.host,

@@ -65,7 +65,7 @@ const archiveText = (archive: ArchiveOptions): string =>
 export function startText({ node, types, env, isVerbose, archive }: StartText): string {
   const status = node.status()
   if (status.attached)
-    return `Process ${status.processes?.[0]?.pid} runs the peer in ${node.dataDir} already. This one is attached to it, and takes over when it ends.\nFor a second peer, use another --data-dir and an invite.\n`
+    return `Process ${status.processes?.[0]?.pid} runs the peer in ${node.dataDir} already. This one is attached to it, as one more process of that peer.\nFor a second peer, use another --data-dir and an invite.\n`
   const addresses = node.members().find((member) => member.self)?.addresses ?? []
   const next = nextDataDir(node.members(), node.dataDir)
   const others = status.members - 1

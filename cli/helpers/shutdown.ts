@@ -14,22 +14,29 @@ const SAME_SIGNAL_MS = 500
 
 type Stopping = Pick<MeshNode, 'status' | 'members' | 'leave' | typeof CLOSE | 'closed' | 'on'>
 
+/** Calls `stop` at the first signal, and ends the process at the second. Returns the function that stops listening. */
+export function onStop(io: Io, stop: () => void): () => void {
+  let first: number | undefined
+  return io.onSignal(() => {
+    const now = performance.now()
+    if (first === undefined) {
+      first = now
+      stop()
+    } else if (now - first >= SAME_SIGNAL_MS) io.exit(EXIT.interrupted)
+  })
+}
+
 /** Resolves with the exit code once the node has stopped: 1 if it failed, so that a process manager starts it again. */
 export async function untilStopped(node: Stopping, io: Io, log: Logger): Promise<ExitCode> {
   let code: ExitCode = EXIT.ok
   const unfinished = (): void => {
     if (code === EXIT.ok) code = EXIT.notHandedOver
   }
-  let first: number | undefined
-  const end = io.onSignal(() => {
-    const now = performance.now()
-    if (first !== undefined) return now - first < SAME_SIGNAL_MS ? undefined : io.exit(EXIT.interrupted)
-    first = now
+  const end = onStop(io, () => {
     stop(node, log, unfinished).catch((error: unknown) => {
       log.error(`stopping failed: ${error instanceof Error ? error.message : error}`)
       io.exit(EXIT.failed)
     })
-    return undefined
   })
   const unlisten = node.on('warning', (warning) => {
     if (warning.code === 'STOPPED') code = EXIT.failed
