@@ -2,6 +2,7 @@
 // metrics is added with `program(name, about, [its path])`.
 
 import { calls } from './cases/calls.ts'
+import { cores } from './cases/cores.ts'
 import { type DayOptions, day } from './cases/day.ts'
 import { durable } from './cases/durable.ts'
 import { far } from './cases/far.ts'
@@ -41,6 +42,7 @@ export const allCases = (
   durable,
   reads,
   shapes,
+  cores(dayOptions.hostFlags),
   gateway,
   watchers,
   live(dayOptions.hostFlags),

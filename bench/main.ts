@@ -11,7 +11,7 @@
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
 // --size <n> (100000)      actors of `indexes` and `migration`; with 1000 the former leaves out the backfill and the memory, and takes a minute
 // --stored-mb <n> (10000)  the data of `gigabytes` and `archive`, which need four times as much free disk
-// --beside <checkout>      `start` and `stack` also measure another checkout, which must be built
+// --beside <checkout>      `start`, `cores` and `stack` also measure another checkout, which must be built
 //
 // docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
 // `stack` shares most of them, with defaults of its own. `live` takes --host-flag.

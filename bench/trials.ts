@@ -13,10 +13,12 @@
 //   node bench/trials.ts uptime --minutes 60          the same without restarts: does a process leak?
 //   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
 //                                                     a rolling restart of hosts that have a budget, in MiB
-//   node bench/trials.ts pm2 --times 10               the tracker under pm2, on one data directory: reloads, a kill and scripts
+//   node bench/trials.ts pm2 --times 10               the tracker under pm2, on one data directory: reloads, kills and scripts
+//                                                     --builds <folder> keeps its builds, and later runs only copy dist/ into them
 //
 // With --json, stdout gets only the numbers, as JSON. Exits with 1 if a trial broke a promise.
 
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { crowd } from './trials/crowd.ts'
 import { damagedFiles } from './trials/damaged-files.ts'
@@ -51,6 +53,7 @@ async function main(): Promise<void> {
       peers: { type: 'string' },
       minutes: { type: 'string' },
       seconds: { type: 'string', default: '3' },
+      builds: { type: 'string' },
       actors: { type: 'string' },
       rate: { type: 'string', default: '300' },
       memory: { type: 'string' },
@@ -67,7 +70,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--rate n] [--memory MiB] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--builds folder] [--actors n] [--rate n] [--memory MiB] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -80,6 +83,7 @@ async function main(): Promise<void> {
       peers: Number(values.peers ?? trial.peers),
       minutes: Number(values.minutes ?? trial.minutes ?? 10),
       seconds: Number(values.seconds),
+      builds: values.builds && resolve(values.builds),
       actors: Number(values.actors ?? trial.actors ?? 1_000_000),
       rate: Number(values.rate),
       memoryMb: values.memory === undefined ? undefined : Number(values.memory),

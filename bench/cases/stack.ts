@@ -1,10 +1,12 @@
 // The choice that a user has: three web servers with the mesh inside, or three with PostgreSQL beside them. Both get the
-// same requests over HTTP, one stack after the other. A second part counts the round trips of the mesh.
+// same requests over HTTP, one stack after the other. A second part counts the round trips of the mesh, and
+// a third makes all requests again with several processes on each machine.
 
 import { postgresVersion } from '../day/postgres.ts'
 import { type Case, type Row, type Tools, withTools } from '../harness/case.ts'
 import { short, tables } from '../harness/table.ts'
 import { skipped } from '../peers/foreign.ts'
+import { holderTable, PROCESSES } from '../stack/holder.ts'
 import { type Phase, REQUESTS, type RequestName, runPhases, type StackPlan } from '../stack/phases.ts'
 import { costTable, rateTable, type StackName, tripTable } from '../stack/report.ts'
 import { buildMeshServer, meshStack, postgresStack } from '../stack/stacks.ts'
@@ -12,8 +14,10 @@ import { countTrips, type Trips } from '../stack/trips.ts'
 
 /** The phases of the second part, with their numbers of hosts. */
 const TRIPS = { 'trips-3': 3, 'trips-10': 10 } as const
-type PhaseName = RequestName | keyof typeof TRIPS
-export const STACK_PHASES = [...Object.keys(REQUESTS), ...Object.keys(TRIPS)] as readonly PhaseName[]
+/** Those of the third part, with their numbers of machines. */
+const HOLDERS = { 'holder-1': 1, 'holder-3': 3 } as const
+type PhaseName = RequestName | keyof typeof TRIPS | keyof typeof HOLDERS
+export const STACK_PHASES = Object.keys({ ...REQUESTS, ...TRIPS, ...HOLDERS }) as readonly PhaseName[]
 
 export interface StackOptions extends StackPlan {
   readonly phases: readonly PhaseName[]
@@ -29,6 +33,7 @@ export const stack = (options: StackOptions): Case => ({
     const requests = options.phases.filter((name): name is RequestName => name in REQUESTS)
     const results = new Map<StackName, Phase[]>()
     const trips = new Map<string, readonly Trips[]>()
+    const holders: string[] = []
     const notes = new Set<string>()
     if (requests.length > 0)
       notes.add(`${options.size.toLocaleString('en')} accounts, ${options.seconds} s for each phase`)
@@ -68,11 +73,30 @@ export const stack = (options: StackOptions): Case => ({
           trips.set(title, await countTrips(own, (via) => start(own, hosts, via), options.seconds)),
         )
       }
+      for (const [phase, machines] of Object.entries(HOLDERS)) {
+        if (name !== 'mesh' || !options.phases.some((chosen) => chosen === phase)) continue
+        const title = `${machines} × ${PROCESSES} processes`
+        await part(title, async (own) => {
+          const started = await meshStack(own, fork!, machines, undefined, PROCESSES)
+          const phases: Phase[] = []
+          for await (const each of runPhases(started, options, Object.keys(REQUESTS) as RequestName[])) {
+            phases.push(each)
+            bench.say(`${title}, ${each.name}: ${short(each.perSecond)} requests/s`)
+            if (each.wrong > 0) problems.push(`${title} gave wrong answers in the phase ${each.name}`)
+            if (each.failures.length > 0)
+              notes.add(
+                `${title}, ${each.name}: ${each.failures.length} failed (${[...new Set(each.failures)]})`,
+              )
+          }
+          holders.push(holderTable(title, phases))
+        })
+      }
     }
     const shown = [
       ...(results.size > 0 ? [rateTable(results)] : []),
       ...[...results].map(([name, phases]) => costTable(name, phases)),
       ...(trips.size > 0 ? [tripTable(trips)] : []),
+      ...holders,
     ]
     const rows = [...shown.map((table) => `${table}\n`), ...notes].map(
       (text): Row => ({ kind: 'note', text }),

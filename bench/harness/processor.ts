@@ -7,15 +7,19 @@ const TICK_US = 10_000
 
 /** Processor time so far of all threads of these processes together, in microseconds. NaN if unknown. */
 export const processorUs = (processes: readonly { readonly pid?: number }[]): number =>
-  processes.reduce((sum, { pid }) => sum + timeUs(pid, 11), 0)
+  processes.reduce((sum, { pid }) => sum + timeUs(`${pid}`, 11), 0)
+
+/** The same for their main threads alone. */
+export const mainThreadUs = (processes: readonly { readonly pid: number }[]): number =>
+  processes.reduce((sum, { pid }) => sum + timeUs(`${pid}/task/${pid}`, 11), 0)
 
 /** The same for all children of this process that have ended. */
-export const endedChildrenUs = (): number => timeUs(process.pid, 13)
+export const endedChildrenUs = (): number => timeUs(`${process.pid}`, 13)
 
 /** The sum of the user time in this field after the name, and of the system time in the next. */
-function timeUs(pid: number | undefined, field: number): number {
+function timeUs(folder: string, field: number): number {
   try {
-    const [, after = ''] = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')
+    const [, after = ''] = readFileSync(`/proc/${folder}/stat`, 'latin1').split(') ')
     const fields = after.split(' ')
     return (Number(fields[field]) + Number(fields[field + 1])) * TICK_US
   } catch {

@@ -5,6 +5,7 @@ import { drive, each } from '../harness/drive.ts'
 import { memoryMiB, processorUs } from '../harness/processor.ts'
 import type { Measured } from '../harness/statistics.ts'
 import type { Counts } from './counts.ts'
+import { type HolderTimes, measureHolders } from './holder.ts'
 import { grown, type Stack } from './stacks.ts'
 import { Users } from './users.ts'
 
@@ -57,6 +58,8 @@ export interface Phase extends Counts {
   /** The median of requests that are made one at a time. */
   readonly aloneMs: number
   readonly processorUs: number
+  /** Only with several processes on a machine. */
+  readonly holders: HolderTimes
   /** Of all processes, at the end. */
   readonly memoryMiB: number
   /** The error code of each request that failed. */
@@ -89,13 +92,16 @@ export async function* runPhases(
     const costOf = async (work: () => Promise<Measured>) => {
       ;[made, done] = [0, 0]
       const [before, beforeUs] = [await stack.counts(), processorUs(stack.processes())]
+      const holdersSince = measureHolders(stack.machines ?? [])
       const { perSecond, p50Ms, p99Ms } = await work()
+      const holders = holdersSince()
       const [afterUs, after] = [processorUs(stack.processes()), await stack.counts()]
       const per = (what: keyof Counts) => grown(before, after, what) / done
       return {
         perSecond: (perSecond * done) / made,
         p50Ms,
         p99Ms,
+        holders,
         processorUs: (afterUs - beforeUs) / done,
         messages: per('messages'),
         signed: per('signed'),

@@ -9,11 +9,14 @@ import type { Worker } from '../harness/worker.ts'
 import { reservePorts } from '../peers/foreign.ts'
 import { type App, client, HOST, type MeshApp } from './app.ts'
 import type { Counts } from './counts.ts'
+import type { MachineProcesses } from './holder.ts'
 
 export interface Stack {
   /** Its web servers take turns. */
   readonly app: App
   processes(): readonly { readonly pid: number }[]
+  /** Only if each machine has several processes. */
+  readonly machines?: readonly MachineProcesses[]
   /** The totals of each server so far. Only the mesh has them. */
   counts(): Promise<readonly Counts[]>
 }
@@ -34,29 +37,31 @@ export const buildMeshServer = (
 ): (() => Promise<MeshServer>) =>
   built(new URL('./mesh-server.ts', import.meta.url), bench.directory(), flags, copy)
 
-/** `via` gives the port through which the others reach a peer. */
+/** `via` gives the port through which the others reach a peer. Each of the `processes` of a host is a web server. */
 export async function meshStack(
   bench: Tools,
   fork: () => Promise<MeshServer>,
   hosts: number = SERVERS.length,
   via: (port: number) => Promise<number> = async (port) => port,
+  processes = 1,
 ): Promise<MeshStack> {
   const directory = bench.directory()
-  const workers: MeshServer[] = []
+  const machines: MeshServer[][] = []
   const ports: number[] = []
   for (const [n, port] of (await reservePorts(bench, hosts)).entries()) {
-    const worker = await fork()
-    bench.teardown(() => worker.close())
+    const machine = await Promise.all(Array.from({ length: processes }, fork))
+    bench.teardown(() => Promise.all(machine.map((worker) => worker.close())))
     const options = {
       name: `${n}`,
       dataDir: join(directory, `${n}`),
       listen: [`${HOST}:${port}`],
       announce: [`${HOST}:${await via(port)}`],
-      ...(workers[0] && { invite: await workers[0].run('invite') }),
+      ...(machines[0] && { invite: await machines[0][0]!.run('invite') }),
     }
-    ports.push(await worker.run('start', options))
-    workers.push(worker)
+    for (const worker of machine) ports.push(await worker.run('start', options))
+    machines.push(machine)
   }
+  const workers = machines.flat()
   for (const worker of workers)
     await ready(async () => {
       if (!(await worker.run('isSettled', hosts))) throw new Error(`the ${hosts} peers have not settled`)
@@ -66,6 +71,7 @@ export async function meshStack(
     servers: ports.map((port) => client<MeshApp>([port])),
     hasStates: await workers[0]!.run('hasStates'),
     processes: () => workers,
+    ...(processes > 1 && { machines }),
     counts: () => Promise.all(workers.map((worker) => worker.run('counts'))),
   }
 }

@@ -1,19 +1,19 @@
 // The tracker's standalone build under pm2, as two workers on one data directory. Under load, it is reloaded with one new
-// release after the other, the holder of the directory is killed, and scripts write beside it.
+// release after the other, the holder of the directory and then the other worker are killed, and scripts write beside it.
 // It needs Chromium and the npm registry.
 //
-// Only the kill may make a request fail. This process is attached, too, and calls an actor all the time. Its calls do not
+// Only a kill may make a request fail. This process is attached, too, and calls an actor all the time. Its calls do not
 // pass Next.js, so they show how much of a wait is the hand-over.
 
 import { execFile } from 'node:child_process'
-import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePorts, npm, settingsFor } from '../../examples/test-support/tracker.ts'
 import { createNode, type NodeStatus } from '../../node/index.ts'
 import { Load, prepare, type Stage, until } from './tracker-load.ts'
-import { type Outcome, round, sleep, type Trial } from './trial.ts'
+import { type Outcome, round, sleep, spread, type Trial } from './trial.ts'
 
 const PM2 = 'pm2@7.0.4'
 const WORKERS = 2
@@ -60,12 +60,13 @@ export async function pm2(trial: Trial): Promise<Outcome> {
 
   await phase('calm', async () => {})
   for (let n = 1; n <= trial.times; n++) await phase(`reload ${n}`, site.deploy)
-  await phase('kill -9', async () => {
-    const killed = (await site.processes())[0]!.pid
-    process.kill(killed, 'SIGKILL')
-    const workers = () => probe.status().processes?.filter(({ pid, release }) => release && pid !== killed)
-    await until('a new worker', () => workers()?.length === WORKERS)
-  })
+  for (const [place, whom] of ['the holder', 'the other worker'].entries())
+    await phase(`kill -9 of ${whom}`, async () => {
+      const killed = (await site.processes()).filter(({ release }) => release)[place]!.pid
+      process.kill(killed, 'SIGKILL')
+      const workers = () => probe.status().processes?.filter(({ pid, release }) => release && pid !== killed)
+      await until('a new worker', () => workers()?.length === WORKERS)
+    })
   await phase('scripts', () => Promise.all(SCRIPTS.map(site.runScript)))
   await load.finish({ withNewIndex: trial.times % 2 === 0 })
 
@@ -79,28 +80,32 @@ export async function pm2(trial: Trial): Promise<Outcome> {
   }
   if (new Set(comments.slice(0, COMMENTS).map(({ text }) => text[0])).size === 1)
     load.wrong.push('the scripts did not overlap')
-  const failed = load.phases.flatMap(({ name, repeats }) => (name === 'kill -9' ? [] : repeats)).length
+  const failed = load.phases.flatMap(({ name, repeats }) => (name.startsWith('kill') ? [] : repeats)).length
+  const reloads = load.phases.filter(({ name }) => name.startsWith('reload'))
   stage.ok = load.wrong.length === 0 && failed === 0
   return {
     ok: stage.ok,
     failed,
+    'longest request in a reload, ms': spread(reloads.flatMap(({ ms }) => ms)).max,
     ...load.figures(),
     'longest direct call, ms': longestCalls,
     'load average': round(loadavg()[0]!, 1),
   }
 }
 
-async function startSite({ folder, ends }: Stage) {
+async function startSite({ folder, builds, ends }: Stage) {
   const [port] = await freePorts(1)
-  const [project, tools, dataDir] = [join(folder, 'tracker'), join(folder, 'tools'), join(folder, 'data')]
+  const [project, tools, dataDir] = [join(builds, 'tracker'), join(builds, 'tools'), join(folder, 'data')]
   const node = (args: string[], env?: NodeJS.ProcessEnv) =>
     promisify(execFile)(process.execPath, args, { cwd: project, env: { ...process.env, ...env } })
   const runPm2 = (args: string[], env?: NodeJS.ProcessEnv) =>
     node([join(tools, 'node_modules/pm2/bin/pm2'), ...args], { PM2_HOME: join(folder, 'pm2'), ...env })
 
-  mkdirSync(tools)
-  writeFileSync(join(tools, 'package.json'), '{}')
-  await npm(tools, ['install', '--prefer-offline', '--no-audit', '--no-fund', PM2])
+  if (!existsSync(join(tools, 'node_modules/pm2'))) {
+    mkdirSync(tools, { recursive: true })
+    writeFileSync(join(tools, 'package.json'), '{}')
+    await npm(tools, ['install', '--prefer-offline', '--no-audit', '--no-fund', PM2])
+  }
   writeFileSync(join(project, 'script.ts'), SCRIPT)
   const config = join(folder, 'ecosystem.config.cjs')
   writeFileSync(config, ecosystem(folder, port!))
@@ -108,7 +113,7 @@ async function startSite({ folder, ends }: Stage) {
   let deployed = 0
   const release = (): string => `v${deployed}`
   const deploy = async (): Promise<void> => {
-    symlinkSync(++deployed % 2 === 0 ? 'first' : 'second', join(folder, 'next'))
+    symlinkSync(join(builds, ++deployed % 2 === 0 ? 'first' : 'second'), join(folder, 'next'))
     renameSync(join(folder, 'next'), join(folder, 'current'))
     await runPm2(['startOrReload', config], { MESH_RELEASE: release() })
   }

@@ -6,7 +6,7 @@
 
 import { randomInt, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -24,6 +24,7 @@ import {
   listOf,
   newDevice,
 } from '../../examples/test-support/tracker.ts'
+import { PACKAGE_ROOT } from '../../node/entries.ts'
 import { CHROMIUM } from '../../node/test-support/chromium.ts'
 import { round, sleep, spread, type Trial } from './trial.ts'
 
@@ -56,8 +57,9 @@ interface Phase {
 }
 
 export interface Stage {
-  /** It has the project in `tracker`, and the releases in `first` and `second`. */
   readonly folder: string
+  /** It has the project in `tracker`, and the releases in `first` and `second`. */
+  readonly builds: string
   readonly browser: Browser
   /** They run at the end, the last one first. */
   readonly ends: (() => unknown)[]
@@ -65,22 +67,34 @@ export interface Stage {
   ok: boolean
 }
 
-export async function prepare({ say, teardown }: Trial): Promise<Stage> {
+export async function prepare({ say, teardown, builds }: Trial): Promise<Stage> {
   if (CHROMIUM === undefined) throw new Error('this trial needs Chromium')
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'tracker-')))
   const ends: (() => unknown)[] = []
-  const stage = { folder, ends, ok: false }
+  const stage = { folder, builds: builds ?? folder, ends, ok: false }
   teardown(async () => {
     for (const end of ends.toReversed()) await end()
     if (stage.ok) rmSync(folder, { recursive: true })
     else say(`the logs are in ${folder}`)
   })
 
-  say('building two releases')
-  await buildReleases(folder)
+  if (existsSync(join(stage.builds, 'second'))) renewPackage(stage.builds)
+  else {
+    say('building two releases')
+    mkdirSync(stage.builds, { recursive: true })
+    await buildReleases(stage.builds)
+  }
   const browser = await chromium.launch({ executablePath: CHROMIUM, args: ['--no-sandbox'] })
   ends.push(() => browser.close())
   return Object.assign(stage, { browser })
+}
+
+/** The package stays outside of the server's bundles, so earlier builds can run its present dist/. */
+function renewPackage(builds: string): void {
+  for (const name of ['tracker', 'first', 'second'])
+    cpSync(new URL('dist', PACKAGE_ROOT), join(builds, name, 'node_modules/actor-mesh/dist'), {
+      recursive: true,
+    })
 }
 
 /** The second has a new index with its list, and another text in its page. */

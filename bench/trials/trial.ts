@@ -7,6 +7,8 @@ export interface Trial {
   readonly minutes: number
   /** For pm2: the calm after each event. */
   readonly seconds: number
+  /** For pm2: a folder that keeps the builds of the tracker, and pm2, for later runs. */
+  readonly builds: string | undefined
   /** For crowd and soak: how many they make. */
   readonly actors: number
   /** For soak: calls a second. */
