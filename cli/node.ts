@@ -29,7 +29,7 @@ import {
   isOwnWorker,
   joinPrimary,
   type OwnWorker,
-  type PlainOptions,
+  type PlainNodeOptions,
   runWorkers,
 } from './helpers/processes.ts'
 import { untilStopped } from './helpers/shutdown.ts'
@@ -210,7 +210,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
 
 async function runNode(
   run: CommandRun,
-  wanted: PlainOptions,
+  wanted: PlainNodeOptions,
   log: NodeLog,
   worker?: OwnWorker,
 ): Promise<ExitCode> {
@@ -254,7 +254,7 @@ async function runNode(
   }
 }
 
-function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): PlainOptions {
+function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): PlainNodeOptions {
   const memory = options.memory ?? (env['MESH_MEMORY'] || undefined)
   const reserve = options.diskReserve ?? (env['MESH_DISK_RESERVE'] || undefined)
   const retained = options.retained ?? (env['MESH_RETAINED'] || undefined)

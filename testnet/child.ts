@@ -18,9 +18,9 @@ const DEFAULT_REQUEST_MS = 60_000
 
 const PROGRAM = fileURLToPath(entryUrl('peer-process'))
 
-export type RequestKind = keyof PeerHandlers
-export type RequestBody<K extends RequestKind> = Parameters<PeerHandlers[K]>[0]
-export type RequestAnswer<K extends RequestKind> = Awaited<ReturnType<PeerHandlers[K]>>
+export type PeerRequestKind = keyof PeerHandlers
+export type RequestBody<K extends PeerRequestKind> = Parameters<PeerHandlers[K]>[0]
+export type RequestAnswer<K extends PeerRequestKind> = Awaited<ReturnType<PeerHandlers[K]>>
 
 interface PendingPeerRequest {
   readonly resolve: (value: never) => void
@@ -90,7 +90,7 @@ export class PeerChild {
     return outcome
   }
 
-  request<K extends RequestKind>(
+  request<K extends PeerRequestKind>(
     kind: K,
     body: RequestBody<K>,
     timeoutMs: number = DEFAULT_REQUEST_MS,

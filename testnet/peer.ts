@@ -6,7 +6,7 @@ import { basename, join } from 'node:path'
 import { UnsupportedPlatformError } from '../node/api/errors.ts'
 import type { LeaveOutcome } from '../node/api/node.ts'
 import type { OperationEvent } from './chaos/workload.ts'
-import { PeerChild, type RequestAnswer, type RequestBody, type RequestKind } from './child.ts'
+import { PeerChild, type PeerRequestKind, type RequestAnswer, type RequestBody } from './child.ts'
 import type { LoadReport, PeerEvent, PeerOptions, PeerSnapshot } from './ipc.ts'
 
 /** Starting includes joining. Longer than a node itself waits for contact and admission. */
@@ -178,7 +178,7 @@ export class Peer {
   }
 
   /** Asks one process: the holder if it can answer. */
-  request<K extends RequestKind>(
+  request<K extends PeerRequestKind>(
     kind: K,
     body: RequestBody<K>,
     timeoutMs?: number,
@@ -189,7 +189,11 @@ export class Peer {
   }
 
   /** @internal Asks all its processes. */
-  async requestAll<K extends RequestKind>(kind: K, body: RequestBody<K>, timeoutMs?: number): Promise<void> {
+  async requestAll<K extends PeerRequestKind>(
+    kind: K,
+    body: RequestBody<K>,
+    timeoutMs?: number,
+  ): Promise<void> {
     if (this.#children.size === 0) throw this.#notRunning()
     await Promise.all(this.processes.map((child) => child.request(kind, body, timeoutMs)))
   }

@@ -25,10 +25,10 @@ const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS, CALM_MS] = [100, 10_000, 60_000]
 const POLL_MS = 20
 
 /** The options of a node that can pass between processes. */
-export type PlainOptions = Omit<NodeOptions, 'logger' | 'archive'> & { readonly archive?: ArchiveOptions }
+export type PlainNodeOptions = Omit<NodeOptions, 'logger' | 'archive'> & { readonly archive?: ArchiveOptions }
 
 interface WorkerOrder {
-  readonly options: PlainOptions
+  readonly options: PlainNodeOptions
   /** Only the first worker prints the texts of the start. */
   readonly isFirst: boolean
 }
@@ -41,7 +41,7 @@ export const isOwnWorker = (io: Io): boolean =>
   cluster.isWorker && io.env[PRIMARY_VARIABLE] === `${process.ppid}`
 
 /** Resolves with the exit code of the command when the last worker has ended. */
-export function runWorkers(count: number, options: PlainOptions, io: Io, log: Logger): Promise<ExitCode> {
+export function runWorkers(count: number, options: PlainNodeOptions, io: Io, log: Logger): Promise<ExitCode> {
   if (cluster.isWorker)
     throw new UsageError(
       'this process is a worker of pm2 or node:cluster already. Set the number of processes there, and leave --processes and MESH_PROCESSES out',
@@ -53,7 +53,7 @@ export function runWorkers(count: number, options: PlainOptions, io: Io, log: Lo
 
 class Primary {
   readonly #count: number
-  readonly #options: PlainOptions
+  readonly #options: PlainNodeOptions
   readonly #io: Io
   readonly #log: Logger
   readonly #workers = new Map<Worker, 'starting' | 'up'>()
@@ -62,7 +62,7 @@ class Primary {
   #code: ExitCode = EXIT.ok
   #lastDeath = { at: -Infinity, pauseMs: 0 }
 
-  constructor(count: number, options: PlainOptions, io: Io, log: Logger) {
+  constructor(count: number, options: PlainNodeOptions, io: Io, log: Logger) {
     this.#count = count
     this.#options = options
     this.#io = io
