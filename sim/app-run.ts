@@ -2,7 +2,7 @@
 
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
 import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
-import type { PeerId } from '../mesh/ids.ts'
+import { isAttached, machineOf, type PeerId } from '../mesh/ids.ts'
 import { ActorError, MeshError } from '../node/api/errors.ts'
 import { resumeMesh } from '../node/kernel/task-queue/pause.ts'
 import {
@@ -18,6 +18,7 @@ import { Runtime, type RuntimeInit } from '../node/runtime.ts'
 import { EPOCH, rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { randomHex } from '../testnet/random.ts'
 import { takeBackup } from './backup.ts'
+import { Processes } from './processes.ts'
 import type { Shown } from './swarm/judge.ts'
 
 /** Three crashes in a row can quarantine an innocent read for a while. A method that has called it fails with that cause. */
@@ -39,6 +40,8 @@ export type App = Pick<RuntimeInit, 'types' | 'consumers' | 'jobs'>
 
 export interface AppRunInit extends Pick<SimOptions, 'seed' | 'settings' | 'wire' | 'aheadMs'> {
   readonly hasArchive?: boolean
+  /** Each of the `peers` is the holder of a machine with attached processes. */
+  readonly hasProcesses?: boolean
   readonly random: () => number
   readonly trace: Shown['trace']
   readonly peers: readonly PeerId[]
@@ -53,11 +56,13 @@ export abstract class AppRun {
   protected readonly peers: readonly PeerId[]
   protected readonly runtimes = new Map<PeerId, Runtime>()
   protected readonly archive: MemoryObjects | undefined
+  readonly #processes: Processes | undefined
+  readonly #restarted = new Set<PeerId>()
   readonly #trace: Shown['trace']
   /** Each resolves when the current process of its peer ends. */
   readonly #ends = new Map<PeerId, PromiseWithResolvers<undefined>>()
 
-  constructor({ random, trace, peers, limits, hasArchive, ...options }: AppRunInit) {
+  constructor({ random, trace, peers, limits, hasArchive, hasProcesses, ...options }: AppRunInit) {
     this.random = random
     this.peers = peers
     this.#trace = trace
@@ -68,6 +73,7 @@ export abstract class AppRun {
       describe: (id) => ({
         types: this.runtimes.get(id)!.parts.types.names,
         ...(hasArchive && { canArchive: true }),
+        ...this.#processes?.describe(id),
       }),
       capabilities: (id) => this.runtimes.get(id)!.capabilities,
       onStart: (peer) => {
@@ -79,11 +85,23 @@ export abstract class AppRun {
           new Runtime({ ...app, mesh, store, clock, limits, events, archive, rows: rowsOf(peer) }),
         )
         this.#ends.set(id, Promise.withResolvers())
+        if (!isAttached(id)) this.#processes?.fill(id)
       },
     })
+    this.#processes = hasProcesses
+      ? new Processes(this.mesh, options.seed, {
+          kill: (id) => this.endProcess(id),
+          leave: ({ id }) => this.#leave(id),
+        })
+      : undefined
   }
 
   protected abstract appFor(peer: SimPeer): App
+
+  /** Whether the peer's machine was restarted or reloaded, which may bring it another release. */
+  protected hasRestarted(id: PeerId): boolean {
+    return this.#restarted.has(machineOf(id))
+  }
 
   end(): void {
     for (const id of this.peers) this.kill(id)
@@ -100,6 +118,8 @@ export abstract class AppRun {
   /** Resolves when the peers have started again. */
   protected async stop(kind: (typeof STOPS)[number], first: PeerId): Promise<void> {
     const { mesh } = this
+    if (await this.#stopSomeProcesses(kind, first)) return
+    first = machineOf(first)
     const victims = kind === 'crash' ? [first] : [first, ...this.peers.filter((id) => id !== first)]
     this.count(kind)
     if (kind !== 'deployment') for (const id of victims) this.kill(id)
@@ -110,6 +130,30 @@ export abstract class AppRun {
       while (kind === 'deployment' && !driver.admitted) await this.pause(50)
       if (kind === 'deployment' && this.random() < 0.6) break // most are short, because starts are costly
     }
+  }
+
+  /** In place of some stops of whole machines: a crash of one process, which may be the holder, or a reload of the machine. */
+  async #stopSomeProcesses(kind: (typeof STOPS)[number], first: PeerId): Promise<boolean> {
+    const [processes, machine] = [this.#processes, machineOf(first)]
+    if (!processes || kind === 'crash of all' || processes.random() < 0.3) return false
+    const victim = kind === 'deployment' ? machine : isAttached(first) ? first : processes.anyOn(machine)
+    this.count(
+      kind === 'deployment' ? 'reload' : victim === machine ? 'crash of a holder' : 'crash of a process',
+    )
+    if (victim !== machine) {
+      processes.kill(victim)
+      await this.pause(processes.random() * 200)
+      processes.fill(machine)
+      return true
+    }
+    if (kind === 'deployment') {
+      this.#restarted.add(machine)
+      await processes.reload(machine)
+      await this.shutDown(machine, true)
+    } else this.endProcess(machine)
+    await this.pause(processes.takeOver(machine))
+    await this.mesh.begin(machine)
+    return true
   }
 
   /** Takes a backup. The function that it resolves with destroys all peers and disks, and founds and resumes a new mesh. */
@@ -160,17 +204,32 @@ export abstract class AppRun {
     return this.ask((_, id) => resumeMesh(this.mesh.peers.get(id)!.driver))
   }
 
-  protected async shutDown(id: PeerId): Promise<void> {
+  /** Stops all processes of the machine at once, or only its holder. */
+  protected async shutDown(id: PeerId, isHolderOnly = false): Promise<void> {
+    if (!isHolderOnly) void this.#processes?.stopAll(id)
+    await this.#leave(id)
+    if (isHolderOnly) this.endProcess(id)
+    else this.kill(id)
+  }
+
+  async #leave(id: PeerId): Promise<void> {
     const runtime = this.runtimes.get(id)!
     await leave(this.mesh.peers.get(id)!.driver, runtime)
     await runtime.finish('leaving')
-    this.kill(id)
   }
 
+  /** The machine loses its power. */
   protected kill(id: PeerId): void {
+    this.#processes?.killAll(id)
+    this.endProcess(id, true)
+  }
+
+  protected endProcess(id: PeerId, loseUnsynced = false): void {
     this.say(`${id} ends`)
-    this.mesh.kill(id, { loseUnsynced: true })
+    this.mesh.kill(id, { loseUnsynced })
     this.runtimes.get(id)?.close()
+    if (isAttached(id)) this.runtimes.delete(id)
+    else this.#restarted.add(id)
     this.#ends.get(id)?.resolve(undefined)
   }
 
@@ -181,7 +240,8 @@ export abstract class AppRun {
   /** Tries peers until one answers, as a client behind a load balancer does. */
   protected async ask<Result>(request: (runtime: Runtime, id: PeerId) => Promise<Result>): Promise<Result> {
     for (; ; await this.pause(100)) {
-      const id = pick(this.random, this.peers)
+      const machine = pick(this.random, this.peers)
+      const id = this.#processes?.anyOn(machine) ?? machine
       if (!this.isServing(id)) continue
       try {
         const asked = request(this.runtimes.get(id)!, id).then((result) => ({ result }))

@@ -7,7 +7,7 @@
 //  4. A term is one log, written by one boot.
 //  5. No boot has more actors than its peer has room for (room.ts).
 
-import type { PeerId } from '../mesh/ids.ts'
+import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import type { Pointer } from '../mesh/log-types.ts'
 import type { BootEntry, PeerEntry, RegistryState, ShardEntry } from '../mesh/registry/types.ts'
 import { overcommitted } from './room.ts'
@@ -101,8 +101,11 @@ export class Assignments {
       this.#fail(`${peer}: [recover-names-all-journals] ${boot} was dead and is ${status}`)
     if (before === undefined || before === 'dead' || status !== 'dead') return
     const report = reports.find((each) => each.boot === boot && each.kind === 'lost')
-    // A planned stop ends a boot without a recovery.
-    if (!report && !planned) return this.#fail(`${peer}: [nothing-silent] there is no report of ${boot}`)
+    // A planned stop ends a boot without a recovery, and the end of a process that only calls loses nothing.
+    const entry = last.peers.get(peerOfBoot(boot))
+    const onlyCalled = entry !== undefined && !entry.canHost && !entry.canKeep
+    if (!report && !planned && !onlyCalled)
+      return this.#fail(`${peer}: [nothing-silent] there is no report of ${boot}`)
     for (const { key, owner, epoch, restarts } of last.shards.values()) {
       // This process may have missed an earlier release. Only a recovery counts as a restart.
       const now = shards.get(key)

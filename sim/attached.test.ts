@@ -1,8 +1,9 @@
 // Machines with several processes (docs/adr/0078).
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { attachedPeer, machineOf, type PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
+import { packetOf } from '../node/net/attached/packets.ts'
 import { runtimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
 
 class Counter extends Actor {
@@ -28,7 +29,7 @@ async function machines(names: string, processes: number) {
 }
 
 test.each(['a', 'abc'])(
-  'on the machines %s, a lost process moves only its actors, and within its machine',
+  'a lost process moves only its actors, and within its machine (machines %s) [holder-judges-processes]',
   async (names) => {
     const { mesh, addAll, hosts } = await machines(names, 3)
     await addAll('a.1')
@@ -41,7 +42,7 @@ test.each(['a', 'abc'])(
 )
 
 test.each(['a', 'abc'])(
-  'on the machines %s, actors stay in memory while the holder changes [processes-outlive-holder]',
+  'actors stay in memory while the holder changes (machines %s) [processes-outlive-holder]',
   async (names) => {
     const { mesh, addAll, hosts } = await machines(names, 3)
     await addAll('a.1')
@@ -52,3 +53,73 @@ test.each(['a', 'abc'])(
     expect(await addAll('a.1')).toEqual(before.map((host) => [2, host === 'a' ? 1 : 2]))
   },
 )
+
+test.each(['a', 'abc'])(
+  'a call takes effect once, whenever the holder of its caller ends (machines %s)',
+  async (names) => {
+    const { mesh } = await machines(names, 2)
+    const add = () => mesh.node('a.1').runtime.ref(Counter, 'one').add()
+    for (const [n, afterMs] of [0, 1, 2, 4, 8, 16].entries()) {
+      const added = add()
+      await mesh.clock.run(afterMs)
+      mesh.crash('a')
+      await mesh.restart('a')
+      expect((await mesh.await(added))[0]).toBe(n + 1)
+    }
+  },
+)
+
+test('a process gets no copies, although it offers to keep them [one-copy-per-machine]', async () => {
+  const { mesh, addAll } = await machines('a', 3) // A `KernelMesh` makes that offer for each peer.
+  await addAll('a.1')
+  await mesh.clock.run(10_000)
+  const logs = [mesh.node('a').peer.pointer!, ...mesh.registry.journals.values()]
+  expect(new Set(logs.flatMap(({ replicas }) => replicas.map(({ peer }) => peer)))).toEqual(new Set(['a']))
+  expect([...mesh.registry.peers.values()].filter(({ canKeep }) => canKeep)).toHaveLength(1)
+})
+
+test('a holder waits for its stopping processes [holder-leaves-last]', async () => {
+  const { mesh, addAll } = await machines('abc', 2)
+  await addAll('a.1')
+  const [holder, process] = [mesh.node('c').peer, mesh.node('c.1').peer]
+  await mesh.await(process.announceStop())
+  const left: string[] = []
+  const leave = ({ self }: typeof holder) =>
+    mesh
+      .node(self)
+      .peer.leave()
+      .then(() => left.push(self))
+  const holderLeft = leave(holder)
+  await mesh.clock.run(3000) // The process finishes its last calls.
+  await mesh.await(Promise.all([holderLeft, leave(process)]))
+  expect(left).toEqual(['c.1', 'c'])
+})
+
+test('a machine cannot speak for the process of another [machine-speaks-for-its-processes]', async () => {
+  const { mesh } = await machines('abc', 2)
+  const heard: string[] = []
+  const { peer: receiver } = mesh.node('a')
+  vi.spyOn(receiver, 'service').mockImplementation((from, _boot, { body }) => {
+    if (body === 'hello') heard.push(from)
+  })
+  for (const from of ['b.1', 'c.1']) {
+    const body = packetOf(mesh.node(from).peer.boot, receiver.self, { service: 'tell', body: 'hello' })
+    mesh.node('c').peer.sendService(receiver.self, { service: 'attached', body })
+  }
+  await mesh.clock.run(100)
+  expect(heard).toEqual(['c.1'])
+})
+
+test('the processes of a machine whose holder does not return lose their actors, and are forgotten', async () => {
+  const { mesh, addAll, hosts } = await machines('abc', 2)
+  await addAll('a.1')
+  const stranded = mesh.node('c.1').peer
+  const { boot } = stranded
+  mesh.crash('c')
+  expect((await addAll('a.1')).map(([count]) => count)).toEqual(NAMES.map(() => 2))
+  expect(hosts().map(machineOf)).not.toContain('c')
+  await mesh.untilTrue(() => !mesh.registry.peers.has(stranded.self))
+  await mesh.restart('c')
+  await mesh.untilTrue(() => stranded.boot !== boot && stranded.admitted)
+  expect((await addAll('c.1')).map(([count]) => count)).toEqual(NAMES.map(() => 3))
+})

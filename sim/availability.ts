@@ -37,7 +37,15 @@
 //   has had that long.
 
 import type { MeshEvent } from '../mesh/effect.ts'
-import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
+import {
+  type ActorKey,
+  type BootId,
+  isAttached,
+  type LogKey,
+  machineOf,
+  type PeerId,
+  peerOfBoot,
+} from '../mesh/ids.ts'
 import { comparePointers } from '../mesh/pointer.ts'
 import { sameClass } from '../mesh/registry/class.ts'
 import type { ShardEntry } from '../mesh/registry/types.ts'
@@ -191,14 +199,16 @@ export class Availability {
     const untouched =
       writes && knows ? Math.max(contact.direct(from, owner), reaches(owner), headed, handsOver) : NEVER
     const informed = [...this.#mesh.peers.values()].filter((peer) => peer.driver.pointer?.key === key)
-    const heads = [...this.#mesh.peers.keys()].map((id) => ({
-      id,
-      since: Math.max(
-        contact.overOne(from, id),
-        contact.majority(id, registry),
-        Math.min(...informed.map((peer) => contact.direct(id, peer.id))),
-      ),
-    }))
+    const heads = [...this.#mesh.peers.keys()]
+      .filter((id) => !isAttached(id))
+      .map((id) => ({
+        id,
+        since: Math.max(
+          contact.overOne(from, id),
+          contact.majority(id, registry),
+          Math.min(...informed.map((peer) => contact.direct(id, peer.id))),
+        ),
+      }))
     const stays = ({ id }: { id: PeerId }): boolean => driver.registry!.peers.get(id)?.leaving !== true
     const served = writes
       ? Math.max(contact.overOne(from, owner), reaches(owner), Math.min(...heads.map(({ since }) => since)))
@@ -230,9 +240,14 @@ export class Availability {
   /** Since when the peer is in a group that must serve, and all in that group reach each other. */
   #amongEnough(id: PeerId): number {
     const { contact } = this.#mesh.network
-    const own = this.#groups().filter((group) => group.includes(id))
+    const own = this.#groups().filter((group) => group.includes(machineOf(id)))
     return Math.min(
-      ...own.map((group) => Math.max(...between(group, group).map(([a, b]) => contact.direct(a, b)))),
+      ...own.map((group) =>
+        Math.max(
+          contact.direct(id, machineOf(id)),
+          ...between(group, group).map(([a, b]) => contact.direct(a, b)),
+        ),
+      ),
     )
   }
 

@@ -13,7 +13,7 @@
 // - [answers-or-reported] When all faults are over, each actor answers, or a report says why not.
 
 import type { MemoryDisk } from '../checkpoint/store/memory-disk.ts'
-import type { LogKey, PeerId, StoreId } from '../mesh/ids.ts'
+import { isAttached, type LogKey, type PeerId, peerOfBoot, type StoreId } from '../mesh/ids.ts'
 import type { Ballot, LogHardState, Pointer, Replica } from '../mesh/log-types.ts'
 import { compareBallots } from '../mesh/logs/ballot.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
@@ -152,6 +152,7 @@ export class Invariants {
 
   #pointer(from: PeerId, pointer: Pointer, stored: Pointer | undefined): void {
     this.#assignments.pointer(from, pointer)
+    this.#onMachines(from, [peerOfBoot(pointer.writer), ...pointer.replicas.map(({ peer }) => peer)])
     // A peer sends its pointer to a diverged peer. Only a rescue or lost hard state can cause a fork.
     for (const why of this.#mesh.peers.get(from)!.driver.diverged().values())
       this.#fail(`${from}: [follow-own-history] ${why}`)
@@ -195,8 +196,17 @@ export class Invariants {
       )
   }
 
+  #onMachines(seenBy: PeerId, keepers: readonly PeerId[]): void {
+    for (const keeper of keepers)
+      if (isAttached(keeper)) this.#fail(`${seenBy}: [one-copy-per-machine] ${keeper} keeps a log`)
+  }
+
   #registry(peer: SimPeer, state: RegistryState): void {
-    for (const { key, replicas, ordinal, status } of state.journals.values()) {
+    for (const { key, replicas, ordinal, status, coldSegment } of state.journals.values()) {
+      this.#onMachines(
+        peer.id,
+        [...replicas, ...(coldSegment?.wanted ?? [])].map((replica) => replica.peer),
+      )
       if (status.kind === 'open' || this.#ended.has(key)) continue
       this.#ended.add(key)
       if (this.#isRetired(key, ordinal)) continue
@@ -243,13 +253,19 @@ export class Invariants {
     return disk?.storeId === store ? disk : undefined
   }
 
-  /** Logs on disks that neither the registry nor its chain needs any more, by peer. */
+  /** Logs on disks that neither the registry nor its chain needs any more, and ended processes that a registry still has. */
   leaks(): string[] {
     const leaks: string[] = []
     for (const { id, disk, driver } of this.#mesh.peers.values()) {
       const { pointer, registry } = driver
       const hardState = disk.durableHardState
       if (!pointer || !registry || !hardState) continue
+      // The registry keeps a bounded number of dead boots, against their late messages.
+      const boots = registry.boots.values().filter(({ status }) => status !== 'dead')
+      for (const peer of new Set([...registry.peers.keys(), ...boots.map(({ boot }) => peerOfBoot(boot))]))
+        if (isAttached(peer) && !this.#mesh.peers.has(peer)) leaks.push(`${id} remembers the process ${peer}`)
+      for (const { peer } of [...registry.access.members, ...driver.members()])
+        if (isAttached(peer)) leaks.push(`${id} takes the process ${peer} for a member`)
       const needed = (key: LogKey) =>
         registry.journals.has(key) || key === pointer.key || key === pointer.parent?.key
       for (const log of Object.values(hardState.logs))

@@ -10,7 +10,7 @@
 
 import { decode, encode } from '../checkpoint/records/codec.ts'
 import type { DiskImage, MemoryBlock, MemoryDisk } from '../checkpoint/store/memory-disk.ts'
-import type { PeerId } from '../mesh/ids.ts'
+import { isAttached, type PeerId } from '../mesh/ids.ts'
 import type { Pointer, Replica } from '../mesh/log-types.ts'
 import { majority } from '../mesh/quorum.ts'
 import type { RegistryBlock } from '../mesh/registry/blocks.ts'
@@ -74,6 +74,7 @@ export class Machines {
     if (!this.#wasWhole) return
     const bytes = encode(text)
     const holders = [...this.#mesh.disks].flatMap(([id, disk]) => {
+      if (isAttached(id)) return [] // Its scratch folder ends with it.
       const images = [...(this.#lost.get(id) ?? []), this.#uncut.get(id)]
       const former = images.flatMap((image) => [...(image?.durable.values() ?? [])])
       const logs = [...syncedLogs(disk), ...former]
@@ -89,7 +90,7 @@ export class Machines {
   /** Every member runs, and every log that exists or is decided has all its copies on their disks. */
   isWhole(): boolean {
     const { peers } = this.#mesh
-    const drivers = [...peers.values()].map(({ driver }) => driver)
+    const drivers = [...peers.values()].flatMap(({ id, driver }) => (isAttached(id) ? [] : driver))
     const { pointer, registry } = drivers.find(({ isHead }) => isHead) ?? {}
     if (!pointer || !registry) return false
     const isThere = ({ peer, store }: Replica): boolean => peers.get(peer)?.disk.storeId === store
@@ -97,7 +98,9 @@ export class Machines {
       replicas.length >= this.#copies && replicas.every(isThere)
     return (
       drivers.every((driver) => driver.admitted && driver.pointer?.key === pointer.key) &&
-      [...registry.peers.values()].every((entry) => isThere(entry) && !entry.removed) &&
+      [...registry.peers.values()].every(
+        (entry) => isAttached(entry.peer) || (isThere(entry) && !entry.removed),
+      ) &&
       [pointer, ...registry.journals.values()].every(isKept) &&
       decidedSets(this.#mesh, pointer, this.#invariants.committed(pointer.key)).every(isKept)
     )

@@ -2,7 +2,7 @@
 
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander'
 import { MODES, type Mode } from './modes.ts'
-import { SEQUENCES } from './sequences/run.ts'
+import { PROCESS_SEQUENCES, SEQUENCES } from './sequences/run.ts'
 import { SeedPool } from './swarm/pool.ts'
 import { Report } from './swarm/report.ts'
 
@@ -10,6 +10,10 @@ import { Report } from './swarm/report.ts'
 const EXIT = { ok: 0, safety: 1, liveness: 2, crash: 3, usage: 64, interrupted: 130 } as const
 
 const SEEDS = 1000
+const ALL: Partial<Record<Mode, number>> = {
+  sequences: SEQUENCES.length,
+  'process-sequences': PROCESS_SEQUENCES.length,
+}
 const PROGRESS_EVERY_MS = 60_000
 
 interface Options {
@@ -56,6 +60,7 @@ function parse(argv: readonly string[]): Options {
     )
     .addOption(modeOption('damage', 'damage disks in every seed, not only in some'))
     .addOption(modeOption('sequences', 'each seed is one sequence of events on three peers'))
+    .addOption(modeOption('process-sequences', 'the same on three machines with attached processes'))
     .addOption(modeOption('workflows', 'each seed runs generated workflows'))
     .addOption(modeOption('half-broken', 'a half-broken network in every seed, with timed calls'))
     .addOption(modeOption('indexes', 'each seed checks indexes and the change feed'))
@@ -78,8 +83,7 @@ async function main(): Promise<number> {
   const options = parse(process.argv.slice(2))
   const { seed, json, mode } = options
   const first = seed ?? options.first
-  const last =
-    seed ?? options.first + (options.seeds ?? (mode === 'sequences' ? SEQUENCES.length : SEEDS)) - 1
+  const last = seed ?? options.first + (options.seeds ?? ALL[mode] ?? SEEDS) - 1
   const report = new Report(mode === 'random' ? [] : [`--${mode}`])
   const print = (text: string): void => void process.stdout.write(`${text}\n`)
   const say = (text: string): void => {

@@ -16,6 +16,7 @@ export const MODES = {
   'half-broken': (seed: number, shown: Shown = {}) =>
     runSeed(seed, { ...shown, bias: halfBrokenProfileOf(seed) }),
   sequences: runNumbered,
+  'process-sequences': (seed: number, shown: Shown = {}) => runNumbered(seed, shown, true),
   workflows: runWorkflows,
   indexes: runIndexes,
   releases: runReleases,

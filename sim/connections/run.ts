@@ -1,13 +1,14 @@
 // Connections and intervals under crashes, freezes, partitions, lost frames, moves and deployments. Each connect has to get one
 // disconnect, and what the sockets have sent and heard has to fit the states that survive.
 
-import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import { actorKey, machineOf, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { isQuarantined } from '../../mesh/registry/poison-checks.ts'
 import type { ActorSocket, SocketEnd } from '../../node/api/connections.ts'
 import { RESUME_MS } from '../../node/modules/connections/index.ts'
 import { NotInTime, nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS } from '../app-run.ts'
+import { hasProcesses } from '../processes.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import {
   type Heard,
@@ -75,7 +76,6 @@ class ConnectionsRun extends AppRun {
   readonly #isGentle: boolean
   readonly #sleeps: boolean
   readonly #migrates: boolean
-  readonly #started = new Set<PeerId>()
   readonly #visits: SimVisit[] = []
   /** The calls of `buy` that were answered, as type and entry. */
   readonly #bought: (readonly [string, string])[] = []
@@ -96,6 +96,7 @@ class ConnectionsRun extends AppRun {
       seed,
       random,
       trace,
+      hasProcesses: hasProcesses(seed),
       peers: Array.from({ length: pick(random, [1, 3, 3, 3, 3, 3, 4, 5]) }, (_, n) => nameOf(n)),
       limits: { idleMs },
       settings: { tickMs: 100, leaveTimeoutMs: 3000, shards: 1, journalMaxBlocks: pick(random, [30, 1000]) },
@@ -108,8 +109,7 @@ class ConnectionsRun extends AppRun {
   }
 
   protected appFor({ id, clock }: SimPeer) {
-    const version = this.#migrates && this.#started.has(id) ? 1 : 0
-    this.#started.add(id)
+    const version = this.#migrates && this.hasRestarted(id) ? 1 : 0
     const types = roomTypes(version, {
       delay: () =>
         this.random() < 0.1
@@ -260,19 +260,19 @@ class ConnectionsRun extends AppRun {
 
   // The faults
 
-  protected override kill(id: PeerId): void {
+  protected override endProcess(id: PeerId, loseUnsynced?: boolean): void {
     for (const each of this.#open) if (each.peer === id) each.isAbandoned = true
-    super.kill(id)
+    super.endProcess(id, loseUnsynced)
   }
 
   protected override isServing(id: PeerId): boolean {
     return super.isServing(id) && id !== this.#leaving
   }
 
-  protected override async shutDown(id: PeerId): Promise<void> {
+  protected override async shutDown(id: PeerId, isHolderOnly?: boolean): Promise<void> {
     this.#leaving = id
     for (const each of this.#open) if (each.peer === id) each.isAbandoned = true
-    await super.shutDown(id)
+    await super.shutDown(id, isHolderOnly)
     this.#leaving = undefined
   }
 
@@ -292,8 +292,9 @@ class ConnectionsRun extends AppRun {
       }
       this.count(kind)
       if (kind === 'crash of two')
-        await Promise.all([...new Set([victim, other])].map((id) => this.stop('crash', id)))
-      else if (kind === 'freeze' || kind === 'partition') await this.#takeAway(victim, kind)
+        await Promise.all([...new Set([machineOf(victim), other])].map((id) => this.stop('crash', id)))
+      else if (kind === 'freeze' || kind === 'partition')
+        await this.#takeAway(kind === 'freeze' ? victim : machineOf(victim), kind)
       else if (kind !== 'move') await this.#restart(type, kind === 'forced restart')
       else if (shard) {
         const move = { kind, shard: shard.key, epoch: shard.epoch, to: other }

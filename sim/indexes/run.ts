@@ -9,6 +9,7 @@ import type { Runtime } from '../../node/runtime.ts'
 import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'
+import { hasProcesses } from '../processes.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
 
@@ -69,7 +70,6 @@ export function runIndexes(seed: number, shown: Shown = {}): Promise<SeedResult>
 
 class IndexesRun extends AppRun {
   readonly #wrong: string[] = []
-  readonly #started = new Set<string>()
   /** The answered state of each actor that no call is changing, and of which no abandoned call may still arrive. */
   readonly #settled = new Map<string, State>()
   readonly #abandoned = new Set<string>()
@@ -91,6 +91,7 @@ class IndexesRun extends AppRun {
       seed,
       random,
       trace,
+      hasProcesses: hasProcesses(seed),
       peers: Array.from({ length: random() < 0.1 ? 4 : 3 }, (_, n) => nameOf(n)),
       limits: { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) },
       settings: {
@@ -110,9 +111,8 @@ class IndexesRun extends AppRun {
         ? Promise.reject(new Error('the claim was lost'))
         : ask(to, request, ...rest)
     Object.assign(driver, { ask: lossy })
-    const isUpgraded = this.#started.has(id)
+    const isUpgraded = this.hasRestarted(id)
     const stamp = (): number => ++this.#stamp
-    this.#started.add(id)
     class User extends Actor<State> {
       static readonly options = { readOnly: ['read'] }
       static readonly indexes = {

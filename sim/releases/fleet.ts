@@ -1,6 +1,6 @@
 // The peers of a run with releases: what is installed on each, how another release gets there, and the faults meanwhile.
 
-import type { PeerId } from '../../mesh/ids.ts'
+import { machineOf, type PeerId } from '../../mesh/ids.ts'
 import { shardsOfType } from '../../mesh/registry/migrations.ts'
 import { outside } from '../../node/api/running-call.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -24,7 +24,7 @@ export abstract class Fleet extends AppRun {
 
   protected appFor({ id }: SimPeer): App {
     return appOf(
-      this.#installed.get(id) ?? FIRST,
+      this.#installed.get(machineOf(id)) ?? FIRST,
       this.model,
       () => this.mesh.clock.now,
       () => {
@@ -87,14 +87,15 @@ export abstract class Fleet extends AppRun {
     const kind =
       peers.length === 1 ? 'crash' : pick(random, ['crash', 'crash', 'crash of all', 'partition', 'move'])
     const victim = random() < 0.6 ? converter : pick(random, peers)
+    const machine = machineOf(victim)
     this.count(kind)
     this.disturbances++
     if (kind === 'move') await this.#move(victim)
     else if (kind === 'partition') {
-      for (const other of peers) if (other !== victim) mesh.network.cut(victim, other)
+      for (const other of peers) if (other !== machine) mesh.network.cut(machine, other)
       await this.pause(random() * 4000)
       mesh.network.heal()
-    } else await Promise.all((kind === 'crash' ? [victim] : peers).map((id) => this.#restart(id, 'kill')))
+    } else await Promise.all((kind === 'crash' ? [machine] : peers).map((id) => this.#restart(id, 'kill')))
     this.disturbances++
     this.fault = undefined
   }

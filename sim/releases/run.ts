@@ -10,6 +10,7 @@ import type { Runtime } from '../../node/runtime.ts'
 import { nameOf } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { pick, unless } from '../app-run.ts'
+import { hasProcesses } from '../processes.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
 import type { Answer } from './app.ts'
@@ -81,6 +82,7 @@ class ReleasesRun extends Fleet {
       seed,
       random,
       trace,
+      hasProcesses: hasProcesses(seed),
       peers: Array.from({ length: random() < 0.5 ? 1 : 3 }, (_, n) => nameOf(n)),
       limits: { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) },
       settings: {

@@ -5,18 +5,19 @@ export const MACHINES = ['a', 'b', 'c', 'd', 'e'] as const
 export type Machine = (typeof MACHINES)[number]
 
 /** run.ts has their effects. */
-export type Kind = 'stop' | 'kill' | 'power' | 'cut' | 'wipe' | 'return'
+export type Kind = 'stop' | 'kill' | 'power' | 'cut' | 'wipe' | 'return' | 'kill-holder' | 'kill-process'
 export type Event = `${Kind} ${Machine}` | 'wait'
 
 export const partsOf = (event: Event) => event.split(' ') as [Kind, Machine] | ['wait', undefined]
 
 /** The events that change something after these. One disk is lost at most. */
-function after(events: readonly Event[]): Event[] {
+function after(events: readonly Event[], hasProcesses: boolean): Event[] {
   const parts = events.map(partsOf)
   const possible = MACHINES.slice(0, 3).flatMap((machine) => {
-    const last = parts.findLast(([, of]) => of === machine)?.[0] ?? 'return'
+    const last = parts.findLast(([kind, of]) => of === machine && kind !== 'kill-process')?.[0] ?? 'return'
     const kinds: Kind[] = [last === 'return' ? 'cut' : 'return']
     if (last === 'return' || last === 'cut') kinds.push('stop', 'kill', 'power')
+    if (hasProcesses && (last === 'return' || last === 'cut')) kinds.push('kill-holder', 'kill-process')
     if (!parts.some(([kind]) => kind === 'wipe')) kinds.push('wipe')
     return kinds.map((kind): Event => `${kind} ${machine}`)
   })
@@ -31,12 +32,13 @@ export const mirrored = (events: readonly Event[]): Event[] =>
   })
 
 /** All sequences of up to that many events, the short ones first. Of two mirror images, the one that names `b` first. */
-export function sequences(most: number): (readonly Event[])[] {
+export function sequences(most: number, hasProcesses = false): (readonly Event[])[] {
   const all: Event[][] = [[]]
   for (const events of all) {
     if (events.length === most) break
     const namesB = events.some((event) => partsOf(event)[1] === 'b')
-    for (const event of after(events)) if (namesB || partsOf(event)[1] !== 'c') all.push([...events, event])
+    for (const event of after(events, hasProcesses))
+      if (namesB || partsOf(event)[1] !== 'c') all.push([...events, event])
   }
   return all.slice(1)
 }

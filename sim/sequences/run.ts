@@ -4,7 +4,7 @@
 // In the end the most up-to-date machines are killed, and those that were away longest have to serve alone. Then all
 // return, and the mesh has to become whole.
 
-import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import { actorKey, isAttached, machineOf, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import { leave } from '../../node/peer/leave.ts'
@@ -15,6 +15,7 @@ import { LedgerHistory } from '../history.ts'
 import { Invariants } from '../invariants.ts'
 import { Ledger, type Listed, type Seen } from '../ledger.ts'
 import { Machines } from '../machines.ts'
+import { Processes } from '../processes.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { lastCall } from '../swarm/last-calls.ts'
 import { ledgerOf } from '../swarm/placing.ts'
@@ -34,16 +35,19 @@ const MINORITY_MS = 500
 const SERVED_MS = 30_000
 
 export const SEQUENCES = sequences(4)
+/** For machines with an attached host. They have more kinds of events, and each run costs more. */
+export const PROCESS_SEQUENCES = sequences(3, true)
 
 /**
  * Runs the sequence with that number, from 1. Every other one is mirrored. Higher numbers go through them all again, with
  * the other mirror image and other delays.
  */
-export function runNumbered(seed: number, shown: Shown = {}): Promise<SeedResult> {
-  const index = (seed - 1) % SEQUENCES.length
-  const round = Math.floor((seed - 1) / SEQUENCES.length)
-  const events = SEQUENCES.at(index)!
-  return runSequence((index + round) % 2 === 0 ? events : mirrored(events), 3, seed, shown)
+export function runNumbered(seed: number, shown: Shown = {}, hasProcesses = false): Promise<SeedResult> {
+  const all = hasProcesses ? PROCESS_SEQUENCES : SEQUENCES
+  const index = (seed - 1) % all.length
+  const round = Math.floor((seed - 1) / all.length)
+  const events = all.at(index)!
+  return runSequence((index + round) % 2 === 0 ? events : mirrored(events), 3, seed, shown, hasProcesses)
 }
 
 /** `size`: the number of machines, and of copies. */
@@ -52,8 +56,9 @@ export async function runSequence(
   size: 3 | 5,
   seed: number,
   shown: Shown = {},
+  hasProcesses = false,
 ): Promise<SeedResult> {
-  const run = new SequenceRun(size, seed, shown.trace)
+  const run = new SequenceRun(size, seed, shown.trace, hasProcesses)
   const result = await judge(seed, run, () => run.play(events), shown)
   return result.outcome === 'ok' ? result : { ...result, problems: [events.join(', '), ...result.problems] }
 }
@@ -65,6 +70,7 @@ class SequenceRun {
   readonly #ids: readonly PeerId[]
   readonly #invariants: Invariants
   readonly #machines: Machines
+  readonly #processes: Processes | undefined
   readonly #trace: Shown['trace']
   readonly #runtimes = new Map<SimPeer, Runtime>()
   /** Machines that are down or cut off, in the order in which they went. */
@@ -75,7 +81,7 @@ class SequenceRun {
   readonly #answered: string[] = []
   #tokens = 0
 
-  constructor(size: 3 | 5, seed: number, trace: Shown['trace']) {
+  constructor(size: 3 | 5, seed: number, trace: Shown['trace'], hasProcesses: boolean) {
     const KeptLedger = ledgerOf('Ledger', Ledger, { replicas: size }, this.history.lives)
     this.#trace = trace
     this.#ids = Array.from({ length: size }, (_, index) => nameOf(index))
@@ -84,10 +90,12 @@ class SequenceRun {
       settings: SETTINGS,
       types: ['Ledger'],
       wire: false,
+      describe: (id) => this.#processes?.describe(id) ?? {},
       capabilities: (id) => this.#runtimes.get(this.mesh.peers.get(id)!)!.capabilities,
       onStart: (peer) => {
         const { driver: mesh, store, clock } = peer
         this.#invariants.watch(peer)
+        if (!isAttached(peer.id)) this.#processes?.fill(peer.id)
         this.#runtimes.set(
           peer,
           new Runtime({
@@ -101,6 +109,8 @@ class SequenceRun {
       },
       onEvent: (id, event) => trace && this.#say(`${id}: ${JSON.stringify(event)}`),
     })
+    const owner = { kill: (id: PeerId) => this.mesh.kill(id), leave: (peer: SimPeer) => this.#leave(peer) }
+    this.#processes = hasProcesses ? new Processes(this.mesh, seed, owner, 1) : undefined
     this.#invariants = new Invariants(this.mesh)
     this.#machines = new Machines(this.mesh, this.#invariants, size)
   }
@@ -131,21 +141,25 @@ class SequenceRun {
   }
 
   end(): void {
-    for (const id of this.#ids) this.mesh.kill(id)
+    for (const id of [...this.mesh.peers.keys()]) this.mesh.kill(id)
     for (const runtime of this.#runtimes.values()) runtime.close()
   }
 
-  /** Makes a whole mesh in which every peer hosts the ledger with its name. */
+  /** Makes a whole mesh in which every machine hosts the ledger with its name, in its attached process if it has one. */
   async #begin(): Promise<void> {
     const { mesh } = this
     for (const id of this.#ids) await mesh.start(id, id === this.#ids[0])
     await mesh.until('the mesh is whole', () => this.#machines.canSpare([]))
-    for (const peer of mesh.peers.values()) {
-      const { id, driver } = peer
+    await mesh.until('every process is admitted', () =>
+      mesh.peers.values().every(({ driver }) => driver.admitted),
+    )
+    for (const id of this.#ids) {
+      const peer = mesh.peers.get(this.#hostOn(id))!
+      const { driver } = peer
       await mesh.await(this.#write(peer, id))
       const { key: shard, epoch, owner } = driver.registry!.shards.of(actorKey('Ledger', id))!
-      if (peerOfBoot(owner!) === id) continue
-      await mesh.await(driver.command({ kind: 'move', shard, epoch, to: id }))
+      if (peerOfBoot(owner!) === peer.id) continue
+      await mesh.await(driver.command({ kind: 'move', shard, epoch, to: peer.id }))
       await mesh.await(this.#write(peer, id))
     }
   }
@@ -155,11 +169,19 @@ class SequenceRun {
     const peer = mesh.peers.get(id)
     this.#say(`event: ${kind} ${id}`)
     if (kind === 'return') return this.#return(id)
+    if (kind === 'kill-process') {
+      this.#processes!.kill(this.#hostOn(id))
+      return this.#processes!.fill(id)
+    }
     this.#away.add(id)
+    if (kind === 'stop') {
+      void this.#processes?.stopAll(id)
+      await mesh.await(this.#leave(peer!))
+    }
+    if (kind !== 'cut' && kind !== 'kill-holder') this.#processes?.killAll(id)
     switch (kind) {
       case 'stop':
-        await mesh.await(leave(peer!.driver, this.#runtimes.get(peer!)!))
-        return mesh.kill(id)
+      case 'kill-holder':
       case 'kill':
         return mesh.kill(id)
       case 'cut':
@@ -172,6 +194,15 @@ class SequenceRun {
         this.#machines.loses(id)
         return mesh.wipe(id)
     }
+  }
+
+  #leave(peer: SimPeer): Promise<void> {
+    return leave(peer.driver, this.#runtimes.get(peer)!)
+  }
+
+  /** The machine's attached host, or else its holder. */
+  #hostOn(machine: PeerId): PeerId {
+    return this.#processes?.hostsOf(machine)[0] ?? machine
   }
 
   #silence(id: PeerId): void {
@@ -204,7 +235,7 @@ class SequenceRun {
     const mustServe = this.#machines.canSpare([...this.#away])
     const owed = [...mesh.peers.values()].flatMap((peer) => {
       const writes = names.map((name) => this.#write(peer, name))
-      if (mustServe && !this.#away.has(peer.id)) return writes
+      if (mustServe && !this.#away.has(machineOf(peer.id))) return writes
       for (const write of writes) write.catch(unlessRefused)
       return []
     })

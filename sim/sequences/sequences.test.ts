@@ -28,6 +28,15 @@ test.each([
 })
 
 test.each([
+  'power a, power b, power c',
+  'kill-holder a, return a, power b',
+  'kill-process a, cut b, kill-holder c',
+  'stop a, kill-process b, wipe c',
+])('two of three machines with attached processes are enough after: %s', async (events) => {
+  expect((await runSequence(parsed(events), 3, 1, {}, true)).problems).toEqual([])
+})
+
+test.each([
   'stop a, stop b, stop c, stop d, stop e, wipe d, wipe e',
   'kill a, kill b, wait, stop c, wipe d, wipe e',
   'power a, power b, power c, power d, power e',

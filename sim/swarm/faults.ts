@@ -1,11 +1,11 @@
 // The effect of each kind of fault on a world. A function returns false if the fault is not possible at present. Faults
 // are counted. Those that last end by themselves, or when the world is healed.
 
-import type { PeerId } from '../../mesh/ids.ts'
+import { isAttached, type PeerId } from '../../mesh/ids.ts'
 import type { DeleteOptions } from '../../node/api/actor-options.ts'
 import { around, behindBridge, cutPairs, type Pairs, ring } from '../cuts.ts'
 import { slowLoop } from '../slow-loop.ts'
-import type { FaultKind } from './profile.ts'
+import { type FaultKind, PROCESS_FAULT_KINDS } from './profile.ts'
 import { COPIES, type World } from './world.ts'
 
 type Inject = (world: World) => boolean | Promise<boolean>
@@ -34,6 +34,14 @@ const onOne =
   (act: (world: World, id: PeerId) => void): Inject =>
   (world) => {
     const id = oneOf(world)
+    if (id) act(world, id)
+    return id !== undefined
+  }
+
+const onProcess =
+  (act: (world: World, id: PeerId) => void): Inject =>
+  (world) => {
+    const id = world.pick(world.running.filter(({ id }) => isAttached(id)))?.id
     if (id) act(world, id)
     return id !== undefined
   }
@@ -134,7 +142,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     world.trap('message', id, Math.ceil(world.random() * 40), () => processEnds(world)),
   ),
   'kill-all': (world) => {
-    for (const { id } of world.live) world.crash(id, processEnds(world))
+    for (const { id } of world.live) world.crash(id, processEnds(world), false)
     return true
   },
   power: onOne((world, id) => world.crash(id, powerFails(world))),
@@ -146,7 +154,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   pause: onOne((world, id) => pause(world, id, world.between(50, 4000))),
   'long-pause': onOne((world, id) => pause(world, id, long(world))),
   busy: (world) => {
-    const id = world.pick(world.live.filter(({ frozen }) => !frozen))?.id
+    const id = world.pick(world.running.filter(({ frozen }) => !frozen))?.id
     if (id) pause(world, id, world.between(0.1, 0.95) * world.mesh.settings.busyTimeoutMs)
     return id !== undefined
   },
@@ -163,9 +171,18 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     const end = slowLoop(world.mesh, id, world.random)
     world.lasting(while_(world), end)
   }),
-  'clock-jump': onOne((world, id) =>
-    world.mesh.peers.get(id)?.clock.jump(world.between(-1, 1) * (world.random() < 0.5 ? 5000 : 1e10)),
+  'clock-jump': onOne((world, id) => {
+    const ms = world.between(-1, 1) * (world.random() < 0.5 ? 5000 : 1e10)
+    for (const each of [id, ...world.mesh.pipes.processesOf(id)]) world.mesh.peers.get(each)!.clock.jump(ms)
+  }),
+  'kill-process': onProcess((world, id) => world.crash(id, processEnds(world))),
+  'kill-process-at-message': onProcess((world, id) =>
+    world.trap('message', id, Math.ceil(world.random() * 40), () => processEnds(world)),
   ),
+  'pause-process': onProcess((world, id) => pause(world, id, anyTime(world))),
+  'stop-process': onProcess((world, id) => void world.processes!.stop(id)),
+  'kill-holder': onOne((world, id) => world.crash(id, processEnds(world), true)),
+  reload: onOne((world, id) => void world.reload(id)),
   join: (world) => joinAs(world, 'highest'),
   'join-lower': (world) => joinAs(world, 'lowest'),
   stop: onOne((world, id) => world.stop(id)),
@@ -236,13 +253,13 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   'end-actor': onOne((world, id) => deleteOne(world, id, { force: true, keepName: true })),
   'delete-actor': onOne((world, id) => deleteOne(world, id, { force: world.random() < 0.3 })),
   'lose-thread': (world) => {
-    const threads = world.live.flatMap(({ id }) => world.work.threads.get(id) ?? [])
+    const threads = world.running.flatMap(({ id }) => world.work.threads.get(id) ?? [])
     return world.pick(threads.filter(({ size }) => size > 0))?.lose() === true
   },
   'move-actor': (world) => {
     const actor = world.pick(world.movable)!
-    const from = world.pick(world.live)
-    const to = world.pick(world.live)
+    const from = world.pick(world.running)
+    const to = world.pick(world.running)
     const entry = from?.driver.registry?.shards.of(actor.key)
     if (!from || !to || !entry) return false
     from.driver
@@ -252,8 +269,17 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   },
 }
 
-/** Injects one fault of that kind, if possible, and counts it. */
+const PROCESS_FAULT_SHARE = 0.4
+
+/** Injects one fault of that kind, if possible, and counts it. Where machines have processes, one of their faults may follow. */
 export async function inject(world: World, kind: FaultKind): Promise<void> {
+  await injectOnly(world, kind)
+  // A busy peer may be fenced if anything else is wrong, and then [busy-is-not-fenced] would check nothing.
+  if (world.processes && kind !== 'busy' && world.random() < PROCESS_FAULT_SHARE)
+    await injectOnly(world, world.pick(PROCESS_FAULT_KINDS)!)
+}
+
+async function injectOnly(world: World, kind: FaultKind): Promise<void> {
   if (!(await FAULTS[kind](world))) return
   world.say(`fault: ${kind}`)
   world.counts[kind] = (world.counts[kind] ?? 0) + 1

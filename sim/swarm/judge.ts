@@ -95,7 +95,7 @@ export async function judge(
 }
 
 /** Frequent messages of the membership, which say little. */
-const COMMON = new Set(['ping', 'pong', 'view'])
+const COMMON = new Set(['ping', 'pong', 'view', 'mirror'])
 
 function traceMessages({ network, clock }: SimMesh, trace: (line: string) => void): void {
   const before = network.trace

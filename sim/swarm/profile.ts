@@ -5,6 +5,7 @@ import type { MeshSettings } from '../../mesh/settings.ts'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
 import type { RuntimeLimits } from '../../node/limits/runtime-limits.ts'
 import { seededRandom } from '../../testnet/random.ts'
+import { hasProcesses } from '../processes.ts'
 import type { Placing } from './placing.ts'
 
 /** The kinds of fault. faults.ts has their effects. */
@@ -56,7 +57,17 @@ const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower
 const THREAD_FAULT = 'lose-thread'
 /** For seeds with flipped bits. */
 const SHORT_FILE = 'short-file'
+/** For seeds with attached processes, beside the faults of the profile. */
+export const PROCESS_FAULT_KINDS = [
+  'kill-process',
+  'kill-process-at-message',
+  'pause-process',
+  'stop-process',
+  'kill-holder',
+  'reload',
+] as const
 export type FaultKind =
+  | (typeof PROCESS_FAULT_KINDS)[number]
   | (typeof FAULT_KINDS)[number]
   | (typeof RARE_FAULT_KINDS)[number]
   | (typeof NETWORK_FAULT_KINDS)[number]
@@ -73,6 +84,8 @@ const DAMAGE: readonly FaultKind[] = ['bit-flip', SHORT_FILE]
 
 export interface Profile {
   readonly peers: number
+  /** Each of these peers is the holder of a machine with attached processes. */
+  readonly hasProcesses: boolean
   /** Only two of these peers start. In the end, the one without the registry goes for good. */
   readonly isPair: boolean
   /** The first peers vote on a founder, while links are cut and processes end. */
@@ -187,6 +200,7 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
   const needsAllPeers = placing !== undefined
   return {
     peers: pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 6]),
+    hasProcesses: hasProcesses(seed),
     ledgers,
     settings: {
       tickMs: pick(TICKS),

@@ -56,7 +56,7 @@ async function play(world: World): Promise<void> {
   world.oracle.running = false
   await swaps(world)
   const reader = world.live[0]!
-  const runtimes = world.live.map((peer) => [peer, work.runtimes.get(peer.id)!] as const)
+  const runtimes = world.running.map((peer) => [peer, work.runtimes.get(peer.id)!] as const)
   // First, because no other call may wake the actors whose methods have to go on.
   await world.checkpoints?.finish(mesh, runtimes, TASK_QUEUES_MS, world.counts['kill-actor'] ?? 0)
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
@@ -105,7 +105,7 @@ async function serveWithoutOne(world: World): Promise<void> {
   }
   await world.without(missing, async () => {
     await world.restart(RECOVERED_MS)
-    const peer = world.pick(world.live)!
+    const peer = world.pick(world.running)!
     const writes = work.actors.map((actor) =>
       lastCall(mesh, peer, () => write(peer, actor)).catch((error: unknown) => {
         if (!(error instanceof MeshError)) throw error
@@ -157,7 +157,7 @@ async function taskQueues(world: World): Promise<void> {
 function ownersOf(world: World): string {
   const owners = (shards: Iterable<ShardEntry>): string =>
     Array.from(shards, ({ epoch, status }) => `${epoch}${status.kind}`).join()
-  return world.live
+  return world.running
     .map(({ driver }) => `${driver.pointer?.key} ${owners(driver.registry?.shards.values() ?? [])}`)
     .join()
 }
@@ -175,7 +175,7 @@ async function swaps({ mesh, profile, work, kv }: World): Promise<void> {
 async function answers(world: World): Promise<ReadonlyMap<string, Listed>> {
   const final = new Map<string, Listed>()
   const asked = world.work.actors.map(async (actor) => {
-    const listed = await ask(world, actor, world.pick(world.live)!.id)
+    const listed = await ask(world, actor, world.pick(world.running)!.id)
     if (listed) final.set(actor.key, listed)
   })
   await world.mesh.await(Promise.all(asked), ANSWERED_MS * 2)

@@ -2,7 +2,7 @@
 // faults.ts has the effects of the faults.
 
 import type { DiskCrash, DiskImage } from '../../checkpoint/store/memory-disk.ts'
-import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import { type BootId, isAttached, type LogKey, machineOf, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Replica } from '../../mesh/log-types.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
 import { hasRoom } from '../../mesh/placement/fit.ts'
@@ -20,6 +20,7 @@ import { Invariants } from '../invariants.ts'
 import { Machines } from '../machines.ts'
 import { NESTED_TYPE } from '../nested.ts'
 import { Oracle } from '../oracle.ts'
+import { Processes } from '../processes.ts'
 import { CHECKPOINT_TYPES, CheckpointWork } from './checkpoint-work.ts'
 import { KEYED_TYPE, KeyedWork } from './keyed-work.ts'
 import { KvWork } from './kv-work.ts'
@@ -68,13 +69,15 @@ export class World {
   readonly workflows: WorkflowWork | undefined
   /** Undefined if the seed has no methods with checkpoints. */
   readonly checkpoints: CheckpointWork | undefined
+  /** Undefined if each machine has one process. */
+  readonly processes: Processes | undefined
   readonly invariants: Invariants
   readonly machines: Machines
   readonly oracle: Oracle
   /** Undefined if only safety is checked. */
   readonly availability: Availability | undefined
   readonly counts: Partial<Record<FaultKind, number>> = {}
-  /** All peers that take part. */
+  /** All machines that take part. */
   readonly ids: PeerId[] = []
   /** Peers that are not started again. */
   readonly departed = new Set<PeerId>()
@@ -93,6 +96,7 @@ export class World {
   readonly #trace: (line: string) => void
   readonly #first: readonly PeerId[]
   #isVoting = false
+  #reloads = 0
   readonly #lasting = new Set<() => void>()
   /** Of every journal that any registry has had. */
   readonly #replicas = new Map<LogKey, readonly Replica[]>()
@@ -118,6 +122,7 @@ export class World {
       : undefined
     // Has another class than the actors, so their journals contain only their own records.
     this.oracle = new Oracle({ replicas: 7 })
+    const arePinned = profile.placing === 'slots' || profile.placing === 'head'
     this.mesh = new SimMesh({
       seed,
       settings: { ...profile.settings, ...(profile.forgets && { membership: FORGETFUL }) },
@@ -136,7 +141,10 @@ export class World {
         ...CHECKPOINT_TYPES,
       ],
       wire: profile.wire,
-      describe: (id) => offers(this.work.demand, Number(id.slice(-2))),
+      describe: (id) => ({
+        ...offers(this.work.demand, Number(machineOf(id).slice(-2))),
+        ...this.processes?.describe(id, arePinned ? ['Ledger', 'WideLedger'] : []),
+      }),
       capabilities: (id) => this.work.runtimes.get(id)!.capabilities,
       onStart: (peer) => this.#started(peer),
       onEvent: (id, event) => {
@@ -145,6 +153,15 @@ export class World {
         if (event.kind === 'warning' && event.code === 'OLDER_DISK') this.outdated.delete(id)
       },
     })
+    this.processes = profile.hasProcesses
+      ? new Processes(this.mesh, seed, {
+          kill: (id) => {
+            this.say(`${id} ends`)
+            this.mesh.kill(id)
+          },
+          leave: ({ driver }) => driver.leave(),
+        })
+      : undefined
     this.invariants = new Invariants(this.mesh)
     this.machines = new Machines(this.mesh, this.invariants, COPIES)
     // A deleted actor's tokens are gone.
@@ -169,7 +186,12 @@ export class World {
     network.isUnsent = () => network.delivered % 2 === 0
   }
 
+  /** The running holders: one for each machine. */
   get live(): SimPeer[] {
+    return this.running.filter(({ id }) => !isAttached(id))
+  }
+  /** The holders and their attached processes. */
+  get running(): SimPeer[] {
     return [...this.mesh.peers.values()]
   }
   /** The machines of the mesh, whether they run or not. */
@@ -234,7 +256,7 @@ export class World {
     if (this.live.length !== 2 || replicas.length !== 1) return
     const { id } = this.live.find((peer) => peer.id !== replicas[0]!.peer)!
     this.departed.add(id)
-    this.crash(id, { loseUnsynced: false })
+    this.crash(id, { loseUnsynced: false }, false)
     await this.recover(ms)
   }
 
@@ -243,8 +265,9 @@ export class World {
     this.boot(id, found)
   }
 
-  /** Starts the peer's process unless it is running. */
+  /** Starts the processes of the machine that are not running. */
   boot(id: PeerId, found = false): void {
+    if (!this.departed.has(id) && !this.leaving.has(id)) this.processes?.fill(id)
     if (this.mesh.peers.has(id) || this.mesh.isStarting(id) || this.departed.has(id)) return
     this.mesh.begin(id, found).catch((error: Error) => {
       this.#fatal(id, error)
@@ -252,29 +275,51 @@ export class World {
     })
   }
 
-  crash(id: PeerId, crash: DiskCrash): void {
+  /** `isHolderOnly`: the attached processes go on, and one of them takes over. A power loss always takes the whole machine. */
+  crash(id: PeerId, crash: DiskCrash, isHolderOnly = !crash.loseUnsynced && this.#sparesProcesses()): void {
+    const { processes } = this
+    if (isAttached(id)) {
+      processes!.kill(id)
+      return void this.mesh.clock.set(this.between(0, 3000), () => processes!.fill(machineOf(id)))
+    }
+    const takesOver = isHolderOnly && !this.departed.has(id)
+    if (!takesOver) processes?.killAll(id)
     const peer = this.mesh.peers.get(id)
     if (!peer) return
     this.images.set(id, { image: peer.disk.image(), boot: peer.driver.boot })
     if (crash.loseUnsynced) this.invariants.remember(peer.disk)
     this.mesh.kill(id, crash)
     this.say(`${id} ends ${JSON.stringify(crash)}`)
+    if (takesOver) return void this.mesh.clock.set(processes!.takeOver(id), () => this.boot(id))
     // Some peers return at once, some later, and some when everything is repaired.
     const draw = this.random()
     if (draw < 0.7) this.mesh.clock.set(draw < 0.3 ? draw * 300 : draw * 6000, () => this.boot(id))
   }
 
   /** A planned stop, if the peer runs. It returns like one that has crashed. */
-  stop(id: PeerId): void {
+  stop(id: PeerId, isHolderOnly = this.#sparesProcesses()): void {
     const peer = this.mesh.peers.get(id)
     if (!peer || this.leaving.has(id)) return
     this.leaving.add(id)
+    if (!isHolderOnly) void this.processes?.stopAll(id)
     void peer.driver.leave().then(() => {
       this.leaving.delete(id)
       if (this.mesh.peers.get(id) !== peer) return
       this.say(`${id} has stopped`)
-      this.crash(id, { loseUnsynced: false })
+      this.crash(id, { loseUnsynced: false }, isHolderOnly)
     })
+  }
+
+  /** Replaces each process of the machine, and the holder last. */
+  async reload(id: PeerId): Promise<void> {
+    this.#reloads++
+    await this.processes!.reload(id)
+    this.#reloads--
+    this.stop(id, true)
+  }
+
+  #sparesProcesses(): boolean {
+    return this.processes !== undefined && this.processes.random() < 0.5
   }
 
   /** Repeats the command until the peer keeps nothing, as a person would. Then it stops for good. */
@@ -289,7 +334,8 @@ export class World {
       if (!isOut || !this.removing.delete(id)) return
       this.say(`${id} is removed`)
       this.departed.add(id)
-      this.stop(id)
+      if (this.mesh.peers.has(id)) this.stop(id, false)
+      else this.processes?.killAll(id)
     }
     const again = (): void => {
       if (!this.removing.has(id)) return
@@ -316,6 +362,7 @@ export class World {
     const disk = this.mesh.disks.get(id)
     if (disk) this.invariants.remember(disk)
     this.machines.loses(id)
+    this.processes?.killAll(id)
     this.mesh.wipe(id)
     this.images.delete(id)
     this.outdated.delete(id)
@@ -325,6 +372,7 @@ export class World {
 
   /** Puts an older state of the disk back. The next process has to notice that. */
   goBack(id: PeerId, image: DiskImage): void {
+    this.processes?.killAll(id)
     this.mesh.kill(id)
     const disk = this.mesh.disks.get(id)!
     this.invariants.remember(disk)
@@ -363,7 +411,7 @@ export class World {
   /** Repairs everything, and waits until all members run. */
   async restart(ms: number): Promise<void> {
     this.heal()
-    await this.mesh.until('whoever was leaving has left', () => this.leaving.size === 0, ms)
+    await this.mesh.until('whoever was leaving has left', () => this.leaving.size + this.#reloads === 0, ms)
     this.heal() // A removal needs the others, and all of them may have stopped just now.
     await this.mesh.until(
       'whoever was being removed has left',
@@ -457,6 +505,7 @@ export class World {
     return [
       ...this.invariants.leaks(),
       ...this.#damaged(),
+      ...this.#inOneZone(),
       ...[...(registry?.journals.values() ?? [])].flatMap(({ key, coldSegment }) =>
         coldSegment?.wanted.some(({ store }) => !coldSegment.whole.includes(store))
           ? `cold segment ${key} lacks a copy`
@@ -470,7 +519,7 @@ export class World {
 
   /** Ends every process, so that nothing of this run happens later. */
   end(): void {
-    for (const id of this.ids) this.mesh.kill(id)
+    for (const { id } of this.running) this.mesh.kill(id)
     for (const runtime of this.work.runtimes.values()) runtime.close()
   }
 
@@ -488,6 +537,28 @@ export class World {
       return pointer ? [pointer, disk.durableLog(pointer.key)?.accepted?.successor ?? pointer] : []
     })
     return this.#replicas.get(log) ?? chosen.find(({ key }) => key === log)?.replicas
+  }
+
+  /** Logs with their majority in one zone, although machines run in all three [no-zone-has-majority]. */
+  #inOneZone(): readonly string[] {
+    const zoneOf = (peer: PeerId) => offers(this.work.demand, Number(peer.slice(-2))).labels?.zone
+    const { pointer, registry } = this.live[0]?.driver ?? {}
+    if (!pointer || !registry || new Set(this.live.map(({ id }) => zoneOf(id))).size < 3) return []
+    return [pointer, ...registry.journals.values()].flatMap((log) => {
+      const keepers = (('coldSegment' in log && log.coldSegment?.wanted) || log.replicas).map(
+        ({ peer }) => peer,
+      )
+      const most = Math.max(
+        ...Map.groupBy(keepers, zoneOf)
+          .values()
+          .map(({ length }) => length),
+      )
+      // Five machines in zones of 3, 1 and 1 leave no choice to a log with five copies.
+      const hasChoice = keepers.length === COPIES
+      return hasChoice && most >= majority(COPIES)
+        ? `[no-zone-has-majority] ${log.key.slice(0, 6)} is on ${keepers}`
+        : []
+    })
   }
 
   #misplaced(): readonly ShardEntry[] {
@@ -522,16 +593,17 @@ export class World {
   }
 
   #isComplete(): boolean {
-    return this.ids.every((id) => this.departed.has(id) || this.mesh.peers.has(id))
+    const isSettled = this.processes?.isSettled ?? true
+    return isSettled && this.ids.every((id) => this.departed.has(id) || this.mesh.peers.has(id))
   }
 
   #areAdmitted(): boolean {
-    return this.live.every(({ driver }) => driver.admitted)
+    return this.running.every(({ driver }) => driver.admitted)
   }
 
   /** Whether the registry of each peer has exactly the running peers, and every actor has an owner. */
   #areRecovered(): boolean {
-    return this.live.every(({ driver: { registry } }) => {
+    return this.running.every(({ driver: { registry } }) => {
       if (!registry) return false
       const boots = [...registry.boots.values()].filter(({ status }) => status !== 'dead')
       return (
@@ -572,13 +644,14 @@ export class World {
     this.workflows?.start(this.mesh, peer, runtime)
     this.checkpoints?.start(this.mesh, peer, runtime)
     if (this.profile.rawJournals) this.oracle.write(this.mesh, peer)
+    if (!isAttached(peer.id)) this.processes?.fill(peer.id)
     this.say(`${peer.id} runs as ${peer.driver.boot.slice(-6)}`)
   }
 
   #fatal(id: PeerId, error: Error): void {
     if (!this.outdated.has(id)) this.mesh.failures.push(`${id} failed: ${error.message}`)
     this.say(`${id} stops itself: ${error.message}`)
-    this.mesh.clock.set(0, () => this.replace(id))
+    this.mesh.clock.set(0, () => (isAttached(id) ? this.processes!.kill(id) : this.replace(id)))
   }
 
   #spring(at: Trap['at'], peer: PeerId): void {

@@ -9,6 +9,7 @@ import { anomalies, notAtomic, type ObservedTransaction } from '../../testnet/ch
 import { EPOCH, nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS, unless } from '../app-run.ts'
+import { hasProcesses } from '../processes.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
 import { callSteps, type Plan, type Seen, TOLD, typesOf, type Viewed } from './app.ts'
@@ -27,14 +28,17 @@ const SKEW_MS = 400
 /** No call may fail with these, whatever the faults are. */
 const NEVER = ['REENTRANT_CALL', 'TRANSACTION_ABORTED', 'TRANSACTION_LIMIT', 'BAD_STATE_CHANGE', 'BAD_INPUT']
 
-export function runTransactions(seed: number, shown: Shown = {}): Promise<SeedResult> {
-  const run = new TransactionsRun(seed, shown.trace)
+export function runTransactions(
+  seed: number,
+  shown: Shown = {},
+  withProcesses = hasProcesses(seed),
+): Promise<SeedResult> {
+  const run = new TransactionsRun(seed, shown.trace, withProcesses)
   return judge(seed, run, () => run.play(), shown)
 }
 
 class TransactionsRun extends AppRun {
   readonly #wrong: string[] = []
-  readonly #started = new Set<string>()
   readonly #operations: ObservedTransaction[] = []
   /** Those that an alarm or a send runs. Once it is stored, they have to commit in the end. */
   readonly #promised: ObservedTransaction[] = []
@@ -47,12 +51,13 @@ class TransactionsRun extends AppRun {
   #isWorking = true
   #isRolledBack = false
 
-  constructor(seed: number, trace: Shown['trace']) {
+  constructor(seed: number, trace: Shown['trace'], withProcesses: boolean) {
     const random = seededRandom(~seed)
     super({
       seed,
       random,
       trace,
+      hasProcesses: withProcesses,
       peers: Array.from({ length: pick(random, [1, 3, 3, 3, 3, 3, 3, 3, 4]) }, (_, n) => nameOf(n)),
       limits: { idleMs: pick(random, [0, 40, 300]), ...(isChained(seed) && { smallBytes: 0 }) },
       settings: { tickMs: 100, leaveTimeoutMs: 3000, shards: 4, journalMaxBlocks: pick(random, [12, 1000]) },
@@ -63,12 +68,11 @@ class TransactionsRun extends AppRun {
   }
 
   protected appFor({ id, clock }: SimPeer) {
-    const version = this.#migrates && this.#started.has(id) ? 1 : 0
+    const version = this.#migrates && this.hasRestarted(id) ? 1 : 0
     const isSlow = () =>
       new Promise<void>((resolve) =>
         this.random() < 0.1 ? clock.setTimer(this.random() * 150, resolve) : resolve(),
       )
-    this.#started.add(id)
     return { types: typesOf(version, isSlow, !this.#isRolledBack) }
   }
 

@@ -18,7 +18,7 @@ test.each([75, 378])(
 )
 
 test('in seed 444, a live query over a quarantined read can be begun again after the pause', async () => {
-  expect((await runTransactions(444)).problems).toEqual([])
+  expect((await runTransactions(444, {}, false)).problems).toEqual([])
 })
 
 test('a seed of transactions runs in the same way again', async () => {

@@ -7,6 +7,7 @@ import type { WorkflowStatus } from '../../node/api/workflow-types.ts'
 import { nameOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { AppRun, pick, STOPS } from '../app-run.ts'
+import { hasProcesses } from '../processes.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { isChained } from '../swarm/profile.ts'
 import { actorsOf, type Booking, type Witness } from './actors.ts'
@@ -70,7 +71,16 @@ class WorkflowsRun extends AppRun {
     }
     // The shorter time cuts slow steps off.
     const settings = { tickMs: 100, leaveTimeoutMs: pick(random, [600, 3000]) }
-    super({ seed, random, trace, peers: PEERS, limits, settings, wire: false })
+    super({
+      seed,
+      random,
+      trace,
+      peers: PEERS,
+      limits,
+      settings,
+      wire: false,
+      hasProcesses: hasProcesses(seed),
+    })
     this.#hasCheckpoints = seed % 4 === 1
   }
 

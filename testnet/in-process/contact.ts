@@ -2,7 +2,7 @@
 // are virtual. NEVER means that the condition does not hold at present. So the latest of several times stands for
 // "and", the earliest for "or". A majority of peers has been reachable since the time of the last one that it needs.
 
-import type { PeerId } from '../../mesh/ids.ts'
+import { machineOf, type PeerId } from '../../mesh/ids.ts'
 import { majority } from '../../mesh/quorum.ts'
 
 export const NEVER = Number.POSITIVE_INFINITY
@@ -60,7 +60,7 @@ export class Contact {
     else this.#peers.set(id, { causes: new Set(), since: this.#changed() })
     const until = this.#now()
     if (cause !== 'frozen') this.#troubledAt = until
-    else if (this.#frozenAt.has(id)) this.#freezes.push({ ms: until - this.frozenSince(id), until })
+    else if (this.#frozenAt.has(id)) this.#freezes.push({ ms: until - this.#frozenAt.get(id)!, until })
     if (cause === 'frozen' || cause === 'ended') this.#frozenAt.delete(id)
   }
   stops(id: PeerId, cause = 'ended'): void {
@@ -89,13 +89,15 @@ export class Contact {
     this.#end(this.#everything, cause)
   }
 
-  /** Since when messages pass directly between the two, in both directions. For one peer with itself: since when it runs. */
+  /** Since when messages pass directly between the two, in both directions. For one peer with itself: since when it runs. An attached process needs its holder. */
   direct(a: PeerId, b: PeerId): number {
     return Math.max(
       sinceOf(this.#everything),
       this.#runs(a),
       this.#runs(b),
-      a === b ? 0 : sinceOf(this.#ways.get(way(a, b))),
+      a === b
+        ? 0
+        : Math.max(this.#runs(machineOf(a)), this.#runs(machineOf(b)), sinceOf(this.#ways.get(way(a, b)))),
     )
   }
 
@@ -120,9 +122,9 @@ export class Contact {
     return since[majority(peers.length) - 1] ?? NEVER
   }
 
-  /** Since when the peer has been frozen. */
+  /** Since when the peer, or its holder, has been frozen. */
   frozenSince(id: PeerId): number {
-    return this.#frozenAt.get(id) ?? NEVER
+    return Math.min(this.#frozenAt.get(id) ?? NEVER, this.#frozenAt.get(machineOf(id)) ?? NEVER)
   }
 
   /** Since when nothing has been wrong, except that peers were frozen for less than `busyMs` at a time. */
@@ -160,4 +162,8 @@ export class Contact {
 const sinceOf = (condition: Impediment | undefined): number =>
   condition === undefined ? 0 : condition.causes.size > 0 ? NEVER : condition.since
 
-const way = (a: PeerId, b: PeerId): string => (a < b ? `${a} ${b}` : `${b} ${a}`)
+/** Links are between machines. */
+function way(one: PeerId, other: PeerId): string {
+  const [a, b] = [machineOf(one), machineOf(other)]
+  return a < b ? `${a} ${b}` : `${b} ${a}`
+}

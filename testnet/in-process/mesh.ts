@@ -7,7 +7,7 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { MeshEvent } from '../../mesh/effect.ts'
-import { isAttached, type PeerId, peerId } from '../../mesh/ids.ts'
+import { isAttached, machineOf, type PeerId, peerId } from '../../mesh/ids.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { hash53 } from '../../mesh/placement/hash.ts'
@@ -17,6 +17,7 @@ import { MeshDriver } from '../../node/driver/driver.ts'
 import { HolderNetwork } from '../../node/net/attached/holder-network.ts'
 import { ProcessNetwork } from '../../node/net/attached/process-network.ts'
 import { registryCodec } from '../../node/net/transport/codec.ts'
+import type { Network } from '../../node/ports/ports.ts'
 import { randomHex, seededRandom } from '../random.ts'
 import { PeerClock, VirtualClock } from './clock.ts'
 import { SimNetwork } from './network.ts'
@@ -163,7 +164,14 @@ export class SimMesh {
       else run()
     }
     let alive = true
-    const clock = new PeerClock(this.clock, schedule, EPOCH + (this.#options.aheadMs?.(id) ?? 0))
+    // The processes of a machine share its wall clock.
+    const [sibling] = [machineOf(id), ...this.pipes.processesOf(machineOf(id))].flatMap(
+      (each) => this.peers.get(each) ?? [],
+    )
+    const wallOffset = sibling
+      ? sibling.clock.wall() - this.clock.now
+      : EPOCH + (this.#options.aheadMs?.(id) ?? 0)
+    const clock = new PeerClock(this.clock, schedule, wallOffset)
     const starts = (this.#starts.get(id) ?? 0) + 1
     this.#starts.set(id, starts)
     const draws = (what: string) => this.#draws(`${what} of start ${starts} of ${id}`)
@@ -241,6 +249,7 @@ export class SimMesh {
         isVoting: () => founding !== undefined && driver.pointer === undefined,
         wanted: seeds,
       })
+    this.#tracePackets(network)
     this.pipes.started(id, { network, schedule })
     this.#options.onStart?.(peer)
     const types = this.#options.types ?? ['Counter']
@@ -258,6 +267,21 @@ export class SimMesh {
     if (founding) driver.named(named)
     this.network.maintain()
     return peer
+  }
+
+  /** What an attached peer sends or gets crosses links only as bytes. So the traces of the network hear of it from its sender. */
+  #tracePackets(sender: Network): void {
+    const [send, sendService] = [sender.send.bind(sender), sender.sendService.bind(sender)]
+    const isPacket = (to: PeerId): boolean => isAttached(sender.self) || isAttached(to)
+    sender.send = (to, message) => {
+      // `ProcessNetwork.sendService` passes its frames to `send`.
+      if (isPacket(to) && !('service' in message)) this.network.trace?.(sender.self, to, message)
+      return send(to, message)
+    }
+    sender.sendService = (to, frame) => {
+      if (isPacket(to)) this.network.traceService?.(sender.self, to, frame)
+      return sendService(to, frame)
+    }
   }
 
   /** Ends the process. `crash` decides whether data is lost with it. */
