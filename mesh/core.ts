@@ -404,9 +404,11 @@ export class MeshCore {
       case 'pong':
         if (!isAttached(from) && env.relays.proven(from)) this.#rerouted(from)
         return this.#member({ type: 'message', from, message })
+      case 'mirror':
+        if (isHolder) for (const peer of message.proven) if (env.relays.proven(peer)) this.#rerouted(peer)
+        return this.#member({ type: 'message', from, message })
       case 'view':
       case 'ping':
-      case 'mirror':
       case 'pingReq':
       case 'pingAck':
         return this.#member({ type: 'message', from, message })

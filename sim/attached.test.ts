@@ -123,3 +123,28 @@ test('the processes of a machine whose holder does not return lose their actors,
   await mesh.untilTrue(() => stranded.boot !== boot && stranded.admitted)
   expect((await addAll('c.1')).map(([count]) => count)).toEqual(NAMES.map(() => 3))
 })
+
+test('two processes stop relaying once the link of their machines has answered [link-ends-forwarding]', async () => {
+  const { mesh, addAll, hosts } = await machines('abc', 2)
+  await addAll('a.1')
+  const counter = mesh.node('a.1').runtime.ref(Counter, NAMES[hosts().indexOf('b.1' as PeerId)]!)
+  let relayed = 0
+  mesh.network.traceService = (_from, _to, { to }) => {
+    if (to !== undefined) relayed++
+  }
+  const keepCalling = async () => {
+    for (let n = 0; n < 10; n++) {
+      await mesh.await(counter.add())
+      await mesh.clock.run(300)
+    }
+  }
+  mesh.freeze('b.1' as PeerId)
+  const late = counter.add()
+  await mesh.untilTrue(() => relayed > 0) // The caller repeats its call through c.
+  mesh.thaw('b.1' as PeerId)
+  await mesh.await(late)
+  await keepCalling()
+  relayed = 0
+  await keepCalling()
+  expect(relayed).toBe(0)
+})

@@ -71,6 +71,7 @@ export class AttachedProcesses {
   readonly #processes = new Map<PeerId, WatchedProcess>()
   #view = { members: [] as readonly Member[], summary: '', version: 0 }
   #pingAt = 0
+  readonly #proven = new Set<PeerId>()
 
   constructor(
     env: MembershipEnv,
@@ -132,6 +133,11 @@ export class AttachedProcesses {
     this.#list(this.entries)
   }
 
+  /** A machine has answered a ping. Only the holder gets such proof that a link works, so the next round passes it on. */
+  proven(machine: PeerId): void {
+    if (this.#processes.size > 0) this.#proven.add(machine)
+  }
+
   nextAt(): number {
     return this.#processes.size === 0 ? Number.POSITIVE_INFINITY : this.#pingAt
   }
@@ -141,9 +147,10 @@ export class AttachedProcesses {
     this.#pingAt = this.#env.now + ATTACHED_PING_MS
     for (const [peer, process] of this.#processes) {
       process.missed++
-      if (process.linked) this.#ping(peer, process)
+      if (process.linked) this.#ping(peer, process, [...this.#proven])
       else if (process.missed * ATTACHED_PING_MS > TAKE_OVER_MS) this.#processes.delete(peer)
     }
+    this.#proven.clear()
     this.#list(this.entries)
   }
 
@@ -172,7 +179,7 @@ export class AttachedProcesses {
     return summary !== before.summary
   }
 
-  #ping(peer: PeerId, process: WatchedProcess): void {
+  #ping(peer: PeerId, process: WatchedProcess, proven: readonly PeerId[] = []): void {
     const { version } = this.#view
     const members = process.version === version ? [] : this.#members()
     this.#env.send(peer, {
@@ -180,6 +187,7 @@ export class AttachedProcesses {
       seq: version,
       facts: members.map(({ since: _, connected: __, ...fact }) => fact),
       linked: members.flatMap(({ peer, connected }) => (connected ? peer : [])),
+      proven,
     })
   }
 }

@@ -318,6 +318,7 @@ export class Membership {
         if (message.blocked) this.#links.excused(from)
         else this.#links.answered(from, false)
         this.#learn(from, message.facts)
+        this.#attached.proven(from)
         this.#prober.pong(from, message.seq, message.facts.find((fact) => fact.peer === from)?.boot)
         break
       case 'pingReq':

@@ -134,6 +134,8 @@ export type MembershipMessage =
       readonly seq: number
       readonly facts: readonly Fact[]
       readonly linked: readonly PeerId[]
+      /** The machines whose pongs have reached the holder since its last round [link-ends-forwarding]. */
+      readonly proven: readonly PeerId[]
     }
   | { readonly kind: 'pingReq'; readonly seq: number; readonly target: PeerId }
   | { readonly kind: 'pingAck'; readonly seq: number; readonly target: PeerId; readonly ok: boolean }

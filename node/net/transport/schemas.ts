@@ -461,7 +461,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   view: { facts, reply: flag, clock },
   ping: { seq: count, facts },
   pong: { seq: count, facts, blocked: optional(flag), clock },
-  mirror: { seq: count, facts, linked: list(peer, MANY) },
+  mirror: { seq: count, facts, linked: list(peer, MANY), proven: list(peer, MANY) },
   pingReq: { seq: count, target: peer },
   pingAck: { seq: count, target: peer, ok: flag },
 }
