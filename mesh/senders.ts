@@ -52,7 +52,13 @@ export function believedFacts(
     if (fact.peer !== from) return []
     // A few callers could make any host look cut off.
     const links = role === 'keep' && unreached && { unreached }
-    return { ...fact, ...links, description: withinRole(fact.description, role) }
+    const attached = fact.attached?.map(({ behind: _, ...entry }) => entry)
+    return {
+      ...fact,
+      ...links,
+      ...(attached && { attached }),
+      description: withinRole(fact.description, role),
+    }
   })
 }
 

@@ -4,6 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { attachedPeer, machineOf, type PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
 import { packetOf } from '../node/net/attached/packets.ts'
+import { EPOCH } from '../testnet/in-process/mesh.ts'
 import { runtimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
 
 class Counter extends Actor {
@@ -147,4 +148,30 @@ test('two processes stop relaying once the link of their machines has answered [
   relayed = 0
   await keepCalling()
   expect(relayed).toBe(0)
+})
+
+test('the registry does not collect the purges of ended processes', async () => {
+  const { mesh } = await machines('a', 2)
+  const purged = () => mesh.registry.erasure.purged.map(({ peer }) => peer as string).sort()
+  await mesh.await(mesh.node('a').peer.command({ kind: 'erase', at: EPOCH }))
+  await mesh.untilTrue(() => mesh.registry.erasure.round > 1 && purged().length === 2)
+  mesh.crash('a.1')
+  await mesh.untilTrue(() => mesh.registry.peers.size === 1)
+  await mesh.add('a.2', [Counter])
+  await mesh.untilTrue(() => purged().includes('a.2'))
+  expect(purged()).toEqual(['a', 'a.2'])
+})
+
+test.each([
+  { kind: 'expel', peer: 'd' as PeerId, at: EPOCH },
+  { kind: 'role', peer: 'd' as PeerId, role: 'call' },
+] as const)('after "$kind", the processes of that machine run no actors either', async (command) => {
+  const { mesh, addAll, hosts } = await machines('abcd', 2)
+  await addAll('a.1')
+  expect(hosts()).toContain('d.1')
+  expect(await mesh.await(mesh.node('a').peer.command(command))).toEqual({ ok: true })
+  expect((await addAll('a.1')).map(([count]) => count)).toEqual(NAMES.map(() => 2))
+  await mesh.clock.run(5000)
+  expect(hosts().map(machineOf)).not.toContain('d')
+  expect((await addAll('b.1')).map(([count]) => count)).toEqual(NAMES.map(() => 3))
 })

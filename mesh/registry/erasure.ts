@@ -15,7 +15,7 @@
 // - [lent-epoch-has-one-writer] No owner ever has a lent epoch, and its copies are listed only if the shard has had no other
 //   writer since. Otherwise a copy would hide a newer state.
 
-import { type BootId, compareIds, type PeerId } from '../ids.ts'
+import { type BootId, compareIds, isAttached, type PeerId } from '../ids.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   CommandOf,
@@ -203,7 +203,9 @@ export function purged(
   { round, retains }: CommandOf<'purged'>,
 ): CommandResult {
   const { erasure } = table
-  if (round === erasure.round && unpurgedPeers(table).includes(peer))
-    table.erasure = { ...erasure, purged: [...erasure.purged, { peer, retains }] }
+  if (round !== erasure.round || !unpurgedPeers(table).includes(peer)) return done
+  // An ended process never returns. Its entry has to go, or each reload would lengthen the list until the next erasure.
+  const others = erasure.purged.filter((each) => !isAttached(each.peer) || table.peers.has(each.peer))
+  table.erasure = { ...erasure, purged: [...others, { peer, retains }] }
   return done
 }

@@ -502,6 +502,8 @@ export class Archiver {
     })
     this.#reportedAt = clock.now()
     const others = hostsAndKeepers(mesh.registry!).filter(({ peer }) => peer !== mesh.self)
+    for (const peer of this.#leastRetentionMs.keys())
+      if (!mesh.registry!.peers.has(peer)) this.#leastRetentionMs.delete(peer)
     for (const { peer } of others)
       mesh.ask(peer, ARCHIVED, this.status!, ROUND_MS).then(
         (leastMs) => this.#leastRetentionMs.set(peer, isHost(mesh, peer) ? leastMs : 0),
