@@ -7,6 +7,8 @@ import { runSeed } from './swarm/run-seed.ts'
 /** Always the same seeds. `npm run sim` runs others. */
 const FIRST = 1
 const SEEDS = 100
+/** A seed with attached processes costs several times as much, so only the first few have theirs here. */
+const LAST_WITH_PROCESSES = 5
 
 async function run(
   seeds: readonly number[],
@@ -14,7 +16,10 @@ async function run(
 ): Promise<Report> {
   const report = new Report()
   const failed: string[] = []
-  for (const seed of seeds) failed.push(report.add(await runSeed(seed, { bias: bias(seed) })))
+  for (const seed of seeds) {
+    const processes = seed > LAST_WITH_PROCESSES && { hasProcesses: false }
+    failed.push(report.add(await runSeed(seed, { bias: { ...processes, ...bias(seed) } })))
+  }
   const told = failed.filter((text) => text !== '')
   if (told.length > 0) throw new Error(told.join('\n'))
   expect(report.outcome, report.summary()).toBe('ok')
@@ -45,7 +50,7 @@ async function trace(seed: number, wire: boolean): Promise<{ hash: string; lines
   const hash = createHash('sha256')
   let lines = 0
   const { outcome } = await runSeed(seed, {
-    bias: { wire },
+    bias: { wire, hasProcesses: false },
     trace: (line) => {
       lines++
       hash.update(`${line}\n`)

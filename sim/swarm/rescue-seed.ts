@@ -48,8 +48,8 @@ const STILL_RULES = [
   '[pointer-never-goes-back]',
 ]
 
-export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
-  const world = new World(seed, rescueProfile(seed), () => {}, { isServed: false })
+export async function runRescueSeed(seed: number, bias: Partial<Profile> = {}): Promise<RescueSeedResult> {
+  const world = new World(seed, { ...rescueProfile(seed), ...bias }, () => {}, { isServed: false })
   const wrong: string[] = []
   const assignments = new Assignments((text) => wrong.push(text))
   const rescued = new Set<string>()
