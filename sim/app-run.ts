@@ -151,7 +151,8 @@ export abstract class AppRun {
       await processes.reload(machine)
       await this.shutDown(machine, true)
     } else this.endProcess(machine)
-    await this.pause(processes.takeOver(machine))
+    // A late holder costs the processes their actors, which is a crash, and no deployment.
+    await this.pause(processes.takeOver(machine, kind === 'deployment' || undefined))
     await this.mesh.begin(machine)
     return true
   }

@@ -121,9 +121,9 @@ export class Processes {
   }
 
   /** Only the holder has ended. Returns the time until the next one starts, which is mostly short of `TAKE_OVER_MS`. */
-  takeOver(machine: PeerId): number {
+  takeOver(machine: PeerId, isInTime = this.random() < 0.75): number {
     if (this.random() < 0.5) this.#inherited.add(machine)
-    return TAKE_OVER_MS * (this.random() < 0.75 ? 0.4 * this.random() ** 2 : 0.8 + this.random())
+    return TAKE_OVER_MS * (isInTime ? 0.4 * this.random() ** 2 : 0.8 + this.random())
   }
 
   #start(machine: PeerId): PeerId {
