@@ -22,7 +22,7 @@ export interface ProcessOwner {
   /** Ends the process at once. */
   kill(id: PeerId): void
   /** Hands its actors over. Never resolves if the process is killed meanwhile. */
-  leave(peer: SimPeer): Promise<void>
+  leave(peer: SimPeer): Promise<unknown>
 }
 
 export class Processes {

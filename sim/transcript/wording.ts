@@ -102,10 +102,10 @@ export function wording(message: MeshMessage, names: Names): string {
       return `from ${message.from}: ${wording(message.message, names)}`
     case 'notRelayed':
       return `can't pass on to ${message.to}`
-    case 'mirror':
     case 'pingReq':
     case 'pingAck':
       return `${message.kind} of ${message.target}`
+    case 'mirror':
     case 'view':
     case 'ping':
     case 'pong':
