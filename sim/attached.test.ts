@@ -4,7 +4,8 @@ import { expect, test, vi } from 'vitest'
 import { attachedPeer, machineOf, type PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
 import { packetOf } from '../node/net/attached/packets.ts'
-import { EPOCH } from '../testnet/in-process/mesh.ts'
+import { leave } from '../node/peer/leave.ts'
+import { EPOCH, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { runtimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
 
 class Counter extends Actor {
@@ -175,3 +176,23 @@ test.each([
   expect(hosts().map(machineOf)).not.toContain('d')
   expect((await addAll('b.1')).map(([count]) => count)).toEqual(NAMES.map(() => 3))
 })
+
+test.each(['a', 'ab', 'abc'])(
+  'no process waits for a time-out if all stop at once (machines %s)',
+  async (names) => {
+    const { mesh, addAll } = await machines(names, 2)
+    await addAll('a.1')
+    const peers = [...mesh.peers.values()]
+    const began = mesh.clock.now
+    const stop = async ({ id, driver }: SimPeer) => {
+      await leave(driver, mesh.node(id).runtime)
+      mesh.crash(id)
+      return [id, mesh.clock.now - began < 2 * mesh.settings.headTimeoutMs ? 'soon' : mesh.clock.now - began]
+    }
+    expect(await mesh.await(Promise.all(peers.map(stop)), 120_000)).toEqual(
+      peers.map(({ id }) => [id, 'soon']),
+    )
+    await mesh.restart(...names)
+    expect((await addAll('a')).map(([count]) => count)).toEqual(NAMES.map(() => 2))
+  },
+)
