@@ -91,14 +91,16 @@ test('an honest keeper is told at once, also in an attached process, and its own
       () => node.actors(),
     ])
     expect(node.status()).toMatchObject({ admitted: true, members: 2 })
-    await soon(async () =>
-      expect(await node.metrics()).toMatchObject([
-        { memory: {} },
-        { missing: 'does not tell that to a peer with the role "keep"' },
-      ]),
-    )
+    await soon(async () => {
+      const [own, ...others] = await node.metrics()
+      expect(own).toMatchObject({ memory: {} })
+      expect(others.find(({ peer }) => peer.peerId === host.peerId)).toMatchObject({
+        missing: 'does not tell that to a peer with the role "keep"',
+      })
+    })
   }
-  await soon(async () => expect(await host.metrics()).toMatchObject([{ memory: {} }, { memory: {} }]))
+  const ofEachProcess = [{ memory: {} }, { memory: {} }, { memory: {} }]
+  await soon(async () => expect(await host.metrics()).toMatchObject(ofEachProcess))
 })
 
 test('[keepers-only-keep]: a modified keeper hears no data but its copies, and changes none', async () => {

@@ -260,6 +260,7 @@ export const samples = [
       },
     ],
     linked: [peer],
+    proven: [peer],
   },
   { kind: 'pingReq', seq: 1, target: peer },
   { kind: 'pingAck', seq: 1, target: peer, ok: false },
