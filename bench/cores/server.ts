@@ -1,19 +1,19 @@
 // The jobs of a server process that calls its own mesh, so that no client needs a core. It uses the package only by its
 // name, so it also runs on another copy of it.
 
-import { randomInt } from 'node:crypto'
+import { pbkdf2Sync, randomInt } from 'node:crypto'
 import { Actor, createNode, type MeshNode } from 'actor-mesh'
 import { drive, each } from '../harness/drive.ts'
 import type { Measured } from '../harness/statistics.ts'
 
 const ACTORS = 1000
 
-/** A fixed amount of work. A loop that watches the clock would also count the time in which another process has the core. */
-function compute(steps: number): number {
-  let value = 1
-  for (let n = 0; n < steps; n++) value = (Math.imul(value, 1103515245) + 12345) | 0
-  return value
-}
+/**
+ * A fixed amount of work. A loop that watches the clock would also count the time in which another process has the core, and one in
+ * JavaScript took eight times as long in some rounds as in others.
+ */
+const compute = (steps: number): number =>
+  steps === 0 ? 0 : pbkdf2Sync('', '', steps, 4, 'sha256').readUInt32BE()
 
 class Solver extends Actor<{ last: number; calls: number }> {
   static readonly options = { readOnly: ['read', 'pid'] } as const
@@ -39,10 +39,11 @@ export async function start(dataDir: string): Promise<void> {
 
 /** The steps of `compute` in a millisecond. The fastest try was disturbed least. */
 export function stepsPerMs(): number {
-  const steps = 1_000_000
+  const steps = 5000
   const times = Array.from({ length: 50 }, () => {
     const began = performance.now()
-    return compute(steps) === 0 ? Infinity : performance.now() - began
+    compute(steps)
+    return performance.now() - began
   })
   return Math.round(steps / Math.min(...times))
 }
