@@ -122,6 +122,7 @@ test('[key-covers-every-part]: no byte of an archive or a backup shows a type, a
     // Small journals, so that some end and get inventories.
     const settings = { journalMaxBlocks: 5 }
     const node = await start({ name: peer, settings, archive: { url: join(place, 'archive'), ...keyed } })
+    await archived(node) // An archive that begins after the calls would lack the journals that were compacted by then.
     for (let n = 0; n < 20; n++) await node.actor(Notes, name).add(note)
     await archived(node)
     await node.backup(join(place, 'mesh'))
