@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pino } from 'pino'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../api/node.ts'
@@ -154,10 +155,10 @@ test('an old copy in place of a lost disk counts as a new disk, and nothing is l
   await stop(later)
   away(b.dataDir)
   renameSync(backup, b.dataDir)
+  // The peer may learn this before `createNode` resolves, and then only the logger hears of it.
   const warnings: string[] = []
-  a.on('warning', ({ code }) => warnings.push(code))
-  const back = await start(b.dataDir)
-  back.on('warning', ({ code }) => warnings.push(code))
+  const logger = pino({ level: 'warn' }, { write: (line) => void warnings.push(JSON.parse(line).code) })
+  const back = await start(b.dataDir, { logger })
   await isWhole([a, back, c])
   expect(warnings).toContain('OLDER_DISK')
   expect(await increment(back)).toBe(11)
