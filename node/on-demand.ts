@@ -7,9 +7,6 @@ import type { WithCheckedClasses } from './api/class-checks.ts'
 import type { MeshNode, NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from './api/node.ts'
 import { importNative } from './peer/platform/native.ts'
 
-/** @internal */
-export const loadPeerCode = () => importNative(() => import('./attach/process-node.ts'))
-
 /**
  * Starts a peer, or attaches to the process that runs the peer of this directory (docs/operating/one-machine.md).
  * Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
@@ -23,7 +20,8 @@ export const loadPeerCode = () => importNative(() => import('./attach/process-no
 export async function createNode<Actors extends ActorClasses>(
   options: WithCheckedClasses<NodeOptions, Actors>,
 ): Promise<MeshNode> {
-  return (await loadPeerCode()).createNode(options as NodeOptions)
+  const loaded = await importNative(() => import('./attach/process-node.ts'))
+  return loaded.createNode(options as NodeOptions)
 }
 
 /**

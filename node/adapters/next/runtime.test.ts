@@ -67,27 +67,37 @@ test("the listener of Next.js for signals goes, and the app's own stays, whateve
   expect(await server.ended).toBe(0)
 })
 
-test('a prepared worker leaves connections to the others until its peer runs, and then tells pm2', async () => {
+test('a prepared worker leaves connections to the others until its peer runs, also while it loads code, and then tells pm2', async () => {
   const program = project({
     ...APP,
     'server.js': `${IMPORT}
       import cluster from 'node:cluster'
       import { once } from 'node:events'
+      import { existsSync, writeFileSync } from 'node:fs'
       import { createServer } from 'node:http'
       import { prepareWorker } from '${import.meta.resolve('./cluster.ts')}'
       if (cluster.isPrimary) {
-        const workers = [cluster.fork(), cluster.fork()]
-        const [[{ port }]] = await Promise.all(workers.map((worker) => once(worker, 'listening')))
+        const workers = [cluster.fork()]
+        const [{ port }] = await once(workers[0], 'listening')
+        workers.push(cluster.fork())
         const ask = async () => (await fetch('http://127.0.0.1:' + port, { headers: { connection: 'close' } })).text()
         const answering = async () => [...new Set([await ask(), await ask(), await ask(), await ask()])].sort().join()
+        await once(workers[1], 'message')
         const before = await answering()
+        writeFileSync('loaded', '')
         workers[1].send('register')
         console.log('result', before, (await once(workers[1], 'message'))[0], await answering())
         for (const worker of workers) worker.process.kill()
       } else {
-        if (cluster.worker.id === 2) await prepareWorker()
+        const server = createServer((_, response) => response.end(String(cluster.worker.id)))
+        if (cluster.worker.id === 2) {
+          prepareWorker()
+          server.on('listening', () => setImmediate(() => process.send('loading', () => {
+            while (!existsSync('loaded')) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+          })))
+        }
         process.once('message', () => register())
-        createServer((_, response) => response.end(String(cluster.worker.id))).listen(0, '127.0.0.1')
+        server.listen(0, '127.0.0.1')
       }`,
   }).run(['server.js'], { ACTOR_MESH_MODULE: './mesh.ts', wait_ready: 'true' })
   expect(await program.prints(/result.*\n/)).toBe('result 1 ready 1,2\n')

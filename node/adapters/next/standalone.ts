@@ -33,13 +33,13 @@ const NO_CODE = /^(node_modules$|\.)|\.(map|[cm]?ts)$|^(?!licen[cs]e).*\.md$/i
 
 const CLUSTER_ENTRY = entryUrl('next-cluster', true).slice(PACKAGE_ROOT.href.length)
 /** Its imports would otherwise be loaded when Next.js listens already. */
-const CLUSTER_PROGRAM = `// Under pm2 or node:cluster, start this instead of server.js. It leaves connections to other workers until it is ready.
+const CLUSTER_PROGRAM = `// Under pm2 or node:cluster, start this instead of server.js. With wait_ready, it leaves connections to other workers until it is ready.
 import 'actor-mesh'
 import 'actor-mesh/http'
 import 'actor-mesh/server'
 import 'actor-mesh/next'
 const { prepareWorker } = await import(new URL('${CLUSTER_ENTRY}', import.meta.resolve('actor-mesh/package.json')))
-await prepareWorker()
+prepareWorker()
 await import('./server.js')
 `
 
