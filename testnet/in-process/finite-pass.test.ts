@@ -57,6 +57,24 @@ test.each([1, 3])(
   },
 )
 
+test('a scan of sleeping and awake actors in many blocks gives the newest state of each, from any cursor on', async () => {
+  const mesh = await createTestMesh({ peers: 1, actors: { Account } })
+  onTestFinished(() => mesh.close())
+  const many = Array.from({ length: 300 }, (_, n) => `a${n}`) // A `SCAN` reads fewer blocks.
+  for (const name of many) await setAll(mesh, [name], 1)
+  await mesh.advance('11 minutes')
+  await setAll(mesh, ['a7'], 2)
+  const { changes, names } = await pass(mesh)
+  expect(names).toEqual(many.toSorted())
+  expect(changes.map(({ state }) => state)).toEqual(
+    changes.map(({ name }) => ({ cents: name === 'a7' ? 2 : 1 })),
+  )
+  for (const n of [0, 100, 280]) {
+    const rest = changes.slice(n + 1).map(({ name }) => name)
+    expect((await pass(mesh, changes[n]!.cursor)).names).toEqual(rest.sort())
+  }
+})
+
 test('overlapping calls of next get each change once', async () => {
   const changes = (await stage()).node.changes('Account', { follow: false })[Symbol.asyncIterator]()
   const steps = await Promise.all(NAMES.map(() => changes.next()))

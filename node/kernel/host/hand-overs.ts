@@ -180,7 +180,7 @@ export class HandOvers {
     await within(clock, left, LAST_CALLS_MS, undefined)
     for (const each of awake) each.hurry()
     await left
-    await residents.unlocked(shard) // [nothing-after-hand-over]
+    await Promise.all(residents.locksIn(shard)?.values() ?? []) // [nothing-after-hand-over]
     await this.#handOver(shard, older === this.#downgradeOf(shard) ? older : undefined)
   }
 

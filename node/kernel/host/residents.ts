@@ -180,9 +180,9 @@ export class Residents {
     endReaders(tenure)
   }
 
-  /** Resolves when the names of the shard that are locked now are free. */
-  async unlocked(shard: ShardEntry): Promise<void> {
-    await Promise.all(this.#findTenure(shard)?.locked.values() ?? [])
+  /** The names of the shard that {@link rewrite} has locked. Each promise resolves when its name is free again. */
+  locksIn(shard: ShardEntry): ReadonlyMap<ActorKey, Promise<void>> | undefined {
+    return this.#findTenure(shard)?.locked
   }
 
   /** Locks a name that has no activation while `write` gives it a new last record. Resolves with false if no record was added. */
@@ -242,7 +242,7 @@ export class Residents {
     for (;;) {
       const shard = this.shardOf(key)
       if (shard === undefined) throw new MeshUnavailableError(`${key} is not hosted here`)
-      const locked = this.#findTenure(shard)?.locked.get(key)
+      const locked = this.locksIn(shard)?.get(key)
       if (locked !== undefined) {
         await locked
         continue

@@ -29,6 +29,8 @@ export const TAIL_WAIT_MS = 3000
 export const WATCH_WAIT_MS = 30_000
 /** Names in one {@link STATES}. Making their rows takes a few milliseconds. */
 export const NAMES_PER_BATCH = 128
+/** Names in one {@link STATES} of a scan that somebody waits for. A request costs as much as dozens of small states. */
+export const NAMES_PER_BULK = 8 * NAMES_PER_BATCH
 export const MOST_ROWS = 1000
 /** The most prefixes of one query. Each costs a read of the table. */
 export const MOST_PREFIXES = 1000
@@ -118,7 +120,7 @@ export interface StatesRequest {
   readonly isFirstPass?: boolean | undefined
 }
 
-const actors: ShapeReader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BATCH)
+const actors: ShapeReader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BULK)
 
 /** To the owner of the actors. The answer has the states of the first few, and none if the reader's link is busy. */
 export const STATES = requestType(

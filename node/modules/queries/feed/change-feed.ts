@@ -38,6 +38,7 @@ import {
   type JournalTail,
   type Mention,
   NAMES_PER_BATCH,
+  NAMES_PER_BULK,
   SCAN,
   type Scanned,
   type ScanRequest,
@@ -57,9 +58,12 @@ import {
   NOTHING,
   offsetOf,
   reachOf,
+  textOfCursor,
+  textsOfCursors,
 } from './cursor.ts'
-import { decodeStates, isBulk, type Latest, scan, scannedIn } from './feed-service.ts'
+import { isBulk, scan, scannedIn } from './feed-service.ts'
 import { QuietJournals } from './quiet-journals.ts'
+import { decodeStates, type Latest } from './states-answer.ts'
 
 /** Large states take long to load, so the time-out doubles after each miss, up to this. */
 const STATES_MOST_MS = 60_000
@@ -73,8 +77,8 @@ const BLOCK_BYTES = 1024
 export interface FeedItem {
   readonly actor: ActorKey
   readonly latest: Latest
-  /** The cursor after this item. */
-  readonly cursor: () => FeedCursor
+  /** The text of the cursor after this item. */
+  readonly cursor: () => string
 }
 
 export interface FeedBatch {
@@ -116,6 +120,7 @@ interface PassGoal extends PassEnd {
 type Early = Map<ActorKey, Latest>
 
 export const exists = ([, , content]: Latest): boolean => content !== undefined
+const offsetAfter = ([, , , , block, entry]: Mention): number => offsetOf(block, entry + 1)
 const isHeld = ([, , , , held]: Latest): boolean => held !== undefined
 
 export class ChangeFeed {
@@ -163,12 +168,17 @@ export class ChangeFeed {
     const goal = await (this.end && !this.#lastInCut ? this.#sameGoal(this.end) : this.#goal(how))
     if (how.keepsCut) this.end ??= { cut: goal.cut, journals: goal.journals }
     const early = this.#statesIn(goal.tails)
-    for (const [journal, ordinal, to] of goal.journals)
+    for (const [journal, ordinal, to] of goal.journals) {
+      let next: Promise<Scanned> | undefined
       for (let from = blockAt(reachOf(this.cursor!.read, ordinal)); from < to; ) {
         const recent = goal.tails.get(journal)?.mentions
         const scanned = recent
           ? { to, mentions: recent }
-          : await this.#scan({ journal, type: this.#type, from, to })
+          : await (next ?? this.#scan({ journal, type: this.#type, from, to }))
+        // Read the next headers while the owners answer. Not in a retired journal, where a failure would give up the cut early.
+        const readsAhead = isBulk(asking) && scanned.to < to && mesh.registry!.journals.has(journal)
+        next = readsAhead ? this.#scan({ journal, type: this.#type, from: scanned.to, to }) : undefined
+        next?.catch(() => {}) // The reader may leave before it comes to these blocks.
         if (asking.isBackground) await mesh.background.spendAwaited('backfill', (scanned.to - from) / 2)
         for (const [actor] of scanned.mentions) how.onMention?.(actor)
         const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention))
@@ -180,6 +190,7 @@ export class ChangeFeed {
         }
         this.progress = progressOf(this.cursor.read, goal)
       }
+    }
     const { cut } = this.end ?? goal
     this.cursor = { era: this.cursor!.era, known: cut, read: cut }
     this.#passed = goal.id
@@ -416,27 +427,31 @@ export class ChangeFeed {
     const { mesh } = this.#parts
     const [ordinal] = unless.at
     const before = this.cursor!
-    const after = ([, , , , block, entry]: Mention): FeedCursor => ({
+    const cursorAt = (offset: number): FeedCursor => ({
       ...before,
-      read: advanced(before.read, unless.cut, ordinal, offsetOf(block, entry + 1)),
+      read: advanced(before.read, unless.cut, ordinal, offset),
     })
+    const textAt = textsOfCursors(cursorAt(0), ordinal)
+    const textAfter = (mention: Mention): string =>
+      this.#lastInCut ? textOfCursor(this.#lastInCut) : textAt(offsetAfter(mention))
     // A shard may have moved since the catch-up. Catch up again, or we would ask its former owner, which lacks that record.
     if (mentions.some(([actor, epoch]) => (mesh.registry!.shards.of(actor)?.epoch ?? 0) < epoch))
       await mesh.catchUp(ANSWER_MS)
+    const size = isBulk(asking) ? NAMES_PER_BULK : NAMES_PER_BATCH
     const statesFrom = (from: number) => {
-      const some = mentions.slice(from, from + NAMES_PER_BATCH)
+      const some = mentions.slice(from, from + size)
       const actors = some.map(([actor]) => actor)
       return begun(this.latest(actors, { ...asking, unless }, take(early, some)))
     }
     let next: ReturnType<typeof statesFrom> | undefined
-    for (let from = 0; from < mentions.length; from += NAMES_PER_BATCH) {
-      const left = mentions.slice(from, from + NAMES_PER_BATCH)
+    for (let from = 0; from < mentions.length; from += size) {
+      const left = mentions.slice(from, from + size)
       const portions = next ?? statesFrom(from)
       next = undefined
       for await (const found of portions) {
         const some = left.splice(0, found.length)
         // The owner makes the next answer while the reader decodes this one. No name is in both [feed-never-goes-back].
-        if (isBulk(asking) && left.length === 0) next = statesFrom(from + NAMES_PER_BATCH)
+        if (isBulk(asking) && left.length === 0) next = statesFrom(from + size)
         const ahead: (readonly [ActorKey, Latest])[] = []
         const items = some.flatMap((mention, n): readonly FeedItem[] => {
           const [actor, , incarnation, sequence, block, , changedAt] = mention
@@ -445,9 +460,9 @@ export class ChangeFeed {
           if (!latest || (isEarlier && !exists(latest) && !isHeld(latest))) return []
           // Never skip the record of a deletion: only a cursor beyond that record stays valid when the tombstone is forgotten.
           if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
-          return [{ actor, latest, cursor: () => this.#lastInCut ?? after(mention) }]
+          return [{ actor, latest, cursor: () => textAfter(mention) }]
         })
-        const cursor = after(some.at(-1)!)
+        const cursor = cursorAt(offsetAfter(some.at(-1)!))
         yield { items, cursor }
         // Advance only after the `yield`, so that a reader that fails in this batch gets it again [feed-misses-nothing].
         this.cursor = cursor

@@ -40,7 +40,7 @@ interface AcknowledgedRows extends Pick<RecordPart, 'epoch' | 'incarnation'> {
   sequence: number
 }
 
-/** The `Latest` of feed-service.ts, as far as rows need it. */
+/** The `Latest` of states-answer.ts, as far as rows need it. */
 type LatestRows = readonly [
   incarnation: number,
   sequence: number,

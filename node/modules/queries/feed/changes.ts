@@ -178,7 +178,7 @@ export function readerOf(
     try {
       for (let total = 0; items[0] && total < BATCH_BYTES; items.shift()) {
         const { change, bytes } = changeOf(items[0])
-        batch.push({ change, bytes, cursor: textOfCursor(items[0].cursor()) })
+        batch.push({ change, bytes, cursor: items[0].cursor() })
         total += bytes
       }
     } catch (error) {

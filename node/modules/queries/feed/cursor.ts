@@ -78,13 +78,30 @@ export function checkCursor(
 export const textOfCursor = ({ era, known, read, first }: FeedCursor): string =>
   Buffer.from(encode([era, known, read, first])).toString('base64url')
 
+/**
+ * The texts of the cursors that differ from `cursor` only in the offset to which they have read the journal `ordinal`. Each
+ * change of a feed gets one, so the offset is appended, and the rest is encoded once.
+ */
+export function textsOfCursors(cursor: FeedCursor, ordinal: number): (offset: number) => string {
+  let common: string | undefined
+  return (offset) => {
+    common ??= `${textOfCursor(cursor)}.${ordinal}.`
+    return common + offset
+  }
+}
+
+const TEXT = /^([\w-]+)(?:\.(\d{1,15})\.(\d{1,15}))?$/
 const fields = tuple<[string, JournalCut, JournalCut, JournalCut?]>(text(), cut, cut, optional(cut))
 
 /** Throws BadInputError. */
 export function cursorOf(given: string): FeedCursor {
   try {
-    const [era, known, read, first] = fields(decode(Buffer.from(given, 'base64url')))
-    return { era, known, read, first }
+    const [, encoded = '', ordinal, offset] = TEXT.exec(given) ?? []
+    const [era, known, [next, partial], first] = fields(decode(Buffer.from(encoded, 'base64url')))
+    const reaches = partial.map(
+      ([each, reach]) => [each, each === Number(ordinal) ? Number(offset) : reach] as const,
+    )
+    return { era, known, read: [next, reaches], first }
   } catch {
     throw new BadInputError(
       '"after" is no cursor of a change. Pass one unchanged, or leave it out to get all states',

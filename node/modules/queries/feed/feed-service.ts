@@ -8,18 +8,6 @@
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
-import {
-  bytes,
-  count,
-  flag,
-  list,
-  nullable,
-  object,
-  optional,
-  type ShapeReader,
-  text,
-  tuple,
-} from '../../../../checkpoint/shapes.ts'
 import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../../mesh/ids.ts'
 import { downgradeTarget, liveHostsOf } from '../../../../mesh/registry/migrations.ts'
@@ -37,7 +25,6 @@ import type { QueryParts } from '../parts.ts'
 import {
   type JournalTail,
   NAMES_PER_BATCH,
-  type RowMoves,
   rowMoves,
   SCAN,
   type Scanned,
@@ -58,6 +45,7 @@ import type { ChangedRows } from './changed-rows.ts'
 import { covers } from './cursor.ts'
 import { type JournalTails, lastOfEach, mentionsIn } from './journal-tails.ts'
 import { vouchFor } from './quiet-journals.ts'
+import { type Content, encodeStates, type Latest } from './states-answer.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
@@ -74,53 +62,6 @@ const TAIL_STATES_MS = 500
 /** Loading a state costs as much as indexing this many actors. */
 const LOAD_COST = 3
 
-/** What an owner says about an actor that exists. */
-export interface Content {
-  /** The version of the state. */
-  readonly version: number
-  /** The encoded state. Its bytes are empty if it is too large for a frame. */
-  readonly state?:
-    | readonly [state: Uint8Array, fields: readonly string[], init?: Uint8Array | undefined]
-    | undefined
-  /** One entry for each index that was asked for. Null if the owner's class lacks that index. */
-  readonly rows?: readonly (ActorRows | null)[] | undefined
-  /** With `rows`: see {@link shapeOf}. */
-  readonly shape?: number | undefined
-  /** Without `rows`: the boot that has answered as the owner. The shard may have another one by now. */
-  readonly owner?: string | undefined
-  /** Why the state does not have the shape of the owner's class. */
-  readonly unfit?: string | undefined
-  /** With `unfit`, for `rows`: the state's last change may be only the mark that it was skipped [skipped-state-returns]. */
-  readonly isSkipped?: boolean | undefined
-  /** The owner has converted the state: for a migration, or by `downgrade` for a `read` of an older version. */
-  readonly wasConverted?: boolean | undefined
-}
-
-/** An actor's newest record; no `content` means no actor. A `read` and `rows` get `committed` (watches/recent-commits.ts). */
-export type Latest = readonly [
-  incarnation: number,
-  sequence: number,
-  content?: Content | undefined,
-  committed?: number,
-  /** With `rows`: the row moves of a transaction that the actor has prepared. `content` lacks them (held-rows.ts). */
-  held?: RowMoves | undefined,
-]
-
-const entries: ShapeReader<ActorRows[1]> = (value) => (typeof value === 'string' ? value : bytes(value))
-const content = object<Content>({
-  version: count,
-  state: optional(tuple<NonNullable<Content['state']>>(bytes, list(text()), optional(bytes))),
-  rows: optional(list(nullable(tuple<ActorRows>(text(), entries)))),
-  shape: optional(count),
-  owner: optional(text()),
-  unfit: optional(text()),
-  wasConverted: optional(flag),
-  isSkipped: optional(flag),
-})
-const answers = list(
-  nullable(tuple<Latest>(count, count, optional(content), optional(count), optional(rowMoves))),
-)
-
 const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +
   (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
@@ -128,9 +69,6 @@ const sizeOf = ({ state, rows }: Content): number =>
 /** Whether the request is part of a scan that somebody waits for. Its actors are neighbours on disk, so they load together. */
 export const isBulk = ({ isFirstPass, isBackground }: Omit<StatesRequest, 'actors'>): boolean =>
   isFirstPass === true && !isBackground
-
-/** Decodes the answer to `STATES`. Null stands for an actor that `unless` has left out. */
-export const decodeStates = (answer: Uint8Array) => answers(decode(answer))
 
 /** `content` must have a state. Throws TooLargeError if the state was too large to be sent. */
 export function decodeState(
@@ -258,7 +196,7 @@ export class FeedService {
       return latest ?? null
     })
     const states = await this.#statesWith(withoutRows, want)
-    return { ...found, mentions, rows: rows.some(Boolean) ? encode(rows) : undefined, states }
+    return { ...found, mentions, rows: rows.some(Boolean) ? encodeStates(rows) : undefined, states }
   }
 
   /** Adds the mentioned states to a tail, to save a round trip. A writer usually still owns the actors that it has changed. */
@@ -306,18 +244,43 @@ export class FeedService {
           actors.length * LOAD_COST,
           actors.length * (this.#expected.get(type) ?? 0),
         )
-      const loaded = await Promise.all(actors.map(([actor, epoch]) => this.#lookUp(actor, epoch, wave)))
+      if (isBulk(asked) && found.length > 0) await this.#parts.pause() // [scan-is-awaited]
+      const loaded = await this.#load(wave)
       // A wave without any state says nothing about sizes, so it must not lead to a wave of many large states.
       const seen = wave.largest > 1 ? wave.largest : Math.min(expected, ANSWER_BYTES / BACKGROUND_LOADS)
       this.#expected.set(type, Math.max(seen, expected / 2))
       for (const [n, newest] of loaded.entries()) {
-        if (wave.left.has(actors[n]![0])) return encode(found)
+        if (wave.left.has(actors[n]![0])) return encodeStates(found)
         total += newest?.[2] ? sizeOf(newest[2]) : 0
-        if (total > ANSWER_BYTES && found.length > 0) return encode(found)
+        if (total > ANSWER_BYTES && found.length > 0) return encodeStates(found)
         found.push(newest)
       }
     }
-    return encode(found)
+    return encodeStates(found)
+  }
+
+  /** Most actors of a scan sleep, and have their state in the cache. Those take no promise, which would cost more than the rest. */
+  async #load(wave: Wave): Promise<readonly (Latest | null)[]> {
+    const loaded: (Latest | null)[] = []
+    const lookups: Promise<unknown>[] = []
+    for (const [key, epoch] of wave.actors) {
+      const atHand = wave.want.kind === 'states' ? this.#atHand(key, epoch, wave) : undefined
+      const n = loaded.push(atHand ?? null) - 1
+      if (atHand === undefined)
+        lookups.push(this.#lookUp(key, epoch, wave).then((latest) => loaded.splice(n, 1, latest)))
+    }
+    await Promise.all(lookups)
+    return loaded
+  }
+
+  /** What `#lookUp` would give for a sleeping actor, if memory has that. A sleeping actor has prepared no transaction. */
+  #atHand(key: ActorKey, epoch: number, wave: Wave): Latest | null | undefined {
+    const residents = this.tails && this.#parts.hosting().host.residents
+    const resident = residents?.inMemory(key)
+    if (resident?.shard.epoch !== epoch || resident.activation) return undefined
+    // The copy that compaction is writing may be in the reader's cut already, while `resident` still has the former position.
+    if (residents?.locksIn(resident.shard)?.has(key)) return undefined
+    return this.#isElsewhereInPass(resident, wave) ? null : this.#cached(resident, wave)
   }
 
   /** Asks the owner in `epoch`, which has all records [feed-never-goes-back]. Without an owner, reads the shard's segments. */
@@ -404,9 +367,8 @@ export class FeedService {
     const { kind } = asked.want
     const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
     if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
-    const cached = log === undefined && !absence && !instead ? this.#cached(resident, asked) : undefined
-    if (cached !== undefined)
-      return isLeftOut(asked, key, sizeOf(cached)) ? null : [incarnation, sequence, addTo(asked, cached)]
+    const cached = log === undefined && !instead ? this.#cached(resident, asked) : undefined
+    if (cached !== undefined) return cached
     const services = { reader, makeRef, slicing: this.#parts }
     const load = () => restore(services, key, { ...written!, incarnation }, kind !== 'read')
     const stored = absence ? undefined : (instead ?? log ?? (await this.#loads.run(asked.expected, load)))
@@ -431,17 +393,20 @@ export class FeedService {
     return content ? [incarnation, sequence, content] : [incarnation, sequence]
   }
 
-  /** The encoded state of a sleeping actor, if the cache has it in a version that the reader can use. */
-  #cached({ key, shard, written }: Resident, asked: Wave): Content | undefined {
+  /** The encoded state of a sleeping actor, if the cache has it in a version that the reader can use. Null without room. */
+  #cached({ key, shard, last, written }: Resident, asked: Wave): Latest | null | undefined {
     const { reader, shapes, types, mesh } = this.#parts
     const { want } = asked
     if ((want.kind !== 'read' && want.kind !== 'states') || shard.owner === null) return undefined
+    if (last === undefined || last.absence) return undefined
     const cached = reader.records.stateOf(key, written!)
     if (!cached || !shapes.fits(types.find(typeOfActor(key))!, cached)) return undefined
     const { state, version, fields, init } = cached
-    return (want.version ?? version) < version
-      ? undefined
-      : { version, state: [state, fields, init], owner: mesh.boot }
+    if ((want.version ?? version) < version) return undefined
+    const content: Content = { version, state: [state, fields, init], owner: mesh.boot }
+    return isLeftOut(asked, key, sizeOf(content))
+      ? null
+      : [last.incarnation, last.sequence, addTo(asked, content)]
   }
 
   /** Whether to convert and store the state before showing it [converted-once]. In a downgrade, only the migration converts. */

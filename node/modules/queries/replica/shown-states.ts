@@ -8,7 +8,7 @@ import { kept } from '../../../../checkpoint/records/kept.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import { Lru } from '../../../kernel/storage/read/lru.ts'
-import type { Latest } from '../feed/feed-service.ts'
+import type { Latest } from '../feed/states-answer.ts'
 
 /** What the objects around a state's bytes take, and each name of a field. */
 const OVERHEAD = { state: 650, field: 40 }
