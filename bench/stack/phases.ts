@@ -114,6 +114,7 @@ export async function* runPhases(
       if (name === 'sign-up')
         return { ...(await costOf(() => each(size, IN_FLIGHT, request))), aloneMs: Number.NaN }
       if (name === 'all') {
+        await each(SCANS, 1, request) // Warms up, as the other phases do. Each web server makes one scan.
         const cost = await costOf(() => each(SCANS, 1, request))
         return { ...cost, aloneMs: cost.p50Ms }
       }
