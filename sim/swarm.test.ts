@@ -46,11 +46,15 @@ test('an alarm that joins its own run from a checkpoint hears its end, so later 
 })
 
 /** A hash of all events of a run, with their virtual times. */
-async function trace(seed: number, wire: boolean): Promise<{ hash: string; lines: number }> {
+async function trace(
+  seed: number,
+  wire: boolean,
+  bias: Partial<Profile> = {},
+): Promise<{ hash: string; lines: number }> {
   const hash = createHash('sha256')
   let lines = 0
   const { outcome } = await runSeed(seed, {
-    bias: { wire, hasProcesses: false },
+    bias: { wire, hasProcesses: false, ...bias },
     trace: (line) => {
       lines++
       hash.update(`${line}\n`)
@@ -77,4 +81,9 @@ test('a run does not depend on its folder: errors have stack traces only on requ
 
 test('a run with encoded messages is the same run: nobody changes a message after sending or receiving it', async () => {
   expect(await trace(9, true)).toEqual(await trace(9, false))
+})
+
+test('a seed with attached processes runs in the same way again, also with encoded messages', async () => {
+  const small = { hasProcesses: true, peers: 3, paceMs: 400, gapMs: 150 }
+  expect(await trace(9, true, small)).toEqual(await trace(9, false, small))
 })

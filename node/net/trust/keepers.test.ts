@@ -94,6 +94,7 @@ test('an honest keeper is told at once, also in an attached process, and its own
     await soon(async () => {
       const [own, ...others] = await node.metrics()
       expect(own).toMatchObject({ memory: {} })
+      expect(others.filter((each) => 'memory' in each)).toEqual([])
       expect(others.find(({ peer }) => peer.peerId === host.peerId)).toMatchObject({
         missing: 'does not tell that to a peer with the role "keep"',
       })
