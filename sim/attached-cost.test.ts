@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { attachedPeer, machineOf, type PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
 import { index, unique } from '../node/api/indexes.ts'
+import { cutsOf } from '../node/modules/watches/index.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { AppRun } from './app-run.ts'
 
@@ -27,9 +28,11 @@ const MACHINES = [0, 1, 2].map(nameOf)
 const USERS = 120
 const TIMES = 6
 
+/** These flow all the time. In the few milliseconds of a request, they would only be noise. */
+const OF_MEMBERSHIP = ['ping', 'pong', 'view', 'mirror', 'records']
 /** In each round, the archiver asks each writer for its watermark, and tells each host its status. */
 const OF_ARCHIVE = ['watermark', 'archived']
-/** These grow with the hosts, but not with the app's work. Each replica of an index polls each writer. `tell` is any answer. */
+/** Each replica of an index polls each writer. `tell` is any answer. */
 const OF_EACH_HOST = [...OF_ARCHIVE, 'tail', 'tell']
 
 /** Numbers of messages and frames. */
@@ -75,6 +78,8 @@ class Fleet extends AppRun {
         .map(({ boot }) => boot),
     )
     const second = () => this.pause(1000)
+    const { driver, clock } = mesh.peers.get(MACHINES[1]!)!
+    const takeCut = cutsOf(driver, clock)
     const same: Record<string, Cost> = {
       'gossip and heartbeats in a second': await this.#costOf(second, (kind) => !OF_EACH_HOST.includes(kind)),
       'a query at rest': await this.#costOf(query),
@@ -86,9 +91,19 @@ class Fleet extends AppRun {
         }),
       ),
     }
+    // The hosts that have just written are polled out of step, until the next round.
+    await mesh.clock.run(6000)
     const perHost: Record<string, Cost> = {
       'requests of the archive in a second': await this.#costOf(second, (kind) => OF_ARCHIVE.includes(kind)),
       'polls of indexes in a second': await this.#costOf(second, (kind) => kind === 'tail'),
+      'answers to both in a second': await this.#costOf(second, (kind) => kind === 'tell'),
+      'the cut of a live query': await this.#costOf(takeCut),
+      'a transaction with a query': await this.#costOf((n) =>
+        at.transactions.run(async (tx) => {
+          await tx.index(User, 'score').page({ limit: 5 })
+          await tx.actor(User, `${n}`).change({ score: 2000 + n })
+        }),
+      ),
     }
     return { writers: writers.size, same, perHost }
   }
@@ -96,7 +111,7 @@ class Fleet extends AppRun {
   /** The average for one piece of work. `isCounted` gets the kind of each message and of each request. */
   async #costOf(
     work: (n: number) => Promise<unknown>,
-    isCounted: (kind: string) => boolean = () => true,
+    isCounted: (kind: string) => boolean = (kind) => !OF_MEMBERSHIP.includes(kind),
   ): Promise<Cost> {
     const { network } = this.mesh
     const cost = { betweenMachines: 0, all: 0 }
@@ -129,8 +144,10 @@ test('24 hosts on three machines cost about what three hosts cost', { timeout: 1
   const [few, many] = [await costs(3), await costs(24)]
   if (process.env['COSTS']) process.stdout.write(`${JSON.stringify({ few, many }, null, 2)}\n`)
   expect([few.writers, many.writers]).toEqual([3, 24])
-  for (const [what, { betweenMachines }] of Object.entries(many.same))
-    expect(betweenMachines, what).toBeLessThan(1.4 * few.same[what]!.betweenMachines)
+  for (const group of ['same', 'perHost'] as const)
+    for (const [what, { betweenMachines }] of Object.entries(many[group]))
+      expect(betweenMachines, what).toBeLessThan(1.4 * few[group][what]!.betweenMachines)
+  // Within its machine, each host still gets these requests.
   for (const [what, { all }] of Object.entries(many.perHost))
     expect(all / 23, what).toBeLessThan((1.4 * few.perHost[what]!.all) / 2)
 })

@@ -1,8 +1,11 @@
 // Machines with several processes (docs/adr/0078).
 
 import { expect, test, vi } from 'vitest'
+import { anything, text } from '../checkpoint/shapes.ts'
 import { attachedPeer, machineOf, type PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
+import { index } from '../node/api/indexes.ts'
+import { requestToEachHost } from '../node/driver/mesh-handle.ts'
 import { packetOf } from '../node/net/attached/packets.ts'
 import { leave } from '../node/peer/leave.ts'
 import { EPOCH, type SimPeer } from '../testnet/in-process/mesh.ts'
@@ -110,6 +113,83 @@ test('a machine cannot speak for the process of another [machine-speaks-for-its-
   }
   await mesh.clock.run(100)
   expect(heard).toEqual(['c.1'])
+})
+
+const WHO_ASKS = requestToEachHost('cut', anything, text())
+
+/** Each peer of machine b answers with its own name and the asker's. `outcomes` fills as `a.1` hears from them. */
+async function bundles() {
+  const { mesh } = await machines('ab', 3)
+  const peers = ['b', 'b.1', 'b.2'] as PeerId[]
+  for (const peer of peers) mesh.node(peer).peer.answer(WHO_ASKS, (_, from) => `${peer} to ${from}`)
+  const askAll = (): readonly string[] => {
+    const outcomes: string[] = []
+    for (const peer of peers)
+      void mesh
+        .node('a.1')
+        .peer.ask(peer, WHO_ASKS, null, 1000)
+        .catch((error: Error) => `${peer} ${error.message}`)
+        .then((outcome) => outcomes.push(outcome))
+    return outcomes
+  }
+  return { mesh, askAll }
+}
+
+test('a frozen or ended process holds up no other answer of its machine [bundle-awaits-nobody]', async () => {
+  const { mesh, askAll } = await bundles()
+  mesh.freeze('b.1' as PeerId)
+  mesh.crash('b.2')
+  await mesh.clock.run(10)
+  const outcomes = askAll()
+  await mesh.clock.run(50)
+  expect(outcomes.toSorted()).toEqual(['b to a.1', 'b.2 is not connected'])
+  await mesh.clock.run(1000)
+  expect(outcomes.slice(2)).toEqual(['b.1 does not answer'])
+})
+
+test('a process learns who asks, but only from its own holder [bundle-keeps-asker]', async () => {
+  const { mesh, askAll } = await bundles()
+  const outcomes = askAll()
+  await mesh.clock.run(50)
+  expect(outcomes.toSorted()).toEqual(['b to a.1', 'b.1 to a.1', 'b.2 to a.1'])
+  const told: unknown[] = []
+  const { peer: forger } = mesh.node('a.2')
+  const claim = { id: 'forged', asker: 'a.1' }
+  forger.onService('tell', (_from, _boot, body) => told.push(body))
+  for (const [to, body] of [
+    ['b.1', claim],
+    ['b', claim],
+    ['b', { requests: [{ ...claim, peer: 'b.2', timeoutMs: 1000 }] }],
+    ['b', { requests: [{ ...claim, peer: 'a', timeoutMs: 1000 }] }], // A holder asks no other machine.
+  ] as const)
+    forger.sendService(to as PeerId, { service: 'ask', body: { kind: WHO_ASKS.kind, ...body } })
+  await mesh.clock.run(50)
+  const answers = (told.flat() as { answer: string }[]).map(({ answer }) => answer)
+  expect(answers.sort()).toEqual(['b to a.2', 'b.1 to a.2', 'b.2 to a.2'])
+})
+
+test('an index gets the last change of a host that has ended, although the type had no host for a while', async () => {
+  class Player extends Actor<{ score: number }> {
+    static readonly indexes = { score: index(({ score }: { score: number }) => ({ key: score })) }
+    override state = { score: 0 }
+    set(score: number): void {
+      this.state.score = score
+    }
+  }
+  const mesh = runtimeMesh()
+  mesh.withoutActors.add('a') // As a holder that has started beside an attached host.
+  const { runtime } = await mesh.add('a', [Player])
+  await mesh.add('a.1', [Player])
+  const set = (score: number) => mesh.await(runtime.ref(Player, 'ada').set(score))
+  const count = (score: number) => mesh.await(runtime.index('Player', 'score').count({ prefix: [score] }))
+  await set(1)
+  expect(await count(1)).toBe(1)
+  await set(2)
+  mesh.crash('a.1') // The index pauses between its passes, so it has not seen that change.
+  await mesh.untilTrue(() => mesh.hostOf('Player/ada') === '')
+  await mesh.clock.run(3000)
+  await mesh.add('a.2', [Player])
+  expect([await count(1), await count(2)]).toEqual([0, 1])
 })
 
 test('the processes of a machine whose holder does not return lose their actors, and are forgotten', async () => {

@@ -61,7 +61,7 @@ const unionIn = (path: string, name: string): string =>
 test.each([
   ['handshake message', read('node/net/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
   ['answer', unionIn('node/kernel/messages/frames.ts', 'Answer'), KINDS],
-  ['request', sourcesIn('node').join('\n'), /= requestType\(\s*'(\w+)'/g],
+  ['request', sourcesIn('node').join('\n'), /= request(?:Type|ToEachHost)\(\s*'(\w+)'/g],
   ['task queue change', CHANGE_KINDS.join(' '), /(\w+)/g],
   ['change of workflows', read('node/modules/workflows/workflow-table.ts'), /readonly \['(\w+)'/g],
 ])('the table of each %s', (title, source, pattern) => {

@@ -37,6 +37,8 @@ export interface RequestType<Body, Answer> {
   readonly kind: RequestKind
   readonly body: ShapeReader<Body>
   readonly answer: ShapeReader<Answer>
+  /** Those that are asked in one turn cross to each other machine in one frame (requests.ts). */
+  readonly goesToEachHost?: boolean
 }
 
 export const requestType = <Body, Answer>(
@@ -44,6 +46,12 @@ export const requestType = <Body, Answer>(
   body: ShapeReader<Body>,
   answer: ShapeReader<Answer>,
 ): RequestType<Body, Answer> => ({ kind, body, answer })
+
+/** A {@link requestType} that is often asked of all hosts at once. */
+export const requestToEachHost: typeof requestType = (...args) => ({
+  ...requestType(...args),
+  goesToEachHost: true,
+})
 
 /** The key under which a node has its {@link MeshHandle}, for parts of the package that get the node from an app. */
 export const MESH = Symbol.for('actor-mesh.mesh')

@@ -1,27 +1,52 @@
 // Requests between peers, and their answers: about journals, backups, metrics and the like. Each request has an ID,
 // which its answer repeats, and a deadline. Both are checked on arrival. Calls have their own frames.
 //
+// Some requests go to every host. Those for one other machine cross as a *bundle*, and its holder returns their answers together:
+//
+//     A ══ asks B, B.1 and B.2 ══▶ holder B ──▶ B.1, B.2          A ◀══ three answers ══ holder B ◀── B.1, B.2
+//
 // - [lost-link-ends-requests] A request fails when the link to its peer ends. Otherwise whoever could ask another replica
 //   would first wait out the deadline, and so would the calls behind it, at each deployment.
 // - [role-holds-until-answer] The asker needs its role when it asks, and when it is answered. A request can wait for a
 //   change, and would otherwise show one that was made after a demotion.
+// - [bundle-keeps-asker] Each process answers its part of a bundle itself, and checks the role of the peer that has asked. It takes
+//   that name only from its own holder. Otherwise any member could ask with the role of a host.
+// - [bundle-awaits-nobody] An answer waits at most `GATHER_MS` for the others. Otherwise a frozen process, or a long poll, would
+//   make a whole machine look silent.
 
 import { isError } from '../../checkpoint/realms.ts'
-import { anything, object, optional, text, tryRead } from '../../checkpoint/shapes.ts'
+import { amount, anything, list, object, optional, text, tryRead } from '../../checkpoint/shapes.ts'
 import { GRANTS, type RequestKind } from '../../mesh/grants.ts'
-import type { PeerId } from '../../mesh/ids.ts'
+import { isAttached, machineOf, type PeerId } from '../../mesh/ids.ts'
 import { isAmong } from '../../mesh/registry/roles.ts'
 import type { Clock } from '../ports/ports.ts'
+import { Debounce } from '../ports/timing.ts'
 import { type MeshHandle, type RequestType, SilentPeer } from './mesh-handle.ts'
 import { RequestIds } from './request-ids.ts'
 
 const ASK_SERVICE = 'ask'
 const TELL_SERVICE = 'tell'
+/** Processes answer within a few milliseconds of each other. An answer that is later takes a frame of its own. */
+const GATHER_MS = 10
+/** A holder waits no longer for one of its processes, whatever a bundle says. */
+const MOST_BUNDLED_MS = 60_000
 
 interface PeerRequestFrame {
   readonly id: string
   readonly kind: string
   readonly body?: unknown
+  /** From a holder to its process: the peer that has sent the bundle. */
+  readonly asker?: PeerId | undefined
+}
+
+interface BundledRequest extends Pick<PeerRequestFrame, 'id' | 'body'> {
+  readonly peer: PeerId
+  readonly timeoutMs: number
+}
+
+interface RequestBundle {
+  readonly kind: string
+  readonly requests: readonly BundledRequest[]
 }
 
 interface Told {
@@ -31,13 +56,19 @@ interface Told {
   readonly why?: string
 }
 
-const asked = object<PeerRequestFrame>({ id: text(), kind: text(), body: optional(anything) })
+const idAndBody = { id: text(), body: optional(anything) }
+const asked = object<PeerRequestFrame>({ ...idAndBody, kind: text(), asker: optional(text<PeerId>()) })
+const bundled = object<RequestBundle>({
+  kind: text(),
+  requests: list(object<BundledRequest>({ ...idAndBody, peer: text<PeerId>(), timeoutMs: amount() })),
+})
 const told = object<Told>({ id: text(), answer: optional(anything), why: optional(text()) })
 
 type Frames = Pick<MeshHandle, 'self' | 'boot' | 'roleOf' | 'sendService' | 'onService'>
 
 interface OpenPeerRequest {
-  readonly peer: PeerId
+  /** The peer from which the answer has to come. For a part of a bundle, that is the holder. */
+  peer: PeerId
   readonly end: (outcome: Told | Error) => void
 }
 
@@ -47,6 +78,8 @@ export class PeerRequests implements Pick<MeshHandle, 'answer' | 'ask'> {
   readonly #ids: RequestIds
   readonly #handlers = new Map<string, (body: unknown, from: PeerId) => unknown>()
   readonly #open = new Map<string, OpenPeerRequest>()
+  /** The requests of this turn that may share a frame, by their machine and kind. */
+  readonly #unsent = new Map<string, BundledRequest[]>()
 
   constructor(mesh: Frames, clock: Clock) {
     this.#mesh = mesh
@@ -54,14 +87,12 @@ export class PeerRequests implements Pick<MeshHandle, 'answer' | 'ask'> {
     this.#ids = new RequestIds(mesh.boot)
     mesh.onService(ASK_SERVICE, (from, _boot, frame) => {
       const request = tryRead(asked, frame)
-      if (request !== undefined)
-        void this.#reply(request, from).then((body) =>
-          mesh.sendService(from, { service: TELL_SERVICE, body }),
-        )
+      if (request === undefined) return this.#fanOut(from, tryRead(bundled, frame))
+      const asker = (from === machineOf(mesh.self) && request.asker) || from // [bundle-keeps-asker]
+      void this.#reply(request, asker).then((answer) => this.#tell(from, answer))
     })
     mesh.onService(TELL_SERVICE, (from, _boot, frame) => {
-      const answer = tryRead(told, frame)
-      if (answer !== undefined) this.#hear(from, answer)
+      for (const answer of tryRead(list(told), [frame].flat()) ?? []) this.#hear(from, answer)
     })
   }
 
@@ -91,16 +122,13 @@ export class PeerRequests implements Pick<MeshHandle, 'answer' | 'ask'> {
     body: Body,
     timeoutMs: number,
   ): Promise<Answer> {
+    const { kind, goesToEachHost } = request
     const id = this.#ids.next()
-    const frame: PeerRequestFrame = { id, kind: request.kind, body }
-    const { promise, resolve: end } = Promise.withResolvers<Told | Error>()
-    const timer = this.#clock.setTimer(timeoutMs, () => end(new SilentPeer(true)))
-    this.#open.set(id, { peer, end })
-    if (peer === this.#mesh.self) void this.#reply(frame, peer).then(end)
-    else if (!this.#mesh.sendService(peer, { service: ASK_SERVICE, body: frame })) end(new SilentPeer(false))
-    const outcome = await promise
-    timer.cancel()
-    this.#open.delete(id)
+    const answered = this.#outcomeOf(id, peer, timeoutMs)
+    if (goesToEachHost && machineOf(peer) !== machineOf(this.#mesh.self))
+      this.#bundle(kind, { id, peer, body, timeoutMs: Math.max(0, timeoutMs) })
+    else this.#send(peer, { id, kind, body })
+    const outcome = await answered
     if (outcome instanceof Error) throw outcome
     if (outcome.why !== undefined) throw new Error(outcome.why)
     try {
@@ -108,6 +136,73 @@ export class PeerRequests implements Pick<MeshHandle, 'answer' | 'ask'> {
     } catch (cause) {
       throw new Error('sent an answer that this version does not understand', { cause })
     }
+  }
+
+  #outcomeOf(id: string, peer: PeerId, timeoutMs: number): Promise<Told | Error> {
+    return new Promise((resolve) => {
+      const end = (outcome: Told | Error): void => {
+        timer.cancel()
+        this.#open.delete(id)
+        resolve(outcome)
+      }
+      const timer = this.#clock.setTimer(timeoutMs, () => end(new SilentPeer(true)))
+      this.#open.set(id, { peer, end })
+    })
+  }
+
+  #send(peer: PeerId, frame: PeerRequestFrame): void {
+    if (peer === this.#mesh.self)
+      void this.#reply(frame, frame.asker ?? peer).then((answer) => this.#hear(peer, answer))
+    else if (!this.#mesh.sendService(peer, { service: ASK_SERVICE, body: frame }))
+      this.#open.get(frame.id)?.end(new SilentPeer(false))
+  }
+
+  /** Sends `request` at the end of this turn, with the others of its kind for the same machine. */
+  #bundle(kind: string, request: BundledRequest): void {
+    const holder = machineOf(request.peer)
+    const key = `${holder} ${kind}`
+    if (this.#unsent.get(key)?.push(request)) return
+    const requests = [request]
+    this.#unsent.set(key, requests)
+    queueMicrotask(() => {
+      this.#unsent.delete(key)
+      const isBundled =
+        requests.length > 1 &&
+        requests.some(({ peer }) => isAttached(peer)) &&
+        this.#mesh.sendService(holder, { service: ASK_SERVICE, body: { kind, requests } })
+      for (const { id, peer, body } of requests) {
+        const open = this.#open.get(id)
+        if (!isBundled) this.#send(peer, { id, kind, body })
+        else if (open) open.peer = holder
+      }
+    })
+  }
+
+  /** At a holder: asks the peers of this machine for `asker`, and gathers their answers. */
+  #fanOut(asker: PeerId, bundle: RequestBundle | undefined): void {
+    if (!bundle?.requests.every(({ peer }) => machineOf(peer) === this.#mesh.self)) return
+    const gathered: Told[] = []
+    const flush = (): void => {
+      const answers = gathered.splice(0)
+      // Together, the answers may be too large for a frame.
+      if (answers.length > 0 && !this.#tell(asker, answers))
+        for (const each of answers) this.#tell(asker, each)
+    }
+    const soon = new Debounce(this.#clock, GATHER_MS, flush)
+    let left = bundle.requests.length
+    for (const { id, peer, body, timeoutMs } of bundle.requests) {
+      const ownId = this.#ids.next()
+      void this.#outcomeOf(ownId, peer, Math.min(timeoutMs, MOST_BUNDLED_MS)).then((outcome) => {
+        gathered.push(outcome instanceof Error ? { id, why: outcome.message } : { ...outcome, id })
+        if (--left === 0) flush()
+        else soon.ask() // [bundle-awaits-nobody]
+      })
+      this.#send(peer, { id: ownId, kind: bundle.kind, body, asker })
+    }
+  }
+
+  #tell(peer: PeerId, body: Told | readonly Told[]): boolean {
+    return this.#mesh.sendService(peer, { service: TELL_SERVICE, body })
   }
 
   /** [lost-link-ends-requests] */

@@ -19,7 +19,7 @@ import {
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Ballot } from '../../../mesh/log-types.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
-import { requestType } from '../../driver/mesh-handle.ts'
+import { requestToEachHost, requestType } from '../../driver/mesh-handle.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
 import { attempt, type TransactionAttempt } from '../../kernel/messages/transaction-frames.ts'
 
@@ -164,7 +164,7 @@ export interface JournalTail {
 }
 
 /** To the writer of an open journal. */
-export const TAIL = requestType(
+export const TAIL = requestToEachHost(
   'tail',
   object<TailRequest>({
     journal: log,
@@ -352,7 +352,7 @@ export interface MarkRequest extends Pick<LogPositions, 'membership'> {
 }
 
 /** To each host of a type, before a transaction reads an index: the position in its log of the rows that move. */
-export const MARK = requestType(
+export const MARK = requestToEachHost(
   'mark',
   object<MarkRequest>({ boot: text<BootId>(), type: text(), membership: text() }),
   count,
@@ -364,7 +364,7 @@ export interface UnmovedRequest extends Pick<MarkRequest, 'boot' | 'type'> {
 }
 
 /** To the same hosts, at the commit: true if no other call has moved a row in these ranges since their marks. */
-export const UNMOVED = requestType(
+export const UNMOVED = requestToEachHost(
   'unmoved',
   object<UnmovedRequest>({
     boot: text<BootId>(),
@@ -466,7 +466,7 @@ export interface Intents {
 }
 
 /** From the arbiter to the owners of the type's shards: which keys their actors are about to take. */
-export const INTENTS = requestType(
+export const INTENTS = requestToEachHost(
   'intents',
   object<IntentsRequest>({ boot: text<BootId>(), type: name, index: name, ballot }),
   object<Intents>({ promised: ballot, intents: namesByKey }),

@@ -12,7 +12,7 @@
 
 import { anything, count, object, optional, text } from '../../../checkpoint/shapes.ts'
 import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
-import { type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, requestToEachHost } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
 
@@ -25,7 +25,11 @@ export interface CutRequest {
   readonly stamp?: number | undefined
 }
 
-export const CUT = requestType('cut', object<CutRequest>({ id: text(), stamp: optional(count) }), anything)
+export const CUT = requestToEachHost(
+  'cut',
+  object<CutRequest>({ id: text(), stamp: optional(count) }),
+  anything,
+)
 
 /** Returns a function that resolves with a new cut, and rejects if a host does not answer. Concurrent calls share one cut. */
 export function cutsOf(mesh: MeshHandle, clock: Clock): () => Promise<number> {

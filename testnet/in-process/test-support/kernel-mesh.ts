@@ -63,6 +63,8 @@ export class KernelMesh<Made extends Kernel = Kernel, Options = KernelPeerOption
   labels: Readonly<Record<string, string>> = {}
   /** The names of the peers that are no replicas. Add a name before its peer starts. */
   readonly withoutCopies = new Set<string>()
+  /** The names of the peers that have their classes only for the indexes. Add a name before its peer starts. */
+  readonly withoutActors = new Set<string>()
   readonly #given = new Map<PeerId, Pick<KernelInit, 'types'>>()
   readonly #Kernel: new (
     init: KernelInit,
@@ -77,7 +79,7 @@ export class KernelMesh<Made extends Kernel = Kernel, Options = KernelPeerOption
       settings: SETTINGS,
       onStart: (peer) => this.#started(peer),
       describe: (id) => ({
-        types: this.node(id).runtime.parts.types.names,
+        types: this.withoutActors.has(id) ? [] : this.node(id).runtime.parts.types.names,
         labels: this.labels,
         canKeep: !this.withoutCopies.has(id),
       }),

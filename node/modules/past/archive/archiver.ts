@@ -27,7 +27,7 @@ import {
 } from '../../../api/archive.ts'
 import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
 import { outside } from '../../../api/running-call.ts'
-import { type MeshHandle, requestType } from '../../../driver/mesh-handle.ts'
+import { type MeshHandle, requestToEachHost, requestType } from '../../../driver/mesh-handle.ts'
 import { missingRegistryReplicas } from '../../../driver/presence.ts'
 import { SUPERSEDED } from '../../../driver/quota.ts'
 import { checkHost, isHost } from '../../../driver/rights.ts'
@@ -74,7 +74,7 @@ const status = object<ArchiveStatus>({
   problem: optional(text()),
 })
 /** Tells a peer how far the archiver has got. The peer answers with its own `retentionMs`, or 0 if it has none. */
-const ARCHIVED = requestType('archived', status, count)
+const ARCHIVED = requestToEachHost('archived', status, count)
 
 interface ArchiveRound {
   /** These logs are uploaded again. */

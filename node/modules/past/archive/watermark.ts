@@ -12,7 +12,7 @@ import { knownNames } from '../../../../mesh/peer-names.ts'
 import { majority } from '../../../../mesh/quorum.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../../api/errors.ts'
-import { type MeshHandle, requestType } from '../../../driver/mesh-handle.ts'
+import { type MeshHandle, requestToEachHost, requestType } from '../../../driver/mesh-handle.ts'
 import { bootsOn, live } from '../../../driver/presence.ts'
 import type { Watermark } from '../../../kernel/storage/write/journal-writer.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
@@ -24,7 +24,7 @@ const ANSWER_MS = 1500
 /** Within this time, a block is acknowledged, or its journal is rolled or recovered. */
 export const ACKNOWLEDGED_MS = 10_000
 
-const WATERMARK = requestType(
+const WATERMARK = requestToEachHost(
   'watermark',
   anything,
   object<Watermark>({

@@ -74,6 +74,13 @@ const MOST_AHEAD = 10_000
 /** The assumed size of a block, for the progress through a journal whose size the registry does not know yet. */
 const BLOCK_BYTES = 1024
 
+/** The polls of a round begin together and run out together, so those for one machine share their frames (driver/requests.ts). */
+interface PollRound {
+  readonly until: number
+  /** The journals for which `#poll` is waiting at their writers. */
+  readonly polled: Set<LogKey>
+}
+
 export interface FeedItem {
   readonly actor: ActorKey
   readonly latest: Latest
@@ -141,8 +148,7 @@ export class ChangeFeed {
     | undefined
   /** The `id` of the sources of the last complete pass. */
   #passed = ''
-  /** The journals for which `#poll` is waiting at their writers. */
-  readonly #polled = new Set<LogKey>()
+  #round: PollRound | undefined
   readonly #written: Signal
   readonly #quiet: QuietJournals
   #statesMs = ANSWER_MS
@@ -221,15 +227,17 @@ export class ChangeFeed {
   /** Resolves when another pass may bring something. */
   async changed(): Promise<void> {
     const { clock, requests, closed } = this.#parts
-    const until = clock.now() + IDLE_PASS_MS
     let isWritten = false
     const written = this.#written.wait(IDLE_PASS_MS).then(() => {
       isWritten = true
     })
     while (!isWritten && !closed() && this.#sourcesNow().id === this.#passed) {
+      if (this.#round === undefined || clock.now() >= this.#round.until)
+        this.#round = { until: clock.now() + TAIL_WAIT_MS, polled: new Set() }
+      const round = this.#round
       for (const journal of this.#sourcesNow().journals)
-        if (journal.status.kind === 'open' && !this.#polled.has(journal.key)) void this.#poll(journal, until)
-      await requests.changed.unless(written)
+        if (journal.status.kind === 'open' && !round.polled.has(journal.key)) void this.#poll(journal, round)
+      await Promise.race([written, requests.changed.wait(Math.ceil(round.until - clock.now()))])
     }
     this.#written.raise() // Ends the timer of `written`.
   }
@@ -392,12 +400,13 @@ export class ChangeFeed {
     return early
   }
 
-  async #poll({ key: journal, boot, ordinal }: JournalEntry, until: number): Promise<void> {
+  async #poll({ key: journal, boot, ordinal }: JournalEntry, { until, polled }: PollRound): Promise<void> {
     const { requests, clock } = this.#parts
     const read = (): number => blockAt(reachOf(this.cursor!.read, ordinal))
-    this.#polled.add(journal)
+    polled.add(journal)
     try {
-      for (let ofType = 0; ofType <= read() && clock.now() < until; ) {
+      for (let ofType = 0; ofType <= read(); ) {
+        if (clock.now() >= until) return // The next round polls this journal.
         const asked = { journal, type: this.#type, after: read() }
         ofType = (await requests.ask(boot, TAIL, asked, TAIL_WAIT_MS + ANSWER_MS)).ofType
       }
@@ -405,7 +414,7 @@ export class ChangeFeed {
       // The next pass finds out what is wrong.
     }
     this.#quiet.forget(journal)
-    this.#polled.delete(journal)
+    polled.delete(journal)
     this.#written.raise()
   }
 
