@@ -1,7 +1,7 @@
 // Which roles may send what to another peer. The receiver looks it up here, so a modified sender gains nothing.
 //
 // Before you add a row, ask what its answer shows, and to which roles. A caller must get no whole states, and a keeper
-// nothing but its copies (docs/adr/0083).
+// nothing but its copies (docs/adr/0044).
 //
 // - [closed-by-default] Each kind of message, command, request and frame has a row, and so has each of the mesh's own actor
 //   types. There is no default: a kind without a row does not compile.

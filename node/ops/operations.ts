@@ -1,4 +1,4 @@
-// The operations of a node, each declared once (ADR 0099). A new method of `MeshNode` needs one entry here:
+// The operations of a node, each declared once. A new method of `MeshNode` needs one entry here:
 //
 //     runJob: {
 //       kind: 'once',                                              where it runs for an attached process

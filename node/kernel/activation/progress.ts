@@ -1,4 +1,4 @@
-// Stores the progress of a running method, so that its call goes on from there on any host (ADR 0092).
+// Stores the progress of a running method, so that its call goes on from there on any host.
 //
 //     while (this.state.step < steps) {
 //       await server.push(this.train())

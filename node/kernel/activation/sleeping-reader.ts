@@ -1,4 +1,4 @@
-// Answers the reads of a sleeping actor without waking it (ADR 0103).
+// Answers the reads of a sleeping actor without waking it.
 //
 // A page shows one of a million accounts. An activation would replay the account's records, build a log, turns, an output gate
 // and a task queue, and drop them all two seconds later. `balance()` needs only an object of the class, and the state.

@@ -1,4 +1,4 @@
-// Runs the methods in `options.intervals`, for as long as the actor has an object (ADR 0102). See README.md.
+// Runs the methods in `options.intervals`, for as long as the actor has an object. See README.md.
 //
 // With `{ _tick: 50 }`, the beats lie 50 ms apart. A tick that takes 120 ms misses two of them:
 //

@@ -1,7 +1,7 @@
 // What a user may cost a gateway, over all connections and transports (ADR 0058). Most costs are known only afterwards.
 // So they are always paid, and a user in debt begins nothing new.
 //
-// A group has a budget of the same kind, from which its members pay as well (ADR 0081). A request waits for its user's
+// A group has a budget of the same kind, from which its members pay as well. A request waits for its user's
 // budget first, and then for that of the group. Each member has one request in the group's queue, so they take turns.
 //
 // - [answers-are-reserved] A request waits until there is room for the largest answer that its method has given.
