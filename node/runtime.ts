@@ -25,9 +25,6 @@ export type RuntimeInit = KernelInit &
   ConsumersOptions &
   WorkersOptions
 
-/** The hooks of a test mesh, which moves its clock only while the test waits for the mesh. */
-export type Harness = NonNullable<RuntimeInit['harness']>
-
 export class Runtime extends Kernel {
   readonly past: Past
   readonly watches: Watches

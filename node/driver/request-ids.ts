@@ -18,9 +18,3 @@ export class RequestIds {
     return `${this.#prefix}.${this.#next++}`
   }
 }
-
-/** The process that made an ID, and the ID's sequence number there. */
-export function originOf(id: string): { readonly maker: string; readonly place: number } {
-  const dot = id.lastIndexOf('.')
-  return { maker: id.slice(0, dot), place: Number(id.slice(dot + 1)) }
-}
