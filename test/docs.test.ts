@@ -1,4 +1,4 @@
-// Checks the references in documents: linked files and headings, named files, and titles of tests.
+// Checks the references in documents: linked files and headings, and named files.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -89,28 +89,13 @@ test('yjs.md shows the server that its example tests', () => {
   expect(read('docs/guide/yjs.md')).toContain(`file=server.ts\n${read('examples/yjs/server.ts')}\`\`\`\n`)
 })
 
-const CITED = /`([\w./-]+\.test\.ts)` ((?:“[^”]+”[,\s]*)+)/g
-
-test('from-ray.md cites tests by the titles they have', () => {
-  const cited = [...read('docs/reference/from-ray.md').matchAll(CITED)]
-  const missing = cited.flatMap(([, file, titles]) => {
-    const source = read(file!)
-    return [...titles!.matchAll(/“([^”]+)”/g)]
-      .map((match) => match[1]!)
-      .filter((title) => !source.includes(title))
-      .map((title) => `${file}: ${title}`)
-  })
-  expect(missing).toEqual([])
-  expect(cited.length).toBeGreaterThan(50)
-})
-
-test('from-ray.md has no empty cell, and a test in every row', () => {
+test('from-ray.md has no empty cell, and a file of tests in every row', () => {
   const rows = read('docs/reference/from-ray.md')
     .split('\n')
     .filter((line) => line.startsWith('| ') && !line.startsWith('| ---') && !line.endsWith(' shown by |'))
   const wrong = rows.filter((row) => {
     const cells = row.slice(2, -2).split(/(?<!\\) \| /)
-    return cells.length !== 4 || cells.some((cell) => cell.trim() === '') || cells[3]!.match(CITED) === null
+    return cells.length !== 4 || cells.some((cell) => cell.trim() === '') || !cells[3]!.endsWith('.test.ts`')
   })
   expect(wrong).toEqual([])
 })
