@@ -78,6 +78,11 @@ test('docs/README.md lists every document for users, and so do the sidebar and l
   expect(forUsers.filter((path) => !listed.includes(path))).toEqual([])
 })
 
+test('each page of the guide names the limit that its reader meets first', () => {
+  const topics = markdownIn('docs/guide').filter((path) => path !== 'docs/guide/tutorial.md')
+  expect(topics.filter((path) => !read(path).includes('\n> **The first limit: '))).toEqual([])
+})
+
 test('the site has pages for linked examples, and none of the marks for tests', () => {
   const pages = sitePages(ROOT)
   expect(pages.get('guide/lifecycle.md')).toContain('/source/examples/immortal-actor-ts.md)')
