@@ -19,6 +19,7 @@ const markdownIn = (folder: string): string[] =>
 
 const documents = [
   ...markdownIn('.'),
+  'site/home.mdx',
   ...[
     'docs',
     'docs/adr',

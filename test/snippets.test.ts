@@ -46,6 +46,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     path: `docs/reference/${page}.md`,
     complete: true,
   })),
+  { path: 'site/home.mdx', complete: true },
   { path: 'README.md', complete: false },
   { path: 'docs/guide/testing.md', complete: false },
   { path: 'docs/operating/observing.md', complete: true },
