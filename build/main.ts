@@ -1,10 +1,11 @@
-// `npm run build` compiles each source to one file in dist/, with its types beside it, and writes the API reference and llms.txt.
+// `npm run build` writes the code (chunks.ts) and the types of each source into dist/, and then the API reference and llms.txt.
 // `node build/main.ts <folder>` writes them below another folder than the project's.
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { API_PATH, apiText, readApi } from './api-reference.ts'
+import { writeChunks } from './chunks.ts'
 import { contentsOf, llmsText } from './contents.ts'
 
 const ROOT = dirname(import.meta.dirname)
@@ -13,15 +14,11 @@ const dist = join(target, 'dist')
 
 rmSync(dist, { recursive: true, force: true })
 const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
-execFileSync(process.execPath, [compiler, '-p', join(ROOT, 'tsconfig.build.json'), '--outDir', dist], {
+const config = join(ROOT, 'tsconfig.build.json')
+execFileSync(process.execPath, [compiler, '-p', config, '--emitDeclarationOnly', '--outDir', dist], {
   stdio: 'inherit',
 })
-
-// For each import, Node.js parses the `exports` of the nearest package.json again, which would take a twelfth of a peer's start.
-// Folders with entries get no such file, because it would hide `#node-version` from them.
-const inNode = ['api', 'attach', 'driver', 'kernel', 'modules', 'net', 'ops/observe', 'peer', 'ports']
-for (const folder of ['mesh', 'checkpoint', ...inNode.map((name) => `node/${name}`)])
-  writeFileSync(join(dist, folder, 'package.json'), '{ "type": "module" }\n')
+await writeChunks(ROOT, dist)
 
 writeFileSync(
   join(target, 'llms.txt'),

@@ -18,7 +18,7 @@ export const SUBPATHS = {
   testnet: 'testnet/index.ts',
 } as const
 
-/** The modules that are loaded by name: by an app, or as the program of a process or a thread. */
+/** The modules that are loaded by name: by an app, or as the program of a process or a thread. Only they keep their paths in dist/. */
 export const ENTRIES = {
   index: 'node/index.ts',
   ...SUBPATHS,
@@ -26,6 +26,8 @@ export const ENTRIES = {
   worker: 'node/modules/workers/main.ts',
   'index-in-worker': 'node/modules/workers/entry.ts',
   framework: 'node/loader/framework.ts',
+  command: 'cli/main.ts',
+  'command-flags': 'cli/helpers/node-flags.ts',
   check: 'cli/helpers/check-main.ts',
   'peer-process': 'testnet/peer-process.ts',
   supervisor: 'testnet/background/supervisor.ts',

@@ -12,7 +12,8 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, isAbsolute, join } from 'node:path'
+import { build } from 'rolldown'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ENTRIES, SUBPATHS } from '../node/entries.ts'
 import { ADAPTERS } from './package/apps.ts'
@@ -34,8 +35,10 @@ export class Apart extends Actor {
   async ask() { return this.context.actor(Notes, 'a').nothing().catch((error) => error instanceof MeshError) }
 }`
 
+/** In a chunk, a second `require` is renamed to `require$1`. */
 const IMPORTED_PACKAGE =
-  /(?:^(?:im|ex)port .*?from |\b(?:await import|require)\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
+  /(?:^(?:im|ex)port .*?from |\b(?:await import|require(?:\$\d+)?)\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
+const IMPORTED_FILE = /(?:^(?:im|ex)port (?:.*? from )?|\bimport\()"(\.[^"]+\.js)"/gm
 
 beforeAll(async () => {
   installed = await install(app, ROOT, [
@@ -102,14 +105,59 @@ test('all entries share their classes, and a node finds its web page', async () 
   expect(printed).toEqual({ required: true, error: [true, 'ActorError'], page: [200, 200, 200, 200] })
 })
 
-/** The packages from which a program loads files, and its exit code. */
-async function loadedBy(...args: readonly string[]): Promise<{ code: unknown; packages: readonly string[] }> {
+/** The URLs of the files that a program loads, and its exit code. */
+async function filesLoadedBy(
+  ...args: readonly string[]
+): Promise<{ code: unknown; files: readonly string[] }> {
   const spy = `import { registerHooks } from 'node:module'
     registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) })`
   const { code, out } = await node('--import', `data:text/javascript,${encodeURIComponent(spy)}`, ...args)
-  const names = [...out.matchAll(/^file:.*node_modules.((?:@[\w-]+.)?[\w.-]+)/gm)].map(([, name]) => name!)
+  return { code, files: out.match(/^file:.*/gm) ?? [] }
+}
+
+/** The packages from which a program loads files, and its exit code. */
+async function loadedBy(...args: readonly string[]): Promise<{ code: unknown; packages: readonly string[] }> {
+  const { code, files } = await filesLoadedBy(...args)
+  const names = files.flatMap((url) => /.*node_modules.((?:@[\w-]+.)?[\w.-]+)/.exec(url)?.[1] ?? [])
   return { code, packages: [...new Set(names)].sort() }
 }
+
+test('a peer alone loads few files of the package', async () => {
+  const program = `import { createNode } from 'actor-mesh'
+    await (await createNode({ dataDir: 'few-files' })).leave()`
+  const { code, files } = await filesLoadedBy('--input-type=module', '-e', program)
+  expect(code).toBe(0)
+  expect(files.filter((url) => url.includes('/actor-mesh/dist/')).length).toBeLessThan(170)
+})
+
+// In a worker, the loader of apps replaces the main entry. And a chunk would wait for ever for an entry that awaits it.
+test('no file of the package imports an entry', () => {
+  const imported = readdirSync(join(installed, 'dist'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.js'))
+    .map((file) => join(installed, 'dist', file))
+    .flatMap((file) =>
+      [...readFileSync(file, 'utf8').matchAll(IMPORTED_FILE)].map(([, path]) =>
+        dirname(join(file, '..', path!)),
+      ),
+    )
+  expect(new Set(imported)).toEqual(new Set([join(installed, 'dist/chunks')]))
+})
+
+test.each(['client', 'react'] as const)('actor-mesh/%s needs nothing of Node.js', async (entry) => {
+  const { output } = await build({
+    input: join(installed, 'dist', ENTRIES[entry].replace(/ts$/, 'js')),
+    external: (id) => !id.startsWith('.') && !isAbsolute(id),
+    write: false,
+  })
+  expect(output[0].imports.filter((id) => /^(node:|#)/.test(id))).toEqual([])
+})
+
+test('a Node that is too old is refused before any other code of the package runs', () => {
+  for (const entry of ['index', 'http', 'server', 'testnet'] as const) {
+    const code = readFileSync(join(installed, 'dist', ENTRIES[entry].replace(/ts$/, 'js')), 'utf8')
+    expect(code, entry).toMatch(/^import ['"]#node-version['"]/)
+  }
+})
 
 const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
 const isHeavy = (name: string): boolean => /libp2p|hypercore|corestore|-native$/.test(name)

@@ -1,0 +1,46 @@
+// Compiles our own sources into few files, because Node.js spends more on finding and linking a small file than on its code
+// (ADR 0015). Each entry keeps its path. Modules that the same entries and lazy imports need share a chunk, so each module
+// exists once, and nothing is loaded earlier than in the sources. Dependencies stay outside, and nothing is minified.
+
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { build, type Plugin } from 'rolldown'
+import { ENTRIES } from '../node/entries.ts'
+
+/** As deep in dist/ as node/, because node/entries.ts finds `PACKAGE_ROOT` from there. */
+const CHUNKS = 'chunks'
+const VERSION_CHECK = '#node-version'
+
+const entryName = (source: string): string => source.replace(/\.ts$/, '')
+const FOR_BROWSERS = [ENTRIES.client, ENTRIES.react].map(entryName)
+
+/** Moves the check of Node's version to the first line of each entry. In a chunk, it would run after other chunks. */
+const versionCheckFirst: Plugin = {
+  name: 'version-check-first',
+  resolveId: (id) => (id === VERSION_CHECK ? `\0${VERSION_CHECK}` : null),
+  load: (id) => (id === `\0${VERSION_CHECK}` ? '' : null),
+  banner: ({ isEntry, name }) =>
+    isEntry && !FOR_BROWSERS.includes(name) ? `import '${VERSION_CHECK}';` : '',
+}
+
+export async function writeChunks(root: string, dist: string): Promise<void> {
+  await build({
+    cwd: root,
+    input: Object.fromEntries(Object.values(ENTRIES).map((source) => [entryName(source), `./${source}`])),
+    external: /^(node:|@|[\w-]+(\/|$))/,
+    // With 'node', rolldown's helpers would import node:module, also into browsers.
+    platform: 'neutral',
+    preserveEntrySignatures: 'strict',
+    plugins: [versionCheckFirst],
+    output: {
+      dir: dist,
+      // With the hash, a lazy import after an update of the package fails, instead of mixing the code of two releases.
+      chunkFileNames: `${CHUNKS}/[name]-[hash].js`,
+      keepNames: true,
+      minify: false,
+      minifyInternalExports: false,
+    },
+  })
+  // For each import, Node.js would otherwise parse the `exports` of the package's own package.json again.
+  writeFileSync(join(dist, CHUNKS, 'package.json'), '{ "type": "module" }\n')
+}
