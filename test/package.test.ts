@@ -130,6 +130,16 @@ test('a peer alone loads few files of the package', async () => {
   expect(files.filter((url) => url.includes('/actor-mesh/dist/')).length).toBeLessThan(170)
 })
 
+test('a peer alone does not make Node.js load undici', async () => {
+  const printed = await printedBy(`import { createNode } from 'actor-mesh'
+    const hasUndici = () => process.moduleLoadList.some((name) => name.includes('undici'))
+    await (await createNode({ dataDir: 'no-undici' })).leave()
+    const afterPeer = hasUndici()
+    new Headers()
+    console.log(JSON.stringify({ afterPeer, afterHeaders: hasUndici() }))`)
+  expect(printed).toEqual({ afterPeer: false, afterHeaders: true })
+})
+
 // In a worker, the loader of apps replaces the main entry. And a chunk would wait for ever for an entry that awaits it.
 test('no file of the package imports an entry', () => {
   const imported = readdirSync(join(installed, 'dist'), { recursive: true, encoding: 'utf8' })

@@ -2,8 +2,9 @@
 // answer until those before it are sent. So one packet with thousands of requests, from a client that reads nothing,
 // would put thousands of answers into memory.
 
-import { createServer, type RequestListener, type Server } from 'node:http'
+import type { RequestListener, Server } from 'node:http'
 import type { Socket } from 'node:net'
+import { createServer } from './node-http.ts'
 
 /** Browsers send no request before the last one is answered, and load generators about ten. */
 const MAX_WAITING = 64

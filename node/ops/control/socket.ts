@@ -1,10 +1,11 @@
 // The client's side of a local socket (serve.ts): one request per connection, and errors as ControlError with the server's code.
 
-import { type ClientRequest, type RequestOptions, request } from 'node:http'
+import type { ClientRequest, RequestOptions } from 'node:http'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { DataDirectoryError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
+import { request } from '../../net/http/node-http.ts'
 import { connectTo, isForbidden } from './location.ts'
 import { ControlError, errorFromWire, UPGRADE_PROTOCOL, upgraded } from './wire.ts'
 

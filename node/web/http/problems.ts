@@ -1,7 +1,7 @@
 // What clients learn of an error. The mesh's own messages name peers, addresses and private methods, so none is passed on.
 
-import { STATUS_CODES } from 'node:http'
 import { ActorError, type Executed, MeshError, PublicError, TakenError } from '../../api/errors.ts'
+import { STATUS_CODES } from '../../net/http/node-http.ts'
 import type { Problem } from './protocol.ts'
 
 const STATUSES = {
