@@ -304,12 +304,23 @@ test('the loader of apps knows each subpath that it exports', () => {
   expect(Object.keys(manifestOf(installed).exports).sort()).toEqual(known.sort())
 })
 
-test('its llms.txt leads to documents that it has', () => {
-  const links = [...readFileSync(join(installed, 'llms.txt'), 'utf8').matchAll(/\]\((.+?)\)/g)].map(
-    (match) => match[1]!,
+test('its documents link only to files that it has, and its examples import only such files', () => {
+  const LINK_OR_IMPORT = /\]\((?![a-z]+:)([^)#\s]+)|^import .* from '(\.\/.+)'/gm
+  // README.md is the front page of the repository, and npm packs it unasked.
+  const files = readdirSync(installed, { recursive: true, encoding: 'utf8' }).filter(
+    (file) => /\.(md|txt)$|^examples.+\.ts$/.test(file) && file !== 'README.md',
   )
-  expect(links).toContain('docs/guide/how-it-works.md')
-  expect(links.filter((file) => !existsSync(join(installed, file)))).toEqual([])
+  const links = files.flatMap((file) =>
+    [...readFileSync(join(installed, file), 'utf8').matchAll(LINK_OR_IMPORT)]
+      .map(([, link, imported]) => (file.endsWith('.ts') ? imported : link))
+      .filter((target) => target !== undefined)
+      .map((target) => ({ file, target: join(dirname(file), target) })),
+  )
+  expect(links).toContainEqual({ file: 'llms.txt', target: 'docs/guide/how-it-works.md' })
+  expect(
+    links.filter(({ target }) => !existsSync(join(installed, target))),
+    'Add a small file to "files" of package.json, or name its path in the repository without a link',
+  ).toEqual([])
 })
 
 test('it has no script for users to review', () => {
