@@ -36,7 +36,7 @@ import { cursorOf } from '../modules/queries/feed/cursor.ts'
 import { feedLoops, onceEach } from '../modules/queries/feed/feed-loops.ts'
 import { makeIndexRef, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
 import { WatchReader, type WatchRelay } from '../modules/watches/reader.ts'
-import { serveMetrics } from '../ops/metrics/server.ts'
+import { serveMetrics, unavailablePage } from '../ops/metrics/server.ts'
 import { isView, OPERATION_NAMES, OPERATIONS, type OperationName, type ViewName } from '../ops/operations.ts'
 import { checkOptions } from '../peer/checked-options.ts'
 import { HolderLock } from '../peer/directory/holder-lock.ts'
@@ -103,13 +103,20 @@ class ProcessNode {
   static async start(options: NodeOptions): Promise<ReloadableNode> {
     const node = new ProcessNode(options)
     node.#stops.push(watchStrayErrors())
+    let hasStarted = false
     try {
       if (options.metrics !== undefined) {
         const isShared = async () => !(await node.#forTenancy.lock.take())
-        const page = (path: string) => node.#tenancy.page(path)
+        // The peer is admitted before `start` returns. A load balancer would find the app's own port closed in between.
+        const page = async (path: string) => {
+          const answer = await node.#tenancy.page(path)
+          const isEarly = !hasStarted && path !== '/metrics' && answer[0] === 200
+          return isEarly ? unavailablePage('this process is still starting') : answer
+        }
         node.#stops.push(await serveMetrics(options.metrics, page, isShared, node.#tenancy.checked.logger))
       }
       await node.#begin()
+      hasStarted = true
     } catch (error) {
       await node.#finish()
       throw error

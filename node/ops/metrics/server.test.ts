@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { callEnded } from '../../api/channels.ts'
 import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../index.ts'
@@ -255,6 +255,26 @@ test('a peer that still waits for its mesh is alive, but not ready', async () =>
   expect(pages).toEqual(['ok\n', 'the mesh has not admitted this peer yet. Its log says what it waits for\n'])
   expect(outcome).toMatchObject({ code: 'JOIN_FAILED' })
   rmSync(dir, { recursive: true, force: true })
+})
+
+test('it passes no health check before its app has the node, and can open a port', async () => {
+  const archive = mkdtempSync(join(tmpdir(), 'archive-'))
+  onTestFinished(() => rmSync(archive, { recursive: true, force: true }))
+  const listening = Promise.withResolvers<string>()
+  const write = (line: string): void => listening.resolve(JSON.parse(line).url)
+  let isStarting = true
+  const started = start({ archive: join(archive, 'mesh'), logger: pino({}, { write }) }).finally(() => {
+    isStarting = false
+  })
+  const url = await listening.promise
+  const statuses = new Set<number>()
+  while (isStarting) {
+    const response = await fetch(`${url}/servingz`)
+    if (isStarting) statuses.add(response.status)
+    await response.text()
+  }
+  await started
+  expect(statuses).not.toContain(200)
 })
 
 test('a port in use and a wrong address are told before the node joins', async () => {
