@@ -68,7 +68,7 @@ const INTEGRATIONS = [
   'node/adapters/langgraph/{runs,saver,saver.real,validation}.test.ts',
   'node/adapters/{process-peer,next/runtime}.test.ts',
   'cli/dev.test.ts',
-  'examples/{arena,basket,chat,examples,postgres-table,starter,tracker,training,tutorial,workflows,yjs}.test.ts',
+  'examples/{arena,basket,chat,deploy,examples,postgres-table,starter,tracker,training,tutorial,workflows,yjs}.test.ts',
 ]
 
 /** Suites that other projects publish for their adapters. They are not counted among our tests. */

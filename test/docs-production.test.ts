@@ -1,4 +1,4 @@
-// Keeps docs/operating/production.md and the files in examples/deploy/ in step with the command line.
+// Keeps the files that deploy an app in step with the command line. examples/deploy.test.ts runs them, but only each week.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -15,12 +15,12 @@ async function unknownFlags(command: string, text: string): Promise<readonly str
   )
 }
 
-test.each(['mesh.service', 'compose.yaml', 'kubernetes.yaml'])(
-  '%s runs identical peers, with flags that exist',
-  async (file) => {
-    const text = read(`examples/deploy/${file}`).replace(/^ *#.*/gm, '')
-    expect(text).toMatch(/(mesh|-) node\s/)
-    for (const needed of ['--join=', '--expect=3']) expect(text).toContain(needed)
-    expect(await unknownFlags('node', text)).toEqual([])
-  },
-)
+test.each([
+  'docs/operating/deploy/mesh.service',
+  'docs/operating/deploy/kubernetes.yaml',
+  'starter/compose.three.yaml',
+])('%s runs identical peers, with flags that exist', async (file) => {
+  const text = read(file).replace(/^ *#.*/gm, '')
+  for (const needed of ['--join=', '--expect=3']) expect(text).toContain(needed)
+  expect(await unknownFlags('node', text)).toEqual([])
+})

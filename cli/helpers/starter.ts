@@ -23,9 +23,16 @@ const FILES_FOR: Readonly<Record<Manager, Files>> = {
   yarn: { 'yarn.lock': '', '.yarnrc.yml': 'nodeLinker: node-modules\n' },
 }
 
+/** What replaces npm's steps in the Dockerfile, so that the image follows the app's lockfile. Node's image has only npm for sure. */
+const BUILD_WITH: Readonly<Partial<Record<Manager, string>>> = {
+  pnpm: 'npx --yes --package=pnpm@12 --call="pnpm install && pnpm run build && CI=true pnpm prune --prod"',
+  yarn: 'npx --yes --package=@yarnpkg/cli-dist@4 --call="yarn install && yarn run build && yarn workspaces focus --production"',
+}
+
 const ROOT = fileURLToPath(PACKAGE_ROOT)
 const STARTER = join(ROOT, 'starter')
 
+const textOf = (file: string): string => readFileSync(join(STARTER, file), 'utf8')
 const manifestIn = (folder: string) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
 
 /** The contents by their paths. `bringsNode`: the app installs a Node.js for its scripts. */
@@ -49,7 +56,8 @@ export async function starterFiles(name: string, manager: Manager, bringsNode: b
   return {
     ...Object.fromEntries(copied),
     ...FILES_FOR[manager],
-    'README.md': readFileSync(join(STARTER, 'README.md'), 'utf8').replace(/(?<=^ *)npm\b/gm, manager),
+    'README.md': textOf('README.md').replace(/(?<=^ *)npm\b/gm, manager),
+    Dockerfile: textOf('Dockerfile').replace(/(?<=^RUN )npm .*/m, (steps) => BUILD_WITH[manager] ?? steps),
     'package.json': `${JSON.stringify(manifest, null, 2)}\n`,
     [tarball]: await tarballOf(ROOT, { builds: existsSync(join(ROOT, 'build/main.ts')) }),
   }

@@ -89,13 +89,14 @@ function listenForSockets(
 
 const pathOf = ({ url = '' }: IncomingMessage): string => url.split('?', 1)[0]!
 
-/** Without its body. */
+/** Without its body. Like a proxy, this appends the client's address to X-Forwarded-For: the only one there that nobody can forge. */
 function requestOf({ socket, headers, url, method = 'GET' }: IncomingMessage): Request {
   if (method === 'TRACE') throw wrongMethod() // No Request can have it.
   try {
     const { origin } = new URL(`${'encrypted' in socket ? 'https' : 'http'}://${headers.host ?? 'localhost'}`)
     const request = new Request(`${origin}${url}`, { method })
     for (const name in headers) request.headers.set(name, String(headers[name]))
+    request.headers.append('x-forwarded-for', socket.remoteAddress ?? 'unknown')
     return request
   } catch {
     throw new RequestRefused('BAD_REQUEST', 'The method, the URL or a header is impossible.')

@@ -1,4 +1,16 @@
-# Three peers (docs/operating/production.md). They found their mesh together at the first start.
+# Three peers, with the image of the starter's Dockerfile (../production.md). They found their mesh together at the first start.
+
+# For your Ingress or Gateway. It lists only the pods that serve.
+apiVersion: v1
+kind: Service
+metadata:
+  name: web
+spec:
+  selector: { app: mesh }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
+# For the peers, to find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -35,8 +47,10 @@ spec:
     metadata:
       labels: { app: mesh }
     spec:
-      # A peer hands its actors over and closes within 9 seconds.
-      terminationGracePeriodSeconds: 15
+      # The last peer waits up to 15 s for its archive, besides 9 s for its calls and for closing, and the 5 s of preStop.
+      terminationGracePeriodSeconds: 35
+      # These would be variables such as MESH_PORT.
+      enableServiceLinks: false
       automountServiceAccountToken: false
       affinity:
         podAntiAffinity:
@@ -53,15 +67,21 @@ spec:
       containers:
         - name: mesh
           image: my-mesh:1
+          # These follow the ENTRYPOINT of the image.
           args:
-            - node
-            - --actors=actors.js
             - --listen=0.0.0.0:4001
             - --join=mesh:4001
             - --expect=3
             - --secret-file=/secret/mesh.secret
-            - --metrics=0.0.0.0:9464
+          # PROXIES, MESH_ARCHIVE with its credentials, and your app's own settings.
+          envFrom:
+            - secretRef: { name: mesh-env }
+          # An Ingress learns only a moment later that the pod ends. This action needs Kubernetes 1.30.
+          lifecycle:
+            preStop:
+              sleep: { seconds: 5 }
           ports:
+            - { name: http, containerPort: 8080 }
             - { name: mesh, containerPort: 4001 }
             - { name: metrics, containerPort: 9464 }
           startupProbe:
