@@ -60,20 +60,33 @@ const SHOWN: ReadonlyMap<string, Shown> = new Map([
   ['DISK_FULL', [507, 'DISK_FULL', 'There is no room for new data. You can still read and delete.']],
 ])
 
+/** Not `UNAVAILABLE`, which clients repeat by themselves: the method has run, and its failure is the result of this call. */
+const DEPENDENCY_AWAY: Shown = [503, 'DEPENDENCY_UNAVAILABLE', 'Something that this needs is away or busy.']
+
+/** What clients learn if a method fails because its own call has. Other causes, such as a reused key, are faults of the app. */
+function shownOfNested({ code }: MeshError): Shown | undefined {
+  const [status = 500] = SHOWN.get(code) ?? []
+  if (status === 404 || status === 410) return [status, code, 'Something that this needs does not exist.']
+  return isPassing(status) || status === 504 ? DEPENDENCY_AWAY : undefined
+}
+
 export const INTERNAL = 'INTERNAL'
 
 /** All codes that do not come from the app, with their statuses. */
 export const CODES: ReadonlyMap<string, number> = new Map([
   ...Object.entries(STATUSES),
-  ...[...SHOWN.values()].map(([status, code]) => [code, status] as const),
+  ...[...SHOWN.values(), DEPENDENCY_AWAY].map(([status, code]) => [code, status] as const),
   [INTERNAL, 500],
 ])
 
 /** Such a problem says when to try again. */
 export const isPassing = (status: number): boolean => status === 429 || status === 503
 
-/** `executed`: `unknown` once the call was made. Even a method that throws may have called others before. */
-export function problemOf(error: unknown, executed: Executed): Problem {
+/**
+ * `executed`: `unknown` once the call was made. Even a method that throws may have called others before. So only an error
+ * about `called`, the actor that the client has asked for, can say that nothing has changed.
+ */
+export function problemOf(error: unknown, executed: Executed, called?: string): Problem {
   if (error instanceof RequestRefused) return { ...error.problem, executed }
   if (error instanceof PublicError) {
     const data = Object.keys(error.data).length > 0 ? error.data : undefined
@@ -83,9 +96,19 @@ export function problemOf(error: unknown, executed: Executed): Problem {
     return problem(409, error.code, 'This value is taken. Choose another.', executed, { index: error.index })
   if (error instanceof MeshError && !(error instanceof ActorError)) {
     const shown = SHOWN.get(error.code)
-    if (shown !== undefined) return problem(...shown, error.executed === 'no' ? 'no' : executed)
+    const isRefusal = error.executed === 'no' && (error.actor ?? called) === called
+    if (shown !== undefined) return problem(...shown, isRefusal ? 'no' : executed)
   }
+  const cause = nestedFailureIn(error)
+  const shown = cause && shownOfNested(cause)
+  if (shown !== undefined) return problem(...shown, executed)
   return problem(500, INTERNAL, 'Something went wrong. The log of the server says what.', executed)
+}
+
+/** Undoes `passedOn` of kernel/call/call-errors.ts. An error that the app has wrapped in one of its own stays internal. */
+function nestedFailureIn(error: unknown): MeshError | undefined {
+  const cause = error instanceof ActorError && error.className === 'ActorError' ? error.cause : undefined
+  return cause instanceof MeshError && !(cause instanceof ActorError) ? cause : undefined
 }
 
 function problem(status: number, code: string, detail: string, executed: Executed, data?: unknown): Problem {

@@ -66,7 +66,7 @@ export class GatewayVisit {
 
   /** Returns what `write` makes of the problem. */
   failed<Written>(error: unknown, write: (problem: Problem) => Written): Written {
-    const problem = problemOf(error, this.#executed)
+    const problem = problemOf(error, this.#executed, this.#wish && `${this.#wish.type}/${this.#wish.name}`)
     if (problem.code === INTERNAL) this.report(error)
     this.answered(problem)
     try {

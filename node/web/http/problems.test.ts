@@ -1,0 +1,96 @@
+// What a client learns if a method fails because its own call has.
+
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
+import { actorKey } from '../../../mesh/ids.ts'
+import { createTestMesh } from '../../../testnet/in-process/index.ts'
+import {
+  ActorDiedError,
+  CallTimeoutError,
+  DiskFullError,
+  KeyReusedError,
+  MailboxFullError,
+  MeshUnavailableError,
+} from '../../api/errors.ts'
+import { Actor } from '../../index.ts'
+import { about, passedOn } from '../../kernel/call/call-errors.ts'
+import { createGateway } from './index.ts'
+import { CODES, problemOf } from './problems.ts'
+import { isPassing } from './protocol.ts'
+import { connect, SESSION } from './test-support/served.ts'
+
+class Game extends Actor {
+  static readonly options = { creates: [], readOnly: ['board'] }
+  board(): void {}
+}
+
+class Lobby extends Actor {
+  static readonly options = { readOnly: ['peek'] }
+  async peek(): Promise<void> {
+    await this.context.actor(Game, 'secret').board()
+  }
+  join(): Promise<void> {
+    return this.peek()
+  }
+  async joinNext(): Promise<void> {
+    await this.context.actor(Lobby, 'next').join()
+  }
+  async wrap(): Promise<void> {
+    await this.peek().catch((cause) => Promise.reject(new Error('a bug', { cause })))
+  }
+}
+
+test('a missing actor behind a method is a 404 that names no actor, over HTTP and WebSocket', async () => {
+  const mesh = await createTestMesh({ actors: { Game, Lobby }, peers: 1 })
+  const gateway = createGateway(mesh.node, {
+    user: () => ({ id: 'ada' }),
+    actors: (expose) => ({
+      Lobby: expose(Lobby, { allow: () => true, methods: { peek: [], join: [], joinNext: [], wrap: [] } }),
+    }),
+    onError() {},
+  })
+  const server = createServer()
+  gateway.attach(server)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(async () => {
+    await gateway.close()
+    server.close().closeAllConnections()
+    await mesh.close()
+  })
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`
+  const post = async (method: string) => (await fetch(`${url}/Lobby/a/${method}`, { method: 'POST' })).json()
+  const missing = {
+    title: 'Not Found',
+    status: 404,
+    code: 'NOT_FOUND',
+    detail: 'Something that this needs does not exist.',
+    executed: 'unknown',
+  }
+  expect([await post('join'), await post('joinNext')]).toEqual([missing, missing])
+  expect(await post('wrap')).toMatchObject({ code: 'INTERNAL' })
+
+  const client = await connect(url)
+  client.send({ kind: 'hello', session: SESSION, token: 'ada' })
+  await client.next()
+  client.send({ kind: 'call', type: 'Lobby', name: 'a', n: 0, floor: 0, method: 'join' }, [])
+  expect(await client.next()).toMatchObject({ kind: 'failed', body: missing })
+  client.send({ kind: 'watch', type: 'Lobby', name: 'a', id: 0, method: 'peek' }, [])
+  expect(await client.next()).toMatchObject({ kind: 'ended', body: { ...missing, executed: 'no' } })
+})
+
+test.each([
+  [new ActorDiedError('secret'), 'ACTOR_DIED'],
+  [new MailboxFullError('secret'), 'DEPENDENCY_UNAVAILABLE'],
+  [new MeshUnavailableError('secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
+  [new CallTimeoutError('secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
+  [new DiskFullError('secret'), 'DISK_FULL'],
+  [new KeyReusedError('secret'), 'INTERNAL'],
+])('a nested %s is %s, may have had effects, and is not repeated by clients', (inner, code) => {
+  const lobby = actorKey('Lobby', 'a')
+  const error = passedOn(about(actorKey('Game', 'secret'), inner), lobby, 'join')
+  const problem = problemOf(error, 'unknown', lobby)
+  expect(problem).toMatchObject({ code, status: CODES.get(code), executed: 'unknown' })
+  expect([isPassing(problem), JSON.stringify(problem).includes('secret')]).toEqual([false, false])
+})
