@@ -258,6 +258,27 @@ test.each([
   await expect(start(release({ nightly: { ...at(3), ...mistake } as never }))).rejects.toThrow(advice)
 })
 
+test('a job whose method does not create its actor is refused, unless it names one that the app creates', async () => {
+  const withCreates = (creates: string[], job: Job<'Reports', 'make'>) => {
+    class Guarded extends Reports {
+      static readonly options: ActorOptions = { creates }
+    }
+    return defineMesh({ actors: { Reports: Guarded }, jobs: { nightly: job } })
+  }
+  await expect(start(withCreates([], at(3)))).rejects.toThrow('List the method in Reports.options.creates')
+  const { mesh } = await start(withCreates([], { ...at(3), name: 'main' }))
+  await mesh.advance('1 day')
+  expect(await mesh.node.jobs()).toMatchObject([
+    { last: { cause: expect.stringContaining('Create it first') } },
+  ])
+  await mesh.node.createActor('Reports', 'main')
+  await mesh.advance('1 day')
+  await mesh.deploy(withCreates(['make'], at(3)))
+  await mesh.advance('1 day')
+  const made = (name: string) => mesh.node.call('Reports', name, 'made', [])
+  expect([await made('main'), await made('nightly')]).toEqual([['03T03'], ['04T03']])
+})
+
 test('the compiler knows the classes and methods of jobs', () => {
   // @ts-expect-error
   defineMesh({ actors: { Reports }, jobs: { nightly: { ...at(3), actor: 'Report' } } })

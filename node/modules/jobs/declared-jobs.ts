@@ -221,6 +221,12 @@ export function checkJobs(jobs: Readonly<Record<string, Job>>, types: ActorTypes
       throw new BadInputError(
         `${where} calls ${job.actor}.${job.method}: name a class in "actors", and a public method of it`,
       )
+    // The app may create an actor that it has named. Nothing creates one that has only the name of its job.
+    const needsActor = !info.creates.has(job.method) && !(info.hasStandIns && info.readOnly.has(job.method))
+    if (needsActor && job.name === undefined)
+      throw new BadInputError(
+        `${where} would never run, because ${job.method} does not create ${job.actor}/${id}. List the method in ${job.actor}.options.creates, and not in readOnly. Or give the job the "name" of an actor that your app creates`,
+      )
     makeTarget(job.actor, job.name ?? id, info, [])
     nextTime([job.cron, job.timeZone], 0, 0)
   }
