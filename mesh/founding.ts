@@ -140,7 +140,13 @@ export class Founding {
     const silent = this.#named?.filter((peer) => !this.#heard.has(peer)) ?? []
     if (silent.length > 0)
       return `${silent.join(', ')} does not vote on a new mesh. It was started without "expect", or is a member of a mesh and has lost its store`
-    return `${votes.length} of the ${this.#expect} expected peers are here. Start the others, with the same secret`
+    if (votes.length < this.#expect)
+      return `${votes.length} of the ${this.#expect} expected peers are here. Start the others, with the same secret`
+    const undecided = [...this.#voters()].flatMap(([peer, vote]) => (vote.for ? [] : peer))
+    const electing = `${votes.length} peers are here, which is enough, and are electing the founder`
+    return undecided.length > 0
+      ? `${electing}. That needs the vote of ${undecided.join(', ')}. If this lasts, look there: a peer votes only once all its addresses to join answer`
+      : `${electing}. If this lasts, check that each of them reaches all the others`
   }
 
   tick(): void {

@@ -55,6 +55,17 @@ test('[found-with-all-votes]: fewer peers than expected wait, and say so', async
   await endsAsOneMesh(mesh, peers(3))
 })
 
+test('with enough peers, a peer says whose vote is missing', async () => {
+  const mesh = meshOf(1, () => peers(3))
+  split(mesh, [nameOf(1)], [nameOf(2)])
+  await startAll(mesh, peers(3))
+  mesh.peers.get(nameOf(2))!.driver.named(undefined) // one of its addresses does not answer
+  await mesh.clock.run(20_000)
+  expect(mesh.peers.get(nameOf(0))!.driver.whyNotFounded()).toMatch(
+    new RegExp(`^3 peers are here, which is enough.* needs the vote of .*${nameOf(2)}`),
+  )
+})
+
 test('[found-with-all-votes]: three new peers that are cut off from the mesh found no second one', async () => {
   let named = peers(3)
   const mesh = meshOf(1, () => named)
