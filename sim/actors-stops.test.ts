@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { meshWarnings } from '../node/ops/observe/mesh-warnings.ts'
 import { leave } from '../node/peer/leave.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, noticeOf, watch } from './actor-stage.ts'
@@ -109,6 +110,22 @@ test('[only-crashes-count]: a crash after a planned stop counts', async () => {
   at.mesh.kill(only)
   await at.mesh.start(only)
   expect(await code(done(only, only))).toBe('ACTOR_UNAVAILABLE')
+})
+
+test('[planned-restart-is-no-loss]: a peer that is alone neither warns of its leave nor reports it, but reports a crash', async () => {
+  const { at, done } = await strictMesh(1)
+  const [only] = at.ids as [PeerId]
+  const { driver } = at.mesh.peers.get(only)!
+  await at.mesh.await(leave(driver, at.runtimes.get(only)!))
+  expect(meshWarnings(driver, 60_000)).toEqual([])
+  await at.mesh.await(stop(at, only, 'close'))
+  await at.mesh.start(only)
+  await done(only, only)
+  expect(at.registry().reports).toEqual([])
+  at.mesh.kill(only)
+  await at.mesh.start(only)
+  await at.mesh.clock.run(10_000)
+  expect(at.registry().reports).toMatchObject([{ kind: 'lost' }])
 })
 
 test('[planned-move-is-free]: calls that may not be retried follow their actor when its host leaves', async () => {

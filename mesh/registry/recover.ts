@@ -5,6 +5,8 @@
 //   boot. Then the report names every shard that has it as a segment.
 // - [only-crashes-count] Only a crash counts against the shards of a boot. A boot whose end was planned says so in the
 //   registry. If it had no majority for that, its disk says so when its peer is admitted again.
+// - [planned-restart-is-no-loss] A peer that is alone cannot hand over, so its next boot recovers its shards. If the stop was
+//   planned, and every shard has all its records and an owner again, no peer was lost, and there is no report.
 // - [recovered-means-complete] A shard is called recovered only if it has all answered calls. After a rescue of the
 //   registry, nothing proves that: it may have gone on in a journal that no remaining disk has.
 
@@ -86,7 +88,12 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   // Killed scripts would otherwise push the reports about servers out of the list.
   const peer = table.peers.get(peerOfBoot(command.boot))
   const onlyCalled = peer && !peer.canHost && !peer.canKeep && due.length + reports.length === 0
-  if (!onlyCalled)
+  // [planned-restart-is-no-loss]
+  const isRestart = planned && boot.status === 'superseded' && !lossAccepted
+  // The dead boot stays `planned`, as after `left`, so the registry still says why it has no report [nothing-silent].
+  if (isRestart && reports.every(({ outcome }) => outcome === 'recovered'))
+    table.boots.set(command.boot, { ...ended, status: 'dead', planned })
+  else if (!onlyCalled)
     addReport(table, { kind: 'lost', at: command.at, boot: command.boot, cause: command.cause }, reports)
   return { ok: true }
 }

@@ -45,8 +45,10 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     over: `${nameOf(peer)} is refused no more, or is gone`,
   }))
   const missing = missingRegistryReplicas(driver)
-  if (pointer && missing.length > 0 && uptimeMs >= REACHING_MS) {
-    const isHere = new Set(live(driver).map(({ peer }) => peer))
+  const isHere = new Set(live(driver).map(({ peer }) => peer))
+  // The only replica does not miss itself between its leave and its end, as when a dev server loads a saved file.
+  const isOwnLeave = !isHere.has(driver.self) && missing.every(({ peer }) => peer === driver.self)
+  if (pointer && missing.length > 0 && !isOwnLeave && uptimeMs >= REACHING_MS) {
     const names = missing.map(({ peer }) => {
       const name = nameOf(peer)
       return isHere.has(peer) ? `the data directory that ${name} had before` : name
