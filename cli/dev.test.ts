@@ -45,6 +45,23 @@ test('each save runs with the old state under an open page, and a bad one change
   expect(await dev.ended).toBe(0)
 })
 
+test('its one peer is no risk to note, and a save is no lost peer', async () => {
+  const { run, save } = project(APP)
+  const dev = run([MESH, 'dev', 'mesh.ts', '--http', '0'])
+  const page = openPage(await dev.origin())
+  expect(await page.add()).toBe(1)
+  save('label.ts', "export const label = 'second'")
+  await expect.poll(page.shown, PATIENT).toBe('second 1')
+  const output = async (...args: string[]) => {
+    const command = run([MESH, ...args])
+    await command.ended
+    return command.prints(/.+/s)
+  }
+  expect(JSON.parse(await output('reports', '--json'))).toEqual([])
+  expect(await output('status')).not.toMatch(/note:|warning/)
+  expect(await output('explain', 'Counter/a')).not.toMatch(/copies|What to do/)
+}, 120_000)
+
 test('an edit that hangs blocks neither the next save nor Ctrl-C', async () => {
   const { run, save } = project(APP)
   const dev = run([MESH, 'dev', 'mesh.ts', '--http', '0'])

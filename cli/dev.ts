@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import { AppPeer } from '../node/adapters/app-peer.ts'
 import { AppSource } from '../node/adapters/app-source.ts'
 import { LEAVE_TIMEOUT_MS } from '../node/adapters/environment.ts'
+import { asDevServer } from '../node/api/as-server.ts'
 import { CLOSE } from '../node/api/close.ts'
 import { whyNotImported } from '../node/kernel/type/actors-module.ts'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
@@ -42,12 +43,15 @@ export const devCommand: CommandSpec = {
     const app = await source.load().catch((cause: unknown) => {
       throw new ActorsModuleError(`${module} fails to load: ${whyNotImported(cause)}`, { cause })
     })
-    const peer = await AppPeer.start(app, {
-      dataDir: resolve(io.cwd, options.dataDir),
-      control: true,
-      logger: library,
-      settings: { leaveTimeoutMs: LEAVE_TIMEOUT_MS },
-    })
+    const peer = await AppPeer.start(
+      app,
+      asDevServer({
+        dataDir: resolve(io.cwd, options.dataDir),
+        control: true,
+        logger: library,
+        settings: { leaveTimeoutMs: LEAVE_TIMEOUT_MS },
+      }),
+    )
     const server = createServer(servePage(page))
     peer.node.on('warning', ({ text }) => log.warn(text))
     try {

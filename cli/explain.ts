@@ -1,6 +1,7 @@
 // `mesh explain`: says whether an actor answers, and if not, why and what to do. Also shows its workflows.
 
 import { withNames } from '../mesh/peer-names.ts'
+import type { ActorTraffic } from '../node/api/inspection.ts'
 import type { StepStatus, WorkflowTimeline } from '../node/api/workflow-types.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandSpec } from './helpers/command.ts'
@@ -21,15 +22,26 @@ export const explainCommand: CommandSpec = {
     const nameOf = await peerNames(run)
     const line = (text: string): string => wrap(withNames(text, nameOf), '  ', '')
     run.print(explained, () => {
-      const { sentences, advice, workflows = [] } = explained
+      const { sentences, advice, traffic, workflows = [] } = explained
       return [
-        ...sentences.map(line),
+        ...[...sentences, ...(traffic ? trafficText(traffic, Date.now()) : [])].map(line),
         ...workflows.map((workflow) => timeline(workflow, Date.now())),
         ...advice.map((text) => line(`What to do: ${text}`)),
       ].join('')
     })
     return undefined
   },
+}
+
+function trafficText({ connectionCount, watchCount, errors }: ActorTraffic, now: number): readonly string[] {
+  const followers = `Open connections: ${connectionCount}. Watches: ${watchCount}.`
+  return [
+    ...(connectionCount + watchCount > 0 ? [followers] : []),
+    ...errors.map(
+      (error) =>
+        `${error.method} failed ${count(error.count, 'time')}, last ${duration(Math.max(0, now - error.at))} ago: ${printable(error.text)}`,
+    ),
+  ]
 }
 
 /** One line for each name, with its time since the start, and its errors below it. */

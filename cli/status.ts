@@ -112,7 +112,9 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
   ])
   return (
     lines +
-    status.risks.map(({ intended, text }) => (intended ? wrap(`note: ${text}`, '  ', '') : '')).join('') +
+    status.risks
+      .map(({ intended, text }) => (intended && !status.development ? wrap(`note: ${text}`, '  ', '') : ''))
+      .join('') +
     status.warnings.map((warning) => wrap(`warning: ${withNames(warning, nameOf)}`, '  ', '')).join('')
   )
 }

@@ -175,6 +175,7 @@ export const GRANTS = {
     slot: HOSTS,
     workflows: HOSTS,
     actor: HOSTS,
+    traffic: HOSTS,
     save: HOSTS,
     recovery: HOSTS,
   },

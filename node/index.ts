@@ -165,6 +165,7 @@ export { index, unique } from './api/indexes.ts'
 export type {
   ActorExplained,
   ActorState,
+  ActorTraffic,
   CallsNow,
   ImportedActor,
   ImportOptions,

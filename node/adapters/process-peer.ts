@@ -2,6 +2,7 @@
 
 import type { Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { asDevServer } from '../api/as-server.ts'
 import { definitionOf, type MeshDefinition } from '../api/definition.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
@@ -118,7 +119,7 @@ export async function startMesh<Definition extends MeshDefinition>(
 export async function startFrom(file: string, options: StartOptions, host: FrameworkHost): Promise<Mesh> {
   const open: OpenPeer = async (nodeOptions) => {
     const source = new AppSource(file)
-    const peer = await AppPeer.start(await source.load(), nodeOptions)
+    const peer = await AppPeer.start(await source.load(), host.isDev ? asDevServer(nodeOptions) : nodeOptions)
     return { peer, meet: host.isDev ? source.follow(peer, terminal) : async () => {} }
   }
   started ??= start(options, open, host.drain)

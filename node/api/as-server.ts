@@ -4,6 +4,14 @@
  */
 export const IS_SERVER = Symbol.for('actor-mesh.isServer')
 
+/** Added by `mesh dev` and the adapters if the process loads saved files. See `NodeStatus.development`. */
+export const IS_DEV_SERVER = Symbol.for('actor-mesh.isDevServer')
+
+export const asDevServer = <Options extends object>(options: Options): Options => ({
+  ...options,
+  [IS_DEV_SERVER]: true,
+})
+
 export const asServer = <Options extends object>(options: Options): Options => ({
   ...options,
   [IS_SERVER]: true,

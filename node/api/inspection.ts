@@ -55,8 +55,32 @@ export interface ActorExplained extends ActorName {
   readonly status: ActorStatus
   /** Missing if it has no host, or its host does not answer. */
   readonly calls?: CallsNow
+  /** Missing like `calls`. */
+  readonly traffic?: ActorTraffic
   /** Those that are open or have failed. Missing if this peer could not read its log within five seconds. */
   readonly workflows?: readonly WorkflowTimeline[]
+}
+
+/** Who follows an actor, and what has failed there, as its host knows it. `peer` is the name of a peer or a process. */
+export interface ActorTraffic {
+  /** The first 20. `user` is the `id` of the connection's user. Without `peer`, the connection waits for its socket to return. */
+  readonly connections: readonly {
+    readonly id: string
+    readonly user?: string | undefined
+    readonly peer?: string | undefined
+  }[]
+  readonly connectionCount: number
+  /** The first 20. `call` is the method with the beginning of its arguments. Equal watches through one peer are one. */
+  readonly watches: readonly { readonly call: string; readonly peer: string }[]
+  readonly watchCount: number
+  /** Up to ten different errors of its methods on this host, the newest first. `at`: the last time, in wall-clock milliseconds. */
+  readonly errors: readonly {
+    readonly method: string
+    readonly code: string
+    readonly text: string
+    readonly count: number
+    readonly at: number
+  }[]
 }
 
 /** The calls of one actor at a moment. */

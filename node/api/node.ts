@@ -212,6 +212,8 @@ export interface NodeStatus {
   readonly copying?: readonly CopyStatus[]
   /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
   readonly risks: readonly Risk[]
+  /** The whole mesh is one dev server, such as `mesh dev`. So `mesh status` and the dashboard leave its `risks` out. */
+  readonly development?: true
   /** The number of dead letters in the mesh. It may be a moment behind. */
   readonly deadLetters: number
   /** The mesh was restored, and begins no work by itself until {@link MeshNode.resume}. */

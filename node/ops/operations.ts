@@ -30,7 +30,13 @@ import { actorPage } from './observe/actor-pages.ts'
 import type { ActorView } from './observe/actor-view.ts'
 import type { CopyProgress } from './observe/copy-progress.ts'
 import type { MetricsCollector } from './observe/metrics.ts'
-import { groupStatuses, memberStatuses, nodeStatus, type StatusParts } from './observe/node-status.ts'
+import {
+  groupStatuses,
+  isDevelopment,
+  memberStatuses,
+  nodeStatus,
+  type StatusParts,
+} from './observe/node-status.ts'
 
 /** The other methods take functions or return live objects, so each kind of node has its own code for them. */
 export type OperationName = Exclude<
@@ -133,7 +139,8 @@ export const OF_ANY_PEER = {
   },
   explainActor: {
     kind: 'local',
-    run: ({ actorView, runtime }, type, name) => actorView.explain(runtime.nameOf(type), name),
+    run: (parts, type, name) =>
+      parts.actorView.explain(parts.runtime.nameOf(type), name, isDevelopment(parts)),
     route: ['POST /v1/explain', type, name],
   },
   createActor: {

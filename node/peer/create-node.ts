@@ -9,6 +9,7 @@ import { capabilityAt } from '../../mesh/capabilities.ts'
 import { attachedPeer, peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { CPU } from '../../mesh/resources.ts'
+import { IS_DEV_SERVER } from '../api/as-server.ts'
 import { CLOSE } from '../api/close.ts'
 import type { Audit } from '../api/membership.ts'
 import type { NodeOptions } from '../api/node.ts'
@@ -290,6 +291,7 @@ export async function startPeer(
       startedAt,
       failure: () => fatal,
       processes: around.processes,
+      isDevServer: IS_DEV_SERVER in options,
       beforeLeave: around.beforeLeave,
       closeDisk: async () => {
         // A disk that has failed cannot be closed cleanly. Its lock ends with the process.

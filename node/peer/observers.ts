@@ -1,5 +1,6 @@
 // The parts that watch a real peer, whether that of a data directory or of an attached process: its warnings and its metrics.
 
+import { actorKey } from '../../mesh/ids.ts'
 import type { DiskMetrics } from '../api/metrics.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
@@ -59,13 +60,15 @@ export function observersOf({ name, driver, runtime, memoryBytes, machine }: Obs
       diskReserveBytes: reserve?.space.reserveBytes ?? 0,
       risks: () => risksOf(driver),
     })
+  const metrics = new MetricsCollector({ ...shared, mesh: driver, refOf: (peer) => peerRef(driver, peer) })
   return {
     ownWarnings,
     warnings: new MachineWarnings(driver, ownWarnings),
-    actorView: new ActorView({ clock: realClock, driver, runtime }),
-    metrics: new MetricsCollector({ ...shared, mesh: driver, refOf: (peer) => peerRef(driver, peer) }),
+    actorView: new ActorView({ clock: realClock, driver, runtime, metrics }),
+    metrics,
     measure(node: RealNode): { readonly measured: MeasuredNode; readonly withdraw: () => void } {
       node.on('head:changed', ({ head }) => head && headChanges.began(head, performance.now()))
+      node.on('actor:left', ({ type, name }) => metrics.table?.forgetErrorsOf(actorKey(type, name)))
       const measured = {
         peer: driver.self,
         name,

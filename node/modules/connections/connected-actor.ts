@@ -105,6 +105,9 @@ export class ConnectedActor implements ActorObserver, ConnectionOutlet, OutputDe
   get entries(): ConnectionEntries {
     return connectionsIn(this.#log?.now?.taskQueue)
   }
+  get connections(): ReadonlyMap<string, HostedConnection> {
+    return this.#connections
+  }
   get isInUse(): boolean {
     return this.#connections.size > 0
   }

@@ -1,7 +1,7 @@
 // Connections: sockets to an actor, which outlive its host. See README.md.
 
 import { GRANTS } from '../../../mesh/grants.ts'
-import type { BootId, PeerId } from '../../../mesh/ids.ts'
+import type { ActorKey, BootId, PeerId } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { isAmong } from '../../../mesh/registry/roles.ts'
 import { outside } from '../../api/running-call.ts'
@@ -18,6 +18,7 @@ import { connectionsByContext, type RunConnections, ScopeConnections } from './a
 import { CONNECTION_SECTION, type ConnectionChange, connectionsIn } from './connection-table.ts'
 import { type HostPath, type PathParts, type PathRequest, PeerPath } from './host-path.ts'
 import { HostedConnections } from './hosted-connections.ts'
+import type { HostedConnection } from './served-stream.ts'
 import { SocketHolder } from './socket-holder.ts'
 import { CONNECTION_SERVICE, readStreamFrame, type StreamFrame } from './stream-frames.ts'
 
@@ -76,6 +77,11 @@ export class ConnectionsModule implements Module {
   /** The connections as the run with this scope may use them, whichever thread its code is in. */
   ofRun(scope: CallScope, context: Context): RunConnections {
     return new ScopeConnections(scope, context.key, this.#hosted.find(context))
+  }
+
+  /** The connections of an actor on this host, for operators. */
+  ofActor(key: ActorKey): readonly HostedConnection[] {
+    return this.#hosted.connectionsOf(key)
   }
 
   host(parts: HostParts, host: Host): HostedConnections {

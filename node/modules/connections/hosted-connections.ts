@@ -13,7 +13,7 @@ import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { takesConnections } from '../../kernel/type/type-info.ts'
 import { ConnectedActor, type ConnectedParts } from './connected-actor.ts'
 import { CLOSED } from './limits.ts'
-import { ServedStream } from './served-stream.ts'
+import { type HostedConnection, ServedStream } from './served-stream.ts'
 import type { StreamFrame, UpFrame } from './stream-frames.ts'
 
 /** How the module reaches other peers, and this one. */
@@ -42,6 +42,10 @@ export class HostedConnections implements HostModule {
   find({ key, epoch }: { readonly key: ActorKey; readonly epoch: number }): ConnectedActor | undefined {
     const actor = this.#actors.get(key)
     return actor?.epoch === epoch ? actor : undefined
+  }
+
+  connectionsOf(key: ActorKey): readonly HostedConnection[] {
+    return [...(this.#actors.get(key)?.connections.values() ?? [])]
   }
 
   /** Like {@link find}, but makes the actor's entry if this host has its shard in `epoch`. */

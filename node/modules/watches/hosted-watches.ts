@@ -76,6 +76,10 @@ export class HostedWatches implements HostModule {
     return this.#streams.size
   }
 
+  streamsOf(key: ActorKey): readonly OutgoingWatchStream[] {
+    return this.#actors.get(key)?.streams ?? []
+  }
+
   /** See {@link LiveQuery.isBehind}. */
   get isBehind(): boolean {
     return this.#actors.values().some(({ isBehind }) => isBehind)

@@ -143,6 +143,10 @@ export class WatchedActor implements ActorObserver {
     return this.#streams.size
   }
 
+  get streams(): readonly OutgoingWatchStream[] {
+    return [...this.#streams.values()].flatMap((streams) => [...streams])
+  }
+
   /** Resolves when all changes so far are shown, or nobody watches. Undefined if that is so now. */
   get catchingUp(): Promise<void> | undefined {
     return (this.#behind ?? this.#passing)?.promise

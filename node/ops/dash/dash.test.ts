@@ -157,6 +157,9 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await open('Reports')
     await see('No peer was lost.')
     await open('Actors')
+    await page.getByRole('link', { name: 'Note/a' }).click()
+    await page.getByRole('region', { name: 'Recent errors' }).getByText('no <b>ink</b>').waitFor()
+    await open('Actors')
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('"<b>bold</b>"')
     await page.getByText('live', { exact: true }).waitFor() // From now on, only the watch makes it read again.

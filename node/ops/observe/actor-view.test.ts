@@ -22,6 +22,16 @@ class Cart extends Actor<{ lines: string[] }> {
   }
 }
 
+class Room extends Actor {
+  static readonly options = { readOnly: ['view'] }
+  protected override onConnect(): void {}
+  open(): void {}
+  view(_page: number): void {}
+  fail(text: string): void {
+    throw new RangeError(text)
+  }
+}
+
 class Broken extends Actor<object> {
   override state = {}
   constructor() {
@@ -81,6 +91,42 @@ test('a peer without the class reads states: of a busy actor, and as of a record
   await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
 })
 
+test('an attached process tells the connections, watches and errors of its actor, until they are deleted or erased', async () => {
+  const holder = await start({ name: 'holder', control: true })
+  const attached = await createNode({ dataDir: holder.dataDir, actors: { Room }, host: true, control: true })
+  open.unshift(attached)
+  const room = attached.actor(Room, 'a')
+  const traffic = async () => (await holder.explainActor('Room', 'a')).traffic
+  const fail = (text: string) => expect(room.fail(text)).rejects.toThrow(text)
+  await room.open()
+  for (const text of ['full', 'locked', 'full']) await fail(text)
+  const socket = room.connect({ user: { id: 'ada', token: 'secret' } })
+  const watch = room.watch.view(2)
+  watch.subscribe(() => {})
+  const peer = expect.stringMatching(/^holder/)
+  const error = { method: 'fail', code: 'RangeError', at: expect.any(Number) }
+  await expect.poll(traffic, { timeout: 20_000 }).toEqual({
+    connections: [{ id: socket.id, user: 'ada', peer }],
+    connectionCount: 1,
+    watches: [{ call: 'view(2)', peer }],
+    watchCount: 1,
+    errors: [
+      { ...error, text: 'full', count: 2 },
+      { ...error, text: 'locked', count: 1 },
+    ],
+  })
+  socket.close()
+  watch.close()
+  await expect.poll(traffic, { timeout: 20_000 }).toMatchObject({ connectionCount: 0, watchCount: 0 })
+
+  await holder.deleteActor('Room', 'a')
+  await room.open()
+  expect((await traffic())?.errors).toEqual([])
+  await fail('the address of Ada')
+  await holder.erase()
+  expect(JSON.stringify([await traffic(), await holder.metrics()])).not.toContain('Ada')
+}, 90_000)
+
 test('explains actors that were not created, have no owner, or have ended', async () => {
   const { host, other } = await two()
   await expect(host.actor(Broken, 'x').ping()).rejects.toThrow('no database')
@@ -89,10 +135,9 @@ test('explains actors that were not created, have no owner, or have ended', asyn
   await host.actor(Cart, 'ada').add('tea')
   await other.explainActor('Cart', 'ada') // the first request begins the counting
   await expect(host.call('Cart', 'ada', 'fail', [])).rejects.toThrow()
-  expect((await other.explainActor('Cart', 'ada')).sentences.slice(1, 3)).toEqual([
+  expect((await other.explainActor('Cart', 'ada')).sentences[1]).toBe(
     'Methods of Cart that failed on host: fail 1 time (mostly RangeError).',
-    expect.stringMatching(/^The last error of fail was on this actor, \d+ s ago: too many\.$/),
-  ])
+  )
   await host.deleteActor('Cart', 'ada', { keepName: true })
   await vi.waitFor(async () => {
     const first = async (type: string, name: string) => (await other.explainActor(type, name)).sentences[0]

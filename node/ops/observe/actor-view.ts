@@ -29,8 +29,10 @@ import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { within } from '../../ports/timing.ts'
 import type { Runtime } from '../../runtime.ts'
+import { TRAFFIC, trafficOf } from './actor-traffic.ts'
 import { explain, type SeenActor } from './explain.ts'
 import { roughly } from './lasting-warnings.ts'
+import type { MetricsCollector } from './metrics.ts'
 import { ANSWER_MS, METRICS } from './metrics-schema.ts'
 import { actorStatus } from './node-status.ts'
 import { type PlacedActor, placedActor, placedAsFound } from './placed-actor.ts'
@@ -46,6 +48,8 @@ export interface ActorViewInit {
   readonly driver: MeshDriver
   readonly runtime: Runtime
   readonly clock: Clock
+  /** A test mesh has none, and so keeps no errors. */
+  readonly metrics?: Pick<MetricsCollector, 'table'>
 }
 
 const key = text<ActorKey>(10_000)
@@ -103,6 +107,7 @@ export class ActorView {
       LOOK,
       (actor) => runtime.host.inspect(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
     )
+    driver.answer(TRAFFIC, (actor) => trafficOf(actor, init, init.metrics?.table?.errorsOf(actor) ?? []))
     driver.answer(RECOVERY, (boot) => driver.recoveries().get(boot))
     driver.answer(SAVE, (actor) => runtime.host.save(actor))
   }
@@ -138,7 +143,7 @@ export class ActorView {
     }
   }
 
-  async explain(type: string, name: string): Promise<ActorExplained> {
+  async explain(type: string, name: string, isDevelopment: boolean): Promise<ActorExplained> {
     const { driver } = this.#init
     checkHost(driver, 'looking into an actor')
     const actor = actorKey(type, name)
@@ -147,6 +152,7 @@ export class ActorView {
     const { entry } = chain[0]!
     for (let next = this.#nextOf(chain); next !== undefined; next = this.#nextOf(chain))
       chain.push(await this.#see(next))
+    const traffic = await this.#trafficOf(chain[0]!)
     const peers = live(driver)
     const nameOf = knownNames(driver)
     const here = new Set<string>(peers.map(({ peer }) => peer))
@@ -163,12 +169,14 @@ export class ActorView {
       reports: driver.registry?.reports ?? [],
       methods: await this.#methodsOf(chain[0]!),
       deadLetters: await this.#deadLettersOf(actor),
+      isDevelopment,
       isPaused: driver.registry?.isPaused === true,
       now: this.#init.clock.wall(),
     })
     const workflows = await reading
     return {
       ...explained,
+      ...(traffic && { traffic }),
       ...(workflows && { workflows }),
       sentences: explained.sentences.map((sentence) => withNames(sentence, nameOf)),
     }
@@ -205,6 +213,11 @@ export class ActorView {
     const { driver, runtime } = this.#init
     if (driver.registry?.shards.get(DEAD_LETTERS)?.notices === undefined) return []
     return runtime.deadLetters.list({ actor }, DEAD_LETTERS_MS).catch(() => [])
+  }
+
+  async #trafficOf({ entry: { key, owner }, calls }: SeenActor): Promise<ActorExplained['traffic']> {
+    if (owner === null || calls === undefined) return undefined
+    return this.#init.driver.ask(peerOfBoot(owner), TRAFFIC, key, ANSWER_MS).catch(() => undefined)
   }
 
   /** What the host of an actor has counted for its type. */

@@ -53,6 +53,7 @@ const known = (chain: readonly SeenActor[], more: Partial<ActorEvidence> = {}): 
   methods: [],
   deadLetters: [],
   isPaused: false,
+  isDevelopment: false,
   now: 100_000,
   ...more,
 })

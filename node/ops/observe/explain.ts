@@ -43,6 +43,8 @@ export interface ActorEvidence {
   /** Dead letters to and from the actor. */
   readonly deadLetters: readonly DeadLetter[]
   readonly isPaused: boolean
+  /** See `NodeStatus.development`. One copy then needs no advice. */
+  readonly isDevelopment: boolean
   /** Wall-clock milliseconds. */
   readonly now: number
 }
@@ -92,7 +94,7 @@ export function explain(known: ActorEvidence): ActorExplained {
       ...(root.advice ? [root.advice] : []),
       ...(known.deadLetters.length > 0 ? [RETRY_OR_DROP] : []),
       ...(known.isPaused ? ['If the mesh is meant to work by itself, run "mesh resume".'] : []),
-      ...moreReplicas(self!, known),
+      ...(known.isDevelopment ? [] : moreReplicas(self!, known)),
     ],
     status,
     ...(calls && { calls }),
@@ -241,7 +243,7 @@ function deadLetters({ deadLetters: all, now }: ActorEvidence): readonly string[
 }
 
 /** Errors are counted by type, so they may be those of other actors there. */
-function failures({ status }: SeenActor, { methods, now }: ActorEvidence): readonly string[] {
+function failures({ status }: SeenActor, { methods }: ActorEvidence): readonly string[] {
   const failing = methods
     .filter((method) => errorsOf(method) > 0)
     .sort((a, b) => errorsOf(b) - errorsOf(a))
@@ -249,17 +251,8 @@ function failures({ status }: SeenActor, { methods, now }: ActorEvidence): reado
       const [most] = Object.entries(method.errors).sort(([, a], [, b]) => b - a)
       return `${method.method} ${count(errorsOf(method), 'time')} (mostly ${most?.[0]})`
     })
-  const own = methods.flatMap(({ method, lastError }) =>
-    lastError?.name === status.name
-      ? `The last error of ${method} was on this actor, ${roughly(Math.max(0, now - lastError.at))} ago: ${ended(lastError.text)}`
-      : [],
-  )
-  return failing.length === 0
-    ? []
-    : [
-        `Methods of ${status.type} that failed on ${(status.process ?? status.peer)?.name}: ${some(failing)}.`,
-        ...own,
-      ]
+  const host = (status.process ?? status.peer)?.name
+  return failing.length === 0 ? [] : [`Methods of ${status.type} that failed on ${host}: ${some(failing)}.`]
 }
 
 /** Where it lives, and why there. */
@@ -281,12 +274,12 @@ function place({ entry, status }: SeenActor, { able }: ActorEvidence): readonly 
 /** The actor's replicas, and whether any are missing. */
 function copies(
   { entry, status, isUncreated }: SeenActor,
-  { isLive, canKeep }: ActorEvidence,
+  { isLive, canKeep, isDevelopment }: ActorEvidence,
 ): readonly string[] {
   if (isUncreated) return ['It does not exist until a first call has succeeded.']
   const { replicas, replicasWanted, status: now } = status
   const hasState = entry.owner !== null || entry.segments.length > 0
-  if (now === 'stopped' || !hasState) return []
+  if (now === 'stopped' || !hasState || isDevelopment) return []
   const here = replicas.filter(({ peerId }) => isLive(peerId)).map(({ name }) => name)
   const away = replicas.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
   const lost =

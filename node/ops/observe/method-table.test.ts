@@ -1,5 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
+import { actorKey } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { methodRan } from '../../api/channels.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
 import { Counter, Store } from '../../kernel/test-support/types.ts'
 import { MethodTable } from './method-table.ts'
@@ -49,6 +51,24 @@ test('what a method throws counts once in the mesh, by its code or class', async
     { calls: 2, errors: { NOPE: 2 } },
   ])
   expect(metrics('bad').map(({ errors }) => errors)).toEqual([{ BAD_STATE_CHANGE: 1 }])
+})
+
+test('recent errors have a limit for each actor, and for the number of actors', () => {
+  const table = new MethodTable('a')
+  ends.push(() => table.stop())
+  const run = { peer: 'a', type: 'Room', method: 'say', by: 'call', waitedMs: 0, durationMs: 0 } as const
+  const fail = (name: string, errorText: string) =>
+    methodRan.publish({ ...run, name, error: 'NOPE', errorText })
+  const textsOf = (name: string) => table.errorsOf(actorKey('Room', name)).map(({ text }) => text)
+  fail('quiet', 'x'.repeat(10_000))
+  for (let n = 0; n < 1000; n++) fail('loud', `${n}`)
+  expect([textsOf('quiet'), textsOf('loud').length, textsOf('loud')[0]]).toEqual([
+    ['x'.repeat(300)],
+    10,
+    '999',
+  ])
+  for (let n = 0; n < 199; n++) fail(`${n}`, 'once')
+  expect([textsOf('quiet'), textsOf('loud').length]).toEqual([[], 10])
 })
 
 test('a call that nobody answers counts at its caller', async () => {

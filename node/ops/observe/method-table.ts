@@ -2,7 +2,9 @@
 // from its creation until `stop`.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { CallEnded, ChannelMessages, MethodRan } from '../../api/channels.ts'
+import type { ActorTraffic } from '../../api/inspection.ts'
 import { type MethodMetrics, TIME_BOUNDS_MS, type Totals } from '../../api/metrics.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 import { ByMethod } from './by-method.ts'
@@ -10,6 +12,9 @@ import { ByMethod } from './by-method.ts'
 const MAX_ERROR_TEXT = 300
 /** The codes of errors come from the app, so they need a limit. Further ones are counted together. */
 const MAX_ERRORS = 20
+/** Recent errors are kept for the actors that have failed last. With `MAX_ERROR_TEXT`, they take about a megabyte at most. */
+const MAX_FAILING_ACTORS = 200
+const ERRORS_PER_ACTOR = 10
 const OTHERS = 'OTHERS'
 const SAMPLE_MS = 5000
 /** Ten minutes. */
@@ -34,6 +39,8 @@ export class MethodTable {
     const buckets = Array.from({ length: TIME_BOUNDS_MS.length + 1 }, () => 0)
     return { type, method, calls: 0, errors: Object.create(null), sumMs: 0, maxMs: 0, buckets }
   })
+  /** The actor that has failed last is the last. */
+  readonly #recentErrors = new Map<ActorKey, ActorTraffic['errors']>()
   readonly #samples: TotalsSample[] = [this.#sumsAt(performance.now())]
 
   constructor(peer: string) {
@@ -45,6 +52,20 @@ export class MethodTable {
   stop(): void {
     unsubscribe(RUNS, this.#ran)
     unsubscribe(CALLS, this.#called)
+  }
+
+  errorsOf(actor: ActorKey): ActorTraffic['errors'] {
+    return this.#recentErrors.get(actor) ?? []
+  }
+
+  forgetErrorsOf(actor: ActorKey): void {
+    this.#recentErrors.delete(actor)
+  }
+
+  /** Drops all names of actors and texts of errors. The counts stay. */
+  erase(): void {
+    this.#recentErrors.clear()
+    for (const counts of this.#methods.values) counts.lastError = undefined
   }
 
   /** To be called every second or so. Here and below, `now` is `performance.now()`. */
@@ -96,15 +117,23 @@ export class MethodTable {
     counts.calls++
     if (error !== undefined) {
       countError(counts, error)
-      counts.lastError = {
-        name,
-        at: Date.now(),
-        text: errorText?.slice(0, MAX_ERROR_TEXT).toWellFormed() || error,
-      }
+      // Copy the text, because a slice would keep the whole message in memory.
+      const text = Buffer.from(errorText?.slice(0, MAX_ERROR_TEXT) || error).toString()
+      counts.lastError = { name, at: Date.now(), text }
+      this.#remember(actorKey(type, name), { method, code: error, text, at: Date.now() })
     }
     counts.sumMs += durationMs
     if (durationMs > counts.maxMs) counts.maxMs = durationMs
     counts.buckets[bucketOf(durationMs)]!++
+  }
+
+  #remember(actor: ActorKey, error: Omit<ActorTraffic['errors'][number], 'count'>): void {
+    const [recent, earlier] = [this.#recentErrors, this.errorsOf(actor)]
+    const same = earlier.find(({ method, text }) => method === error.method && text === error.text)
+    const others = earlier.filter((each) => each !== same).slice(0, ERRORS_PER_ACTOR - 1)
+    recent.delete(actor)
+    recent.set(actor, [{ ...error, count: 1 + (same?.count ?? 0) }, ...others])
+    if (recent.size > MAX_FAILING_ACTORS) recent.delete(recent.keys().next().value!)
   }
 
   readonly #called = (message: unknown): void => {

@@ -38,10 +38,18 @@ export class MetricsCollector {
   #vitals: Vitals | undefined
   #askedAt = 0
   #isKept = false
+  /** When the last erasure began that `#forgetErased` has seen. */
+  #erasedAt: number | undefined
 
   constructor(init: MetricsCollectorInit) {
     this.#init = init
     init.mesh.answer(METRICS, () => this.own())
+  }
+
+  /** Undefined while nothing is counted. */
+  get table(): MethodTable | undefined {
+    this.#forgetErased()
+    return this.#methods?.table
   }
 
   /** Counts runs and errors from now on, whether anybody asks or not. */
@@ -52,7 +60,7 @@ export class MetricsCollector {
 
   /** Samples the trend, and stops measuring once requests have ceased. Call it periodically. */
   look(): void {
-    this.#methods?.table.sample(performance.now())
+    this.table?.sample(performance.now())
     if (this.#askedAt + ASKED_MS > performance.now()) return
     this.#vitals?.stop()
     this.#vitals = undefined
@@ -118,8 +126,16 @@ export class MetricsCollector {
   }
 
   #count(): Counting {
+    this.#forgetErased()
     this.#methods ??= { table: new MethodTable(this.#init.mesh.self), since: performance.now() }
     return this.#methods
+  }
+
+  /** The text of an error may quote the data of any actor, so each erasure drops all texts. */
+  #forgetErased(): void {
+    const erasedAt = this.#init.mesh.registry?.erasure.at
+    if (erasedAt !== (this.#erasedAt ?? erasedAt)) this.#methods?.table.erase()
+    this.#erasedAt = erasedAt
   }
 
   #endCount(): void {

@@ -56,6 +56,7 @@ export interface StatusParts {
   readonly warnings: Pick<Warnings, 'full'>
   /** Only a holder knows them: itself, and then the others in the order of succession. */
   readonly processes?: (() => readonly LocalProcess[]) | undefined
+  readonly isDevServer?: boolean
 }
 
 export interface LocalProcess {
@@ -70,6 +71,12 @@ export function peerRef(driver: MeshDriver, peer: PeerId): PeerRef {
     driver.registry?.peers.get(peer)?.name
   return { peerId: peer, name: name ?? (isAttached(peer) ? knownNames(driver)(peer) : peer.slice(-8)) }
 }
+
+/** A dev server that has joined other peers, or has lost some, is judged like any peer. */
+export const isDevelopment = ({ isDevServer, driver }: StatusParts): boolean =>
+  isDevServer === true &&
+  live(driver).every(({ peer }) => peer === driver.self) &&
+  risksOf(driver).every(({ intended }) => intended)
 
 export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): NodeStatus {
   const { name, startedAt, driver, runtime, warnings } = parts
@@ -107,6 +114,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     unsoundCopies: unsoundCopiesOf(driver),
     ...(copying.length > 0 && { copying }),
     risks: risksOf(driver),
+    ...(isDevelopment(parts) && { development: true }),
     deadLetters: countLetters(driver),
     paused: registry?.isPaused === true,
     ...(archive && { archive }),

@@ -15,7 +15,7 @@ export const toneOf = (status) => ({ running: 'good', waiting: 'warn', busy: 'ac
 function copiesOf(mesh, actor) {
   const names = liveReplicas(mesh, actor).map(({ name }) => name)
   const dots = Array.from(
-    { length: actor.replicasWanted },
+    { length: mesh.status.development ? 1 : actor.replicasWanted },
     (_, n) => html`<span class=${`dot ${n < names.length ? 'good' : 'warn hollow'}`}></span>`,
   )
   return html`<span role="img" aria-label=${plural(names.length, 'copy', 'copies')} title=${names.join(', ')}>${dots}</span>`

@@ -7,6 +7,7 @@ import { DeadLetters, useLetters } from './dead-letters.js'
 import { History } from './history.js'
 import { badge, html } from './html.js'
 import { ask, useAnswer, useWatch } from './mesh.js'
+import { Traffic } from './traffic.js'
 import { Tree } from './tree.js'
 import { withLocalTimes } from './words.js'
 import { Workflows } from './workflows.js'
@@ -32,7 +33,7 @@ export function Actor({ mesh, type, name }) {
   const title = html`<h1><a href=${`#/actors/${encodeURIComponent(type)}`}>${type}</a>/${name}</h1>`
   if (['NOT_FOUND', 'BAD_INPUT'].includes(explained.error?.code))
     return html`${title}<section class="empty">There is no such actor.</section>`
-  const { status, workflows } = explained.value ?? {}
+  const { status, traffic, workflows } = explained.value ?? {}
   const { state: value, record, notes = [], taskQueue = [] } = state.value ?? {}
   const restart = () =>
     setAsked({
@@ -42,6 +43,7 @@ export function Actor({ mesh, type, name }) {
   return html`<div class="row">${title} ${status && badge(toneOf(status.status), status.status)}</div>
     ${explained.value && html`<${Explained} ...${explained.value} hasLetters=${letters[0].length > 0} restart=${restart} />`}
     <${DeadLetters} letters=${letters} />
+    ${traffic && html`<${Traffic} ...${traffic} />`}
     <${Workflows} workflows=${workflows} />
     <div class="columns">
       <div class="stack">

@@ -31,15 +31,19 @@ function Page() {
   const [view, type, name] = place
   const [, View] = VIEWS[view] ?? VIEWS['']
   const { status, error } = mesh
+  // A dev server is away for a moment at each save.
+  const away = status?.development
+    ? ['soft', 'The dev server is loading a saved file, or has ended.']
+    : ['bad', error?.message]
   return html`<header>
       <strong><img src="logo.svg" alt="" width="26" height="26" /> actor-mesh</strong>
       <nav aria-label="Views">
         ${Object.entries(VIEWS).map(([path, [title]]) => html`<a href=${`#/${path}`} aria-current=${path === view ? 'page' : undefined}>${title}</a>`)}
       </nav>
-      ${error ? badge('bad', 'not connected') : status && badge('good', `through ${status.name}`)}
+      ${error ? badge(away[0], 'not connected') : status && badge('good', `through ${status.name}`)}
     </header>
     <main>
-      ${error && html`<section class="verdict bad" role="alert">${error.message}</section>`}
+      ${error && html`<section class=${`verdict ${away[0]}`} role="alert">${away[1]}</section>`}
       ${
         status === undefined
           ? !error && html`<p>Asking the node…</p>`

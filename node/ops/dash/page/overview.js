@@ -67,7 +67,8 @@ function findingsOf(mesh, copies) {
   return head === null || mesh.error ? problems : [...new Set([...problems, safety])]
 }
 
-function safetyOf({ risks }, copies) {
+function safetyOf({ risks, development }, copies) {
+  if (development) return ['good', 'The dev server is running']
   if (risks.some(({ intended }) => !intended)) return ['warn', 'The mesh cannot spare another peer']
   if (risks.length > 0) return ['active', 'The mesh runs with few copies']
   if (copies.some(({ tone }) => tone !== 'good')) return ['warn', 'Some copies are missing']
@@ -91,15 +92,16 @@ function Verdict({ mesh, showsLetters }) {
   const [[tone, title], ...others] = findingsOf(mesh, all)
   const copies = all.filter(({ count }) => count > 0)
   const warnings = warningsOf(mesh).filter((text) => !(showsLetters && /^\d+ dead letter/.test(text)))
-  const notes = mesh.status.risks.filter(({ intended }) => intended)
+  const { risks, development } = mesh.status
+  const notes = development ? [] : risks.filter(({ intended }) => intended)
   return html`<section class=${`verdict ${tone}`}>
     <div class="row spread">
       <h1 aria-live="polite">${title}</h1>
       <span class="soft">${plural(mesh.members.filter(isThere).length, 'peer')} · ${plural(actorsIn(copies), 'actor')}</span>
     </div>
-    <div class="shares" hidden=${tone === 'bad' || others.length > 0}>${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
+    <div class="shares" hidden=${development || tone === 'bad' || others.length > 0}>${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
     <div class="row">
-      ${copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'copy', 'copies')}</span>`)}
+      ${!development && copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'copy', 'copies')}</span>`)}
       ${others.map(([tone, text]) => badge(tone, text))}
       ${mesh.status.rollOut && badge('active', `roll-out: ${mesh.status.rollOut}`)}
     </div>
