@@ -10,7 +10,7 @@
 // - [recovered-means-complete] A shard is called recovered only if it has all answered calls. After a rescue of the
 //   registry, nothing proves that: it may have gone on in a journal that no remaining disk has.
 
-import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
+import { type ActorKey, type BootId, machineOf, peerOfBoot } from '../ids.ts'
 import { sameClass } from './class.ts'
 import { erasable } from './erasure.ts'
 import { moveIn } from './owners.ts'
@@ -89,7 +89,8 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   const peer = table.peers.get(peerOfBoot(command.boot))
   const onlyCalled = peer && !peer.canHost && !peer.canKeep && due.length + reports.length === 0
   // [planned-restart-is-no-loss]
-  const isRestart = planned && boot.status === 'superseded' && !lossAccepted
+  const isAlone = table.peers.keys().every((each) => machineOf(each) === machineOf(peerOfBoot(command.boot)))
+  const isRestart = planned && isAlone && boot.status === 'superseded' && !lossAccepted
   // The dead boot stays `planned`, as after `left`, so the registry still says why it has no report [nothing-silent].
   if (isRestart && reports.every(({ outcome }) => outcome === 'recovered'))
     table.boots.set(command.boot, { ...ended, status: 'dead', planned })
