@@ -10,6 +10,7 @@ import { TestClock } from '../../../../testnet/in-process/test-support/clocks.ts
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Inventories } from '../inventory/inventories.ts'
+import { BLOCKS } from '../inventory/journal-requests.ts'
 import { BlockCache } from './block-cache.ts'
 import { JournalReader } from './journal-reader.ts'
 import { serveRestores } from './journal-service.ts'
@@ -159,42 +160,53 @@ test('[read-only-committed]: of actors that are read at the same time, each gets
   ])
 })
 
-test('a replica is silent: the next one is asked before its time is over, and the first answer counts', async () => {
-  const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
-  const journal = logKey('j')
-  const replicas = ['silent', 'b', 'c'].map((peer) => ({ peer: peerId(peer) }))
-  const members = replicas.map(({ peer }) => ({
-    peer,
-    liveness: 'alive',
-    connected: true,
-    description: { name: peer },
-  }))
-  const clock = new TestClock()
-  const reader = readerOf(
-    store,
-    {
-      registry: { peers: new Map(), journals: new Map([[journal, { replicas }]]) } as never,
-      members: () => members as never,
-    },
-    clock,
-  )
-  const asked: string[] = []
-  const answer = reader.fromCopy(
-    journal,
-    async () => undefined,
-    (peer) => {
-      asked.push(peer)
-      return peer === 'silent' ? new Promise(() => {}) : Promise.resolve(peer)
-    },
-  )
-  await clock.run(900)
-  expect(asked).toEqual(['silent'])
-  await clock.run(200)
-  expect(asked).toEqual(['silent', 'b'])
-  expect(await answer).toBe('b')
-  await clock.run(5000)
-  expect(asked).toEqual(['silent', 'b'])
-})
+test.each([
+  ['from the start', undefined],
+  ['after another answer', 500],
+])(
+  'a replica is silent %s: the next one is asked a second later, and the first answer counts',
+  async (_, heardAt) => {
+    const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
+    const journal = logKey('j')
+    const replicas = ['silent', 'b', 'c'].map((peer) => ({ peer: peerId(peer) }))
+    const members = replicas.map(({ peer }) => ({
+      peer,
+      liveness: 'alive',
+      connected: true,
+      description: { name: peer },
+    }))
+    const clock = new TestClock()
+    const reader = readerOf(
+      store,
+      {
+        registry: { peers: new Map(), journals: new Map([[journal, { replicas }]]) } as never,
+        members: () => members as never,
+        ask: async () => undefined as never,
+      },
+      clock,
+    )
+    const asked: string[] = []
+    const answer = reader.fromCopy(
+      journal,
+      async () => undefined,
+      (peer) => {
+        asked.push(peer)
+        return peer === 'silent' ? new Promise(() => {}) : Promise.resolve(peer)
+      },
+    )
+    if (heardAt !== undefined) {
+      await clock.run(heardAt)
+      await reader.ask(peerId('silent'), BLOCKS, { journal, blockNumbers: [0] })
+    }
+    await clock.run(900)
+    expect(asked).toEqual(['silent'])
+    await clock.run(200)
+    expect(asked).toEqual(['silent', 'b'])
+    expect(await answer).toBe('b')
+    await clock.run(5000)
+    expect(asked).toEqual(['silent', 'b'])
+  },
+)
 
 test('a block of this store is read once for all actors that are restored from it at the same time', async () => {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })

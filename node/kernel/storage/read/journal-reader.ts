@@ -46,7 +46,7 @@ import { type BlockRun, MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from '.
 
 /** The timeout for one request to a replica. */
 const ANSWER_TIMEOUT_MS = 3000
-/** After this long, the request is hedged to another replica, because a link may be dead without notice. */
+/** After this long without any answer of a replica, a request is hedged to another, because a link may be dead without notice. */
 const SILENT_MS = 1000
 /** Actors per request. The answer has up to a few thousand block numbers for each. */
 const ASK_ACTORS = 500
@@ -262,7 +262,7 @@ export class JournalReader {
       // Do not hedge while the replica answers other requests: a second one would only send the same blocks again.
       const unlessBusy = (peer: PeerId): void => {
         const silentMs = this.#clock.now() - (this.#heardAt.get(peer) ?? Number.NEGATIVE_INFINITY)
-        if (silentMs < ANSWER_TIMEOUT_MS) timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
+        if (silentMs < SILENT_MS) timer = this.#clock.setTimer(SILENT_MS - silentMs, () => unlessBusy(peer))
         else askNext()
       }
       askNext()
