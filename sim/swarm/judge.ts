@@ -6,6 +6,7 @@ import { TooManyEvents } from '../../testnet/in-process/clock.ts'
 import { NotInTime, type SimMesh } from '../../testnet/in-process/mesh.ts'
 import type { Availability } from '../availability.ts'
 import type { LedgerHistory } from '../history.ts'
+import { hasProcesses } from '../processes.ts'
 
 export type Outcome = 'ok' | 'crash' | 'safety' | 'liveness'
 
@@ -48,6 +49,8 @@ interface Run {
 
 /** Events in a whole run: about 200 times the usual number. */
 const EVENT_LIMIT = 1_000_000
+/** With attached processes, there are up to four times as many callers and watchers, and a message takes up to three hops. */
+const PROCESSES_FACTOR = 5
 
 export async function judge(
   seed: number,
@@ -55,7 +58,7 @@ export async function judge(
   play: () => Promise<void>,
   options: Shown,
 ): Promise<SeedResult> {
-  run.mesh.clock.eventLimit = EVENT_LIMIT
+  run.mesh.clock.eventLimit = EVENT_LIMIT * (hasProcesses(seed) ? PROCESSES_FACTOR : 1)
   if (options.trace) traceMessages(run.mesh, options.trace)
   const thrown: { error: unknown }[] = []
   const unhandled = (error: unknown): void => void thrown.push({ error })

@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url'
 import type { Mode } from '../modes.ts'
 import type { SeedResult } from './judge.ts'
 
-/** A seed usually takes less than a second. If one takes this long, it is stuck, however slow the machine is. */
-const HUNG_AFTER_MS = 120_000
+/** A seed usually takes a second or two, and the busiest with processes some minutes. If one takes this long, it is stuck. */
+const HUNG_AFTER_MS = 900_000
 /**
  * Most memory that a seed allocates is garbage a moment later. With this much room, it is not copied first, which saves
  * an eighth of the time.
