@@ -603,7 +603,11 @@ const inputOf = ({ id }: GatewayUser, { type, name, method }: Wish) => [id, type
 
 const typeOfList = (name: string): string => `${LISTS}/${name}`
 
-const notOffered = (): RequestRefused => new RequestRefused('NOT_FOUND', 'The gateway does not offer this.')
+const notOffered = (): RequestRefused =>
+  new RequestRefused(
+    'NOT_FOUND',
+    'The gateway does not offer this. Check what it exposes. In a deployment, it may still have the former release.',
+  )
 
 const tooManyActors = ({ newActors }: Budget): RequestRefused =>
   (newActors.lacking(1) ?? newActors).refusal(1)
