@@ -6,18 +6,20 @@ import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { PACKAGE_ROOT } from '../../node/entries.ts'
+import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
 import { CHILD, Worker } from './worker.ts'
 
 const ROOT = fileURLToPath(PACKAGE_ROOT)
 
 /**
  * Compiles the package and `jobs` into the directory. Returns the function that starts a process from there. With `copy`,
- * jobs that import the package by its name get the built one in that folder.
+ * jobs that import the package by its name get the built one in that folder. `flags` are for Node.js, by default those that
+ * docs/operating/production.md recommends.
  */
 export function built<Jobs extends object>(
   jobs: URL,
   directory: string,
-  flags: readonly string[] = [],
+  flags: readonly string[] = youngGenerationFlags(),
   copy?: string,
 ): () => Promise<Worker<Jobs>> {
   const outDir = join(directory, 'dist')

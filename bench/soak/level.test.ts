@@ -1,14 +1,20 @@
 // The soak's verdict on a metric.
 
 import { expect, test } from 'vitest'
-import { level } from './level.ts'
+import { floor, peaks, trend } from './level.ts'
+
+const JUDGES = { trend: trend(0.1), peaks: peaks(0.25), floor: floor(0.25) }
 
 test.each([
-  ['growth that ends in the first half', [1, 50, 90, 100, 104, 101], true],
-  ['steady growth', [70, 80, 90, 100, 110, 120], false],
-  ['a jump at the end', [100, 100, 100, 100, 100, 150], false],
-  ['a missing value', [100, 100, 100, 100, Number.NaN, 100], false],
-  ['too few periods', [100, 100, 100, 100], false],
-])('%s: %j is level: %s', (_what, values, isLevel) => {
-  expect(level(values, 0.1).isLevel).toBe(isLevel)
+  ['trend', 'growth that ends in the first half', [1, 50, 90, 100, 104, 101], true],
+  ['trend', 'steady growth', [70, 80, 90, 100, 110, 120], false],
+  ['trend', 'a jump at the end', [100, 100, 100, 100, 100, 150], false],
+  ['trend', 'a missing value', [100, 100, 100, 100, Number.NaN, 100], false],
+  ['trend', 'too few periods', [100, 100, 100, 100], false],
+  ['peaks', 'a sawtooth that ends before a compaction', [50, 100, 40, 20, 60, 100], true],
+  ['peaks', 'a sawtooth on a leak', [50, 100, 80, 130, 110, 160], false],
+  ['floor', 'a busy machine at the end', [10, 12, 11, 11, 30, 40], true],
+  ['floor', 'calls that get slower', [10, 11, 12, 13, 14, 15], false],
+] as const)('%s of %s: %j is level: %s', (judge, _what, values, isLevel) => {
+  expect(JUDGES[judge](values).isLevel).toBe(isLevel)
 })

@@ -1,26 +1,40 @@
-// Judges whether a metric has stopped growing.
+// Judges whether a metric has stopped growing. The first half of a trial is its warm-up, or what the second half is compared with.
 
-/** A line through fewer says nothing. */
+/** Fewer say nothing. */
 const LEAST_PERIODS = 3
+
+/** Gets the metric of each period. */
+type Judge = (values: readonly number[]) => { readonly isLevel: boolean; readonly text: string }
 
 export const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length
 
-/**
- * Fits a line through the second half of the values, by least squares. They are level if it rises, from the first of them
- * to the last, by at most the share `most` of their mean.
- */
-export function level(
-  values: readonly number[],
-  most: number,
-): { readonly isLevel: boolean; readonly text: string } {
-  const half = values.slice(Math.floor(values.length / 2))
-  if (half.length < LEAST_PERIODS || half.some(Number.isNaN))
-    return { isLevel: false, text: 'UNKNOWN: too few values' }
+/** `riseOf` gives the growth as a share, of which `most` is allowed. */
+const judge =
+  (name: string, riseOf: (second: readonly number[], first: readonly number[]) => number) =>
+  (most: number): Judge =>
+  (values) => {
+    const middle = Math.floor(values.length / 2)
+    if (values.length - middle < LEAST_PERIODS || values.some(Number.isNaN))
+      return { isLevel: false, text: 'UNKNOWN: too few values' }
+    const rise = riseOf(values.slice(middle), values.slice(0, middle))
+    const isLevel = rise <= most
+    const why = `${name} ${Math.round(100 * rise)} %, limit ${100 * most} %`
+    return { isLevel, text: `${isLevel ? 'level' : 'RISING'}: ${values.join(' ')} (${why})` }
+  }
+
+/** For a size: the rise of a line that is fitted through the second half by least squares, against its mean. */
+export const trend = judge('trend', (half) => {
   const offsets = half.map((_, n) => n - (half.length - 1) / 2)
   const slope = mean(offsets.map((x, n) => x * half[n]!)) / mean(offsets.map((x) => x * x))
-  const rise = (slope * (half.length - 1)) / mean(half)
-  const isLevel = rise <= most
-  const trend = `trend ${Math.round(100 * rise)} %, limit ${100 * most} %`
-  return { isLevel, text: `${isLevel ? 'level' : 'RISING'}: ${half.join(' ')} (${trend})` }
-}
+  return (slope * (half.length - 1)) / mean(half)
+})
+
+/** For a size that each compaction resets. Its trend would only show where the last compaction fell. A leak raises the peaks. */
+export const peaks = judge('peaks', (second, first) => Math.max(...second) / Math.max(...first) - 1)
+
+/** For a time. Other work on the machine makes some periods slower, and none faster. A leak slows the best period down, too. */
+export const floor = judge(
+  'floor',
+  (second, first) => Math.min(...second.slice(-LEAST_PERIODS)) / Math.min(...first) - 1,
+)

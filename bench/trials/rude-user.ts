@@ -4,6 +4,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
 import { createClient } from '../../node/web/client/index.ts'
 import { quantile } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
@@ -31,7 +32,12 @@ export async function rudeUser(trial: Trial): Promise<Outcome> {
   })
   for (let n = 0; n < trial.peers; n++) {
     const invite = await peers[0]?.run('invite')
-    peers.push(await Worker.start<Peer>(new URL('./rude-user-peer.ts', import.meta.url), ['--expose-gc']))
+    peers.push(
+      await Worker.start<Peer>(new URL('./rude-user-peer.ts', import.meta.url), [
+        '--expose-gc',
+        ...youngGenerationFlags(),
+      ]),
+    )
     await peers[n]!.run('start', {
       name: `peer-${n}`,
       dataDir: join(directory, `${n}`),

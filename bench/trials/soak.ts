@@ -2,13 +2,14 @@
 // deployment, and prints a row. docs/performance.md says how to read them.
 // A restart hides what a process leaks, so `uptime` is the same trial without the deployments.
 
+import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
 import { type MeshSystem, meshSystem } from '../day/mesh.ts'
 import { SERVERS } from '../day/system.ts'
 import { Workload } from '../day/workload.ts'
 import { exitOnSignals, withTools } from '../harness/case.ts'
 import { each, paced } from '../harness/drive.ts'
 import { measured } from '../harness/statistics.ts'
-import { level, mean } from '../soak/level.ts'
+import { floor, mean, peaks, trend } from '../soak/level.ts'
 import { Stories } from '../soak/stories.ts'
 import { type Outcome, round, sleep, type Trial } from './trial.ts'
 
@@ -19,23 +20,24 @@ const CALLS_PER_STORY = 150
 const PATIENCE_MS = 30_000
 /** As in the day, a deployment's calls include those that follow it so closely. */
 const AFTERMATH_MS = 5000
-/** Sizes go up and down with compaction and garbage collection, so a period reports the mean of its samples. */
+/** Sizes go up and down with compaction and garbage collection, so a period reports the mean of its samples, or their peak. */
 const SAMPLE_MS = 10_000
 const FINAL_READ_MS = 40_000
 /** Of failures, and of wrong answers, so many are printed in each period. */
 const MOST_SHOWN = 10
 
-/** By how much each metric may rise in the second half. Times are noisier than sizes. */
-const MOST_RISE = {
-  p50Ms: 0.25,
-  p99Ms: 0.25,
-  deployP99Ms: 0.25,
-  deployS: 0.25,
-  memoryMiB: 0.1,
-  diskMiB: 0.1,
-  registryKiB: 0.1,
-  journals: 0.1,
+/** How each metric is judged, and by how much it may rise. A few journals more or less are much, in a mesh with about ten. */
+const JUDGES = {
+  p50Ms: floor(0.25),
+  p99Ms: floor(0.25),
+  deployP99Ms: floor(0.25),
+  deployS: floor(0.25),
+  memoryMiB: trend(0.1),
+  diskMiB: trend(0.1),
+  registryKiB: peaks(0.25),
+  journals: peaks(0.5),
 }
+const WITH_PEAKS = ['registryKiB', 'journals']
 
 type Row = Readonly<Record<string, number>>
 
@@ -87,14 +89,9 @@ class Soak {
     }
     const ended = Date.now()
     const [usersRead] = await Promise.all([this.#readUsers(), stories.finish()])
-    const judged = Object.entries(MOST_RISE).filter(([name]) => name in rows[0]!)
-    const verdicts = judged.map(([name, most]) => ({
-      name,
-      ...level(
-        rows.map((row) => row[name]!),
-        most,
-      ),
-    }))
+    const verdicts = Object.entries(JUDGES)
+      .filter(([name]) => name in rows[0]!)
+      .map(([name, judge]) => ({ name, ...judge(rows.map((row) => row[name]!)) }))
     const totals = this.#totals()
     const isLevel = verdicts.every((verdict) => verdict.isLevel)
     return {
@@ -165,8 +162,11 @@ class Soak {
       await sleep(Math.max(0, Math.min(SAMPLE_MS, this.#periodMs - elapsed())))
       samples.push(await this.#sample())
     } while (elapsed() < this.#periodMs)
-    const means = Object.keys(samples[0]!).map((name) => [name, mean(samples.map((sample) => sample[name]!))])
-    return { fromMs, toMs, sizes: Object.fromEntries(means) }
+    const sizes = Object.keys(samples[0]!).map((name) => {
+      const values = samples.map((sample) => sample[name]!)
+      return [name, WITH_PEAKS.includes(name) ? Math.max(...values) : mean(values)]
+    })
+    return { fromMs, toMs, sizes: Object.fromEntries(sizes) }
   }
 
   async #sample(): Promise<Row> {
@@ -212,6 +212,6 @@ function run(trial: Trial, { deploys }: { deploys: boolean }): Promise<Outcome> 
   exitOnSignals()
   const jobs = new URL('../soak/host.ts', import.meta.url)
   return withTools(trial.say, async (tools) =>
-    new Soak(trial, await meshSystem(tools, [], jobs), deploys).run(),
+    new Soak(trial, await meshSystem(tools, youngGenerationFlags(), jobs), deploys).run(),
   )
 }
