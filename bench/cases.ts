@@ -29,6 +29,7 @@ import { restoring } from './data/restore.ts'
 import { rooms } from './data/rooms.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
+import { peersActors } from './peers/actors.ts'
 import { peersCalls } from './peers/calls.ts'
 import { peersDurable } from './peers/durable.ts'
 import { peersRecovery } from './peers/recovery.ts'
@@ -63,6 +64,7 @@ export const allCases = (
   ]),
   largeCalls,
   training,
+  peersActors(dayOptions.hostFlags),
   peersCalls,
   peersDurable,
   peersRecovery,

@@ -14,7 +14,7 @@
 // --beside <checkout>      `start`, `cores` and `stack` also measure another checkout, which must be built
 //
 // docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
-// `stack` shares most of them, with defaults of its own. `live` takes --host-flag.
+// `stack` shares most of them, with defaults of its own. `live` and `peers-actors` take --host-flag.
 // --phases and --systems apply to `stack` if it is the only case.
 //
 // The tables show the median of the rounds, with their range in brackets.

@@ -1,4 +1,4 @@
-// The jobs of a peer with a gateway, for a chat and a game. Each socket is a user with the default budget.
+// The jobs of a peer with a gateway, for a chat, a game and counters. Each socket is a user with the default budget.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -37,19 +37,32 @@ class Game extends Actor {
   }
 }
 
+class Counter extends Actor {
+  override state = { count: 0 }
+  increment(): number {
+    return ++this.state.count
+  }
+}
+
+const CALLERS = 1000
+
 let node: MeshNode
+let calls = 0
 
 /** Resolves with the gateway's port. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<number> {
-  node = await createNode({ keep: true, ...options, actors: { Chat, Game } })
+  node = await createNode({ keep: true, ...options, actors: { Chat, Game, Counter } })
   const [server, allow] = [createServer(), () => true]
   createGateway(node, {
-    user: ({ headers }) => ({ id: `${headers.get('authorization')}` }),
+    // The calls of counters take turns among users. Otherwise the case would measure one user's budget.
+    user: ({ headers }) => ({ id: headers.get('authorization') ?? `caller ${calls++ % CALLERS}` }),
     actors: (expose) => ({
       Chat: expose(Chat, { allow, methods: {}, connect: z.object({ text: z.string() }) }),
       Game: expose(Game, { allow, methods: {}, connect: z.object({ seat: z.number(), seq: z.number() }) }),
+      Counter: expose(Counter, { allow, methods: { increment: [] } }),
     }),
   }).attach(server)
+  server.keepAliveTimeout = 0 // A connection that is closed at rest could meet the next request.
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return (server.address() as AddressInfo).port
 }

@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import type { Bench } from '../harness/case.ts'
 import type { Subject } from '../harness/compare.ts'
 import type { Plan } from '../harness/drive.ts'
+import type { Servers } from '../live/meshes.ts'
 import { startWebClient } from '../mesh/mesh.ts'
 import { Foreign, freePort, versionOf } from './foreign.ts'
 
@@ -17,6 +18,7 @@ const OBJECTS = fileURLToPath(new URL('./restate/objects.cjs', import.meta.url))
 
 export interface Restate {
   readonly version: string
+  readonly servers: Servers
   /** Calls any handler of restate/objects.cjs, on that many objects in turn. */
   calls(object: string, handler: string, plan: Plan, actors: number): Subject
 }
@@ -60,6 +62,7 @@ ingress.bind-address = "127.0.0.1:${ports[n]}"
   const client = await startWebClient(bench)
   return {
     version,
+    servers: { title: 'Restate', processes: servers, ports },
     calls: (object, handler, plan, actors) => ({
       name: 'Restate',
       measure: () => client.run('http2', { ...plan, ports, actors, path: `/${object}/*/${handler}` }),

@@ -1,0 +1,31 @@
+// Starts meshes of server.ts.
+
+import { built } from '../harness/built.ts'
+import type { Bench } from '../harness/case.ts'
+
+/** The running servers of one system. */
+export interface Servers {
+  readonly title: string
+  readonly processes: readonly { readonly pid: number; kill(): unknown }[]
+  /** The port of each of the first processes. */
+  readonly ports: readonly number[]
+}
+
+/** Shards are placed only on peers whose links have worked for this long. */
+export const SETTLE_MS = 3000
+
+/** Builds once. The result starts a mesh of one peer or three. `flags` are for the Node.js of the peers. */
+export function meshes(bench: Bench, flags: readonly string[]) {
+  const jobs = new URL('./server.ts', import.meta.url)
+  const fork = built<typeof import('./server.ts')>(jobs, bench.directory(), flags)
+  return async (size: 1 | 3): Promise<Servers> => {
+    const peers = await Promise.all(Array.from({ length: size }, fork))
+    bench.teardown(() => Promise.all(peers.map((peer) => peer.kill())))
+    const ports: number[] = []
+    for (const peer of peers) {
+      const joining = ports.length > 0 && { invite: await peers[0]!.run('invite') }
+      ports.push(await peer.run('start', { dataDir: bench.directory(), ...joining }))
+    }
+    return { title: size === 1 ? 'one peer' : 'three peers', processes: peers, ports }
+  }
+}
