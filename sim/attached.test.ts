@@ -5,7 +5,7 @@ import { anything, text } from '../checkpoint/shapes.ts'
 import { attachedPeer, machineOf, type PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
 import { index } from '../node/api/indexes.ts'
-import { requestToEachHost } from '../node/driver/mesh-handle.ts'
+import { requestToEachHost, SilentPeer } from '../node/driver/mesh-handle.ts'
 import { packetOf } from '../node/net/attached/packets.ts'
 import { leave } from '../node/peer/leave.ts'
 import { EPOCH, type SimPeer } from '../testnet/in-process/mesh.ts'
@@ -145,6 +145,38 @@ test('a frozen or ended process holds up no other answer of its machine [bundle-
   expect(outcomes.toSorted()).toEqual(['b to a.1', 'b.2 is not connected'])
   await mesh.clock.run(1000)
   expect(outcomes.slice(2)).toEqual(['b.1 does not answer'])
+})
+
+test.each(['a', 'a.1'])(
+  'a bundle of %s fails with the link to its holder [lost-link-ends-requests]',
+  async (asker) => {
+    const { mesh } = await machines('ab', 3)
+    const errors: unknown[] = []
+    for (const peer of ['b.1', 'b.2'] as PeerId[]) {
+      mesh.node(peer).peer.answer(WHO_ASKS, () => new Promise<string>(() => {}))
+      mesh
+        .node(asker)
+        .peer.ask(peer, WHO_ASKS, null, 30_000)
+        .catch((error) => errors.push(error))
+    }
+    await mesh.clock.run(50)
+    mesh.crash('b')
+    await mesh.clock.run(100)
+    expect(errors).toEqual([new SilentPeer(false), new SilentPeer(false)])
+  },
+)
+
+test('a holder drops a bundle that is too long, and no asker makes one [bundle-is-bounded]', async () => {
+  const { mesh } = await machines('ab', 2)
+  const [{ peer: asker }, peer] = [mesh.node('a'), 'b.1' as PeerId]
+  const answer = vi.fn(() => 'here')
+  mesh.node(peer).peer.answer(WHO_ASKS, answer)
+  const requests = Array.from({ length: 1000 }, (_, n) => ({ id: `${n}`, peer, timeoutMs: 1000 }))
+  asker.sendService('b' as PeerId, { service: 'ask', body: { kind: WHO_ASKS.kind, requests } })
+  await mesh.clock.run(50)
+  expect(answer).toHaveBeenCalledTimes(0)
+  await mesh.await(Promise.all(requests.map(() => asker.ask(peer, WHO_ASKS, null, 1000))))
+  expect(answer).toHaveBeenCalledTimes(requests.length)
 })
 
 test('a process learns who asks, but only from its own holder [bundle-keeps-asker]', async () => {

@@ -13,6 +13,8 @@
 //   that name only from its own holder. Otherwise any member could ask with the role of a host.
 // - [bundle-awaits-nobody] An answer waits at most `GATHER_MS` for the others. Otherwise a frozen process, or a long poll, would
 //   make a whole machine look silent.
+// - [bundle-is-bounded] A bundle has at most `MOST_PER_BUNDLE` requests. A holder passes them on in one turn, before any role is
+//   checked. Otherwise one frame of any member could block a whole machine.
 
 import { isError } from '../../checkpoint/realms.ts'
 import { amount, anything, list, object, optional, text, tryRead } from '../../checkpoint/shapes.ts'
@@ -30,6 +32,8 @@ const TELL_SERVICE = 'tell'
 const GATHER_MS = 10
 /** A holder waits no longer for one of its processes, whatever a bundle says. */
 const MOST_BUNDLED_MS = 60_000
+/** More than a machine has processes, and few enough to pass on in a millisecond or two. */
+const MOST_PER_BUNDLE = 128
 
 interface PeerRequestFrame {
   readonly id: string
@@ -60,7 +64,10 @@ const idAndBody = { id: text(), body: optional(anything) }
 const asked = object<PeerRequestFrame>({ ...idAndBody, kind: text(), asker: optional(text<PeerId>()) })
 const bundled = object<RequestBundle>({
   kind: text(),
-  requests: list(object<BundledRequest>({ ...idAndBody, peer: text<PeerId>(), timeoutMs: amount() })),
+  requests: list(
+    object<BundledRequest>({ ...idAndBody, peer: text<PeerId>(), timeoutMs: amount() }),
+    MOST_PER_BUNDLE,
+  ),
 })
 const told = object<Told>({ id: text(), answer: optional(anything), why: optional(text()) })
 
@@ -161,7 +168,8 @@ export class PeerRequests implements Pick<MeshHandle, 'answer' | 'ask'> {
   #bundle(kind: string, request: BundledRequest): void {
     const holder = machineOf(request.peer)
     const key = `${holder} ${kind}`
-    if (this.#unsent.get(key)?.push(request)) return
+    const begun = this.#unsent.get(key)
+    if (begun !== undefined && begun.length < MOST_PER_BUNDLE) return void begun.push(request) // [bundle-is-bounded]
     const requests = [request]
     this.#unsent.set(key, requests)
     queueMicrotask(() => {
