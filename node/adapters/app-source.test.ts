@@ -126,6 +126,11 @@ test('an error has its line also where a framework formats stack traces', async 
   expect((await load()).error).toMatch(/size 1 \(.*mesh\.ts:3\)/)
 })
 
+test('an error has no place within this package', async () => {
+  const { load } = app(`import './missing.ts'`, '1')
+  expect((await load()).error).toMatch(/missing\.ts' imported from \S+mesh\.ts$/)
+})
+
 test('a tsconfig.json without its base is refused with advice', async () => {
   const { load } = app('', '1', { 'tsconfig.json': '{ "extends": "./base.json" }' })
   expect((await load()).error).toMatch(/base\.json.*install or generate what it extends/)

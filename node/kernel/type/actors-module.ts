@@ -1,9 +1,11 @@
 // Loads an app from a JavaScript module, which exports the result of `defineMesh`, or only classes and perhaps a `gateway`.
 
+import { fileURLToPath } from 'node:url'
 import type { ActorClass } from '../../api/actor.ts'
 import { definitionOf, type MeshDefinition } from '../../api/definition.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { importModule } from '../../loader/import-module.ts'
+import { isOfThisPackage } from '../../loader/project.ts'
 import { SOURCE_DIGEST } from '../../loader/source-digest.ts'
 import { withSourceLines } from '../../loader/source-lines.ts'
 import { rememberModule } from './class-origins.ts'
@@ -19,18 +21,16 @@ export async function importApp(...[url, ...how]: Parameters<typeof importModule
   return app
 }
 
-/** The error of a failed import in one line, with its file and line number. */
+/** The error of a failed import in one line, with its file and line number, unless the file is one of this package. */
 export function whyNotImported(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   if (error instanceof BadInputError) return error.message
   // Syntax errors show the place in the first line of their stack, others in the first frame.
   const stack = withSourceLines(error.stack ?? '').replace(error.message, '')
-  const [, file, line] = /(?:file:\/\/|\()?([^\s()]+\.[cm]?[jt]sx?)(?:\?[\w=]+)?:(\d+)/.exec(stack) ?? []
+  const [, place, line] = /([^\s()]+\.[cm]?[jt]sx?)(?:\?[\w=]+)?:(\d+)/.exec(stack) ?? []
   const what = `${error.name}: ${error.message}`
-  // A position inside our own loader would not help the user.
-  return file === undefined || /actors[\\/]loader[\\/]/.test(file)
-    ? what
-    : `${what} (${file.replace(/^file:\/\//, '')}:${line})`
+  const file = place?.startsWith('file:///') ? fileURLToPath(place) : place
+  return file === undefined || isOfThisPackage(file) ? what : `${what} (${file}:${line})`
 }
 
 /** The app among the exports of a module. Throws BadInputError. */
