@@ -1,11 +1,13 @@
 // A pass over the change feed with `follow: false`, while the mesh changes under it.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { Change } from '../../node/api/indexes.ts'
 import { PastLogs } from '../../node/modules/past/index.ts'
 import { Background } from '../../node/scheduling/background.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
+import { runtimeMesh } from './test-support/runtime-mesh.ts'
 
 class Account extends Actor {
   override state = { cents: 0 }
@@ -73,6 +75,25 @@ test('a scan of sleeping and awake actors in many blocks gives the newest state 
     const rest = changes.slice(n + 1).map(({ name }) => name)
     expect((await pass(mesh, changes[n]!.cursor)).names).toEqual(rest.sort())
   }
+})
+
+test('a scan waits for a sleeping actor that compaction has locked, although its state is in the cache', async () => {
+  const mesh = runtimeMesh()
+  const { runtime } = await mesh.add('a', [Account])
+  await mesh.await(runtime.ref(Account, 'ada').set(1))
+  await mesh.clock.run(11 * 60_000)
+  const { residents } = runtime.host
+  const copy = Promise.withResolvers<undefined>()
+  void residents.rewrite(residents.inMemory(actorKey('Account', 'ada'))!, () => copy.promise)
+  const names: string[] = []
+  const scan = (async () => {
+    for await (const { name } of runtime.queries.changes('Account', { follow: false })) names.push(name)
+  })()
+  await mesh.clock.run(500)
+  expect(names).toEqual([])
+  copy.resolve(undefined)
+  await mesh.await(scan)
+  expect(names).toEqual(['ada'])
 })
 
 test('overlapping calls of next get each change once', async () => {
