@@ -17,6 +17,7 @@ async function stop(at: ActorMesh, id: PeerId, how: How): Promise<number> {
   const began = at.mesh.clock.now
   if (how === 'leave') await leave(driver, runtime)
   await Promise.all([runtime.finish('closing'), driver.announceStop()])
+  await driver.announceFinished()
   runtime.close()
   at.mesh.kill(id)
   return at.mesh.clock.now - began
@@ -125,6 +126,20 @@ test('[planned-restart-is-no-loss]: a peer that is alone neither warns of its le
   at.mesh.kill(only)
   await at.mesh.start(only)
   await at.mesh.clock.run(10_000)
+  expect(at.registry().reports).toMatchObject([{ kind: 'lost' }])
+})
+
+test('[planned-restart-is-no-loss]: a peer that is alone and is killed during its stop gets a report, because it may have lost calls', async () => {
+  const { at, ref, place, done } = await meshWithJobs(1, { checkpoint: 'manual' })
+  const [only] = at.ids as [PeerId]
+  await place(only, only)
+  await at.mesh.await(ref(only, only).work('deferred'))
+  watch(ref(only, only).slowly(20_000))
+  watch(stop(at, only, 'leave'))
+  await at.mesh.clock.run(1000)
+  at.mesh.kill(only)
+  await at.mesh.start(only)
+  expect(await at.mesh.await(done(only, only))).toEqual([])
   expect(at.registry().reports).toMatchObject([{ kind: 'lost' }])
 })
 

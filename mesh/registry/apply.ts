@@ -103,7 +103,7 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
     case 'leaving':
       return leaving(table, command)
     case 'stopping':
-      return stopping(table, command.boot)
+      return stopping(table, command.boot, command.finished)
     case 'left':
       return left(table, command)
     case 'remove':

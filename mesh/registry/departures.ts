@@ -15,9 +15,10 @@ const done: CommandResult = { ok: true }
 const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
 
 /** The end of this boot is planned [only-crashes-count]. */
-export function stopping(table: RegistryTable, key: BootId): CommandResult {
+export function stopping(table: RegistryTable, key: BootId, finished?: true): CommandResult {
   const boot = table.boots.get(key)
-  if (boot !== undefined && boot.status !== 'dead') table.boots.set(key, { ...boot, planned: true })
+  if (boot !== undefined && boot.status !== 'dead')
+    table.boots.set(key, { ...boot, planned: true, ...(finished && { finished }) })
   return done
 }
 

@@ -5,12 +5,13 @@
 //   boot. Then the report names every shard that has it as a segment.
 // - [only-crashes-count] Only a crash counts against the shards of a boot. A boot whose end was planned says so in the
 //   registry. If it had no majority for that, its disk says so when its peer is admitted again.
-// - [planned-restart-is-no-loss] A peer that is alone cannot hand over, so its next boot recovers its shards. If the stop was
-//   planned, and every shard has all its records and an owner again, no peer was lost, and there is no report.
+// - [planned-restart-is-no-loss] A peer that is alone cannot hand over, so its next boot recovers its shards. If its stop was
+//   finished, and every shard has all its records and an owner again, no peer was lost, and there is no report. A stop that
+//   was only begun is not enough: a kill in its middle loses the changes that a relaxed checkpoint has deferred.
 // - [recovered-means-complete] A shard is called recovered only if it has all answered calls. After a rescue of the
 //   registry, nothing proves that: it may have gone on in a journal that no remaining disk has.
 
-import { type ActorKey, type BootId, machineOf, peerOfBoot } from '../ids.ts'
+import { type ActorKey, type BootId, machineOf, type PeerId, peerOfBoot } from '../ids.ts'
 import { sameClass } from './class.ts'
 import { erasable } from './erasure.ts'
 import { moveIn } from './owners.ts'
@@ -54,7 +55,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   for (const journal of due) endJournal(table, journal, command.journals[journal.key]!)
   const cut = boot.lossAccepted ? cutSegments(table) : new Map<ActorKey, readonly JournalEntry[]>()
   // Mark the boot dead first, because the head may have chosen this very boot as a new owner.
-  const { lossAccepted, planned, ...ended } = boot
+  const { lossAccepted, planned, finished, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
   const reports: ShardOutcome[] = []
   const shared = sharing()
@@ -89,15 +90,22 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   const peer = table.peers.get(peerOfBoot(command.boot))
   const onlyCalled = peer && !peer.canHost && !peer.canKeep && due.length + reports.length === 0
   // [planned-restart-is-no-loss]
-  const isAlone = table.peers.keys().every((each) => machineOf(each) === machineOf(peerOfBoot(command.boot)))
-  const isRestart = planned && isAlone && boot.status === 'superseded' && !lossAccepted
+  const isRestart = planned && finished && boot.status === 'superseded' && !lossAccepted
   // The dead boot stays `planned`, as after `left`, so the registry still says why it has no report [nothing-silent].
-  if (isRestart && reports.every(({ outcome }) => outcome === 'recovered'))
+  if (
+    isRestart &&
+    isAlone(table, peerOfBoot(command.boot)) &&
+    reports.every(({ outcome }) => outcome === 'recovered')
+  )
     table.boots.set(command.boot, { ...ended, status: 'dead', planned })
   else if (!onlyCalled)
     addReport(table, { kind: 'lost', at: command.at, boot: command.boot, cause: command.cause }, reports)
   return { ok: true }
 }
+
+/** Whether the mesh has no other machine than that of `peer`. */
+export const isAlone = ({ peers }: RegistryState, peer: PeerId): boolean =>
+  peers.keys().every((each) => machineOf(each) === machineOf(peer))
 
 /** Accepts the loss for a boot: its journals end with the records that their reachable replicas have. */
 export function giveUp(boot: BootEntry): BootEntry {

@@ -51,6 +51,8 @@ export interface BootEntry {
   readonly lossAccepted?: true
   /** The boot's stop is planned, so it is no crash [only-crashes-count]. */
   readonly planned?: true
+  /** Its planned stop has come to the end, so its actors have written their deferred changes [planned-restart-is-no-loss]. */
+  readonly finished?: true
 }
 
 /** Where the deletion of an actor was first recorded. */
@@ -388,7 +390,7 @@ export type Command =
       readonly stopped?: BootId
     }
   /** The boot is being stopped on purpose, without a hand-over. */
-  | { readonly kind: 'stopping'; readonly boot: BootId }
+  | { readonly kind: 'stopping'; readonly boot: BootId; readonly finished?: true }
   | { readonly kind: 'leaving'; readonly peer: PeerId; readonly boot: BootId }
   /** The boot ends, after its shards moved. If the peer is no replica, its entry goes too. */
   | { readonly kind: 'left'; readonly peer: PeerId; readonly boot: BootId }

@@ -15,6 +15,7 @@ import {
   type ActorKey,
   type BootId,
   bootId,
+  isAttached,
   type LogKey,
   machineOf,
   type PeerId,
@@ -29,6 +30,7 @@ import type { DiskLevel, Fact, Member, PeerDescription } from '../../mesh/member
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { HostCandidate } from '../../mesh/placement/fit.ts'
 import { classKey } from '../../mesh/registry/class.ts'
+import { isAlone } from '../../mesh/registry/recover.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
@@ -230,6 +232,13 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     if (this.#stopped || !this.#core) return
     this.#input({ type: 'announceStop' })
     await within(this.#options.clock, this.#stopAnnounced.promise, ANNOUNCE_STOP_MS, undefined)
+  }
+
+  /** Records that the actors of a peer that is alone have written everything [planned-restart-is-no-loss]. Never rejects. */
+  async announceFinished(): Promise<void> {
+    const { registry, boot, self } = this
+    if (this.#stopped || !registry?.boots.has(boot) || isAttached(self) || !isAlone(registry, self)) return
+    await this.command({ kind: 'stopping', boot, finished: true }, ANNOUNCE_STOP_MS).catch(() => {}) // The next boot reports the stop.
   }
 
   describe(description: Partial<PeerDescription>): void {

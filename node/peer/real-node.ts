@@ -63,6 +63,7 @@ export abstract class RealNode extends BaseNode {
     this.#unwatchLoop()
     metrics.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
+    await driver.announceFinished()
     await runtime.past.archiver.finish()
     const { address, newest, problem } = runtime.past.archiver.status ?? {}
     if (problem !== undefined && newest !== undefined)

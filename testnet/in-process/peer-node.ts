@@ -223,6 +223,7 @@ export class PeerNode extends BaseNode implements MeshNode {
 
   protected override async end(reason: DeactivateReason): Promise<void> {
     await Promise.all([this.runtime.finish(reason), this.peer.driver.announceStop()])
+    await this.peer.driver.announceFinished()
     this.#stop()
   }
 

@@ -213,7 +213,7 @@ export const commands: Variants<Command, 'kind'> = {
     previous: list(boot, 10_000),
     stopped: optional(boot),
   },
-  stopping: { boot },
+  stopping: { boot, finished: optional(oneOf(true)) },
   leaving: { peer, boot },
   left: { peer, boot },
   remove: { peer },
