@@ -349,9 +349,12 @@ export function checkInspection(files: readonly SourceFile[]): Violation[] {
     )
 }
 
+/** The tools that load these files look for a default export. */
+const NEEDS_DEFAULT = /\.config\.ts$|\.d\.ts$|^bench\/peers\/workerd\//
+
 export function checkDefaultExports(files: readonly SourceFile[]): Violation[] {
   return files
-    .filter(({ path }) => isCode(path) && !path.endsWith('.config.ts') && !path.endsWith('.d.ts'))
+    .filter(({ path }) => isCode(path) && !NEEDS_DEFAULT.test(path))
     .filter(({ text }) =>
       /^\s*export\s+default\b|\bas\s+default\b/m.test(blank(text, 'comments and strings')),
     )

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
 import { CLOSE } from '../../api/close.ts'
+import type { MeshError } from '../../api/errors.ts'
 import { createNode } from '../../on-demand.ts'
 import { problemOf } from '../../web/http/problems.ts'
 import { ReservedPorts } from '../platform/reserved-ports.ts'
@@ -31,7 +32,11 @@ test('a full disk shows in the status, the metrics, the readiness and the answer
   onTestFinished(() => node[CLOSE]())
   const page = async (path: string): Promise<string> => (await fetch(`http://${metrics}/${path}`)).text()
   const error = await node.kv.put('key', 1).catch((thrown: unknown) => thrown)
-  expect(problemOf(error, 'unknown')).toMatchObject({ status: 507, code: 'DISK_FULL', executed: 'no' })
+  expect(problemOf(error, 'unknown', (error as MeshError).actor)).toMatchObject({
+    status: 507,
+    code: 'DISK_FULL',
+    executed: 'no',
+  })
   expect(node.status().warnings.join()).toContain('the disk of a is full')
   expect(await page('metrics')).toMatch(/^actor_mesh_disk_full\S* 1$/m)
   expect(await page('readyz')).toContain('the disk of a is full')
