@@ -170,7 +170,7 @@ test.each([
   ['a graph', chat],
   ['a subgraph, which gets and returns all messages,', nested],
 ])(
-  '%s writes no more for a turn of a long conversation, and a read wakes one small actor',
+  '%s writes no more for a turn of a long conversation, and a read wakes no actor',
   async (_, builder) => {
     const TURNS = 16
     const { mesh } = await start()
@@ -208,7 +208,7 @@ test.each([
     const woken = heard('actor-mesh:activation')
     requests.read.length = 0
     expect((await graph.getState(on('t'))).values.messages).toHaveLength(length)
-    expect(woken.map(({ type }) => type)).toEqual(['LangGraphThread'])
+    expect(woken).toEqual([])
     expect(serialize(await mesh.node.states(LangGraphThread, [threadName('t')])).length).toBeLessThan(100)
     expect(requests.read.length).toBeLessThanOrEqual(4)
     expect(sum(requests.read)).toBeLessThan((length * MESSAGE_LENGTH) / 4000)
