@@ -223,11 +223,17 @@ test('a restart ends a send at its next checkpoint, and its dead letter goes on 
 test('[call-moves-at-checkpoint]: a deployment neither waits for the call, nor repeats a step', async () => {
   const { mesh, job, ran, expectDone } = await stage(3)
   let isDeployed = false
-  compute = (step) => ran.push(step) && (isDeployed || setTimeout(50))
+  let slowStep: Promise<void> | undefined
+  compute = (step) => {
+    ran.push(step)
+    if (!isDeployed) slowStep = setTimeout(50)
+    return slowStep
+  }
   await job.later('alarm', 200)
   await mesh.restart(mesh.hostOf(job))
   isDeployed = true
   expect(ran.length).toBeLessThan(200)
+  await slowStep // It takes real time, for which `advance` has no patience here.
   await expectDone(200)
   expect(ran).toEqual(Array.from({ length: 200 }, (_, n) => n))
 })
