@@ -226,7 +226,8 @@ test('[call-moves-at-checkpoint]: a deployment neither waits for the call, nor r
   let slowStep: Promise<void> | undefined
   compute = (step) => {
     ran.push(step)
-    if (!isDeployed) slowStep = setTimeout(50)
+    // Within a longer step, the virtual clock could pass the whole time-out of the leave, which rightly repeats the step.
+    if (!isDeployed) slowStep = setTimeout(10)
     return slowStep
   }
   await job.later('alarm', 200)
