@@ -37,7 +37,7 @@ export class Apart extends Actor {
 
 /** In a chunk, a second `require` is renamed to `require$1`. */
 const IMPORTED_PACKAGE =
-  /(?:^(?:im|ex)port .*?from |\b(?:await import|require(?:\$\d+)?)\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
+  /(?:^(?:im|ex)port .*?from |\b(?:await import|require(?:\$\d+)?|createRequire\(import\.meta\.url\))\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
 const IMPORTED_FILE = /(?:^(?:im|ex)port (?:.*? from )?|\bimport\()"(\.[^"]+\.js)"/gm
 
 beforeAll(async () => {
@@ -204,6 +204,21 @@ test('a peer alone, with the gateway’s code, loads only the dependencies that 
     'rocksdb-native',
     'sodium-native',
   ])
+})
+
+test('a bundler that follows the main entry asks for no optional package', async () => {
+  const { output } = await build({
+    input: join(installed, 'dist/node/index.js'),
+    external: (id) => !id.startsWith('.') && !isAbsolute(id),
+    write: false,
+  })
+  const imported = output.flatMap((file) =>
+    file.type === 'chunk'
+      ? [...file.code.matchAll(/(?:\bfrom |\bimport\()"(.+?)"/g)].map(([, id]) => id!)
+      : [],
+  )
+  expect(imported).toContain('libp2p') // which is loaded lazily, too
+  expect(imported.filter((id) => id in manifestOf(installed).peerDependencies!)).toEqual([])
 })
 
 test('a command loads libp2p and hypercore only when it runs a peer', async () => {

@@ -7,17 +7,10 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
+import { createRequire } from 'node:module'
 import { addAbortSignal, type Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
-import {
-  DeleteObjectCommand,
-  DeleteObjectsCommand,
-  GetObjectCommand,
-  HeadObjectCommand,
-  ListObjectsV2Command,
-  PutObjectCommand,
-  S3Client,
-} from '@aws-sdk/client-s3'
+import type * as S3 from '@aws-sdk/client-s3'
 import type { BucketCredentials, BucketPlace } from './bucket-place.ts'
 import { inParallel } from './in-parallel.ts'
 import {
@@ -33,6 +26,18 @@ import {
   WHOLE,
 } from './object-store.ts'
 import { type Deadline, PATIENCE_MS, TimedRequests } from './requests.ts'
+
+// The SDK is optional. With an `import`, an app that bundles actor-mesh by mistake would be told to install the SDK by
+// its bundler, instead of getting our advice to keep actor-mesh external.
+const {
+  DeleteObjectCommand,
+  DeleteObjectsCommand,
+  GetObjectCommand,
+  HeadObjectCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  S3Client,
+}: typeof S3 = createRequire(import.meta.url)('@aws-sdk/client-s3')
 
 const SOCKETS = 16
 const ATTEMPTS = 3
@@ -51,7 +56,7 @@ const SILENT = { debug() {}, info() {}, warn() {}, error() {} }
 export class BucketObjects implements ObjectStore {
   readonly address: string
   readonly #place: BucketPlace
-  readonly #client: S3Client
+  readonly #client: S3.S3Client
   readonly #requests: TimedRequests
   /** A store may take the header `If-None-Match` and ignore it, so conditions are `unproven` until one has failed. */
   #conditions: 'unproven' | 'kept' | 'refused' = 'unproven'
