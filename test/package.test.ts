@@ -37,7 +37,7 @@ export class Apart extends Actor {
 
 /** In a chunk, a second `require` is renamed to `require$1`. */
 const IMPORTED_PACKAGE =
-  /(?:^(?:im|ex)port .*?from |\b(?:await import|require(?:\$\d+)?|createRequire\(import\.meta\.url\))\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
+  /(?:^(?:im|ex)port .*?from |\b(?:await import|require(?:\$\d+)?|createRequire\(import\.meta\.resolve)\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
 const IMPORTED_FILE = /(?:^(?:im|ex)port (?:.*? from )?|\bimport\()"(\.[^"]+\.js)"/gm
 
 beforeAll(async () => {

@@ -37,7 +37,7 @@ const {
   ListObjectsV2Command,
   PutObjectCommand,
   S3Client,
-}: typeof S3 = createRequire(import.meta.url)('@aws-sdk/client-s3')
+}: typeof S3 = createRequire(import.meta.resolve('@aws-sdk/client-s3'))('@aws-sdk/client-s3')
 
 const SOCKETS = 16
 const ATTEMPTS = 3
