@@ -37,6 +37,13 @@ const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000 })
 const holds = (node: MeshNode): boolean => node.status().attached === undefined
 const meshOf = (node: MeshNode): MeshHandle => Reflect.get(node, MESH)
 
+/** Collects the codes of warnings from now on, without BLOCKED, which any stall of a shared machine causes. */
+function warningsOf(nodes: readonly MeshNode[]): readonly string[] {
+  const codes: string[] = []
+  for (const node of nodes) node.on('warning', ({ code }) => void (code !== 'BLOCKED' && codes.push(code)))
+  return codes
+}
+
 async function machine(shared: Partial<NodeOptions> = {}) {
   const dataDir = await temporaryDirectory()
   return {
@@ -278,8 +285,7 @@ test('a script without classes reads the past and large results, and leaves quie
   const { start } = await machine()
   const holder = await start({ host: true })
   const script = await start({ actors: {}, host: false })
-  const warnings: string[] = []
-  script.on('warning', ({ code }) => warnings.push(code))
+  const warnings = warningsOf([script])
   await script.transaction((tx) => tx.actor('Purse', 'ada').add!(2))
   expect(await script.actor('Purse', 'ada').history()).toEqual(await holder.actor(Purse, 'ada').history())
   expect([await script.jobs(), await script.consumers()]).toEqual([[], []])
@@ -308,8 +314,7 @@ test.each(['leave', 'mesh leave'])(
   async (how) => {
     const { start, dataDir } = await machine({ host: true, control: true })
     const [first, ...nodes] = [await start(), await start(), await start(), await start()]
-    const warnings: string[] = []
-    for (const node of nodes) node.on('warning', ({ code }) => warnings.push(code))
+    const warnings = warningsOf(nodes)
     await placesOf(first)
     await first.leave()
     await nodes[0]!.invite() // Waits for the take-over.

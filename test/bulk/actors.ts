@@ -1,12 +1,9 @@
 // An actor that transfers many bytes, for tests with real processes.
 
-import { createHash } from 'node:crypto'
 import { Actor } from '../../node/index.ts'
 
 /** Large transfers take a while on a busy machine. */
 const timeoutMs = 120_000
-
-const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 /** Makes bytes that differ in every part, so that a misplaced chunk is noticed. */
 function make(bytes: number): Uint8Array {
@@ -36,7 +33,7 @@ export class Bulk extends Actor {
   async exchange(name: string, bytes: number): Promise<boolean> {
     const data = make(bytes)
     const back = await this.context.actor(Bulk, name).with({ timeoutMs }).echo(data)
-    return hashOf(back) === hashOf(data)
+    return Buffer.compare(back, data) === 0
   }
 
   /** The code and `executed` of the error for this many bytes, and the time until it came. */
