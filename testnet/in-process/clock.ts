@@ -41,7 +41,10 @@ export class VirtualClock {
   }
 
   set(delayMs: number, callback: () => void): { cancel(): void } {
-    const timer = new VirtualTimer(this.#now + Math.max(0, delayMs), this.#order++, callback)
+    const sum = this.#now + Math.max(0, delayMs)
+    // Rounding can swallow a tiny delay. Code that waits for the rest of a time-out would then wait again for ever.
+    const at = delayMs > 0 && sum === this.#now ? sum * (1 + Number.EPSILON) : sum
+    const timer = new VirtualTimer(at, this.#order++, callback)
     this.#push(timer)
     return timer
   }
