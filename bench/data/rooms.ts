@@ -21,7 +21,11 @@ export const rooms: Case = {
   async run(bench) {
     const { node, servers, processes } = await meshSystem(bench, [], new URL('./host.ts', import.meta.url))
     const say = (n: number) => node.actor(Room, `${n}`).say(message())
-    const fill = (count: number) => each(count, 8, (n) => node.actor(Room, `${n}`).fill())
+    const fill = (count: number) =>
+      each(count, 8, async (n) => {
+        await node.actor(Room, `${n}`).fill()
+        if ((n + 1) % 500 === 0) bench.say(`filled room ${n + 1} of ${count}`)
+      })
     const talk = async (among: number) => {
       const [bytes, us] = [writtenBytes(processes()), processorUs(processes())]
       const { timeline } = await paced(() => say(randomInt(among)), PER_SECOND, sleep(FOR_MS))
@@ -41,7 +45,10 @@ export const rooms: Case = {
       [`${AWAKE} that are awake`, await talk(AWAKE)],
       ['any', await talk(MANY)],
     ])
-    for (const n of SERVERS) await servers.stop(n).then(() => servers.start(n))
+    for (const n of SERVERS) {
+      bench.say(`restarting server ${n}`)
+      await servers.stop(n).then(() => servers.start(n))
+    }
     costs.set('any, after a deployment', await talk(MANY))
     return [...costs].flatMap(([name, { bytes, us }]) => [
       metric('to each disk', name, 'bytes', bytes, [`${FEW} rooms`, few.bytes]),
