@@ -192,7 +192,8 @@ function withoutOwner(
   journals: readonly JournalEntry[],
   owner: BootId | undefined,
 ): ShardEntry {
-  return moveIn(table, leftBehind(table, shard, journals), owner)
+  const recoveries = (shard.recoveries ?? 0) + 1
+  return moveIn(table, leftBehind(table, { ...shard, recoveries }, journals), owner)
 }
 
 /**

@@ -132,7 +132,9 @@ export interface ShardEntry {
   readonly vacancy?: 'vacant' | 'wanted'
   /** How many of its workers compute, as its owner has last said; 0 if left out. A hint for [workers-spread]. */
   readonly busyThreads?: number
-  /** How many of its owners have crashed. */
+  /** How many of its owners have ended without a hand-over, so that deferred changes may be lost; 0 if left out. */
+  readonly recoveries?: number
+  /** How many of those have crashed [only-crashes-count]. */
   readonly restarts: number
   /** Owner crashes since the shard last ran steadily; 0 if left out. */
   readonly crashes?: number

@@ -16,8 +16,8 @@ export type LineageEntry = readonly [
   unsaved: number,
   loadedEpoch: number,
   loadedRecord: number,
-  /** The crashes of the actor's shard so far. */
-  crashes: number,
+  /** The recoveries of the actor's shard so far. Its crashes would not do: a kill in a planned stop is none, and loses records. */
+  recoveries: number,
 ]
 
 export const lineageOf = (entry: LineageEntry): string => entry.join('.')
@@ -41,12 +41,12 @@ export function wasTakenBack(before: string | undefined, after: string | undefin
   if (before === undefined || after === undefined) return false
   const byEpoch = [...entriesOf(after)].sort(([, a], [, b]) => a - b)
   const newest = new Map(byEpoch.map((entry) => [entry[0], entry]))
-  return entriesOf(before).some(([actor, epoch, record, unsaved, , , crashes]) => {
+  return entriesOf(before).some(([actor, epoch, record, unsaved, , , recoveries]) => {
     const now = newest.get(actor)
     if (!unsaved || now === undefined) return false
-    const [, epochNow, , , loadedEpoch, loadedRecord, crashesNow] = now
+    const [, epochNow, , , loadedEpoch, loadedRecord, recoveriesNow] = now
     if (epochNow <= epoch) return false
-    // If the watcher has missed a whole stay of the actor in memory, nobody knows where `epoch` ended. Only a crash loses records.
-    return loadedEpoch <= epoch ? loadedRecord < record : crashesNow !== crashes
+    // If the watcher has missed a whole stay of the actor in memory, nobody knows where `epoch` ended. A hand-over loses no records.
+    return loadedEpoch <= epoch ? loadedRecord < record : recoveriesNow !== recoveries
   })
 }

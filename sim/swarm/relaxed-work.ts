@@ -1,5 +1,5 @@
 // Clients that change and watch an actor with a relaxed checkpoint. Its watches run ahead of the disk, so a value may go back,
-// but only with a notice, only after a crash, and never behind a purchase, which is not deferred [watch-only-committed].
+// but only with a notice, only after a recovery, and never behind a purchase, which is not deferred [watch-only-committed].
 
 import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
@@ -102,8 +102,9 @@ export class RelaxedWork {
       const lost = watcher.steps.filter((step, n) => step !== value[n])
       if (lost.length > 0 && restarts === notices) wrong(`has lost ${lost} without a notice`)
       if (lost.some((step) => step.startsWith('buy'))) wrong(`has shown a purchase that was lost: ${lost}`)
-      if (restarts > (peer.driver.registry?.shards.of(this.actor.key)?.restarts ?? restarts))
-        wrong('has had more notices than its actor had crashes')
+      const shard = peer.driver.registry?.shards.of(this.actor.key)
+      if (shard !== undefined && restarts > (shard.recoveries ?? 0))
+        wrong('has had more notices than its actor had recoveries')
       watcher.steps = value
       notices = restarts
     })

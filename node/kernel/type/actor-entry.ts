@@ -4,7 +4,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 
 export interface ActorEntry
-  extends Pick<ShardEntry, 'epoch' | 'options' | 'segments' | 'restarts' | 'crashes'> {
+  extends Pick<ShardEntry, 'epoch' | 'options' | 'segments' | 'recoveries' | 'restarts' | 'crashes'> {
   readonly key: ActorKey
   /** Rises whenever an actor is created again under the same name. */
   readonly incarnation: number
@@ -17,7 +17,7 @@ export const isStandIn = ({ incarnation }: Pick<ActorEntry, 'incarnation'>): boo
   incarnation === NO_INCARNATION
 
 export const entryIn = (
-  { epoch, options, segments, restarts, crashes = 0 }: ShardEntry,
+  { epoch, options, segments, recoveries = 0, restarts, crashes = 0 }: ShardEntry,
   key: ActorKey,
   incarnation: number,
-): ActorEntry => ({ key, incarnation, epoch, options, segments, restarts, crashes })
+): ActorEntry => ({ key, incarnation, epoch, options, segments, recoveries, restarts, crashes })

@@ -6,7 +6,7 @@ import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-me
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { lineageOf, wasTakenBack } from '../../api/lineage.ts'
-import type { Watch } from '../../api/watch.ts'
+import type { Watch, WatchState } from '../../api/watch.ts'
 
 const KEY = 'Game/x' as ActorKey
 
@@ -97,6 +97,30 @@ test('a loss is told, also if the next host has made more records by then', asyn
   expect([seen.slice(0, 2), seen.at(-1)]).toEqual([['a', 'ab'], 'aBCDEF after 1'])
 })
 
+test('a loss is told after a missed stay, also if the host was killed in a planned stop, which is no crash', async () => {
+  const { mesh, game, host, run, move } = await stage({ idleMs: 2000 })
+  // Like a page that is away in between, and compares the lineages by itself.
+  const look = async () => {
+    const watch = game.watch.steps()
+    const states: WatchState<string>[] = []
+    watch.subscribe((state) => states.push(state))
+    await mesh.await(watch.fresh())
+    const state = states.at(-1)!
+    watch.close()
+    return state
+  }
+  await move('b')
+  const before = await look()
+  await mesh.await(mesh.node(host).peer.announceStop())
+  mesh.crash(host)
+  await move('BCD')
+  await run(10_000)
+  const after = await look()
+  expect(mesh.registry.shards.of(KEY)!.restarts).toBe(0)
+  expect([before.value, after.value]).toEqual(['ab', 'aBCD'])
+  expect(wasTakenBack(before.lineage, after.lineage)).toBe(true)
+})
+
 test('nothing is told of a move, a sleep, or a crash after the checkpoint', async () => {
   const { mesh, at, game, board, host, far, run, move } = await stage({ idleMs: 2000 })
   const seen = [see(game.watch.steps()), see(board('x').watch.board())]
@@ -171,10 +195,10 @@ test.each(['steps', 'board'] as const)(
 )
 
 test.each([
-  ['unsaved, and no crash', 1, 0, false],
-  ['unsaved, and a crash', 1, 1, true],
-  ['saved, and a crash', 0, 1, false],
-])('after a stay that the watcher has missed, with a value that was %s', (_, unsaved, crashes, isTold) => {
-  const [before, after] = [lineageOf([7, 1, 5, unsaved, 1, 0, 0]), lineageOf([7, 3, 9, 0, 2, 8, crashes])]
+  ['unsaved, and no recovery', 1, 0, false],
+  ['unsaved, and a recovery', 1, 1, true],
+  ['saved, and a recovery', 0, 1, false],
+])('after a stay that the watcher has missed, with a value that was %s', (_, unsaved, recoveries, isTold) => {
+  const [before, after] = [lineageOf([7, 1, 5, unsaved, 1, 0, 0]), lineageOf([7, 3, 9, 0, 2, 8, recoveries])]
   expect(wasTakenBack(before, after)).toBe(isTold)
 })

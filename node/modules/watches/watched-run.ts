@@ -205,7 +205,7 @@ function lineageNow({ entry, log }: WatchedParts): string {
     unsaved,
     loadedFrom.epoch,
     loadedFrom.sequence,
-    entry.restarts,
+    entry.recoveries ?? 0,
   ])
 }
 
