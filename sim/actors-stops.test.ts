@@ -16,8 +16,8 @@ async function stop(at: ActorMesh, id: PeerId, how: How): Promise<number> {
   const runtime = at.runtimes.get(id)!
   const began = at.mesh.clock.now
   if (how === 'leave') await leave(driver, runtime)
-  await Promise.all([runtime.finish('closing'), driver.announceStop()])
-  await driver.announceFinished()
+  const [isSaved] = await Promise.all([runtime.finish('closing'), driver.announceStop()])
+  if (isSaved) await driver.announceFinished()
   runtime.close()
   at.mesh.kill(id)
   return at.mesh.clock.now - began

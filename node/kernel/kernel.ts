@@ -377,11 +377,11 @@ export class Kernel {
 
   /**
    * Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. The caller must call
-   * {@link close} afterwards.
+   * {@link close} afterwards. Resolves with whether everything was written.
    */
-  async finish(reason: DeactivateReason): Promise<void> {
+  async finish(reason: DeactivateReason): Promise<boolean> {
     for (const module of this.#modules) module.beforeClose?.()
-    if (!this.#closed) await this.host.close(reason)
+    return !this.#closed && this.host.close(reason)
   }
 
   /** Drops everything at once, like a crash. Open calls fail. */

@@ -62,8 +62,8 @@ export abstract class RealNode extends BaseNode {
     clearInterval(this.#looking)
     this.#unwatchLoop()
     metrics.stop()
-    await Promise.all([runtime.finish(reason), driver.announceStop()])
-    await driver.announceFinished()
+    const [isSaved] = await Promise.all([runtime.finish(reason), driver.announceStop()])
+    if (isSaved) await driver.announceFinished()
     await runtime.past.archiver.finish()
     const { address, newest, problem } = runtime.past.archiver.status ?? {}
     if (problem !== undefined && newest !== undefined)

@@ -222,8 +222,8 @@ export class PeerNode extends BaseNode implements MeshNode {
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {
-    await Promise.all([this.runtime.finish(reason), this.peer.driver.announceStop()])
-    await this.peer.driver.announceFinished()
+    const [isSaved] = await Promise.all([this.runtime.finish(reason), this.peer.driver.announceStop()])
+    if (isSaved) await this.peer.driver.announceFinished()
     this.#stop()
   }
 

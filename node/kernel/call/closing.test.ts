@@ -36,6 +36,12 @@ class Unwritten extends Actor<{ count: number }> {
   }
 }
 
+class Hanging extends Unwritten {
+  protected override onDeactivate(): Promise<void> {
+    return new Promise(() => {})
+  }
+}
+
 /** Keeps its state in its own fields. */
 class Own extends Actor<number[]> {
   #stored: number[] = []
@@ -57,7 +63,7 @@ class Own extends Actor<number[]> {
   }
 }
 
-const TYPES = [Buffer, Unwritten, Own, Counter] as readonly ActorClass[]
+const TYPES = [Buffer, Unwritten, Hanging, Own, Counter] as readonly ActorClass[]
 let mesh: KernelMesh
 const pause = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
 
@@ -90,11 +96,16 @@ test.each(['closing', 'leaving'] as const)(
   },
 )
 
-test('unsaved answered calls are written before a peer closes', async () => {
+test.each([
+  ['without a hook', Unwritten],
+  ['also if onDeactivate never ends', Hanging],
+])('unsaved answered calls are written before a peer closes, %s', async (_, type) => {
   const runtime = await alone()
-  for (let n = 1; n <= 5; n++) await mesh.await(runtime.ref(Unwritten, 'x').add())
-  await closeAndStart()
-  expect(await mesh.await(mesh.node('a').runtime.ref(Unwritten, 'x').add())).toBe(6)
+  for (let n = 1; n <= 5; n++) await mesh.await(runtime.ref(type, 'x').add())
+  expect(await mesh.await(runtime.finish('closing'))).toBe(true)
+  mesh.crash('a')
+  await mesh.restart('a')
+  expect(await mesh.await(mesh.node('a').runtime.ref(type, 'x').add())).toBe(6)
 })
 
 test('onDeactivate can call other actors on the same peer while that closes', async () => {
@@ -152,7 +163,7 @@ test('a peer that closes without the others names the actors whose last changes 
   await mesh.await(runtime.ref(Buffer, 'x').report(1))
   await mesh.await(runtime.ref(Counter, 'x').increment(1))
   mesh.isolate('a')
-  await mesh.await(runtime.finish('closing'))
+  expect(await mesh.await(runtime.finish('closing'))).toBe(false)
   expect(warnings).toEqual([
     {
       actor: 'Buffer/x',

@@ -407,12 +407,14 @@ export class Host {
   /**
    * Ends the actors here gracefully, within {@link CLOSE_MS}: running calls return, `onDeactivate` runs, and
    * everything is written. The registry keeps the actors at this owner. Actors with `onDeactivate` end
-   * first, because that hook may call the others.
+   * first, because that hook may call the others. Resolves with whether every record is durable.
    */
-  async close(reason: DeactivateReason): Promise<void> {
+  async close(reason: DeactivateReason): Promise<boolean> {
     const { clock } = this.#init
     const late = Promise.withResolvers<void>()
     const timer = clock.setTimer(CLOSE_CALLS_MS, late.resolve)
+    // A slow `onDeactivate` may outlast the process, so deferred changes must not wait for that hook.
+    void late.promise.then(() => this.written())
     const close = (all: readonly Activation[]): Promise<unknown> =>
       Promise.allSettled(
         all.map((activation) => {
@@ -433,17 +435,14 @@ export class Host {
     }
     await within(clock, closeAll(), CLOSE_MS, undefined)
     timer.cancel()
-    this.#warnOfUnsaved()
-  }
-
-  #warnOfUnsaved(): void {
     const [first, ...others] = this.#activations.values().filter(({ log }) => (log.saved?.unsaved ?? 0) > 0)
-    if (first === undefined) return
+    if (first === undefined) return true
     const more = others.length === 0 ? '' : ` (and that of ${others.length} more)`
     const why =
       'too few of the peers that keep its copies answered. Stop peers one after the other, and let each finish its leave()'
     const text = `its last change${more} may be lost, because this peer closed before it was saved`
     this.#init.warn(first.entry, text, new Error(why))
+    return false
   }
 
   /** This boot is over, and acknowledges nothing more. */
