@@ -2,10 +2,11 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { Actor, type ActorOptions } from '../node/index.ts'
 import { meshWarnings } from '../node/ops/observe/mesh-warnings.ts'
 import { leave } from '../node/peer/leave.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import { code, noticeOf, watch } from './actor-stage.ts'
+import { code, meshOf, noticeOf, watch } from './actor-stage.ts'
 import { meshWithJobs } from './jobs.ts'
 
 type How = 'leave' | 'close'
@@ -129,7 +130,7 @@ test('[planned-restart-is-no-loss]: a peer that is alone neither warns of its le
   expect(at.registry().reports).toMatchObject([{ kind: 'lost' }])
 })
 
-test('[planned-restart-is-no-loss]: a peer that is alone and is killed during its stop gets a report, because it may have lost calls', async () => {
+test('[planned-restart-is-no-loss]: a peer that is alone and is killed during its stop gets a report, because nothing proves that it has written everything', async () => {
   const { at, ref, place, done } = await meshWithJobs(1, { checkpoint: 'manual' })
   const [only] = at.ids as [PeerId]
   await place(only, only)
@@ -139,9 +140,52 @@ test('[planned-restart-is-no-loss]: a peer that is alone and is killed during it
   await at.mesh.clock.run(1000)
   at.mesh.kill(only)
   await at.mesh.start(only)
-  expect(await at.mesh.await(done(only, only))).toEqual([])
+  expect(await at.mesh.await(done(only, only))).toEqual(['deferred']) // [stop-defers-nothing]
   expect(at.registry().reports).toMatchObject([{ kind: 'lost' }])
 })
+
+test.each([
+  { how: 'leave', who: 'its host', hookMs: 60_000, callMs: 0 },
+  { how: 'leave', who: 'its host', hookMs: 2000, callMs: 60_000 },
+  { how: 'close', who: 'all peers', hookMs: 500, callMs: 0 },
+  { how: 'close', who: 'all peers', hookMs: 0, callMs: 500 },
+] as const)(
+  '[stop-defers-nothing]: a $how of $who loses no answered call, with a hook of $hookMs ms and a call of $callMs ms',
+  async ({ how, who, hookMs, callMs }) => {
+    let isSlow = false
+    const pause = async (ms: number): Promise<void> => {
+      if (isSlow) await new Promise<void>((resolve) => void at.mesh.clock.set(ms, () => resolve()))
+    }
+    class Ledger extends Actor {
+      static readonly options: ActorOptions = { checkpoint: 'manual' }
+      override state = { count: 0 }
+      add(): number {
+        return ++this.state.count
+      }
+      slowly(): Promise<void> {
+        return pause(callMs)
+      }
+      protected override onDeactivate(): Promise<void> {
+        return pause(hookMs)
+      }
+    }
+    const at = await meshOf(3, { types: [Ledger], settings: { leaveTimeoutMs: 5000 } })
+    const ref = (id: PeerId) => at.runtimes.get(id)!.ref(Ledger, 'x')
+    await at.mesh.await(ref(at.ids[0]!).add())
+    await at.mesh.clock.run(3000)
+    const host = at.owner('x')!
+    const [other] = at.others(host) as [PeerId]
+    for (let n = 2; n <= 5; n++) await at.mesh.await(ref(other).add())
+    isSlow = true
+    watch(ref(other).slowly())
+    await at.mesh.clock.run(50)
+    const stopped = who === 'its host' ? [host] : at.ids
+    await at.mesh.await(Promise.all(stopped.map((id) => stop(at, id, how))))
+    isSlow = false
+    for (const id of stopped) await at.mesh.start(id)
+    expect(await at.mesh.await(ref(other).add(), 120_000)).toBe(6)
+  },
+)
 
 test('[planned-move-is-free]: calls that may not be retried follow their actor when its host leaves', async () => {
   const { at, ref, begun } = await strictMesh(3)

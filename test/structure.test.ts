@@ -72,7 +72,7 @@ test('the project breaks none of its rules', () => {
 
 // Everybody who wants to understand an actor has to read the kernel. So a feature belongs into a module, and whoever adds to the
 // kernel takes something else out. Lower these numbers when you can.
-const KERNEL_BUDGET = { lines: 30_638, frameFields: 34, recordKinds: 3, taskQueueChanges: 18 }
+const KERNEL_BUDGET = { lines: 30_637, frameFields: 34, recordKinds: 3, taskQueueChanges: 18 }
 
 test('the kernel keeps within its budget', () => {
   const kernel = project.filter(({ path }) => /^node\/kernel\/.*\.ts$/.test(path) && !isTest(path))

@@ -7,7 +7,7 @@
 //   registry. If it had no majority for that, its disk says so when its peer is admitted again.
 // - [planned-restart-is-no-loss] A peer that is alone cannot hand over, so its next boot recovers its shards. If its stop was
 //   finished, and every shard has all its records and an owner again, no peer was lost, and there is no report. A stop that
-//   was only begun is not enough: a kill in its middle loses the changes that a relaxed checkpoint has deferred.
+//   was only begun is not enough: a kill in its middle may lose the changes that a relaxed checkpoint has deferred.
 // - [recovered-means-complete] A shard is called recovered only if it has all answered calls. After a rescue of the
 //   registry, nothing proves that: it may have gone on in a journal that no remaining disk has.
 
@@ -192,8 +192,7 @@ function withoutOwner(
   journals: readonly JournalEntry[],
   owner: BootId | undefined,
 ): ShardEntry {
-  const recoveries = (shard.recoveries ?? 0) + 1
-  return moveIn(table, leftBehind(table, { ...shard, recoveries }, journals), owner)
+  return moveIn(table, leftBehind(table, shard, journals), owner)
 }
 
 /**
@@ -211,7 +210,8 @@ export function leftBehind(
     if (status.kind === 'open' || status.length === 0 || !mayHold(journal, shard)) continue
     segments.push({ journal: key, length: status.length, epoch: shard.epoch, ordinal })
   }
-  return disowned(state, shard, [...segments, ...shard.segments])
+  const recoveries = (shard.recoveries ?? 0) + 1
+  return disowned(state, { ...shard, recoveries }, [...segments, ...shard.segments])
 }
 
 /** Whether this journal of the shard's owner may have records that its recovery needs. */

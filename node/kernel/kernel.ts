@@ -375,11 +375,9 @@ export class Kernel {
     await this.#until(() => !this.host.isRunning, withinMs)
   }
 
-  /**
-   * Ends the actors here gracefully, within a few seconds. The registry keeps them at this host. The caller must call
-   * {@link close} afterwards. Resolves with whether everything was written.
-   */
+  /** Ends the actors here as {@link Host.close} says, and resolves with its result. The caller must call {@link close} next. */
   async finish(reason: DeactivateReason): Promise<boolean> {
+    this.#isLeaving = true
     for (const module of this.#modules) module.beforeClose?.()
     return !this.#closed && this.host.close(reason)
   }

@@ -665,7 +665,8 @@ export class Execution {
     const isKnown =
       hasCalledOut || call.checkpoints || added.length > 0 || !(hasCaller(call) || call.own) || call.endClaim
     // Only a call of which no other actor knows may be answered before its record is durable [relaxed-only-to-caller].
-    const relaxed = isKnown ? undefined : gate.relaxed(call.frame)
+    const mustWrite = isKnown || this.#init.services.taskQueue.isLeaving() // [stop-defers-nothing]
+    const relaxed = mustWrite ? undefined : gate.relaxed(call.frame)
     const deferred = relaxed !== undefined
     this.#record(changes, patches, () => {
       log.commit(patches, ending?.call ?? settled, changes, deferred, label, keyEntry)

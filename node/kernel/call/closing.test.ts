@@ -108,6 +108,18 @@ test.each([
   expect(await mesh.await(mesh.node('a').runtime.ref(type, 'x').add())).toBe(6)
 })
 
+test('[stop-defers-nothing]: a call that is answered while its peer closes is durable', async () => {
+  const runtime = await alone()
+  await mesh.await(runtime.ref(Hanging, 'x').add())
+  const finished = runtime.finish('closing')
+  await mesh.clock.run(2000)
+  for (let n = 1; n <= 5; n++) await mesh.await(runtime.ref(Hanging, 'late').add())
+  expect(await mesh.await(finished)).toBe(true)
+  mesh.crash('a')
+  await mesh.restart('a')
+  expect(await mesh.await(mesh.node('a').runtime.ref(Hanging, 'late').add())).toBe(6)
+})
+
 test('onDeactivate can call other actors on the same peer while that closes', async () => {
   const runtime = await alone()
   await mesh.await(runtime.ref(Counter, 'told').increment(1))

@@ -271,6 +271,7 @@ export class Host {
   /** This peer is leaving. Calls that still run at `deadline`, a time of the monotonic clock, are interrupted. */
   leaveBy(deadline: number): void {
     this.#handOvers.deadline = deadline
+    void this.written() // [stop-defers-nothing]
   }
 
   /** Migrates the actor's stored state to the version of its class here. Rejects if the shard is not here, or moves meanwhile. */
@@ -413,8 +414,7 @@ export class Host {
     const { clock } = this.#init
     const late = Promise.withResolvers<void>()
     const timer = clock.setTimer(CLOSE_CALLS_MS, late.resolve)
-    // A slow `onDeactivate` may outlast the process, so deferred changes must not wait for that hook.
-    void late.promise.then(() => this.written())
+    void this.written() // [stop-defers-nothing]
     const close = (all: readonly Activation[]): Promise<unknown> =>
       Promise.allSettled(
         all.map((activation) => {

@@ -62,7 +62,7 @@ export interface TaskQueueServices {
   readonly meshId: () => string
   /** The ID that the mesh had before any restore. */
   readonly firstMeshId: () => string
-  /** This peer is leaving, so a step that began now would be interrupted. */
+  /** This peer is leaving or closing, so a step that began now would be interrupted. */
   readonly isLeaving: () => boolean
   /** While the disk is full, no alarm or step may begin, because its record would be refused [promised-work-awaits-room]. */
   readonly isDiskFull: () => boolean
