@@ -134,8 +134,12 @@ export async function* lastingChanges(
 /** The sockets stay in the process. To them, the end of their peer is like that of a host: they join again. */
 export function lastingPath(current: CurrentPeer, request: PathRequest): HostPath {
   const peer = current.newest?.isClosing === false ? current.newest : undefined
-  const again = (): void => request.hear({ kind: 'waiting', why: WHY_NO_PEER })
-  const path = peer?.runtime.connections.pathTo({
+  const again = (): void => {
+    // An open `path` could find the next host first. The sockets would stay with `peer`, and lose their inputs at its end.
+    path?.close()
+    request.hear({ kind: 'waiting', why: WHY_NO_PEER })
+  }
+  const path: HostPath | undefined = peer?.runtime.connections.pathTo({
     ...request,
     target: peer.runtime.targetOf(request.target),
     fail: (error) => (peer.isClosing ? again() : request.fail(error)),
