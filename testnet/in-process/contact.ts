@@ -109,6 +109,11 @@ export class Contact {
     return Math.min(this.direct(a, b), ...over)
   }
 
+  /** When the peer last ended. Undefined if it never has. */
+  endedAt(id: PeerId): number | undefined {
+    return this.#endedAt.get(id)
+  }
+
   /** For each peer that ended after that time, since when its link to this one has not been cut. */
   toEnded(id: PeerId, after: number): number[] {
     return [...this.#endedAt].flatMap(([other, at]) =>
