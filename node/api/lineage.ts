@@ -16,7 +16,7 @@ export type LineageEntry = readonly [
   unsaved: number,
   loadedEpoch: number,
   loadedRecord: number,
-  /** The recoveries of the actor's shard so far. Its crashes would not do: a kill in a planned stop is none, and loses records. */
+  /** `ShardEntry.recoveries`, not `restarts`: a kill during a planned stop can lose records, but counts as no crash. */
   recoveries: number,
 ]
 

@@ -109,7 +109,7 @@ export class Contact {
     return Math.min(this.direct(a, b), ...over)
   }
 
-  /** When the peer last ended. Undefined if it never has. */
+  /** When the peer last ended. Undefined if the peer has never ended. */
   endedAt(id: PeerId): number | undefined {
     return this.#endedAt.get(id)
   }
