@@ -11,7 +11,7 @@
 //   actor starts in it.
 
 import { type ClassOptions, capabilityAt, type KnownType } from '../capabilities.ts'
-import { type ActorKey, type BootId, compareIds, isHashed, peerOfBoot, typeOfActor } from '../ids.ts'
+import { type ActorKey, type BootId, isHashed, peerOfBoot, typeOfActor } from '../ids.ts'
 import { erasable } from './erasure.ts'
 import { forget } from './forgotten.ts'
 import { endDowngrades, shardsOfType } from './migrations.ts'
@@ -32,12 +32,18 @@ const WORKER_SHARDS_FACTOR = 32
 
 const done: CommandResult = { ok: true }
 
-const canonical = (value: unknown): string =>
-  JSON.stringify(value, (_key, part) =>
-    typeof part === 'object' && part !== null && !Array.isArray(part)
-      ? Object.entries(part).sort(([a], [b]) => compareIds(a, b))
-      : part,
+/** Compares plain data, whatever the order of its keys. A field that is undefined equals a missing one. */
+function isSameData(a: unknown, b: unknown): boolean {
+  if (a === b) return true
+  if (!isRecord(a) || !isRecord(b)) return false
+  const isSameAt = (key: string): boolean => isSameData(a[key], b[key])
+  return (
+    Object.keys(a).every(isSameAt) && Object.keys(b).every((key) => Object.hasOwn(a, key) || isSameAt(key))
   )
+}
+
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null
 
 /** Why a peer with these classes cannot be admitted; undefined if it can ([shard-never-changes]). */
 export function whyClassesConflict(
@@ -72,11 +78,9 @@ export function followClasses(table: RegistryTable): void {
       options,
       ...(shards && { shards }),
     }
-    const isAgreed = classes.every(
-      (each) => each.layout === layout && canonical(each.options) === canonical(options),
-    )
+    const isAgreed = classes.every((each) => each.layout === layout && isSameData(each.options, options))
     const isFirst = used.length === 0 && known?.layout !== layout
-    if (canonical(known) === canonical(next) || !(isAgreed || isFirst)) continue
+    if (isSameData(known, next) || !(isAgreed || isFirst)) continue
     types.set(type, next)
     for (const shard of used) {
       if (shard.owner === null) table.shards.set(shard.key, asPlacedNext(table, shard))

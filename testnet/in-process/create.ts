@@ -92,8 +92,7 @@ class InProcessMesh implements TestMesh {
     this.#spare = new Set(saboteur?.isTogether ? this.peers.slice(0, -1).map(nameOf) : [])
     this.#log = (line) => {
       // A mesh that ends in the middle of a fault cannot save everything, and nobody needs it any more.
-      const isBroken = this.#machines.some(({ node, side }) => node === undefined || side !== 0)
-      if (this.#closing === undefined || !isBroken) log(logText(line))
+      if (this.#closing === undefined || this.#isWhole) log(logText(line))
     }
     this.#machines = [
       ...peers.map((options, index) => ({ id: nameOf(index), name: `peer-${index}`, options })),
@@ -119,8 +118,9 @@ class InProcessMesh implements TestMesh {
       startAt: now,
       patienceMs,
       nextAlarmAt: () =>
-        Math.min(
-          ...this.#running().flatMap(({ runtime }) => [runtime.host.nextAlarmAt, runtime.jobs.nextAt]),
+        this.#running().reduce(
+          (first, { runtime }) => Math.min(first, runtime.host.nextAlarmAt, runtime.jobs.nextAt),
+          Number.POSITIVE_INFINITY,
         ),
       hasLeases: () => this.#running().some(({ runtime }) => runtime.client.hasLeases),
       leapt: () => this.#setClocks(),
@@ -362,7 +362,7 @@ class InProcessMesh implements TestMesh {
   async #afterFault(): Promise<void> {
     this.#useSpares()
     await this.#time.during('fault', this.#recovered())
-    this.#time.faulted()
+    this.#time.faulted(this.#isWhole)
   }
 
   async #recovered(): Promise<void> {
@@ -371,8 +371,12 @@ class InProcessMesh implements TestMesh {
     await pollUntil(this.#time.clock, isDone, RECOVERY_MS, () => this.#closing !== undefined)
   }
 
+  get #isWhole(): boolean {
+    return this.#machines.every(({ node, side }) => node !== undefined && side === 0)
+  }
+
   #running(): readonly PeerNode[] {
-    return this.#machines.flatMap(({ node }) => node ?? [])
+    return this.#machines.map(({ node }) => node).filter((node) => node !== undefined)
   }
 
   #machineOf(id: PeerId): Machine {

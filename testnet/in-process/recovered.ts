@@ -9,18 +9,19 @@ import type { PeerNode } from './peer-node.ts'
 /** Whether each peer of this partition sees exactly the partition as its mesh, and nothing is left to move or replicate. */
 export function isRecovered(side: readonly PeerNode[]): boolean {
   const drivers = side.map(({ peer }) => peer.driver)
-  const boots = String(drivers.map(({ boot }) => boot).sort())
   const head = drivers.find(({ isHead }) => isHead)
+  if (head === undefined || head.recoveries().size > 0) return false
+  const boots = String(drivers.map(({ boot }) => boot).sort())
   const areAll = (some: readonly { readonly boot: string }[]): boolean =>
     String(some.map(({ boot }) => boot).sort()) === boots
   const agrees = drivers.every(
     (driver) =>
-      driver.head() === head?.self &&
-      driver.registrySafe &&
+      driver.head() === head.self &&
       areAll(live(driver)) &&
       areAll([...(driver.registry?.boots.values() ?? [])].filter(({ status }) => status === 'live')),
   )
-  return head !== undefined && agrees && head.recoveries().size === 0 && side.every(hasPlacedAll)
+  // A test mesh asks this every 20 ms of a start or a recovery, so the costly checks come last.
+  return agrees && drivers.every(({ registrySafe }) => registrySafe) && side.every(hasPlacedAll)
 }
 
 /** Actors that wait are left out: they have no owner that fits them, or do not start, and time does not change that. */

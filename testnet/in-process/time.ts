@@ -36,8 +36,10 @@ export const hasFakeTimers = [setImmediate, setTimeout].some(
 export const IN_FLIGHT_MS = 0.2
 /** The mesh is busy for this long after a call, a write or a method: the next step may wait for a tick. */
 const BUSY_MS = defaultMeshSettings.tickMs + 5
-/** The clock does not leap for this long after a fault, so that the head can replace replicas and move actors. */
-const AFTER_FAULT_MS = 5000
+/** The clock does not leap for this long after a peer is lost, so that the head can replace its replicas and move actors… */
+const AFTER_LOSS_MS = 5000
+/** …and for this long after all peers are back: the head waits for nobody then, and needs one round of rebalancing. */
+const AFTER_RETURN_MS = defaultMeshSettings.rebalanceEveryMs + defaultMeshSettings.heartbeatMs
 /** Whatever happens this soon after the time of `advance` still belongs to it [advance-terminates]. */
 const MARGIN_MS = 500
 /** After its time, `advance` allows this much of the mesh's own time… */
@@ -150,8 +152,9 @@ export class MeshTime implements Runs {
     this.busy()
   }
 
-  faulted(): void {
-    this.#calmAt = this.#protocol.now + AFTER_FAULT_MS
+  /** `isWhole`: all peers run, and reach each other. */
+  faulted(isWhole: boolean): void {
+    this.#calmAt = this.#protocol.now + (isWhole ? AFTER_RETURN_MS : AFTER_LOSS_MS)
   }
 
   /** Lets time pass until the work is done. */
