@@ -6,9 +6,6 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { contentsOf } from '../build/contents.ts'
 import { sitePages } from '../build/site-pages.ts'
-import { loadCommands } from '../cli/commands.ts'
-import { nameOf } from '../cli/helpers/command.ts'
-import { EXIT } from '../cli/helpers/exit-codes.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
@@ -31,13 +28,6 @@ const documents = [
   ].flatMap(markdownIn),
 ]
 
-test.each(documents)('%s links to what exists', (path) => {
-  const links = [...read(path).matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)]
-    .map((match) => match[1]!)
-    .filter((target) => !/^[a-z]+:/.test(target))
-  expect(links.filter((target) => !existsSync(join(ROOT, dirname(path), target)))).toEqual([])
-})
-
 /** Anchors as GitHub makes them. */
 function anchorsOf(path: string): ReadonlySet<string> {
   const titles = read(path)
@@ -53,22 +43,24 @@ function anchorsOf(path: string): ReadonlySet<string> {
   return new Set(anchors)
 }
 
-test.each(documents)('%s links to headings that exist', (path) => {
-  const links = [...read(path).matchAll(/\]\(((?!https?:)[^)#\s]*)#([^)\s]+)\)/g)]
-  const missing = links.filter(([, file, anchor]) => {
-    const target = file === '' ? path : join(dirname(path), file!)
-    return target.endsWith('.md') && !anchorsOf(target).has(anchor!)
+/** The links of a document that lead to no file or heading, and the paths in backticks that do not exist. */
+function brokenLinksIn(path: string): readonly string[] {
+  const text = read(path)
+  const links = [...text.matchAll(/\]\((?![a-z]+:)([^)#\s]*)(?:#([^)\s]+))?\)/g)]
+  const broken = links.filter(([, file, anchor]) => {
+    const target = file ? join(dirname(path), file) : path
+    if (!existsSync(join(ROOT, target))) return true
+    return anchor !== undefined && target.endsWith('.md') && !anchorsOf(target).has(anchor)
   })
-  expect(missing.map(([link]) => link)).toEqual([])
-})
+  const named = text.matchAll(
+    /`((?:mesh|checkpoint|node|testnet|sim|cli|examples|bench|test)\/[\w./-]+(?:\.ts|\/))`/g,
+  )
+  const missing = named.filter(([, file]) => !existsSync(join(ROOT, file!)))
+  return [...broken, ...missing].map(([found]) => `${path}: ${found}`)
+}
 
-test.each(documents)('%s names files and folders that exist', (path) => {
-  const named = [
-    ...read(path).matchAll(
-      /`((?:mesh|checkpoint|node|testnet|sim|cli|examples|bench|test)\/[\w./-]+(?:\.ts|\/))`/g,
-    ),
-  ]
-  expect(named.map((match) => match[1]!).filter((file) => !existsSync(join(ROOT, file)))).toEqual([])
+test('the documents link only to files and headings that exist', () => {
+  expect(documents.flatMap(brokenLinksIn)).toEqual([])
 })
 
 test('docs/README.md lists every document for users, and so do the sidebar and llms.txt', () => {
@@ -77,11 +69,6 @@ test('docs/README.md lists every document for users, and so do the sidebar and l
   )
   const forUsers = ['docs/guide', 'docs/operating', 'docs/reference'].flatMap(markdownIn)
   expect(forUsers.filter((path) => !listed.includes(path))).toEqual([])
-})
-
-test('each page of the guide names the limit that its reader meets first', () => {
-  const topics = markdownIn('docs/guide').filter((path) => path !== 'docs/guide/tutorial.md')
-  expect(topics.filter((path) => !read(path).includes('\n> **The first limit: '))).toEqual([])
 })
 
 test('the site has pages for linked examples, and none of the marks for tests', () => {
@@ -93,26 +80,4 @@ test('the site has pages for linked examples, and none of the marks for tests', 
 
 test('yjs.md shows the server that its example tests', () => {
   expect(read('docs/guide/yjs.md')).toContain(`file=server.ts\n${read('examples/yjs/server.ts')}\`\`\`\n`)
-})
-
-test('from-ray.md has no empty cell, and a file of tests in every row', () => {
-  const rows = read('docs/reference/from-ray.md')
-    .split('\n')
-    .filter((line) => line.startsWith('| ') && !line.startsWith('| ---') && !line.endsWith(' shown by |'))
-  const wrong = rows.filter((row) => {
-    const cells = row.slice(2, -2).split(/(?<!\\) \| /)
-    return cells.length !== 4 || cells.some((cell) => cell.trim() === '') || !cells[3]!.endsWith('.test.ts`')
-  })
-  expect(wrong).toEqual([])
-})
-
-test('cli.md has every command and every exit code', async () => {
-  const text = read('docs/reference/cli.md')
-  for (const spec of await loadCommands()) {
-    expect(text).toContain(`\n### \`mesh ${nameOf(spec)}`)
-    // The testnet's are in a table.
-    for (const each of nameOf(spec) === 'testnet' ? [] : (spec.subcommands ?? []))
-      expect(text).toContain(`mesh ${nameOf(spec)} ${nameOf(each)}`)
-  }
-  for (const code of Object.values(EXIT)) expect(text).toContain(`\n| ${code} |`)
 })

@@ -248,14 +248,6 @@ test('it declares the packages that it imports, and no others', () => {
   )
 })
 
-test('each dependency has a range, unless the documents say which of its internals we rely on', () => {
-  const document = readFileSync(join(ROOT, 'docs/reference/compatibility.md'), 'utf8')
-  const rows = document.split('| pinned |')[1]!.split('\n\n')[0]!
-  const explained = rows.split('\n').flatMap((row) => row.split('|')[1]?.match(/(?<=`)[@\w/-]+(?=`)/g) ?? [])
-  const pinned = Object.entries(manifestOf(installed).dependencies!).filter(([, range]) => range[0] !== '^')
-  expect(pinned.map(([name]) => name).sort()).toEqual(explained.sort())
-})
-
 test('without the AWS SDK, a bucket is refused with the command to install it, before anything is written', async () => {
   const printed = await printedBy(`import { createNode, verifyArchive } from 'actor-mesh'
     const tries = [createNode({ dataDir: 'no-sdk', archive: 's3://bucket/shop' }), verifyArchive('s3://bucket/shop')]

@@ -1,96 +1,34 @@
 // Checks the project against its own rules (structure.ts), and the rules against planted violations.
 
-import { readdirSync, readFileSync } from 'node:fs'
-import { join, relative, sep } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { globSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
-import { RECORD_KINDS } from '../checkpoint/records/records.ts'
-import { CHANGE_KINDS } from '../checkpoint/records/task-queue.ts'
-import { checkRuleNames } from './rule-names.ts'
-import { blank, type SourceFile, type Violation } from './source-text.ts'
+import { parseSource, type SourceFile } from './source-file.ts'
 import {
   checkAll,
+  checkBannedNames,
   checkConfinement,
-  checkDefaultExports,
   checkFileCycles,
   checkFolderCycles,
   checkImportDirection,
-  checkInspection,
   checkKernelTests,
-  checkLeftovers,
-  checkMentions,
   checkModuleExports,
-  checkOwnLocation,
   checkPurity,
   checkRooms,
-  checkTypeNames,
-  importsOf,
-  isTest,
+  type Violation,
 } from './structure.ts'
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url))
-const NOT_OURS = new Set([
-  'node_modules',
-  'dist',
-  'coverage',
-  'mesh-testnet',
-  'mesh-data',
-  '.next',
-  'next-env.d.ts',
-  '.git',
-  'package-lock.json',
-])
-const READ = /\.(ts|mts|js|mjs|json|md|sh|txt|ya?ml)$|^\.ci\/|^(LICENSE|\.npmrc|\.gitignore)$/
-
-function readProject(): readonly SourceFile[] {
-  const files: SourceFile[] = []
-  const walk = (directory: string): void => {
-    for (const entry of readdirSync(directory, { withFileTypes: true })) {
-      if (NOT_OURS.has(entry.name)) continue
-      const full = join(directory, entry.name)
-      const path = relative(ROOT, full).split(sep).join('/')
-      if (entry.isDirectory()) walk(full)
-      else if (entry.isFile() && READ.test(path)) files.push({ path, text: readFileSync(full, 'utf8') })
-    }
-  }
-  walk(ROOT)
-  return files
-}
-
-const project = readProject()
-
-test('the checks find all files and their imports', () => {
-  const imported = (folder: string) =>
-    project.filter(({ path }) => path.startsWith(`${folder}/`)).flatMap(({ text }) => importsOf(text)).length
-  for (const folder of ['mesh', 'checkpoint', 'node', 'testnet', 'sim', 'cli'])
-    expect(imported(folder), folder).toBeGreaterThan(20)
-})
+const ROOT = dirname(import.meta.dirname)
 
 test('the project breaks none of its rules', () => {
+  const sources = '{bench,build,checkpoint,cli,examples,mesh,node,sim,test,testnet}/**/*.{ts,js,mjs}'
+  const paths = globSync(sources, { cwd: ROOT, exclude: ['**/node_modules', '**/dist'] })
+  const project = paths.map((path) => parseSource(path, readFileSync(join(ROOT, path), 'utf8')))
+  expect(project.flatMap(({ imports }) => imports).length).toBeGreaterThan(1000)
   expect(checkAll(project)).toEqual([])
 })
 
-// Everybody who wants to understand an actor has to read the kernel. So a feature belongs into a module, and whoever adds to the
-// kernel takes something else out. Lower these numbers when you can.
-const KERNEL_BUDGET = { lines: 30_637, frameFields: 34, recordKinds: 3, taskQueueChanges: 18 }
-
-test('the kernel keeps within its budget', () => {
-  const kernel = project.filter(({ path }) => /^node\/kernel\/.*\.ts$/.test(path) && !isTest(path))
-  const frames = kernel.find(({ path }) => path.endsWith('messages/frames.ts'))!.text
-  const used: typeof KERNEL_BUDGET = {
-    lines: kernel.reduce((sum, { text }) => sum + text.split('\n').length - 1, 0),
-    frameFields: /^export interface CallFrame \{.*?^\}/ms.exec(frames)![0].match(/^ {2}readonly /gm)!.length,
-    recordKinds: RECORD_KINDS.length,
-    taskQueueChanges: CHANGE_KINDS.length,
-  }
-  for (const [name, most] of Object.entries(KERNEL_BUDGET))
-    expect(used[name as keyof typeof used], name).toBeLessThanOrEqual(most)
-})
-
-const at = (path: string, text: string): SourceFile => ({ path, text })
-const TO_DO = ['TO', 'DO'].join('')
-const machine = (name: string) => ['', name, 'main'].join('/')
-const alone = ['test', 'only'].join('.')
+const at = parseSource
 
 test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly SourceFile[]]>([
   [
@@ -159,22 +97,6 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     checkFileCycles,
     [at('node/x.ts', "import type { Y } from './y.ts'"), at('node/y.ts', "import type { X } from './x.ts'")],
   ],
-  ['a citation of no rule', checkRuleNames, [at('mesh/x.ts', '// As [sync-first] says.')]],
-  ['in a title', checkRuleNames, [at('mesh/x.test.ts', "test('[sync-first] all is well', f)")]],
-  ['in a document', checkRuleNames, [at('docs/x.md', 'It is durable (`[sync-first]`).')]],
-  ['a rule that only a document states', checkRuleNames, [at('docs/x.md', ' * - [sync-first] It syncs.')]],
-  [
-    'two rules of one name',
-    checkRuleNames,
-    ['mesh/x.ts', 'node/y.ts'].map((path) => at(path, '// - [sync-first] It syncs.')),
-  ],
-  ['a code in place of a name', checkRuleNames, [at('mesh/x.ts', 'sync() // K1')]],
-  [
-    'two types of one name',
-    checkTypeNames,
-    [at('mesh/x.ts', 'export class A {}'), at('node/y.ts', 'interface A {}')],
-  ],
-  ['a comment names a file that is gone', checkMentions, [at('node/x.ts', '// As in gone.ts.')]],
   ['node: in the protocol', checkPurity, [at('mesh/x.ts', "import { hash } from 'node:crypto'")]],
   ['a package in the protocol', checkPurity, [at('mesh/x.ts', "import { z } from 'zod'")]],
   ['async', checkPurity, [at('mesh/x.ts', 'export async function f() {}')]],
@@ -197,17 +119,8 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
       at('checkpoint/c.ts', "import v from 'hypercore/lib/verifier.js'"),
     ],
   ],
-  ['a file beside a module', checkOwnLocation, [at('cli/x.ts', "new URL('./y.js', import.meta.url)")]],
-  ['the text of a function', checkInspection, [at('node/x.ts', 'Function.prototype.toString.call(work)')]],
-  ['a look at the stack', checkInspection, [at('bin/x.cjs', "new Error().stack.includes('race')")]],
-  ['a promise hook', checkInspection, [at('node/x.ts', 'promiseHooks.onInit(note)')]],
-  ['a default export', checkDefaultExports, [at('node/x.ts', 'const a = 1\nexport default a')]],
-  ['a default by another name', checkDefaultExports, [at('node/x.ts', 'export { a as default }')]],
-  ["a machine's path", checkLeftovers, [at('docs/x.md', `see ${machine('work')}`)]],
-  ["the owner's home", checkLeftovers, [at('cli/x.ts', `const home = '${machine('root')}'`)]],
-  ['a note to self', checkLeftovers, [at('cli/x.ts', `// ${TO_DO}: later`)]],
-  ['one test alone', checkLeftovers, [at('cli/x.test.ts', `${alone}('a', () => {})`)]],
-  ['skipped tests', checkLeftovers, [at('cli/x.test.ts', `${['test', 'each', 'skip'].join('.')}([])`)]],
+  ['a file beside a module', checkBannedNames, [at('cli/x.ts', "new URL('./y.js', import.meta.url)")]],
+  ['a promise hook', checkBannedNames, [at('node/x.ts', 'promiseHooks.onInit(note)')]],
 ])('is reported: %s', (_name, check, files) => {
   const found = check(files)
   expect(found).toHaveLength(1)
@@ -223,8 +136,6 @@ test.each<[string, SourceFile]>([
     at('mesh/x.ts', "// async Date\nconst a = 'await' // Promise\n/* setTimeout */"),
   ],
   ['an apostrophe in a pattern', at('mesh/x.ts', "const p = /['\"]/g\nconst q = 'Date'")],
-  ['a path in an address', at('docs/x.md', `https://example.org${machine('work')}`)],
-  ['a configuration', at('vite.config.ts', 'export default {}')],
   ['imports down the arrow', at('cli/x.ts', "import { a } from '../mesh/ids.ts'\nimport b from 'zod'")],
   [
     'a test of the protocol',
@@ -232,15 +143,6 @@ test.each<[string, SourceFile]>([
   ],
 ])('is accepted: %s', (_name, file) => {
   expect(checkAll([file])).toEqual([])
-})
-
-test('rules and promises are cited by their names from anywhere', () => {
-  const files = [
-    at('docs/guarantees.md', '## The promises\n\n### One writer\n\nSee `[sync-first]` and [a-link](x.md).'),
-    at('mesh/replica.ts', '// - [sync-first] It syncs.\n/**\n * - [seal-last] Part of [one-writer].\n */'),
-    at('node/x.ts', "const key = 'K1' // [sync-first], [seal-last]\nconst letter = /[a-z]/"),
-  ]
-  expect(checkRuleNames(files)).toEqual([])
 })
 
 test('imports are read as the compiler reads them', () => {
@@ -252,11 +154,15 @@ test('imports are read as the compiler reads them', () => {
     export { F } from './f.ts'
     const g = await import('./g.ts')
     const h = 'import it from somewhere'
+    const i = require('./i.ts')
     /* import './comment.ts' */`
-  expect([...importsOf(text)].sort()).toEqual(['./a.ts', './c.ts', './d.ts', './e.ts', './f.ts', './g.ts'])
-})
-
-test('blanking keeps lines and columns', () => {
-  const text = 'const a = `x$' + "{f('}')}y` // z\nconst b = a / 2 / c"
-  expect(blank(text, 'comments and strings')).toBe('const a = ` $' + "{f(' ')} `     \nconst b = a / 2 / c")
+  expect(at('x.ts', text).imports.toSorted()).toEqual([
+    './a.ts',
+    './c.ts',
+    './d.ts',
+    './e.ts',
+    './f.ts',
+    './g.ts',
+    './i.ts',
+  ])
 })

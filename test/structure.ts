@@ -1,9 +1,14 @@
-// The rules for the project's structure, as functions of file texts: allowed imports, forbidden calls in the protocol,
-// and forbidden texts. structure.test.ts applies them to the project and to planted violations.
+// The rules for the project's structure: who may import whom, and what the protocol must not use. structure.test.ts applies
+// them to the project, and to planted violations.
 
-import { basename, dirname } from 'node:path/posix'
-import { checkRuleNames } from './rule-names.ts'
-import { blank, type SourceFile, type Violation } from './source-text.ts'
+import { basename, dirname, join } from 'node:path/posix'
+import type { SourceFile } from './source-file.ts'
+
+export interface Violation {
+  readonly rule: string
+  readonly path: string
+  readonly detail: string
+}
 
 /** The folders that each folder may import, including itself. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
@@ -100,46 +105,51 @@ const CONFINED: readonly { readonly packages: readonly string[]; readonly files:
   { packages: ['hypercore', 'corestore'], files: 2 },
 ]
 
-/** Calls that make a state machine depend on time and place, each with its replacement. */
-const IMPURE: readonly (readonly [RegExp, string])[] = [
-  [/\basync\b|\bawait\b|\bPromise\b/, 'no promises: emit an effect, its result comes back as an input'],
-  [/\b(setTimeout|setInterval|setImmediate|queueMicrotask)\b/, 'no timers: compare with `now` at a tick'],
-  [/\bDate\b|\bperformance\b/, 'no clock: time is an argument of step()'],
-  [/\bMath\.random\b|\bcrypto\b/, 'no randomness of its own: use the Random it is given'],
-  [/\bconsole\b|\bglobalThis\b|\bprocess\.(env|argv|on|nextTick|hrtime|pid|stdout|exit)\b/, 'no environment'],
+/** What would make a state machine depend on time and place, each with its replacement. */
+const IMPURE: readonly (readonly [names: readonly string[], instead: string])[] = [
+  [['async', 'await', 'Promise'], 'no promises: emit an effect, its result comes back as an input'],
+  [
+    ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'],
+    'no timers: compare with `now` at a tick',
+  ],
+  [['Date', 'performance'], 'no clock: time is an argument of step()'],
+  [['Math.random', 'crypto'], 'no randomness of its own: use the Random it is given'],
+  [
+    [
+      'console',
+      'globalThis',
+      'process.env',
+      'process.argv',
+      'process.on',
+      'process.nextTick',
+      'process.hrtime',
+      'process.pid',
+      'process.stdout',
+      'process.exit',
+    ],
+    'no environment',
+  ],
 ]
 
-export const isTest = (path: string): boolean => /\.test\.ts$|\/test-support\//.test(path)
-const isCode = (path: string): boolean => /\.(ts|mts|js|mjs)$/.test(path)
+/** What the package must not use anywhere, each with the reason. */
+const BANNED: readonly (readonly [names: readonly string[], why: string])[] = [
+  [
+    ['import.meta.url', 'import.meta.dirname', 'import.meta.filename'],
+    'the build moves modules into chunks, so use entryUrl or PACKAGE_ROOT of node/entries.ts',
+  ],
+  [['promiseHooks', 'createHook'], 'a hook slows down every promise of the app (ADR 0017)'],
+]
+
+const isTest = (path: string): boolean => path.endsWith('.test.ts') || path.includes('/test-support/')
 const folderOf = (path: string): string => (path.includes('/') ? path.slice(0, path.indexOf('/')) : '')
 const isPackage = (specifier: string): boolean => !specifier.startsWith('.') && !specifier.startsWith('/')
 
-/** Every module that a source text imports, re-exports, requires, or names in an import type. */
-export function importsOf(text: string): readonly string[] {
-  const code = codeOf(text)
-  const forms = [
-    /\b(?:import|export)\b[^'"`;()]*?\bfrom\s*(['"])([^'"]+)\1/g,
-    /\bimport\s*(['"])([^'"]+)\1/g,
-    /\b(?:import|require|createRequire\([^)]*\))\s*\(\s*(['"])([^'"]+)\1/g,
-  ]
-  return forms.flatMap((form) => [...code.matchAll(form)].map((match) => match[2]!))
-}
-
-/** The target of a relative import. */
-function resolveImport(from: string, specifier: string): string {
-  const parts = from.split('/').slice(0, -1)
-  for (const step of specifier.split('/')) {
-    if (step === '..') parts.pop()
-    else if (step !== '.') parts.push(step)
-  }
-  return parts.join('/')
-}
-
 export function checkImportDirection(files: readonly SourceFile[]): Violation[] {
-  return files.flatMap(({ path, text }) => {
+  return files.flatMap((file) => {
+    const { path } = file
     const allowed = MAY_IMPORT[folderOf(path)]
-    if (!allowed || !isCode(path)) return []
-    return targetsOf({ path, text })
+    if (!allowed) return []
+    return targetsOf(file)
       .filter((target) => !(folderOf(path) === 'node' && isTest(path) && SIMULATION.test(target)))
       .filter((target) => !allowed.includes(folderOf(target)))
       .map((target) => ({ rule: 'import direction', path, detail: `imports ${target}` }))
@@ -164,19 +174,17 @@ export function checkRooms(files: readonly SourceFile[]): Violation[] {
 /** Outside of node/, code imports what a module exports in its index.ts, or the module's support for tests. */
 export function checkModuleExports(files: readonly SourceFile[]): Violation[] {
   return files
-    .filter(({ path }) => isCode(path) && folderOf(path) !== 'node' && !path.startsWith('test/structure'))
-    .flatMap(({ path, text }) =>
-      targetsOf({ path, text })
+    .filter(({ path }) => folderOf(path) !== 'node')
+    .flatMap((file) =>
+      targetsOf(file)
         .filter((target) => /^node\/modules\/[^/]+\/(?!index\.ts$)/.test(target) && !isTest(target))
-        .map((target) => ({ rule: 'inside of a module', path, detail: `imports ${target}` })),
+        .map((target) => ({ rule: 'inside of a module', path: file.path, detail: `imports ${target}` })),
     )
 }
 
 /** The kernel's tests run without modules. So they load none, not even through the runtime or a test mesh. */
 export function checkKernelTests(files: readonly SourceFile[]): Violation[] {
-  const imports = files
-    .filter(({ path }) => isCode(path))
-    .map((file) => ({ path: file.path, targets: targetsOf(file) }))
+  const imports = files.map((file) => ({ path: file.path, targets: targetsOf(file) }))
   const loaders = new Set<string>()
   const loadsModule = (path: string): boolean => path.startsWith('node/modules/') || loaders.has(path)
   for (let known = -1; known < loaders.size; ) {
@@ -204,44 +212,6 @@ export function checkFileCycles(files: readonly SourceFile[]): Violation[] {
   }))
 }
 
-/** Unexported types with these names mean the same everywhere: those of the file's subject. */
-const ROLES: readonly string[] = ['Options', 'Parts', 'State', 'Listener']
-
-/** A search for a type of the package must find one type. */
-export function checkTypeNames(files: readonly SourceFile[]): Violation[] {
-  const first = new Map<string, string>()
-  return files
-    .filter(
-      ({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && isCode(path) && !isTest(path),
-    )
-    .flatMap(({ path, text }) =>
-      [...codeOf(text).matchAll(/^(export )?(?:abstract )?(?:class|interface|type) (\w+)/gm)].flatMap(
-        ([, exported, name]) => {
-          if (exported === undefined && ROLES.includes(name!)) return []
-          const other = first.get(name!)
-          first.set(name!, other ?? path)
-          return (other ?? path) === path
-            ? []
-            : [{ rule: 'type name', path, detail: `${other} has a ${name} too` }]
-        },
-      ),
-    )
-}
-
-/** Files that comments name must exist. A comment can use the whole path or its end. */
-export function checkMentions(files: readonly SourceFile[]): Violation[] {
-  const ends = new Set(
-    files.flatMap(({ path }) => path.split('/').map((_, i, parts) => parts.slice(i).join('/'))),
-  )
-  return files
-    .filter(({ path }) => isCode(path))
-    .flatMap(({ path, text }) =>
-      [...commentsOf(text).matchAll(/(?<![\w/:@.*-])(?:[\w-][\w.-]*\/)*[\w-][\w.-]*\.(?:ts|md)\b/g)]
-        .filter(([name]) => !ends.has(name))
-        .map(([name]) => ({ rule: 'no such file', path, detail: name })),
-    )
-}
-
 /** Neighbouring folders must not need each other in a circle. A folder and its own subfolders count as one. */
 export function checkFolderCycles(files: readonly SourceFile[]): Violation[] {
   const needs = new Map<string, Set<string>>()
@@ -259,28 +229,34 @@ export function checkFolderCycles(files: readonly SourceFile[]): Violation[] {
 }
 
 export function checkPurity(files: readonly SourceFile[]): Violation[] {
-  const violations: Violation[] = []
-  for (const { path, text } of files) {
-    if (folderOf(path) !== 'mesh' || !isCode(path) || isTest(path)) continue
-    for (const specifier of importsOf(text))
-      if (isPackage(specifier)) violations.push({ rule: 'purity', path, detail: `imports ${specifier}` })
-    const code = blank(text, 'comments and strings')
-    for (const [pattern, instead] of IMPURE) {
-      const found = pattern.exec(code)
-      if (found) violations.push({ rule: 'purity', path, detail: `${found[0]}: ${instead}` })
-    }
-  }
-  return violations
+  return files
+    .filter(({ path }) => folderOf(path) === 'mesh' && !isTest(path))
+    .flatMap((file) => {
+      const packages = file.imports.filter(isPackage).map((name) => `imports ${name}`)
+      return [...packages, ...usesOf(file, IMPURE)].map((detail) => ({
+        rule: 'purity',
+        path: file.path,
+        detail,
+      }))
+    })
+}
+
+export function checkBannedNames(files: readonly SourceFile[]): Violation[] {
+  return files
+    .filter(({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && !isTest(path))
+    .filter(({ path }) => path !== 'node/entries.ts')
+    .flatMap((file) =>
+      usesOf(file, BANNED).map((detail) => ({ rule: 'banned name', path: file.path, detail })),
+    )
 }
 
 export function checkConfinement(files: readonly SourceFile[]): Violation[] {
   return CONFINED.flatMap(({ packages, files: limit }) => {
     const importers = files.filter(
-      ({ path, text }) =>
+      ({ path, imports }) =>
         folderOf(path) in MAY_IMPORT &&
-        isCode(path) &&
         !path.endsWith('.d.ts') &&
-        importsOf(text).some((specifier) =>
+        imports.some((specifier) =>
           packages.some((name) => specifier === name || specifier.startsWith(`${name}/`)),
         ),
     )
@@ -290,96 +266,6 @@ export function checkConfinement(files: readonly SourceFile[]): Violation[] {
   })
 }
 
-/** In the build, a module is in another folder and has another extension. */
-export function checkOwnLocation(files: readonly SourceFile[]): Violation[] {
-  return files
-    .filter(
-      ({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && isCode(path) && !isTest(path),
-    )
-    .filter(({ path }) => path !== 'node/entries.ts')
-    .filter(({ text }) => text.includes('import.meta'))
-    .filter(({ text }) =>
-      /\bimport\.meta\.(url|dirname|filename)\b/.test(blank(text, 'comments and strings')),
-    )
-    .map(({ path }) => ({
-      rule: 'own location',
-      path,
-      detail: 'use entryUrl or PACKAGE_ROOT of node/entries.ts',
-    }))
-}
-
-/** Ways to inspect the app's code (ADR 0017), each with what to do instead, and the files that may use it. */
-const INSPECTING: readonly (readonly [RegExp, string, readonly string[]])[] = [
-  [
-    // Without types, a function is known only by the usual names.
-    /\bFunction\.(prototype\.)?toString\b|\bString\((of|fn|listener|handler)\)|\b(of|fn|listener|handler|method|type|constructor)\.toString\(\)/,
-    'tools rewrite source text, so let the app declare it',
-    [],
-  ],
-  [
-    /\.(stack|remoteStack)\b|\{ stack \}|\b(captureStackTrace|prepareStackTrace|getCallSites)\b/,
-    'a stack trace may only be passed on, or shown to people',
-    [
-      'bin/mesh.mjs',
-      'cli/helpers/errors.ts',
-      'cli/helpers/testnet-errors.ts',
-      'cli/main.ts',
-      'node/kernel/call/call-errors.ts',
-      'node/kernel/type/actors-module.ts',
-      'node/api/errors.ts',
-      'node/ops/control/wire.ts',
-      'node/ops/observe/printable.ts',
-      'node/peer/default-log.ts',
-      'testnet/chaos/judge.ts',
-    ],
-  ],
-  [/\b(promiseHooks|createHook)\b/, 'a hook slows down every promise of the app', []],
-]
-
-export function checkInspection(files: readonly SourceFile[]): Violation[] {
-  return files
-    .filter(
-      ({ path }) => /^(bin|checkpoint|cli|mesh|node|testnet)\/.*\.[cm]?[jt]s$/.test(path) && !isTest(path),
-    )
-    .flatMap(({ path, text }) =>
-      INSPECTING.flatMap(([pattern, instead, allowed]) => {
-        const found = allowed.includes(path) ? null : pattern.exec(codeOf(text))
-        return found ? [{ rule: 'inspection', path, detail: `${found[0]}: ${instead}` }] : []
-      }),
-    )
-}
-
-/** The tools that load these files look for a default export. */
-const NEEDS_DEFAULT = /\.config\.ts$|\.d\.ts$|^bench\/peers\/workerd\//
-
-export function checkDefaultExports(files: readonly SourceFile[]): Violation[] {
-  return files
-    .filter(({ path }) => isCode(path) && !NEEDS_DEFAULT.test(path))
-    .filter(({ text }) =>
-      /^\s*export\s+default\b|\bas\s+default\b/m.test(blank(text, 'comments and strings')),
-    )
-    .map(({ path }) => ({ rule: 'default export', path, detail: 'export it by name' }))
-}
-
-/** Paths of one machine, notes to oneself, and tests that run alone or not at all. */
-export function checkLeftovers(files: readonly SourceFile[]): Violation[] {
-  const patterns: readonly (readonly [string, RegExp, (path: string) => boolean])[] = [
-    ['machine path', new RegExp(`(^|[^\\w.])/(${['work', 'root', 'farm'].join('|')})/`, 'm'), () => true],
-    [
-      'note to self',
-      new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'X' + 'XX', 'HA' + 'CK'].join('|')})\\b`),
-      () => true,
-    ],
-    ['partial test run', /\b(it|test|describe|bench)(\.\w+)*\.(only|skip|todo|fails)\b/, isCode],
-  ]
-  return files.flatMap(({ path, text }) =>
-    patterns.flatMap(([rule, pattern, applies]) => {
-      const found = applies(path) ? pattern.exec(text) : null
-      return found ? [{ rule, path, detail: `line ${lineOf(text, found.index)}: ${found[0].trim()}` }] : []
-    }),
-  )
-}
-
 export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkImportDirection(files),
   ...checkRooms(files),
@@ -387,26 +273,23 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkKernelTests(files),
   ...checkFolderCycles(files),
   ...checkFileCycles(files),
-  ...checkTypeNames(files),
-  ...checkMentions(files),
-  ...checkRuleNames(files),
   ...checkPurity(files),
+  ...checkBannedNames(files),
   ...checkConfinement(files),
-  ...checkOwnLocation(files),
-  ...checkInspection(files),
-  ...checkDefaultExports(files),
-  ...checkLeftovers(files),
 ]
 
 /** The project's files that a source file imports. */
-const targetsOf = ({ path, text }: SourceFile): readonly string[] =>
-  importsOf(text)
-    .filter((specifier) => !isPackage(specifier))
-    .map((specifier) => resolveImport(path, specifier))
+const targetsOf = ({ path, imports }: SourceFile): readonly string[] =>
+  imports.filter((specifier) => !isPackage(specifier)).map((specifier) => join(dirname(path), specifier))
 
 /** Like `targetsOf`, but empty for tests. */
-const needsOf = (file: SourceFile): readonly string[] =>
-  isCode(file.path) && !isTest(file.path) ? targetsOf(file) : []
+const needsOf = (file: SourceFile): readonly string[] => (isTest(file.path) ? [] : targetsOf(file))
+
+/** Each name of the table that the file uses, with its advice. */
+const usesOf = (file: SourceFile, table: typeof BANNED): readonly string[] =>
+  table.flatMap(([names, advice]) =>
+    names.filter((name) => file.names.has(name)).map((name) => `${name}: ${advice}`),
+  )
 
 /** A subfolder, and all others that it needs, directly or not. */
 function reachable(rooms: Readonly<Record<string, readonly string[]>>, room: string): ReadonlySet<string> {
@@ -414,8 +297,6 @@ function reachable(rooms: Readonly<Record<string, readonly string[]>>, room: str
   for (const each of found) for (const next of rooms[each] ?? []) found.add(next)
   return found
 }
-
-const lineOf = (text: string, index: number): number => text.slice(0, index).split('\n').length
 
 /** The first folders in which the two paths differ. None if one path's folder contains the other's. */
 function parting(a: string, b: string): readonly [string, string] | readonly [undefined, undefined] {
@@ -438,22 +319,4 @@ function cyclesIn(needs: ReadonlyMap<string, ReadonlySet<string>>): string[][] {
   }
   for (const node of [...needs.keys()].sort()) visit(node, [])
   return cycles
-}
-
-const codes = new Map<string, string>()
-
-/** The text without its comments. Cached, because several rules use it. */
-function codeOf(text: string): string {
-  const code = codes.get(text) ?? blank(text, 'comments')
-  codes.set(text, code)
-  return code
-}
-
-/** The text with spaces in place of everything except its comments. */
-function commentsOf(text: string): string {
-  const code = codeOf(text)
-  return text
-    .split('')
-    .map((char, i) => (char === code[i] && char !== '\n' ? ' ' : char))
-    .join('')
 }

@@ -228,7 +228,7 @@ type HeaderLine = [
   changedAt?: BlockPosition | null,
   base?: Base | null,
 ]
-export const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
+const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
 /** Trailing fields without a value are left out: most actors have none of them. */
 export function encodeSnapshot(snapshot: SnapshotBody): Uint8Array {

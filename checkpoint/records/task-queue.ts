@@ -369,7 +369,7 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: ShapeReader<TaskQueueCha
   section: tuple(name, name, anything, optional(oneOf('visible', 'cancels'))),
 }
 /** A module adds no kind: it stores its changes under `section`. */
-export const CHANGE_KINDS = Object.keys(CHANGES)
+const CHANGE_KINDS = Object.keys(CHANGES)
 const anyChange = tuple<TaskQueueChange>(oneOf(...CHANGE_KINDS))
 export const taskQueueChange: ShapeReader<TaskQueueChange> = (value) => CHANGES[anyChange(value)[0]](value)
 export const taskQueueData = tuple<TaskQueueData>(number, list(taskQueueChange))

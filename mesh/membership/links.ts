@@ -9,7 +9,7 @@ import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
 import { LinkQuality } from './link-quality.ts'
 import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, UNREACHED_MS } from './settings.ts'
-import type { ViewTable } from './table.ts'
+import type { MemberTable } from './table.ts'
 import type { Fact, RelayedPeer } from './types.ts'
 
 export interface LinksDelegate {
@@ -23,7 +23,7 @@ export interface LinksDelegate {
 
 export class Links {
   readonly #env: MembershipEnv
-  readonly #table: ViewTable
+  readonly #table: MemberTable
   readonly #delegate: LinksDelegate
   /** The quality of each link that has missed a ping recently. */
   readonly #doubtful = new Map<PeerId, LinkQuality>()
@@ -40,7 +40,7 @@ export class Links {
   /** For each live peer with a missing or bad link: the time from which it is reported as unreached. */
   #unreached: ReadonlyMap<PeerId, number> = new Map()
 
-  constructor(env: MembershipEnv, table: ViewTable, delegate: LinksDelegate) {
+  constructor(env: MembershipEnv, table: MemberTable, delegate: LinksDelegate) {
     this.#env = env
     this.#table = table
     this.#delegate = delegate

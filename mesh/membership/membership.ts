@@ -25,7 +25,7 @@ import {
   REPUBLISH_MS,
   SWEEP_MS,
 } from './settings.ts'
-import type { ViewTable } from './table.ts'
+import type { MemberTable } from './table.ts'
 import { TcpProbes } from './tcp-probes.ts'
 import type {
   Fact,
@@ -47,8 +47,6 @@ export interface MembershipOptions {
   readonly busyTimeoutMs?: number
   /** Uniform in [0, 1). */
   readonly random: RandomNumber
-  /** The initial members and connections, including `self`. Default: only `self`. */
-  readonly table?: ViewTable
   /** The attached processes that have outlived the last holder of this data directory. */
   readonly survivors?: readonly PeerId[] | undefined
 }
@@ -59,7 +57,7 @@ export type MembershipRole = Pick<Membership, keyof Membership>
 export class Membership {
   readonly #self: PeerId
   readonly #env: MembershipEnv
-  readonly #table: ViewTable
+  readonly #table: MemberTable
   readonly #view: MembershipView
   readonly #own: OwnFact
   readonly #links: Links
@@ -79,7 +77,7 @@ export class Membership {
   #nextGreetAt = 0
   #nextSweepAt = 0
 
-  constructor({ self, settings, busyTimeoutMs = 0, random, table, survivors = [] }: MembershipOptions) {
+  constructor({ self, settings, busyTimeoutMs = 0, random, survivors = [] }: MembershipOptions) {
     if (!isSane(self)) throw new TypeError(`not a fact about oneself: ${JSON.stringify(self)}`)
     const env = new MembershipEnv(settings, random)
     this.#self = self.peer
@@ -100,7 +98,7 @@ export class Membership {
       list: (entries) => this.#own.attached(entries),
     })
     const first = survivors.length > 0 ? { ...self, attached: this.#attached.entries } : self // [processes-outlive-holder]
-    this.#view = new MembershipView(first, env, port, this.#tcpProbes, table)
+    this.#view = new MembershipView(first, env, port, this.#tcpProbes)
     this.#table = this.#view.table
     this.#own = new OwnFact(env, this.#view)
     this.#exchange = new ViewExchange(env, this.#table)

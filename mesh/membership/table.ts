@@ -11,9 +11,6 @@ interface MemberTableEntry {
   readonly member: Member
 }
 
-/** What a view needs of its table: the simulator has one whose unchanged entries are shared between peers. */
-export type ViewTable = Pick<MemberTable, keyof MemberTable>
-
 export class MemberTable {
   readonly #self: PeerId
   readonly #entries = new Map<PeerId, MemberTableEntry>()

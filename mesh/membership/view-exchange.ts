@@ -9,16 +9,16 @@ import type { PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
 import { compareFacts } from './facts.ts'
 import { FACTS_PER_VIEW, MAX_MEMBERS, MAX_PARTIAL_VIEWS } from './settings.ts'
-import type { ViewTable } from './table.ts'
+import type { MemberTable } from './table.ts'
 import type { Fact } from './types.ts'
 
 export class ViewExchange {
   readonly #env: MembershipEnv
-  readonly #table: ViewTable
+  readonly #table: MemberTable
   /** The parts of unfinished views by sender, oldest first. */
   readonly #parts = new Map<PeerId, readonly Fact[]>()
 
-  constructor(env: MembershipEnv, table: ViewTable) {
+  constructor(env: MembershipEnv, table: MemberTable) {
     this.#env = env
     this.#table = table
   }

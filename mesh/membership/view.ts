@@ -22,7 +22,7 @@ import { compareFacts, isLive, isLost, isSane, sameDescription } from './facts.t
 import { Rumours } from './rumours.ts'
 import { CONFIRMATIONS, LOOK_AGAIN_MS } from './settings.ts'
 import { Suspicion } from './suspicion.ts'
-import { MemberTable, type ViewTable } from './table.ts'
+import { MemberTable } from './table.ts'
 import type { TcpProbes } from './tcp-probes.ts'
 import type { Fact } from './types.ts'
 
@@ -46,7 +46,7 @@ export interface ViewPort {
 }
 
 export class MembershipView {
-  readonly table: ViewTable
+  readonly table: MemberTable
   readonly #self: PeerId
   readonly #env: MembershipEnv
   readonly #port: ViewPort
@@ -63,12 +63,12 @@ export class MembershipView {
   /** When a dead peer was last found alive. */
   readonly #returnedAt = new Map<PeerId, number>()
 
-  constructor(self: Fact, env: MembershipEnv, port: ViewPort, tcpProbes: TcpProbes, table?: ViewTable) {
+  constructor(self: Fact, env: MembershipEnv, port: ViewPort, tcpProbes: TcpProbes) {
     this.#tcpProbes = tcpProbes
     this.#self = self.peer
     this.#env = env
     this.#port = port
-    this.table = table ?? new MemberTable(self)
+    this.table = new MemberTable(self)
   }
 
   get self(): Fact {
