@@ -57,7 +57,7 @@ export async function prepareDirectory(path: string): Promise<StoreDirectory> {
   return directory
 }
 
-/** Corestore has a lock of its own, but holds it only while it is open, and a damaged one does not open. */
+/** rocksdb has a lock of its own, but holds it only while it is open, and a damaged one does not open. */
 export async function lockDirectory({ path }: Pick<StoreDirectory, 'path'>): Promise<FDLock> {
   // Windows locks no file that is open only for appending.
   const lock = new FDLock(await promisify(open)(join(path, 'lock'), 'a+', 0o600))

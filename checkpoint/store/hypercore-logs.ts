@@ -89,15 +89,12 @@ export class HypercoreLogs {
 
   /** False if the directory is a copy, according to corestore's own record of its place. Opens no database. */
   static async isInPlace(directory: string): Promise<boolean> {
-    const { deviceFile } = Hypercore.defaultStorage(directory, {})
     try {
-      await deviceFile?.ready()
+      await checkDeviceFile(directory)
       return true
     } catch (error) {
       if (codeOf(error) !== 'DEVICE_FILE') throw error
       return false
-    } finally {
-      await deviceFile?.close().catch(() => {})
     }
   }
 
@@ -280,15 +277,28 @@ async function markerBeforeOpen(directory: string, { readOnly }: Options): Promi
   return markerIn(directory)
 }
 
+/** The device file is corestore's record of its place. Writes it if there is none, and throws DEVICE_FILE in a copy. */
+async function checkDeviceFile(directory: string): Promise<void> {
+  const { deviceFile } = Hypercore.defaultStorage(directory, {})
+  try {
+    await deviceFile?.ready()
+  } finally {
+    await deviceFile?.close().catch(() => {})
+  }
+}
+
 async function openCorestore(directory: string, options: Options): Promise<Corestore> {
-  const storage = Hypercore.defaultStorage(directory, options)
+  if (!options['readOnly']) await checkDeviceFile(directory)
+  // Without `allowBackup`, corestore opens its device file with node:fs, and rocksdb closes the descriptor in native code.
+  // At the end of a worker thread, Node.js would close that number again, and with it a file of the app. The device
+  // file's lock is not needed, because `lockDirectory` and rocksdb have their own.
+  const storage = Hypercore.defaultStorage(directory, { ...options, allowBackup: true })
   const store = new Corestore(storage, { suspend: false })
   try {
     await store.ready()
     await removeOldReports(storage.rocks.path)
   } catch (error) {
     await storage.close().catch(() => {})
-    await storage.deviceFile?.close().catch(() => {})
     throw error
   }
   return store
