@@ -60,7 +60,21 @@ test('globals and listeners are as before when the last node has closed, also af
   expect(await changesBy(program)).toEqual([])
 }, 120_000)
 
-test('the same holds for a test mesh', async () => {
+test('a start that fails while it joins leaves no timer that repeats', async () => {
+  const program = `
+    const { setTimeout: sleep } = await import('node:timers/promises')
+    const joining = { join: ['127.0.0.1:1'], secret: '0'.repeat(64), joinTimeoutMs: 200 }
+    const { code } = await createNode({ dataDir: dataDir('one'), actors, ...joining }).catch((error) => error)
+    if (code !== 'JOIN_FAILED') throw new Error(code)
+    await sleep(1500) // for the last timers of libp2p
+    const { setTimeout } = globalThis
+    globalThis.setTimeout = () => { throw new Error('a timer was set') }
+    await sleep(2500)
+    globalThis.setTimeout = setTimeout`
+  expect(await changesBy(program)).toEqual([])
+})
+
+test('a test mesh leaves globals and listeners as they were', async () => {
   const program = `
     const { createTestMesh } = await import(${urlOf('../testnet/in-process/create.ts')})
     const mesh = await createTestMesh({ actors })

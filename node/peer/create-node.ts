@@ -306,7 +306,7 @@ export async function startPeer(
     })
     const { measured, withdraw } = measure(node)
     const forget = around.assembled(node, measured)
-    undo.push(withdraw, forget)
+    undo.push(node.stopLooking.bind(node), withdraw, forget)
     void node.closed.then(forget)
     if (mayFound) {
       // Saved before the mesh exists. After a crash, peer.info lets the peer still found it, and the secret lets others

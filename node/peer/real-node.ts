@@ -57,10 +57,15 @@ export abstract class RealNode extends BaseNode {
     warnings.look()
   }
 
-  protected override async end(reason: DeactivateReason): Promise<void> {
-    const { driver, runtime, metrics } = this.#parts
+  /** Ends the timers that the constructor has set. A start that fails calls this in place of `end`. */
+  stopLooking(): void {
     clearInterval(this.#looking)
     this.#unwatchLoop()
+  }
+
+  protected override async end(reason: DeactivateReason): Promise<void> {
+    const { driver, runtime, metrics } = this.#parts
+    this.stopLooking()
     metrics.stop()
     const [isSaved] = await Promise.all([runtime.finish(reason), driver.announceStop()])
     if (isSaved) await driver.announceFinished()

@@ -108,6 +108,7 @@ test('so is an error of a listener of its signal', async () => {
 test('a promise that rejects before its await fails the call with that error, and the method runs once', async () => {
   const { actor } = await stage('x')
   await actor.add()
+  process.once('rejectionHandled', () => {}) // Without a listener, Node.js prints a warning.
   await expect(actor.awaitLate()).rejects.toThrow('too early')
   expect(await actor.add()).toEqual([2, 3])
 })

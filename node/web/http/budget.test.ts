@@ -247,7 +247,9 @@ describe('a stranger', () => {
 
   it('keeps no Request in memory with a silent socket', async () => {
     const { url } = await served()
+    const warnings = vi.spyOn(process, 'emitWarning').mockImplementationOnce(() => {}) // `queryObjects` is experimental.
     const before = queryObjects(Request, { format: 'count' })
+    warnings.mockRestore()
     for (let n = 0; n < 10; n++) await connect(url)
     expect(queryObjects(Request, { format: 'count' })).toBeLessThan(before + 5)
   })
