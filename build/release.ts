@@ -32,7 +32,7 @@ function step(program: string, ...args: string[]): void {
 }
 
 step('git', 'clone', '--quiet', ROOT, '.')
-step('bash', '.ci/run', '--all')
+step('bash', '.ci/run', '--night')
 step('npm', 'run', 'test:package')
 step('git', 'checkout', '--quiet', '.') // That has written its table into a document.
 step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT)

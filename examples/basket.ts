@@ -1,4 +1,4 @@
-// The actor for basket.test.ts. It is ordinary app code, without anything for tests.
+// The actor for basket.night.test.ts. It is ordinary app code, without anything for tests.
 
 import { Actor } from 'actor-mesh'
 

@@ -148,15 +148,18 @@ describe('the promises', () => {
     expect(await mesh.node.deadLetters()).toMatchObject([{ name: 'bob', method: 'add' }])
   })
 
-  test.each([0, 1, 2])('[available-with-a-majority]: calls go on within 5 s without peer %i', async (peer) => {
-    const { mesh } = await start()
-    const purses = Array.from({ length: 12 }, (_, n) => mesh.actor(Purse, `${n}`))
-    await Promise.all(purses.map((purse) => purse.add(1)))
-    const cutOff = mesh.partition(peer)
-    const coins = await Promise.all(purses.map((purse) => purse.with({ timeoutMs: 5000 }).add(1)))
-    await cutOff
-    expect(coins).toEqual(purses.map(() => 2))
-  })
+  test.each([0, 1, 2])(
+    '[available-with-a-majority]: calls go on within 5 s without peer %i',
+    async (peer) => {
+      const { mesh } = await start()
+      const purses = Array.from({ length: 12 }, (_, n) => mesh.actor(Purse, `${n}`))
+      await Promise.all(purses.map((purse) => purse.add(1)))
+      const cutOff = mesh.partition(peer)
+      const coins = await Promise.all(purses.map((purse) => purse.with({ timeoutMs: 5000 }).add(1)))
+      await cutOff
+      expect(coins).toEqual(purses.map(() => 2))
+    },
+  )
 })
 
 describe('the features', () => {
@@ -173,7 +176,8 @@ describe('the features', () => {
 
   test('calls with one idempotency key take effect once, through other peers and after a crash', async () => {
     const { mesh, ada } = await start()
-    const addAt = (peer: number) => mesh.peer(peer).actor(Purse, 'ada').with({ idempotencyKey: 'once' }).add(1)
+    const addAt = (peer: number) =>
+      mesh.peer(peer).actor(Purse, 'ada').with({ idempotencyKey: 'once' }).add(1)
     expect(await addAt(0)).toBe(1)
     const host = mesh.hostOf(ada)
     await mesh.crash(host)

@@ -15,7 +15,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
         with:
@@ -23,7 +23,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 24
-      - name: All tests, as root for their network namespaces
+      - name: The checks and tests of each change, as root for their network namespaces
         run: sudo env "PATH=$PATH" CI=true bash .ci/run
 
   # Many of the tests need signals, modes and tools of Linux. So each system does what its users do.
@@ -47,5 +47,5 @@ jobs:
           node-version: 24
       - run: npm ci
       - run: npm run demo
-      - run: npx vitest run node/ops/control/socket.test.ts
+      - run: npx vitest run node/ops/control/socket.real.test.ts
       - run: node test/package/main.ts 'this system'

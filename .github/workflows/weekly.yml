@@ -12,7 +12,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v5
         with:
@@ -22,7 +22,7 @@ jobs:
           node-version: 24
       - run: npm update --package-lock-only --ignore-scripts
       - name: All tests, as root for their network namespaces
-        run: sudo env "PATH=$PATH" CI=true bash .ci/run --all
+        run: sudo env "PATH=$PATH" CI=true bash .ci/run --night
 
   # Checks the oldest versions that a user may have, which are those of the lockfile, and the newest ones.
   audit:

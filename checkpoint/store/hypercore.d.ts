@@ -1,5 +1,5 @@
 // The parts of hypercore 11.37 and corestore 7.12 that this project calls. Both are CommonJS, without types. Some parts
-// are not public. So the versions are pinned, and hypercore-store.test.ts fails if these parts change.
+// are not public. So the versions are pinned, and hypercore-store.slow.test.ts fails if these parts change.
 
 declare module 'hypercore' {
   import type { Batch, TreeNode } from 'hypercore/lib/merkle-tree.js'

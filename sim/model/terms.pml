@@ -6,7 +6,7 @@
  * late and lost messages, for crashes, and for a lost disk, whose successor is another store. Replicas sync before they
  * answer, so a restart changes nothing.
  *
- * `spin -DFAULT=<name>` takes one rule out. terms.test.ts says which assertion each of them breaks.
+ * `spin -DFAULT=<name>` takes one rule out. terms.night.test.ts says which assertion each of them breaks.
  */
 
 #define NONE 0

@@ -6,7 +6,7 @@
  * to wait for it, which stands for its loss. In a failover, an actor loses what it has only in memory. Its deposed owner
  * still sends and answers, but can make no record durable, and gets no confirmation.
  *
- * `spin -DFAULT=<name>` takes one rule out. transactions.test.ts says which assertion each of them breaks.
+ * `spin -DFAULT=<name>` takes one rule out. transactions.night.test.ts says which assertion each of them breaks.
  */
 
 #define NONE 0

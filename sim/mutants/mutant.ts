@@ -16,6 +16,9 @@ export interface Detector {
   readonly title?: string
 }
 
+/** Whether the test runs only at night, by the name of its file (vitest.config.ts). */
+export const isNightly = ({ file }: Detector): boolean => /\.(night|alone)\.test\.ts$/.test(file)
+
 export interface Mutant {
   readonly name: string
   /** The rule as the code cites it. */
@@ -27,7 +30,7 @@ export interface Mutant {
   readonly patch: readonly Hunk[]
   /** Why random seeds cannot find the bug. Then only the tests are run. */
   readonly beyondSeeds?: string
-  /** Tests that find the bug. They run in this order, before random seeds, until one fails. */
+  /** Tests that find the bug. They run in this order until one fails, but nightly ones last. Random seeds follow. */
   readonly tests: readonly Detector[]
 }
 

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { MUTANTS } from './catalogue.ts'
 import { loads, passing, runTests, type Seen, trySeeds, type Witness } from './detect.ts'
-import type { Mutant } from './mutant.ts'
+import { isNightly, type Mutant } from './mutant.ts'
 import { Sandbox } from './sandbox.ts'
 import { type Row, table } from './table.ts'
 
@@ -85,13 +85,16 @@ async function hunt(mutant: Mutant, sandbox: Sandbox): Promise<Finding> {
   try {
     const broken = await loads(sandbox, [...new Set(mutant.patch.map(({ file }) => file))])
     if (broken !== undefined) return row({ why: `the patched source does not load: ${broken}` })
-    const attempts = mutant.tests.map((test) => () => runTests(sandbox, test))
+    const tests = mutant.tests.toSorted((a, b) => Number(isNightly(a)) - Number(isNightly(b)))
+    const attempts = tests.map((test) => () => runTests(sandbox, test))
     if (beyondSeeds === undefined && seeds > 0) attempts.push(() => trySeeds(sandbox, seeds))
     const seen: Seen[] = []
     for (const attempt of attempts) {
       const result = await attempt()
-      if (result.kind === 'violation')
-        return row({ witness: result.witness, by: result.by, after: result.after, what: result.what })
+      if (result.kind === 'violation') {
+        const { witness, by, after, what } = result
+        return row({ witness, by, after, what, isNightly: typeof witness === 'number' || isNightly(witness) })
+      }
       seen.push(result)
     }
     const crashes = seen.flatMap((each) => (each.kind === 'crash' ? [`${each.by}: ${each.what}`] : []))

@@ -12,6 +12,8 @@ export interface Row {
   /** The message of the detector. */
   readonly what?: string
   readonly why?: string
+  /** None of the named tests of `.ci/run` has found the bug, but a nightly test or a seed has. */
+  readonly isNightly?: boolean
 }
 
 const HEAD = ['mutant', 'rule', 'what it breaks', 'caught by', 'after', 's']
@@ -22,7 +24,10 @@ export function table(rows: readonly Row[]): string {
   )
   const missed = rows.filter(({ by }) => by === undefined)
   const tail = missed.map(({ name, why }) => `\n${name}: ${why ?? ''}\n`)
-  return [line(HEAD), line(HEAD.map(() => '---')), ...lines, ''].join('\n').concat(...tail)
+  const nightly = rows.filter(({ by, isNightly }) => by !== undefined && isNightly).map(({ name }) => name)
+  const caught = `${rows.length - missed.length} of ${rows.length} caught, ${nightly.length} of them only at night`
+  const summary = nightly.length > 0 ? `${caught}: ${nightly.join(', ')}` : caught
+  return [line(HEAD), line(HEAD.map(() => '---')), ...lines, '', summary, ''].join('\n').concat(...tail)
 }
 
 const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`

@@ -1,4 +1,4 @@
-// The app of rolling.test.ts.
+// The app of rolling.alone.test.ts.
 
 import { strict as assert } from 'node:assert'
 import { Actor, type MeshNode } from '../../node/index.ts'

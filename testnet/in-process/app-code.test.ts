@@ -1,4 +1,4 @@
-// The door for the app's code. sim/app-code-blame.test.ts has scenarios, and testnet/culprits.test.ts ends real processes.
+// The door for the app's code. sim/app-code-blame.slow.test.ts has scenarios, and testnet/culprits.night.test.ts ends real processes.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'

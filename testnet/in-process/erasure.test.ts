@@ -1,4 +1,4 @@
-// What a deletion leaves in logs and dead letters. node/modules/past/backup/backup.real.test.ts looks at real files.
+// What a deletion leaves in logs and dead letters. node/modules/past/backup/backup.night.test.ts looks at real files.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'

@@ -1,4 +1,4 @@
-// The rules of a node's API that need neither a real disk nor sockets. node/peer/create-node.test.ts has the others.
+// The rules of a node's API that need neither a real disk nor sockets. node/peer/create-node.night.test.ts has the others.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'

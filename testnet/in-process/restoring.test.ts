@@ -1,4 +1,4 @@
-// Actors go back to a time, as an app sees it. sim/restoring.test.ts has the archive, and moments in the middle of transfers.
+// Actors go back to a time, as an app sees it. sim/restoring.slow.test.ts has the archive, and moments in the middle of transfers.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor, type ActorClass, type RestoreActorsOptions, unique } from '../../node/index.ts'

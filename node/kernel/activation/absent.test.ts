@@ -1,4 +1,4 @@
-// Calls to actors that do not exist. sim/actors-absent.test.ts has those with lagging registries and with threads.
+// Calls to actors that do not exist. sim/actors-absent.slow.test.ts has those with lagging registries and with threads.
 
 import { describe, expect, test } from 'vitest'
 import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'

@@ -1,4 +1,4 @@
-// Few calls with many bytes. overload.test.ts has many with few.
+// Few calls with many bytes. overload.slow.test.ts has many with few.
 
 import { expect, test } from 'vitest'
 import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'

@@ -1,4 +1,4 @@
-// The notice in the registry. testnet/in-process/dead-letters.test.ts has what an app sees.
+// The notice in the registry. testnet/in-process/dead-letters.slow.test.ts has what an app sees.
 
 import { expect, test, vi } from 'vitest'
 import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'

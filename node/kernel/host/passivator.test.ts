@@ -1,4 +1,4 @@
-// Actors that leave memory to make room. passivation.test.ts has those that fall idle.
+// Actors that leave memory to make room. passivation.slow.test.ts has those that fall idle.
 
 import { expect, test } from 'vitest'
 import { type KernelPeerOptions, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'

@@ -1,4 +1,4 @@
-// Live queries between peers, with faults. testnet/in-process/live-queries.test.ts has what apps do with them.
+// Live queries between peers, with faults. testnet/in-process/live-queries.slow.test.ts has what apps do with them.
 
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'

@@ -1,4 +1,4 @@
-// The verification of rows, with a slow disk. testnet/in-process/indexes.test.ts has what apps see.
+// The verification of rows, with a slow disk. testnet/in-process/indexes.slow.test.ts has what apps see.
 
 import { expect, test, vi } from 'vitest'
 import { MemoryTable } from '../../../../checkpoint/store/sorted-table.ts'

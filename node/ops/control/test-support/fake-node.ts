@@ -366,7 +366,7 @@ export class FakeNode implements MeshNode {
 }
 
 function notFaked(): never {
-  throw new Error('cli/members/members.test.ts tries this with real nodes')
+  throw new Error('cli/members/members.night.test.ts tries this with real nodes')
 }
 
 /** Serves the control socket of a node that has no holder to do that. */

@@ -1,4 +1,4 @@
-// Relations, as an app meets them. node/web/client/lists.test.ts has them through a gateway.
+// Relations, as an app meets them. node/web/client/lists.night.test.ts has them through a gateway.
 
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'

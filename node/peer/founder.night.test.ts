@@ -1,4 +1,4 @@
-// Peers with empty disks and an archive. sim/founding.test.ts has the races of the vote, and cli/self-restore.test.ts the kills.
+// Peers with empty disks and an archive. sim/founding.slow.test.ts has the races of the vote, and cli/self-restore.night.test.ts the kills.
 
 import {
   existsSync,

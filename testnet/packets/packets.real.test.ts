@@ -95,7 +95,6 @@ test('proxies cannot lose packets, and say which option can', async () => {
 })
 
 const found = packetsHere()
-if ('missing' in found) process.stderr.write(`skipped: no packet is lost, ${found.missing}\n`)
 
 test.skipIf('missing' in found)(
   'packets are lost, TCP sends them again, and no call is lost',

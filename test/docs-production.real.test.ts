@@ -1,4 +1,4 @@
-// Keeps the files that deploy an app in step with the command line. examples/deploy.test.ts runs them, but only each week.
+// Keeps the files that deploy an app in step with the command line. examples/deploy.night.test.ts runs them, but only at night.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'

@@ -1,13 +1,12 @@
-// A peer in a test runner with a separate context for each file, where values from Node.js are no instances of the
-// context's classes. vitest.config.ts runs this file in that way.
+// The test that ../other-realm.real.test.ts runs in a context of its own.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect, types } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
-import { CLOSE } from '../api/close.ts'
-import { Actor, createNode, type MeshNode } from '../index.ts'
+import { CLOSE } from '../../api/close.ts'
+import { Actor, createNode, type MeshNode } from '../../index.ts'
 
 class Shelf extends Actor<{ items: Map<string, unknown>; since: Date }> {
   override state = { items: new Map<string, unknown>(), since: new Date(0) }

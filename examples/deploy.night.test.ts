@@ -1,5 +1,5 @@
 // Deploys the app of `mesh init` by its own files and those of docs/operating/deploy/, and lints them.
-// It installs from the npm registry, as the Dockerfile does. `.ci/run --all` installs the tools that it needs.
+// It installs from the npm registry, as the Dockerfile does. `.ci/run --night` installs the tools that it needs.
 
 import { spawnSync } from 'node:child_process'
 import { randomBytes, randomUUID } from 'node:crypto'

@@ -1,5 +1,5 @@
 // A large state, and a host that is killed while a snapshot of it is on its way: LARGE_STATE_MB=100 npx vitest run
-// testnet/large-state.test.ts has what the limits speak of. bench/large-state.ts measures how long a host works at a
+// testnet/large-state.alone.test.ts has what the limits speak of. bench/large-state.ts measures how long a host works at a
 // stretch.
 
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// What `mesh init` refuses. examples/starter.test.ts runs the app that it makes.
+// What `mesh init` refuses. examples/starter.night.test.ts runs the app that it makes.
 
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// The output of the demo: its table, its JSON and its live lines. testnet/demo/demo.test.ts runs the demo itself.
+// The output of the demo: its table, its JSON and its live lines. testnet/demo/demo.alone.test.ts runs the demo itself.
 
 import { expect, test } from 'vitest'
 import type { DemoResult } from '../../testnet/demo/demo.ts'

@@ -1,4 +1,4 @@
-// Directed scenarios of code that is no method, and ends its host. actors-blame.test.ts has those of calls and starts.
+// Directed scenarios of code that is no method, and ends its host. actors-blame.slow.test.ts has those of calls and starts.
 
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'

@@ -1,4 +1,4 @@
-// Identical peers with real disks and sockets found one mesh. sim/founding.test.ts has the races.
+// Identical peers with real disks and sockets found one mesh. sim/founding.slow.test.ts has the races.
 
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'

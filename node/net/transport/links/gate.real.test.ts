@@ -1,4 +1,4 @@
-// The gate, with streams in place of sockets and the clock in the test's hand. stranger.test.ts has real ones.
+// The gate, with streams in place of sockets and the clock in the test's hand. stranger.night.test.ts has real ones.
 
 import { EventEmitter } from 'node:events'
 import type { Server, Socket } from 'node:net'

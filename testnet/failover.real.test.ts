@@ -1,5 +1,5 @@
 // Real processes: the host is killed while its actors are passivated. Other tests are in
-// task-queue.test.ts, isolation.test.ts (threads), large-state.test.ts (snapshots) and upgrade.test.ts (migrations).
+// task-queue.night.test.ts, isolation.night.test.ts (threads), large-state.alone.test.ts (snapshots) and upgrade.night.test.ts (migrations).
 
 import { expect, onTestFinished, test } from 'vitest'
 import type { Slept } from './test-support/failover-actors.ts'
