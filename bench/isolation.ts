@@ -17,7 +17,7 @@ export class Here extends Actor<{ n: number }> {
   }
 }
 export class InThread extends Here {
-  static readonly options = { isolation: { worker: import.meta.url } } as const
+  static readonly options = { isolation: { worker: import.meta.url } }
 }
 
 async function measure(): Promise<void> {

@@ -93,7 +93,7 @@ test('edits of indexes, options, jobs and the name of a class lose no state', as
   expect(await page.add()).toBe(1)
   await edit('static options', 'static indexes = { n: unique((s) => s.count) }\n$&')
   expect(await page.add()).toBe(2)
-  await edit('readOnly:', 'resources: { gpu: 1 }, $&', /last good code serves on: .*needs another actorName/)
+  await edit('methods:', 'resources: { gpu: 1 }, $&', /last good code serves on: .*needs another actorName/)
   expect(await page.add()).toBe(3)
   await edit('actors: { Counter }', 'actors: { Tally: Counter }', /no peer has the class .* Counter \(1\)/)
   expect(await page.add()).toBe(1)

@@ -10,7 +10,7 @@ import { cli, tempDir } from './test-support/run-cli.ts'
 const ACTORS = `import { Actor, PublicError } from 'actor-mesh'
 import { defineGateway } from 'actor-mesh/http'
 export class Door extends Actor {
-  static options = { isolation: 'worker', readOnly: ['look'] }
+  static options = { isolation: 'worker', methods: { look: { read: true } } }
   look() { return 'shut' }
   open() { throw new PublicError('LOCKED', 'Knock first.', { status: 423, data: { knocks: 3 } }) }
 }

@@ -14,7 +14,7 @@ const APP = `import { Actor } from 'actor-mesh'
 import { defineGateway } from 'actor-mesh/http'
 console.log('loaded', process.pid, process.execArgv.join())
 export class Counter extends Actor {
-  static options = { readOnly: ['get'] }
+  static options = { methods: { get: { read: true } } }
   state = { n: 0 }
   add() { return ++this.state.n }
   get() { return this.state.n }

@@ -3,7 +3,7 @@
 import { Actor } from 'actor-mesh'
 
 export class Basket extends Actor<{ items: string[] }> {
-  static readonly options = { readOnly: ['items'] } as const
+  static readonly options = { methods: { items: { read: true } } }
   override state = { items: [] as string[] }
 
   /** Returns the present number of items. */

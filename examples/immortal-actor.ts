@@ -12,7 +12,7 @@ import { initialWeights, learn, lossOf } from './model.ts'
 import { isProgram, print } from './program.ts'
 
 export class ImmortalActor extends Actor {
-  static readonly options = { isolation: 'worker', readOnly: ['progress'] } as const
+  static readonly options = { isolation: 'worker', methods: { progress: { read: true } } }
   override state = { step: 0, weights: initialWeights() }
 
   /** Trains until the model has had `steps` steps in all. After a crash, this runs again from the last checkpoint. */

@@ -8,7 +8,7 @@ import { Actor, defineMesh } from 'actor-mesh'
 import { Pool, type PoolClient } from 'pg'
 
 export class Ticket extends Actor {
-  static readonly options = { readOnly: ['read'] } as const
+  static readonly options = { methods: { read: { read: true } } }
   override state = { title: '', edits: 0 }
 
   rename(title: string): void {

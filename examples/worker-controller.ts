@@ -17,7 +17,7 @@ export const STEPS_PER_ROUND = 100
 export const STEPS_PER_CHECKPOINT = 10
 
 export class Worker extends Actor {
-  static readonly options = { isolation: 'worker' } as const
+  static readonly options = { isolation: 'worker' }
   override state = { job: '', step: 0, weights: initialWeights() }
 
   /** Trains `weights` on the batches that begin with `firstBatch`. */
@@ -36,7 +36,7 @@ export class Worker extends Actor {
 }
 
 export class Controller extends Actor {
-  static readonly options = { readOnly: ['round'] } as const
+  static readonly options = { methods: { round: { read: true } } }
   override state = { round: 0, weights: initialWeights() }
 
   /** Trains until the model has had `rounds` rounds in all. */

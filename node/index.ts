@@ -40,9 +40,9 @@ export { Actor } from './api/actor.ts'
 export type { ActorPage, ActorQuery } from './api/actor-list.ts'
 export type {
   ActorOptions,
-  CheckpointPolicy,
   CreateOptions,
   DeleteOptions,
+  Durability,
   RestartOptions,
   RetryOptions,
 } from './api/actor-options.ts'

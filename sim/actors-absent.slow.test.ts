@@ -111,7 +111,7 @@ test('a peer that gets the records of the registry but no answers still confirms
 
 test('a read of a class with isolation runs in a thread, of which there are few at a time, and none stays', async () => {
   class Ledger extends Actor<{ name: string }> {
-    static readonly options = { isolation: SIM_ISOLATION, readOnly: ['all'] }
+    static readonly options = { isolation: SIM_ISOLATION, methods: { all: { read: true } } }
     override state = { name: this.context.name }
     all(): string {
       return this.state.name

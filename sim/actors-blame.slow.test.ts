@@ -371,7 +371,7 @@ let reach = (_place: string): void => {}
 
 class Devious extends Actor<{ text: string }> {
   static readonly actorName = 'Ledger'
-  static readonly options = { readOnly: ['read'] }
+  static readonly options = { methods: { read: { read: true } } }
   static readonly indexes = { all: index(({ text }: { text: string }) => void reach(`index ${text}`)) }
   override state = { text: '' }
   constructor() {

@@ -184,7 +184,7 @@ test('a send that has moved with its actor is not suspected of a crash', async (
 })
 
 test('a long read holds up neither the move nor a neighbour', async () => {
-  const { at, app, mesh, beginMove } = await stage({ readOnly: ['poll'] })
+  const { at, app, mesh, beginMove } = await stage({ methods: { poll: { read: true } } })
   await at.call(app, 'a', 'add', 'x')
   const before = at.owner('b')
   watch(at.send(app, 'a', 'poll', []))
@@ -262,7 +262,7 @@ test.each([[[]], [['next']]])(
 
 test.each<[ActorOptions, string]>([
   [{}, '"tokens":[]'],
-  [{ creates: ['add'] }, 'NOT_FOUND'],
+  [{ methods: { add: { creates: true } } }, 'NOT_FOUND'],
 ])('the target of a last send reads its deleted sender without delay, with %j', async (options, seen) => {
   const { at, app, mesh } = await stage(options)
   await at.call(app, 'a', 'add', 'x')

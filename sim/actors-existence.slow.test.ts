@@ -233,7 +233,7 @@ describe.each<[string, ActorOptions]>([
   test('[only-creators-create] other calls, sends and watches find no actor, through crashes and a deployment', async () => {
     const { at, mesh, runtime, call, tokens, remove, crash, deploy } = await stage({
       ...layout,
-      creates: ['open'],
+      methods: { open: { creates: true } },
     })
     const ref = runtime.ref('Ledger', 'a')
     const expectAbsent = async (): Promise<void> => {
@@ -261,7 +261,7 @@ describe.each<[string, ActorOptions]>([
   })
 
   test('[only-creators-create] nobody sees an actor before its creator has returned', async () => {
-    const { mesh, runtime, call, tokens } = await stage({ ...layout, creates: ['work'] })
+    const { mesh, runtime, call, tokens } = await stage({ ...layout, methods: { work: { creates: true } } })
     const ref = runtime.ref('Ledger', 'a')
     const calls = Promise.all([ref.work!('first', 2000), ref.add!('behind')])
     await mesh.clock.run(500)
@@ -273,7 +273,7 @@ describe.each<[string, ActorOptions]>([
   test('a backup brings a deleted actor back with its alarm, whenever the host crashes, and nobody sees another state', async () => {
     const { at, mesh, runtime, app, call, tokens, remove, crash, withFiles } = await stage({
       ...layout,
-      creates: ['arm'],
+      methods: { arm: { creates: true } },
     })
     const folder = await mkdtemp(join(tmpdir(), 'actor-mesh-'))
     onTestFinished(() => rm(folder, { recursive: true }))

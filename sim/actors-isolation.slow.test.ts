@@ -14,7 +14,7 @@ class IsolatedLedger extends Ledger {
   static override readonly options = { ...Ledger.options, isolation: SIM_ISOLATION }
 }
 class LooseLedger extends IsolatedLedger {
-  static override readonly options = { ...IsolatedLedger.options, checkpoint: 'manual' } as const
+  static override readonly options = { ...IsolatedLedger.options, durability: 'manual' }
 }
 class FieldsLedger extends OwnLedger {
   static readonly actorName = 'Ledger'
@@ -271,7 +271,7 @@ async function computation(seed: number) {
   const hooks: string[] = []
   class Computing extends Actor<{ step: number }> {
     static readonly actorName = 'Ledger'
-    static readonly options = { isolation: SIM_ISOLATION, readOnly: ['step'] }
+    static readonly options = { isolation: SIM_ISOLATION, methods: { step: { read: true } } }
     override state = { step: 0 }
     protected override onDeactivate(): void {
       hooks.push('onDeactivate')
@@ -351,7 +351,7 @@ test('a watched actor ticks in its thread, and in the next one when that is lost
   const lives: AbortSignal[] = []
   class Clock extends Actor {
     static readonly actorName = 'Ledger'
-    static readonly options = { isolation: SIM_ISOLATION, readOnly: ['ticks'], intervals: { _tick: 50 } }
+    static readonly options = { isolation: SIM_ISOLATION, methods: { ticks: { read: true }, _tick: { everyMs: 50 } } }
     override state = { ticks: 0 }
     protected override onActivate(): void {
       lives.push(this.context.lifetime)

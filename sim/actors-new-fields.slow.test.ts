@@ -7,7 +7,7 @@ import { restoreOne } from '../node/modules/past/backup/test-support/restore-one
 import { meshOf } from './actor-stage.ts'
 import { WideLedger } from './ledger.ts'
 
-const OPTIONS: ActorOptions = { readOnly: ['all'] }
+const OPTIONS: ActorOptions = { methods: { all: { read: true } } }
 
 class Post extends Actor<Record<string, unknown>> {
   static readonly actorName = 'Ledger'

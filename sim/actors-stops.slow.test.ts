@@ -131,7 +131,7 @@ test('[planned-restart-is-no-loss]: a peer that is alone neither warns of its le
 })
 
 test('[planned-restart-is-no-loss]: a peer that is alone and is killed during its stop gets a report, because nothing proves that it has written everything', async () => {
-  const { at, ref, place, done } = await meshWithJobs(1, { checkpoint: 'manual' })
+  const { at, ref, place, done } = await meshWithJobs(1, { durability: 'manual' })
   const [only] = at.ids as [PeerId]
   await place(only, only)
   await at.mesh.await(ref(only, only).work('deferred'))
@@ -157,7 +157,7 @@ test.each([
       if (isSlow) await new Promise<void>((resolve) => void at.mesh.clock.set(ms, () => resolve()))
     }
     class Ledger extends Actor {
-      static readonly options: ActorOptions = { checkpoint: 'manual' }
+      static readonly options: ActorOptions = { durability: 'manual' }
       override state = { count: 0 }
       add(): number {
         return ++this.state.count

@@ -158,12 +158,12 @@ test('a running call delays no backup, which has only what the call has done to 
   expect([tokensIn(at, backup, 'a'), tokensIn(at, backup, 'b')]).toEqual([['a'], ['b', 'long']])
 })
 
-test('[present-has-answered-calls]: also those with a relaxed checkpoint, whose host misses the first request', async () => {
+test('[present-has-answered-calls]: also those with relaxed durability, whose host misses the first request', async () => {
   class Relaxed extends Ledger {
     static readonly actorName = 'Ledger'
     static override readonly options = {
       ...Ledger.options,
-      checkpoint: { everyMs: 600_000, everyCalls: 10_000 },
+      durability: { everyMs: 600_000, everyCalls: 10_000 },
     }
   }
   const at = await meshOf(3, { types: [Relaxed, WideLedger] })

@@ -12,7 +12,7 @@ const CENTS = 100
 
 class Purse extends Actor<{ cents: number }> {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptions = { readOnly: ['cents'] }
+  static readonly options: ActorOptions = { methods: { cents: { read: true } } }
   override state = { cents: CENTS }
   /** Each actor on the way passes the money on. */
   async give(cents: number, way: readonly string[]): Promise<void> {

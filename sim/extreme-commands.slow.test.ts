@@ -27,7 +27,7 @@ const capability = (layout: string) => ({
   options,
   version: 0,
   methods: ['m'],
-  creates: ['m'],
+  methods: { m: { creates: true } },
 })
 const entry = {
   ...replicas[0],

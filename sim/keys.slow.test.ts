@@ -26,7 +26,7 @@ async function stage(options: ActorOptions = {}, idleMs = 0) {
     return hooks.at(what)
   }
   class Ledger extends PlainLedger {
-    static override readonly options = { ...options, readOnly: ['all', 'look'] }
+    static override readonly options = { ...options, methods: { all: { read: true }, look: { read: true }, ...options.methods } }
     async put(token: string): Promise<number> {
       callIds.push(this.context.callId)
       await step(`put ${token}`)
@@ -427,9 +427,9 @@ describe('a key', () => {
     expect(steps).toHaveLength(2)
   })
 
-  test('[key-commits-with-change]: is lost together with its change under a relaxed checkpoint', async () => {
+  test('[key-commits-with-change]: is lost together with its change under relaxed durability', async () => {
     const { at, other, host, gateway, call, tokens, steps } = await stage({
-      checkpoint: { everyMs: MINUTE_MS },
+      durability: { everyMs: MINUTE_MS },
     })
     await call(gateway, KEY, 'put', 'x')
     at.mesh.kill(host)

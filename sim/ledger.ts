@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto'
 import { Actor } from '../node/api/actor.ts'
-import type { ActorOptions, CheckpointPolicy } from '../node/api/actor-options.ts'
+import type { ActorOptions, Durability } from '../node/api/actor-options.ts'
 
 /** `life` identifies the incarnation: the epoch of its creation. Seeds also distinguish those of one epoch (lives.ts). */
 export interface LedgerState {
@@ -32,7 +32,7 @@ export interface Tried extends Seen {
 
 export class Ledger extends Actor<LedgerState> {
   static readonly options: ActorOptions = {
-    readOnly: ['all', 'watch'],
+    methods: { all: { read: true }, watch: { read: true } },
     retry: { attempts: 2, delayMs: 200 },
   }
   override state: LedgerState = { life: 0, tokens: [] }
@@ -54,7 +54,7 @@ export class Ledger extends Actor<LedgerState> {
   all(): Listed {
     return { ...this.#seen(), tokens: [...this.state.tokens] }
   }
-  /** A read that waits for its turn, because it is not listed in `readOnly`. */
+  /** A read that waits for its turn, because it has no `read: true`. */
   size(): Seen {
     return this.#seen()
   }
@@ -191,8 +191,8 @@ export class OwnWideLedger extends WideLedger {
   }
 }
 
-/** The checkpoint policy of ledgers that answer before they write. */
-export const LOOSELY: CheckpointPolicy = { everyMs: 300, everyCalls: 4 }
+/** The durability of ledgers that answer before they write. */
+export const LOOSELY: Durability = { everyMs: 300, everyCalls: 4 }
 
 /** What `postSeveral` sends. */
 export const partsOf = (token: string): string[] =>

@@ -13,7 +13,7 @@ class GpuLedger extends Ledger {
 }
 class PinnedLedger extends Ledger {
   static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, owner: 'head' as const }
+  static override readonly options = { ...Ledger.options, owner: 'head' }
 }
 class DedicatedLedger extends Ledger {
   static readonly actorName = 'Ledger'

@@ -23,7 +23,7 @@ interface Held {
 
 class Account extends Actor<Held> {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptions = { readOnly: ['get'] }
+  static readonly options: ActorOptions = { methods: { get: { read: true } } }
   override state: Held = { values: new Map(), inbox: [] }
 
   add(key: string, by: number): number {

@@ -16,7 +16,7 @@ class Ticket extends Actor<{ team: string }> {
 }
 
 class Team extends Actor<{ tickets: number }> {
-  static readonly options = { transactions: ['open'], readOnly: ['count'] } as const
+  static readonly options = { methods: { open: { transaction: true }, count: { read: true } } }
   override state = { tickets: 0 }
   async open(): Promise<void> {
     const { name } = this.context

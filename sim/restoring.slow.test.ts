@@ -13,7 +13,7 @@ const NAMES = [...'abcdef']
 const OPENING = 1000
 
 class Purse extends Actor<{ coins: number }> {
-  static readonly options = { transactions: ['give'], readOnly: ['coins'] } as const
+  static readonly options = { methods: { give: { transaction: true }, coins: { read: true } } }
   override state = { coins: OPENING }
   coins(): number {
     return this.state.coins

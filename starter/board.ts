@@ -10,7 +10,7 @@ const MAX_NOTES = 60
 
 /** There is no code that saves: the mesh stores each change of `this.state` before the caller gets its answer. */
 export class Board extends Actor {
-  static readonly options = { readOnly: ['view'] } as const
+  static readonly options = { methods: { view: { read: true } } }
   override state = { notes: [] as Note[], lastId: 0 }
 
   add(text: string) {

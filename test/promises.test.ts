@@ -14,7 +14,7 @@ beforeEach(() => {
 })
 
 class Purse extends Actor<{ coins: number }> {
-  static readonly options = { readOnly: ['coins', 'coinsWith'], transactions: ['give'] } as const
+  static readonly options = { methods: { coins: { read: true }, coinsWith: { read: true }, give: { transaction: true } } }
   static readonly indexes = { byCoins: index(({ coins }: { coins: number }) => ({ key: coins })) }
   override state = { coins: 0 }
 

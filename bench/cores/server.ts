@@ -16,7 +16,7 @@ const compute = (steps: number): number =>
   steps === 0 ? 0 : pbkdf2Sync('', '', steps, 4, 'sha256').readUInt32BE()
 
 class Solver extends Actor<{ last: number; calls: number }> {
-  static readonly options = { readOnly: ['read', 'pid'] } as const
+  static readonly options = { methods: { read: { read: true }, pid: { read: true } } }
   override state = { last: 0, calls: 0 }
 
   read(steps: number): number {

@@ -23,7 +23,7 @@ export class Room extends Actor {
 }
 
 class Document extends Actor {
-  static readonly options = { readOnly: ['digest'] } as const
+  static readonly options = { methods: { digest: { read: true } } }
   override state = { pages: [] as Uint8Array[] }
   /** Makes its content here, so that only its replication uses the network. */
   write(): string {

@@ -11,7 +11,7 @@ import {
 import { measuredNodes } from '../../node/ops/metrics/offer.ts'
 
 export class User extends Actor {
-  static readonly options = { readOnly: ['read'] } as const
+  static readonly options = { methods: { read: { read: true } } }
   override state = { fields: [] as string[], changes: 0 }
 
   insert(fields: string[]): void {

@@ -31,7 +31,7 @@ if (directory !== undefined) {
 }
 
 /** After this time without a call, the actor writes a snapshot of everything and is passivated. */
-const options = { idleMs: 4000, readOnly: ['sum'] } as const
+const options = { idleMs: 4000, methods: { sum: { read: true } } } as const
 
 interface Item {
   readonly id: number

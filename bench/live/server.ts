@@ -8,7 +8,7 @@ import { Actor, type Connection, createNode, type MeshNode, type NodeOptions } f
 import { createGateway } from '../../node/web/http/index.ts'
 
 class Chat extends Actor {
-  static readonly options = { idleMs: 2000 } as const
+  static readonly options = { idleMs: 2000 }
   override state = { messages: [] as { n: number; text: string }[] }
 
   protected override onConnect(connection: Connection): void {
@@ -22,7 +22,7 @@ class Chat extends Actor {
 }
 
 class Game extends Actor {
-  static readonly options = { intervals: { _tick: 50 }, checkpoint: { everyMs: 1000 }, idleMs: 1000 } as const
+  static readonly options = { methods: { _tick: { everyMs: 50 } }, durability: { everyMs: 1000 }, idleMs: 1000 }
   override state = { n: 0, players: Array.from({ length: 16 }, () => ({ seq: 0, x: 0, y: 0 })) }
   readonly #inputs = new Map<number, number>()
 

@@ -4,7 +4,7 @@ import { Actor, type ActorOptions, type Workflow } from '../../node/index.ts'
 
 /** Answers a remote call without a change. */
 export class Echo extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['echo'] }
+  static readonly options: ActorOptions = { methods: { echo: { read: true } } }
   echo(data: Uint8Array): Uint8Array {
     return data
   }
@@ -39,7 +39,7 @@ export class Cart extends Actor {
 
 /** Reads the same state, and answers as `Echo` does. */
 export class ReadCart extends Cart {
-  static readonly options: ActorOptions = { readOnly: ['total'] }
+  static readonly options: ActorOptions = { methods: { total: { read: true } } }
   total(): number {
     return this.state.lines.reduce((sum, { cents, quantity }) => sum + cents * quantity, 0)
   }
@@ -64,7 +64,7 @@ export class Counter extends Actor<{ count: number }> {
 
 /** Runs workflows whose steps do nothing. */
 export class Stepper extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['isDone'] }
+  static readonly options: ActorOptions = { methods: { isDone: { read: true } } }
   start(steps: number): void {
     this.workflows.start('steps', this._steps, steps)
   }
@@ -78,7 +78,7 @@ export class Stepper extends Actor {
 
 /** Shows its last 50 posts. */
 export class Wall extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['view'], labels: { seat: '0' } }
+  static readonly options: ActorOptions = { methods: { view: { read: true } }, labels: { seat: '0' } }
   override state = { count: 0, posts: [] as { text: string }[] }
   post(bytes: number): void {
     const text = ''.padEnd(bytes, `${++this.state.count} `)

@@ -7,7 +7,7 @@ import { Actor, type ActorOptions } from '../../node/index.ts'
 const placeOf = (n: number, size: number): number => (n * 7919) % size
 
 export class Counter extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['count'] }
+  static readonly options: ActorOptions = { methods: { count: { read: true } } }
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count
@@ -34,7 +34,7 @@ const search = (messages: readonly Message[], n: number): number => {
 const MOST_APPENDED = 500
 
 export class Chat extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['search', 'searchPlain'] }
+  static readonly options: ActorOptions = { methods: { search: { read: true }, searchPlain: { read: true } } }
   override state = { messages: [] as Message[], size: 0, answer: '' }
   fill(from: number, to: number): void {
     for (let id = from; id < to; id++) this.state.messages.push(messageOf(id))
@@ -76,7 +76,7 @@ const rowOf = () => ({ hits: 0, note: 'x'.repeat(80) })
 type Row = ReturnType<typeof rowOf>
 
 export class MapTable extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { methods: { look: { read: true } } }
   override state = { rows: new Map<string, Row>() }
   fill(from: number, to: number): void {
     for (let id = from; id < to; id++) this.state.rows.set(`key-${id}`, rowOf())

@@ -15,7 +15,7 @@ let node: MeshNode
 let runs = 0
 
 class Author extends Actor {
-  static readonly options = { readOnly: ['nick'] } as const
+  static readonly options = { methods: { nick: { read: true } } }
   override state = { nick: '' }
   rename(nick: string): void {
     this.state.nick = nick
@@ -36,7 +36,7 @@ class Article extends Actor {
 }
 
 class Views extends Actor {
-  static readonly options = { readOnly: ['list'] } as const
+  static readonly options = { methods: { list: { read: true } } }
   async list(list: number): Promise<string[]> {
     runs++
     const { rows } = await this.context.index(Article, 'byList').page({ prefix: [list], limit: ROWS })

@@ -13,7 +13,7 @@ const IN_FLIGHT = 512
 const PATIENT = { timeoutMs: 600_000 }
 
 class Plain extends Actor {
-  static readonly options = { readOnly: ['read'] } as const
+  static readonly options = { methods: { read: { read: true } } }
   override state = { title: '', text: '', project: '', assignee: '', tags: ['bug'], open: true, at: 0 }
 
   file(n: number, assignee: string): void {

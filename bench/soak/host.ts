@@ -6,7 +6,7 @@ import { type HostOptions, start as startWith } from '../day/host.ts'
 export { backup, invite, leave, sample } from '../day/host.ts'
 
 /** Short, so that most alarms and workflows find their actor asleep. */
-const options = { idleMs: 2000, readOnly: ['read'] } as const
+const options = { idleMs: 2000, methods: { read: { read: true } } } as const
 
 export class Tally extends Actor {
   static readonly options = options

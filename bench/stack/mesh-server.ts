@@ -6,7 +6,7 @@ import { checksum, emailOf, type MeshApp, newAccount, PAGE, type Account as Stat
 import { type Counts, countNativeWork } from './counts.ts'
 
 class Account extends Actor<State> {
-  static readonly options = { readOnly: ['read'], transactions: ['transfer'] } as const
+  static readonly options = { methods: { read: { read: true }, transfer: { transaction: true } } }
   static readonly indexes = {
     email: unique((s: State) => s.email),
     latest: index((s: State) => ({ key: [s.team, s.at] })),

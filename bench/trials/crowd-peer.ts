@@ -12,7 +12,7 @@ const PATIENT = { timeoutMs: 600_000 }
 const SAMPLE = 2000
 
 class User extends Actor {
-  static readonly options = { idleMs: IDLE_MS, readOnly: ['seen'] }
+  static readonly options = { idleMs: IDLE_MS, methods: { seen: { read: true } } }
   override state = { sum: 0, rungAt: [] as number[] }
 
   add(amount: number): number {

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { Actor } from '../../node/index.ts'
 
 export class Ledger extends Actor<{ tokens: string[]; padding: string }> {
-  static readonly options = { readOnly: ['tokens'] } as const
+  static readonly options = { methods: { tokens: { read: true } } }
   override state = { tokens: [] as string[], padding: '' }
 
   /** Writes a record of about that many bytes. The size decides in which files it is stored. */

@@ -17,7 +17,7 @@ import { createGateway, type Gateway, type GatewayOptions, USER } from '../../no
 import { sleep } from './trial.ts'
 
 class Room extends Actor {
-  static readonly options = { readOnly: ['last', 'search'] }
+  static readonly options = { methods: { last: { read: true }, search: { read: true } } }
   override state = {
     said: [] as { from: string; text: string }[],
     cells: {} as Record<string, Record<string, boolean>>,

@@ -13,7 +13,7 @@ type Chat = { messages: Message[]; askedAt: number }
 
 /** Its name is the ID of its user, a dash, and anything. */
 export class Agent extends Actor<Chat> {
-  static readonly options = { readOnly: ['view'] } as const
+  static readonly options = { methods: { view: { read: true } } }
   static readonly indexes = {
     byUser: index(
       ({ messages: [first], askedAt }: Chat, name) =>

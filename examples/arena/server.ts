@@ -16,11 +16,13 @@ const newState = () => ({
 
 export class Arena extends Actor<ReturnType<typeof newState>, Play> {
   static readonly options = {
-    intervals: { _tick: 50 },
-    checkpoint: { everyMs: 250 }, // A crash may take back a moment of play,
-    checkpointPerMethod: { buy: 'every-call' }, // but no purchase.
-    readOnly: ['view'],
-  } as const
+    durability: { everyMs: 250 }, // A crash may take back a moment of play,
+    methods: {
+      buy: { durability: 'synced' }, // but no purchase.
+      view: { read: true },
+      _tick: { everyMs: 50 },
+    },
+  }
   override state = newState()
 
   protected override onConnect({ user }: Connection<Play>) {

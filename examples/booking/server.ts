@@ -45,7 +45,7 @@ export class Trip extends Actor<{ day: string }> {
 
 /** The index of one day's trips, by UTC. The sends of a trip arrive once, and in order. */
 export class Day extends Actor<{ trips: Map<string, Summary> }> {
-  static readonly options = { readOnly: ['latest'] } as const
+  static readonly options = { methods: { latest: { read: true } } }
   override state = { trips: new Map<string, Summary>() }
 
   note(trip: string, news: Summary) {

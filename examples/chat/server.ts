@@ -9,7 +9,7 @@ type Message = { n: number; from: string; text: string; at: Date }
 type Tab = { user: User; receives: { typing: boolean }; data: { typing: boolean } }
 
 export class Room extends Actor<{ messages: Message[] }, Tab> {
-  static readonly options = { readOnly: ['view'] } as const
+  static readonly options = { methods: { view: { read: true } } }
   override state = { messages: [] as Message[] }
 
   say(user: User, text: string) {

@@ -25,7 +25,7 @@ function message(type: number, write: (encoder: encoding.Encoder) => void = () =
 }
 
 export class Document extends Actor<Stored, Editor> {
-  static readonly options = { intervals: { _keepAlive: 10_000 } } as const
+  static readonly options = { methods: { _keepAlive: { everyMs: 10_000 } } }
   override state: Stored = { updates: [], bytes: 0, compactAt: 0, revision: 0 }
   #cache: { doc: Y.Doc; revision: number } | undefined
   #awareness!: awareness.Awareness

@@ -7,7 +7,7 @@
 //   registry. If it had no majority for that, its disk says so when its peer is admitted again.
 // - [planned-restart-is-no-loss] A peer that is alone cannot hand over, so its next boot recovers its shards. If its stop was
 //   finished, and every shard has all its records and an owner again, no peer was lost, and there is no report. A stop that
-//   was only begun is not enough: a kill in its middle may lose the changes that a relaxed checkpoint has deferred.
+//   was only begun is not enough: a kill in its middle may lose the changes that relaxed durability has deferred.
 // - [recovered-means-complete] A shard is called recovered only if it has all answered calls. After a rescue of the
 //   registry, nothing proves that: it may have gone on in a journal that no remaining disk has.
 

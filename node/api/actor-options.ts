@@ -3,20 +3,50 @@
 /**
  * When an actor's changes are written.
  *
- * - `'every-call'` (default): before each call is answered. All guarantees hold.
+ * - `'synced'` (default): before each call is answered. All guarantees hold.
  * - `{ everyMs, everyCalls }`, one of them or both: calls are answered at once, and written together after this time or
  *   this many calls. If the host is lost, so are the calls that it had not written. If the replicas are slow or out of
  *   reach, that can be twice as many, or all calls of twice this time. Beyond that, callers wait.
  * - `'manual'`: at `await this.checkpoint()`, and before the actor is passivated, moves or stops gracefully. If the
  *   host is lost, so are all calls since then.
  *
- * Only the caller can know of a lost call. A call that calls another actor, sends or schedules is written, with all
- * calls before it, before it is answered. So is a call that comes from an alarm or a send.
+ * The last two are called relaxed. Only the caller can know of a lost call. A call that calls another actor, sends or
+ * schedules is written, with all calls before it, before it is answered. So is a call that comes from an alarm or a send.
  */
-export type CheckpointPolicy =
-  | 'every-call'
-  | 'manual'
-  | { readonly everyMs?: number; readonly everyCalls?: number }
+export type Durability = 'synced' | 'manual' | { readonly everyMs?: number; readonly everyCalls?: number }
+
+/** What one method is, in `options.methods` of its class. A method without an entry is an ordinary write. */
+export interface MethodOptions {
+  /**
+   * The method never changes the state. It runs alongside other calls, and can be watched. If the actor does not exist, the
+   * method sees the state from the constructor and creates nothing; `onActivate` does not run for it.
+   */
+  readonly read?: boolean
+  /**
+   * For a read whose result depends on more than the state and its arguments: on a field of the object, say. Its watches
+   * run after each write. Other watches run only when something that they have read changes.
+   */
+  readonly volatile?: boolean
+  /**
+   * All that the method and its nested calls change takes effect together, or not at all. After a conflict the method runs
+   * again, so it should reach the outside world only by sends and workflows. With `read`, it sees several actors at one moment.
+   */
+  readonly transaction?: boolean
+  /**
+   * Whether a call of the method, or a connection for `onConnect`, creates the actor. By default, all do except reads. Once
+   * a class has `creates: true`, only the methods with it do, and all other calls, sends and watches of a missing actor fail
+   * with `NOT_FOUND`. `constructor: { creates: true }` leaves that to `createActor` alone.
+   */
+  readonly creates?: boolean
+  /**
+   * The method runs by itself at this interval in milliseconds, while the actor is in memory. It runs like a call, and gets
+   * the milliseconds since its last run. Missed beats are skipped. An interval is not stored, and wakes no actor. It keeps
+   * the actor awake only while that is watched.
+   */
+  readonly everyMs?: number
+  /** Default: the `durability` of the class. */
+  readonly durability?: Durability
+}
 
 /** How a method that throws is tried again, if a send or an alarm called it. The defaults pause for 1, 4, 16 and 64 seconds. */
 export interface RetryOptions {
@@ -33,8 +63,14 @@ export interface RetryOptions {
 /**
  * The options of an actor type. A change of `replicas` or of the placement reaches existing actors once all live hosts
  * have it. The other options follow the class on the actor's host.
+ *
+ * A subclass inherits each option that it does not set, also within the entries of `methods`. `undefined` restores the default.
  */
 export interface ActorOptions {
+  /** By the name of a method: `{ view: { read: true }, pay: { transaction: true }, _tick: { everyMs: 50 } }`. */
+  readonly methods?: Readonly<Record<string, MethodOptions>>
+  /** Default `'synced'`. */
+  readonly durability?: Durability
   /**
    * How many starts in a row may fail before the actor is halted: it keeps its state, and its calls reject with
    * `ActorUnavailableError` until `restartActor`. The loss of the host, a kill, and an error in `onActivate` count;
@@ -59,9 +95,9 @@ export interface ActorOptions {
    * The share of its peer's `resources` that the actor needs, such as `{ gpu: 1 }`. It runs only on a peer that has so
    * much left, and waits if there is none. It holds them until it is deleted. Each peer offers its cores as `cpu`.
    */
-  readonly resources?: Readonly<Record<string, number>>
+  readonly resources?: Readonly<Record<string, number>> | undefined
   /** `'head'`: lives on the peer that leads the mesh, and follows when that changes. Default: anywhere. */
-  readonly owner?: 'head'
+  readonly owner?: 'head' | undefined
   /**
    * Milliseconds without a call after which the actor is passivated: it leaves memory, and the next call loads it from
    * disk. Default 600,000 (ten minutes), and less on a crowded host.
@@ -84,42 +120,20 @@ export interface ActorOptions {
         /** Limit of the JavaScript heap in megabytes, without typed arrays. Default: as Node.js sets it. At least 16. */
         readonly memoryMb?: number
       }
+    | undefined
   /** For sends to this type, and for its alarms. A sender on a peer without the class uses the defaults. */
   readonly retry?: RetryOptions
-  /**
-   * Methods that never change the state. They run alongside other calls. If the actor does not exist, they see the state
-   * from its constructor and create nothing; `onActivate` does not run for them.
-   */
-  readonly readOnly?: readonly string[]
-  /**
-   * The methods in `readOnly` whose results depend on more than the state and their arguments: on a field
-   * of the object, say. Their watches run after each write. Other watches run only when something that they have read
-   * changes. Default: none.
-   */
-  readonly volatile?: readonly string[]
-  /**
-   * The methods that create the actor. Until one of them has returned, and after a deletion, all other calls, sends and
-   * watches fail with `NOT_FOUND`. With `[]`, only `createActor` does. Default: all methods that are not in `readOnly`,
-   * and `onConnect`.
-   */
-  readonly creates?: readonly string[]
-  /**
-   * Methods that are transactions. All that such a method and its nested calls change takes effect together, or not at all.
-   * After a conflict it runs again, so it should reach the outside world only by sends and workflows. One that is also in
-   * `readOnly` reads several actors at one moment. Default: none.
-   */
-  readonly transactions?: readonly string[]
-  /**
-   * Methods that run by themselves while the actor is in memory, with the milliseconds between their beats: `{ _tick: 50 }`.
-   * Each runs like a call, and gets the milliseconds since its last run. Missed beats are skipped. Intervals are not stored,
-   * and wake no actor. They keep it awake only while it is watched. Default: none.
-   */
-  readonly intervals?: Readonly<Record<string, number>>
-  /** Default `'every-call'`. */
-  readonly checkpoint?: CheckpointPolicy
-  /** Other policies for some methods, by name: `{ pay: 'every-call' }`. */
-  readonly checkpointPerMethod?: Readonly<Record<string, CheckpointPolicy>>
 }
+
+/**
+ * The type that the compiler infers for `static options = { durability: 'manual' }` has `string` in the place of `'manual'`.
+ * Such strings are checked when a node gets the class.
+ */
+export type Widened<T> = T extends string
+  ? string
+  : T extends URL | readonly unknown[]
+    ? T
+    : { readonly [K in keyof T]: Widened<T[K]> }
 
 /** Options of `createActor`. */
 export interface CreateOptions {

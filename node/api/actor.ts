@@ -5,7 +5,7 @@
 import { fileURLToPath } from 'node:url'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { PACKAGE_ROOT } from '../entries.ts'
-import type { ActorOptions } from './actor-options.ts'
+import type { ActorOptions, Widened } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import {
   type ActorSocket,
@@ -55,7 +55,7 @@ export function construct<A>(context: ActorContext, make: () => A): A {
  *     }
  *
  * Only `state` is stored: plain data (objects, arrays, Map, Set, Date, BigInt, typed arrays). A method's changes are
- * durable before its caller gets the answer, unless the type has a relaxed `checkpoint`. A method that throws changes
+ * durable before its caller gets the answer, unless the type has a relaxed `durability`. A method that throws changes
  * nothing. `Types` names the user, the data and the messages of its connections.
  */
 // biome-ignore lint/complexity/noBannedTypes: an actor without state has nothing in it
@@ -241,8 +241,7 @@ export type AnyActor = Actor<any, any>
  * Callers can call both, too.
  *
  * After a call that throws, the mesh discards the object, because its fields may be half changed. The next call gets a
- * new object (constructor, `loadState`, `onActivate`) with the state from before. Methods in `readOnly` wait their
- * turn.
+ * new object (constructor, `loadState`, `onActivate`) with the state from before. Reads wait their turn.
  */
 export interface OwnState<State> {
   getState(): State
@@ -255,7 +254,7 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
   new (...init: any[]): A
   /** Name of the type in the mesh. Default: the key under which the class is given or exported. */
   readonly actorName?: string
-  readonly options?: ActorOptions
+  readonly options?: Widened<ActorOptions>
   /** By name, each made by `index` or `unique`. */
   readonly indexes?: Indexes
   /**
@@ -320,7 +319,7 @@ export type MethodName<A, K extends keyof A> = K extends
 
 /**
  * A reference: the public methods of the class. Each resolves with the result once the change is durable.
- * `Reads` are the names in `readOnly`; by default they are unknown.
+ * `Reads` are the names of the reads; by default they are unknown.
  */
 export type ActorRef<A extends AnyActor, Reads = string> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
@@ -328,12 +327,21 @@ export type ActorRef<A extends AnyActor, Reads = string> = {
   WithSend<SendRef<A>> &
   WithWatch<WatchRef<A, Reads>>
 
-/** The names in a class's `readOnly`. They are `string` unless its options are written `as const`. */
+/** The names of a class's reads. They are `string` if its options are declared as `ActorOptions`. */
 export type ReadsOf<Class extends ActorClass> = 'options' extends keyof Class
-  ? 'readOnly' extends keyof NonNullable<Class['options']>
-    ? NonNullable<NonNullable<Class['options']>['readOnly']>[number]
+  ? 'methods' extends keyof NonNullable<Class['options']>
+    ? MethodsWith<NonNullable<NonNullable<Class['options']>['methods']>, 'read'>
     : never
   : never
+
+/** The names in a table of methods whose entries have that option, unless it is known to be false. */
+export type MethodsWith<Table, Option extends string> = {
+  [Name in keyof Table & string]: Option extends keyof Table[Name]
+    ? Table[Name][Option] extends false
+      ? never
+      : Name
+    : never
+}[keyof Table & string]
 
 /** The reference that a class gives. It fits where an `ActorRef` of its instances is expected. */
 export type RefOf<Class extends ActorClass> = ActorRef<InstanceType<Class>, ReadsOf<Class>>
@@ -372,7 +380,7 @@ export type AnyWatchRef = { readonly [method: string]: (...args: unknown[]) => W
 
 export interface WithWatch<Methods> {
   /**
-   * Reads that stay fresh: `for await (const view of ref.watch.view()) …`, for each method in `readOnly`.
+   * Reads that stay fresh: `for await (const view of ref.watch.view()) …`, for each method with `read: true`.
    * Throws UNKNOWN_METHOD for any other; without the class, the watch ends with that error. Of the reference's options,
    * `signal` ends the watch, and `timeoutMs` limits the wait for its first value. Inside a method, it ends with the method.
    */

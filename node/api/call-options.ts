@@ -18,7 +18,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal
   /**
    * The call's change, or the state that it saw, is on the disks of a majority before the answer, even under a relaxed
-   * `checkpoint`. Without such a policy, that holds for every call. A watch shows only such state. Not for sends (`BAD_INPUT`).
+   * `durability` of the class. Otherwise that holds for every call. A watch shows only such state. Not for sends (`BAD_INPUT`).
    */
   readonly durability?: 'synced'
   /**

@@ -1,8 +1,8 @@
 // What the compiler can find in an actor class before `describeType` does at run time. A mistake becomes a type that
-// is a sentence, so that the compiler's message names it. Names that were widened to `string` are left to run time.
+// is a sentence, so that the compiler's message names it. Options that are declared as `ActorOptions` are left to run time.
 
-import type { ActorClass, MethodName } from './actor.ts'
-import type { ActorOptions } from './actor-options.ts'
+import type { ActorClass, MethodName, MethodsWith } from './actor.ts'
+import type { ActorOptions, MethodOptions } from './actor-options.ts'
 
 /**
  * References have their own members with these names, or JavaScript looks them up to await or print an object. `send`
@@ -39,26 +39,26 @@ type Mistakes<Class> =
 
 type OptionMistakes<A, Options> =
   | `options.${UnknownKeys<Options, ActorOptions> | UnknownInnerKeys<Options>} does not exist`
-  | `options.readOnly names ${NotCallable<A, NamesInOption<Options, 'readOnly'>>}, which is not a public method`
-  | `options.volatile names ${Exclude<NamesInOption<Options, 'volatile'>, NamesInOption<Options, 'readOnly'>>}, which is not in readOnly`
-  | `options.creates names ${NotCallable<A, Exclude<NamesInOption<Options, 'creates'>, 'onConnect'>>}, which is not a public method`
-  | `options.creates names ${NamesInOption<Options, 'creates'> & NamesInOption<Options, 'readOnly'>}, which is in readOnly`
-  | `options.transactions names ${Missing<A, NamesInOption<Options, 'transactions'>>}, which is not a method`
-  | `options.intervals names ${Missing<A, KeysIn<Options, 'intervals'>>}, which is not a method`
-  | `options.checkpointPerMethod names ${Missing<A, KeysIn<Options, 'checkpointPerMethod'>>}, which is not a method`
+  | (Options extends { readonly methods: infer Table } ? TableMistakes<A, Table> : never)
+
+type TableMistakes<A, Table> =
+  | `options.methods names ${Missing<A, Exclude<Literal<keyof Table>, 'constructor'>>}, which is not a method`
+  | `options.methods.${UnknownEntryKeys<Table>} does not exist`
+  | `options.methods.${NotCallable<A, Marked<Table, 'read'>>} is a read, but not a public method`
+  | `options.methods.${Exclude<Marked<Table, 'volatile'>, Marked<Table, 'read'>>} is volatile, but not a read`
 
 type Literal<Name> = string extends Name ? never : Name & string
 
-type NamesInOption<Options, Option extends string> =
-  Options extends Record<Option, readonly (infer Name)[]> ? Literal<Name> : never
+type Marked<Table, Option extends keyof MethodOptions> = Literal<MethodsWith<Table, Option>>
 
-type KeysIn<Options, Option extends string> =
-  Options extends Record<Option, infer Value> ? Literal<keyof Value> : never
+type UnknownEntryKeys<Table> = {
+  [Name in Literal<keyof Table>]: `${Name}.${UnknownKeys<Table[Name & keyof Table], MethodOptions>}`
+}[Literal<keyof Table>]
 
 type UnknownKeys<Given, Known> = Exclude<Literal<keyof Given>, keyof Known>
 
 /** The options that may be objects with fixed names. */
-type Nested = 'replicas' | 'isolation' | 'retry' | 'checkpoint'
+type Nested = 'replicas' | 'isolation' | 'retry' | 'durability'
 
 type UnknownInnerKeys<Options> = {
   [K in keyof Options & Nested]-?: Options[K] extends object
@@ -74,6 +74,4 @@ type Missing<A, Name extends string> = Name extends unknown
   : never
 
 /** Private and protected methods pass, because they are ordinary ones at run time. */
-type NotCallable<A, Name extends string> = Name extends keyof A
-  ? Exclude<Name, MethodName<A, Name>>
-  : Missing<A, Name>
+type NotCallable<A, Name extends string> = Name extends keyof A ? Exclude<Name, MethodName<A, Name>> : never

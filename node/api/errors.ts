@@ -31,7 +31,7 @@ export class ActorDiedError extends MeshError {
   }
 }
 
-/** The actor does not exist, and this operation does not create it: see the option `creates`. */
+/** The actor does not exist, and this operation does not create it: see `creates` in `options.methods`. */
 export class NotFoundError extends MeshError {
   override name = 'NotFoundError'
   /** The call has met the tombstone of a deleted actor, which lasts for at least 25 hours. */

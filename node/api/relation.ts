@@ -34,8 +34,7 @@ function pairIndex(first: keyof Ends, second: keyof Ends): Index<readonly [strin
  * Its methods throw BadInputError if the actor's name is not from `pair`, or for `removeAll` from `pairsOf`.
  */
 export abstract class Relation extends Actor<PairState> {
-  /** A subclass with a `readOnly` of its own lists `has` there, too. */
-  static readonly options: ActorOptions = { readOnly: ['has'] }
+  static readonly options: ActorOptions = { methods: { has: { read: true } } }
   /** `byFrom` has the keys `[from, to]`, and `byTo` has `[to, from]`. The value is the time at which the pair was added. */
   static readonly indexes = { byFrom: pairIndex('from', 'to'), byTo: pairIndex('to', 'from') }
   override state: PairState = { since: null }

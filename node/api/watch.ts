@@ -26,7 +26,7 @@ export interface WatchState<T> {
  * The first value is as fresh as a read. Values come only from durable state and never go back, also through moves and
  * failovers. The newest always arrives; those between may be skipped. Unchanged parts of a value keep their identity.
  *
- * Under a relaxed `checkpoint`, values run ahead of the disk like the answers of calls, and `restarts` says if a failover takes
+ * Under a relaxed `durability`, values run ahead of the disk like the answers of calls, and `restarts` says if a failover takes
  * one back. A watch that a method begins, or whose reference has `durability: 'synced'`, still shows only durable state.
  *
  * An asynchronous method is a live query. It may read indexes and call read-only methods of other actors, and runs again
@@ -39,7 +39,7 @@ export interface Watch<T> extends AsyncIterable<T>, Disposable {
   /** False before the first value, and after 5 s without proof that the value is the newest. The watch keeps trying. */
   readonly live: boolean
   /**
-   * How often records that it had shown were lost: unsaved ones of a relaxed `checkpoint` in a failover, or any in a loss that an
+   * How often records that it had shown were lost: unsaved ones of a relaxed `durability` in a failover, or any in a loss that an
    * operator has accepted. It grows together with the next value, and only then can a value be older than the last.
    */
   readonly restarts: number

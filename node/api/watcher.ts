@@ -7,5 +7,5 @@
 export type Watcher<Method extends string, Reads, Args extends unknown[], Made> = [Method & Reads] extends [
   never,
 ]
-  ? (this: `${Method} can't be watched, because it is not in options.readOnly`, ...args: Args) => Made
+  ? (this: `${Method} can't be watched, because options.methods does not mark it as a read`, ...args: Args) => Made
   : (...args: Args) => Made

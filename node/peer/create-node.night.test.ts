@@ -461,7 +461,7 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
 
 test('a class that does not fit its shards fails a restart, and the advice works', async () => {
   class Dedicated extends Counter {
-    static readonly options = { resources: {} } as const
+    static readonly options = { resources: {} }
   }
   const first = await start()
   const changed = { dataDir: first.dataDir, actors: { Counter: Dedicated } }

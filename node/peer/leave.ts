@@ -2,7 +2,7 @@
 // still a full member: its calls need its boot, and its actors may have nowhere to go. Then the protocol hands the
 // actors over (mesh/leaving.ts). All of it together takes at most `leaveTimeoutMs`.
 //
-// - [stop-defers-nothing] When a leave or a close begins, the changes that relaxed checkpoints have deferred are written, and no
+// - [stop-defers-nothing] When a leave or a close begins, the changes that relaxed durability have deferred are written, and no
 //   later change is deferred. The end of the stop would be too late: a slow call or `onDeactivate` can last until the others
 //   have sealed this peer's journals, or have stopped themselves.
 

@@ -40,14 +40,14 @@ export interface RoomWitness {
   wrong(text: string): void
 }
 
-const RELAXED = { checkpoint: { everyMs: 700 }, checkpointPerMethod: { buy: 'every-call' } } as const
-const TICKING = { intervals: { _tick: TICK_MS } }
+const RELAXED = { durability: { everyMs: 700 }, methods: { buy: { durability: 'synced' } } } as const
+const TICKING = { methods: { _tick: { everyMs: TICK_MS } } }
 
 export const ROOM_OPTIONS: Readonly<Record<string, ActorOptions>> = {
   Chat: {},
   Board: RELAXED,
   Match: TICKING,
-  Game: { ...RELAXED, ...TICKING },
+  Game: { ...RELAXED, methods: { ...RELAXED.methods, ...TICKING.methods } },
 }
 
 export const isPolite = (user: string): boolean => !user.startsWith('rude')
@@ -128,6 +128,6 @@ export function roomTypes(version: number, witness: RoomWitness): ActorClasses {
 
   const migration = version > 0 && { version, migrate: (state: object) => state }
   const typeWith = (options: ActorOptions) =>
-    Object.assign(class extends Room {}, { options: { ...options, readOnly: ['report'] }, ...migration })
+    Object.assign(class extends Room {}, { options: { ...options, methods: { ...options.methods, report: { read: true } } }, ...migration })
   return Object.fromEntries(Object.entries(ROOM_OPTIONS).map(([name, options]) => [name, typeWith(options)]))
 }

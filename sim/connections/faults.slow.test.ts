@@ -17,7 +17,7 @@ class Room extends Actor<
   { user: string; receives: string; sends: string }
 > {
   static readonly actorName = 'Ledger'
-  static readonly options = { readOnly: ['events', 'who'] } as const
+  static readonly options = { methods: { events: { read: true }, who: { read: true } } }
   override state: { events: string[]; seat?: string } = { events: [] }
 
   protected override onConnect({ user }: Connection) {
@@ -76,7 +76,7 @@ async function begin(options: ActorOptions = {}, statics: object = {}, peers = 3
 }
 
 test('a full disk refuses connects and ticks, and an onDisconnect runs once, when there is room [outage-postpones-hook]', async () => {
-  const { at, host, connect, run, events } = await begin({ intervals: { _tick: 500 } })
+  const { at, host, connect, run, events } = await begin({ methods: { _tick: { everyMs: 500 } } })
   const [ada, bo] = [connect('ada'), connect('bo')]
   await run(1000)
   let disconnects = 0
@@ -211,7 +211,7 @@ test('a release without hooks closes the sockets, and removes their connections'
 })
 
 test('ticks and messages under a watch and a socket are not written, unless a hook asks for that', async () => {
-  const { at, host, holder, connect, run } = await begin({ checkpoint: 'manual', intervals: { _tick: 100 } })
+  const { at, host, holder, connect, run } = await begin({ durability: 'manual', methods: { _tick: { everyMs: 100 } } })
   hooks = { after: (event, room) => event === 'buy' && room.save() }
   const ada = connect('ada')
   let shown: readonly string[] | undefined
@@ -263,7 +263,7 @@ test('lost and repeated frames leave no gap, and repeat no message [stream-has-n
 test.each(['a confirmation', 'its turn'])(
   'a tick that waits for %s when its host freezes does not run after the thaw [beats-need-owner]',
   async (what) => {
-    const { at, host, connect, run } = await begin({ intervals: { _tick: 1500 } })
+    const { at, host, connect, run } = await begin({ methods: { _tick: { everyMs: 1500 } } })
     const ada = connect('ada')
     await run(3000)
     const ticks: string[] = []

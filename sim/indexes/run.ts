@@ -114,7 +114,7 @@ class IndexesRun extends AppRun {
     const isUpgraded = this.hasRestarted(id)
     const stamp = (): number => ++this.#stamp
     class User extends Actor<State> {
-      static readonly options = { readOnly: ['read'] }
+      static readonly options = { methods: { read: { read: true } } }
       static readonly indexes = {
         email: unique((state: State) => state.email),
         tags: index((state: State) =>

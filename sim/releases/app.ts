@@ -63,7 +63,7 @@ export function appOf(release: Release, model: Model, now: () => number, convert
 
   class Account extends Actor<State> {
     static readonly version = version
-    static readonly options = { readOnly: ['read'] }
+    static readonly options = { methods: { read: { read: true } } }
     static readonly indexes = Object.fromEntries(
       Object.entries(indexesOf(release)).map(([name, of]) => [
         name,

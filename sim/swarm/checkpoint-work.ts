@@ -135,7 +135,7 @@ export class CheckpointWork {
     class Trainer extends Actor<State> {
       static readonly actorName = 'Trainer'
       static readonly options: ActorOptions = {
-        readOnly: ['glance', 'all'],
+        methods: { glance: { read: true }, all: { read: true } },
         retry,
         ...(isolated && { isolation: SIM_ISOLATION }),
       }
@@ -219,7 +219,7 @@ export class CheckpointWork {
     }
 
     class Tally extends Actor<Tallied> {
-      static readonly options: ActorOptions = { readOnly: ['all'], retry }
+      static readonly options: ActorOptions = { methods: { all: { read: true } }, retry }
       override state: Tallied = { counts: new Map(), notes: [] }
 
       increment(job: number): number {

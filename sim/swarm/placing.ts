@@ -58,7 +58,7 @@ export function ledgersOf(
     ledgerOf(
       'Ledger',
       own ? OwnLedger : Ledger,
-      { ...options, ...(loose && { checkpoint: LOOSELY }) },
+      { ...options, ...(loose && { durability: LOOSELY }) },
       lives,
     ),
     ledgerOf('WideLedger', own ? OwnWideLedger : WideLedger, options, lives),

@@ -1,4 +1,4 @@
-// Clients that change and watch an actor with a relaxed checkpoint. Its watches run ahead of the disk, so a value may go back,
+// Clients that change and watch an actor with relaxed durability. Its watches run ahead of the disk, so a value may go back,
 // but only with a notice, only after a recovery, and never behind a purchase, which is not deferred [watch-only-committed].
 
 import { actorKey } from '../../mesh/ids.ts'
@@ -16,10 +16,9 @@ export const RELAXED_TYPE = 'Game'
 
 export class Game extends Actor<{ steps: string[] }> {
   static readonly options = {
-    readOnly: ['steps'],
-    checkpoint: LOOSELY,
-    checkpointPerMethod: { buy: 'every-call' },
-  } as const
+    methods: { steps: { read: true }, buy: { durability: 'synced' } },
+    durability: LOOSELY,
+  }
   override state = { steps: [] as string[] }
   move(n: number): void {
     this.state.steps.push(`move ${n}`)

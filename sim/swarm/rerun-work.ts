@@ -59,7 +59,7 @@ export class RerunWork {
     const pause = (): Promise<void> => sleep(clock, this.#random() * PAUSE_MS)
     class Bookkeeper extends Actor<{ items: string[] }> {
       // After a throw, the calls of a retry would be new ones.
-      static readonly options = { readOnly: ['all'], retry: { attempts: 1 } }
+      static readonly options = { methods: { all: { read: true } }, retry: { attempts: 1 } }
       override state = { items: [] as string[] }
 
       /** Unlike a call, an alarm also runs again if its caller is lost. */

@@ -62,7 +62,7 @@ export class WorkflowWork {
     const isOpen = (): boolean => this.running
     class Shop extends Actor<State> {
       static readonly options: ActorOptions = {
-        readOnly: ['open', 'all'],
+        methods: { open: { read: true }, all: { read: true } },
         retry: { attempts: Number.POSITIVE_INFINITY, delayMs: 100, maxDelayMs: 2000 },
         ...(isolated && { isolation: SIM_ISOLATION }),
       }

@@ -60,7 +60,7 @@ export class World {
   readonly kv: KvWork | undefined
   /** Undefined if the seed has no actor with a nested state. */
   readonly nested: NestedWork | undefined
-  /** Undefined if the seed has no relaxed checkpoints. */
+  /** Undefined if the seed has no relaxed durability. */
   readonly relaxed: RelaxedWork | undefined
   /** These two are undefined if the seed has no calls with keys. */
   readonly keyed: KeyedWork | undefined

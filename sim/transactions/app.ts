@@ -46,8 +46,7 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
   class List extends Actor<Record<string, string[]>> {
     static readonly version = version
     static readonly options = {
-      readOnly: ['read'],
-      transactions: ['run', '_run'],
+      methods: { read: { read: true }, run: { transaction: true }, _run: { transaction: true } },
       retry: { attempts: 1 },
     }
     override state: Record<string, string[]> = { [field]: [] }
@@ -102,7 +101,7 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
 
   /** Seats change hands, but each always has exactly one holder. A guest exists only while it holds one. */
   class Guest extends Actor<{ seat: string }> {
-    static readonly options = { readOnly: ['seat'], creates: ['sit'], transactions: ['pass'] }
+    static readonly options = { methods: { seat: { read: true }, sit: { creates: true }, pass: { transaction: true } } }
     static readonly indexes = { seat: unique((state: { seat: string }) => state.seat) }
     override state = { seat: '' }
 
@@ -123,7 +122,7 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
 
   /** Its number is the count of the tickets that its queue had before. So the numbers of a queue have no gaps and no repeats. */
   class Ticket extends Actor<{ queue: string; number: number; side: number }> {
-    static readonly options = { transactions: ['draw'] }
+    static readonly options = { methods: { draw: { transaction: true } } }
     static readonly indexes = {
       number: index(({ queue, number }: Ticket['state']) => ({ key: [queue, number] })),
       side: index(({ side }: Ticket['state']) => ({ key: [side] })),
@@ -144,7 +143,7 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
 
   /** A primary that only some releases have. */
   class Clerk extends Actor {
-    static readonly options = { transactions: ['run'] }
+    static readonly options = { methods: { run: { transaction: true } } }
     async run(plan: Plan): Promise<Seen> {
       const seen = await callSteps((name) => this.context.actor('List', name), plan, 0)
       if (plan.throws) throw new PublicError('REFUSED', 'as planned')
@@ -154,7 +153,7 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
 
   /** A live query with each kind of input. */
   class View extends Actor {
-    static readonly options = { readOnly: ['all', 'items'] }
+    static readonly options = { methods: { all: { read: true }, items: { read: true } } }
     async all([called, nested, ...stored]: readonly string[]): Promise<Viewed> {
       const { actor, index, states } = this.context
       const { rows } = await index(Guest, 'seat').page()

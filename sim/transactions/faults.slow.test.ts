@@ -23,9 +23,13 @@ const broken = new Set<string>()
 
 class Purse extends Actor {
   static readonly options = {
-    transactions: ['give', 'run', 'look'],
-    readOnly: ['coins', 'look'],
-  } as const
+    methods: {
+      give: { transaction: true },
+      run: { transaction: true },
+      look: { transaction: true, read: true },
+      coins: { read: true },
+    },
+  }
   static readonly indexes = { label: unique((state: { label: string }) => state.label || undefined) }
   override state = { coins: 10, label: '' }
   override onActivate(): void {

@@ -18,7 +18,7 @@ const GPU = { gpu: 'yes' }
 
 class Account extends Actor<{ cents: number }> {
   static readonly version: number = 2
-  static readonly options: object = { readOnly: ['cents'], transactions: ['pay'] }
+  static readonly options: object = { methods: { cents: { read: true }, pay: { transaction: true } } }
   static readonly indexes = { cents: index(({ cents }: { cents: number }) => ({ key: cents })) }
   static migrate = (state: object): object => state
   override state = { cents: 10 }

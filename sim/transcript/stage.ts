@@ -17,7 +17,7 @@ import { peersOf } from './wording.ts'
 
 /** The actor of every transcript. */
 class Counter extends Actor<{ count: number }> {
-  static readonly options: ActorOptions = { readOnly: ['value'] }
+  static readonly options: ActorOptions = { methods: { value: { read: true } } }
   override state = { count: 0 }
   add(by = 1): number {
     this.state.count += by

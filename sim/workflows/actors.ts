@@ -53,7 +53,7 @@ export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolea
   }
 
   class Account extends Actor<{ bookings: Booking[]; passing: Map<string, 'booked' | 'passed'> }> {
-    static readonly options: ActorOptions = { readOnly: ['bookings'] }
+    static readonly options: ActorOptions = { methods: { bookings: { read: true } } }
     override state = { bookings: [] as Booking[], passing: new Map<string, 'booked' | 'passed'>() }
 
     /** Takes `cents`, and passes one on if the route goes on. */
@@ -94,7 +94,7 @@ export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolea
 
   class Job extends Actor<{ bookings: Booking[]; begun: string[]; approved: string[] }> {
     static readonly options: ActorOptions = {
-      readOnly: ['bookings', 'list'],
+      methods: { bookings: { read: true }, list: { read: true } },
       retry: { attempts: Number.POSITIVE_INFINITY, delayMs: 100, maxDelayMs: 1000 },
     }
     override state = { bookings: [] as Booking[], begun: [] as string[], approved: [] as string[] }

@@ -11,7 +11,7 @@ import { authOn, byId, census, cookiesOf, inDays, optionsOn, password, person, s
 vi.setConfig({ testTimeout: 180_000 }) // Some tests make hundreds of transactions.
 
 class Byline extends Actor {
-  static readonly options = { readOnly: ['of'] } as const
+  static readonly options = { methods: { of: { read: true } } }
   async of(id: string): Promise<string> {
     const [user] = await this.context.states(AuthUser, [id])
     return user?.fields.name ?? 'nobody'

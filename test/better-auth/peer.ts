@@ -6,7 +6,7 @@ import { defineGateway } from '../../node/web/http/index.ts'
 import { authOn, signUp } from './app.ts'
 
 export class Greeter extends Actor {
-  static readonly options = { isolation: { worker: import.meta.url } } as const
+  static readonly options = { isolation: { worker: import.meta.url } }
   async greet(id: string): Promise<string> {
     return `Hello, ${(await this.context.states(AuthUser, [id]))[0]?.fields.name}`
   }

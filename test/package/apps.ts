@@ -117,7 +117,7 @@ const APP = {
   'package.json': '{ "private": true, "type": "module" }',
   'counter.js': `import { Actor, PublicError } from 'actor-mesh'
 export class Counter extends Actor {
-  static options = { readOnly: ['read'] }
+  static options = { methods: { read: { read: true } } }
   state = { count: 0 }
   increment() { return ++this.state.count }
   read() { return this.state.count }

@@ -5,7 +5,7 @@ import { Actor, type Watch } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Room extends Actor<{ topic: string }> {
-  static readonly options = { readOnly: ['view'], idleMs: 60_000 }
+  static readonly options = { methods: { view: { read: true } }, idleMs: 60_000 }
   constructor(topic = 'none') {
     super()
     if (topic === '') throw new RangeError('a room needs a topic')

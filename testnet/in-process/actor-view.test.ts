@@ -5,7 +5,7 @@ import { Actor } from '../../node/api/actor.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Cart extends Actor {
-  static readonly options = { transactions: ['merge'] } as const
+  static readonly options = { methods: { merge: { transaction: true } } }
   add(): void {}
   ship(): Promise<void> {
     return new Promise(() => {})
@@ -26,7 +26,7 @@ class Cart extends Actor {
 
 /** Changes stay in memory for as long as possible. */
 class Lazy extends Actor<{ count: number }> {
-  static readonly options = { checkpoint: { everyMs: 600_000 } }
+  static readonly options = { durability: { everyMs: 600_000 } }
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count

@@ -5,7 +5,7 @@ import { Actor } from '../../node/index.ts'
 import { type Crash, everyCrash } from './index.ts'
 
 class Server extends Actor<{ got: string[] }> {
-  static readonly options = { readOnly: ['got'] }
+  static readonly options = { methods: { got: { read: true } } }
   override state = { got: [] as string[] }
   open(): void {
     this.state.got.push('open')

@@ -16,7 +16,7 @@ let before: (job: Job) => unknown
 let after: (job: Job) => unknown
 
 class Tally extends Actor<{ count: number; notes: string[] }> {
-  static readonly options = { readOnly: ['all'] }
+  static readonly options = { methods: { all: { read: true } } }
   override state = { count: 0, notes: [] as string[] }
   increment(): number {
     return ++this.state.count
@@ -34,7 +34,7 @@ class Tally extends Actor<{ count: number; notes: string[] }> {
 
 class Job extends Actor {
   static readonly actorName = 'Job'
-  static readonly options: ActorOptions = { readOnly: ['all'], retry: { attempts: 2, delayMs: 100 } }
+  static readonly options: ActorOptions = { methods: { all: { read: true } }, retry: { attempts: 2, delayMs: 100 } }
   override state = { step: 0, counts: [] as number[], ids: [] as string[], returns: 0, title: '', marks: 0 }
   constructor(title = '') {
     super()
@@ -378,7 +378,7 @@ test.each([false, true])(
 
 test('under a relaxed policy, a checkpoint is durable with all calls before it', async () => {
   class Relaxed extends Job {
-    static override readonly options = { ...Job.options, checkpoint: { everyMs: 60_000 } }
+    static override readonly options = { ...Job.options, durability: { everyMs: 60_000 } }
   }
   const { job, crash, expectDone } = await stage(Relaxed)
   for (let n = 0; n < 3; n++) await job.mark()

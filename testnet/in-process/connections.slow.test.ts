@@ -19,10 +19,14 @@ interface Chat {
 
 class Room extends Actor<{ events: string[] }, Chat> {
   static readonly options = {
-    readOnly: ['events', 'who', 'tell'],
-    transactions: ['pay'],
+    methods: {
+      events: { read: true },
+      who: { read: true },
+      tell: { read: true },
+      pay: { transaction: true },
+    },
     idleMs: 60_000,
-  } as const
+  }
   override state = { events: [] as string[] }
 
   protected override onActivate(): void {
@@ -308,7 +312,7 @@ test('a flood waits at its sender, and delays no other connection [connections-t
 
 test('under a relaxed policy, output runs ahead of the disk, but never a connect', async () => {
   class Relaxed extends Room {
-    static override readonly options = { ...Room.options, checkpoint: 'manual' } as const
+    static override readonly options = { ...Room.options, durability: 'manual' }
   }
   const { mesh } = await begin({ actors: { Relaxed } })
   const room = mesh.actor(Relaxed, 'x')
@@ -323,7 +327,7 @@ test('under a relaxed policy, output runs ahead of the disk, but never a connect
 
 test('an interval keeps its actor awake while it has a connection, and goes on at the next host', async () => {
   class Clock extends Actor {
-    static readonly options = { intervals: { _tick: 100 }, idleMs: 1000 }
+    static readonly options = { methods: { _tick: { everyMs: 100 } }, idleMs: 1000 }
     protected override onConnect(): void {}
     _tick(): void {
       this.connections.broadcast(this.context.peer)
@@ -344,7 +348,7 @@ test('a connection needs a hook and a creator, and finds the release that has th
     touch(): void {}
   }
   class Invited extends Plain {
-    static readonly options = { creates: ['touch'] }
+    static readonly options = { methods: { touch: { creates: true } } }
     protected override onConnect(): void {}
   }
   const { mesh } = await begin({ actors: { Plain, Invited } })

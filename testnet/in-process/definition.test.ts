@@ -259,21 +259,21 @@ test.each([
 })
 
 test('a job whose method does not create its actor is refused, unless it names one that the app creates', async () => {
-  const withCreates = (creates: string[], job: Job<'Reports', 'make'>) => {
+  const withCreates = (creator: string, job: Job<'Reports', 'make'>) => {
     class Guarded extends Reports {
-      static readonly options: ActorOptions = { creates }
+      static readonly options: ActorOptions = { methods: { [creator]: { creates: true } } }
     }
     return defineMesh({ actors: { Reports: Guarded }, jobs: { nightly: job } })
   }
-  await expect(start(withCreates([], at(3)))).rejects.toThrow('List the method in Reports.options.creates')
-  const { mesh } = await start(withCreates([], { ...at(3), name: 'main' }))
+  await expect(start(withCreates('constructor', at(3)))).rejects.toThrow('creates: true in Reports.options.methods')
+  const { mesh } = await start(withCreates('constructor', { ...at(3), name: 'main' }))
   await mesh.advance('1 day')
   expect(await mesh.node.jobs()).toMatchObject([
     { last: { cause: expect.stringContaining('Create it first') } },
   ])
   await mesh.node.createActor('Reports', 'main')
   await mesh.advance('1 day')
-  await mesh.deploy(withCreates(['make'], at(3)))
+  await mesh.deploy(withCreates('make', at(3)))
   await mesh.advance('1 day')
   const made = (name: string) => mesh.node.call('Reports', name, 'made', [])
   expect([await made('main'), await made('nightly')]).toEqual([['03T03'], ['04T03']])

@@ -111,7 +111,7 @@ test('a call is left half done if its caller crashes with its host, unless it ha
     })
   await expect(transferring({}, () => {})).rejects.toThrow(/the caller and the host .*\n.*expected 230/)
   await expect(transferring({})).rejects.toThrow(
-    'to Account/shop stays, and that to Account/ada is lost. List its method in options.transactions',
+    'to Account/shop stays, and that to Account/ada is lost. Give its method transaction: true in options.methods',
   )
   await transferring({ idempotencyKey: 'k' }, () => {})
 })

@@ -282,6 +282,6 @@ const checkpointIn = (method: string, changes: readonly TaskQueueChange[]): Call
 function halfDone(changed: ActorKey, unchanged: ActorKey, isCheckpoint: boolean): string {
   const mend = isCheckpoint
     ? 'Let its method take a checkpoint before it calls others: from then on, it needs no caller'
-    : 'List its method in options.transactions, so that both change or neither'
+    : 'Give its method transaction: true in options.methods, so that both change or neither'
   return `The call is left half done: its change to ${changed} stays, and that to ${unchanged} is lost. ${mend}. Or give it an idempotencyKey, so that the mesh finishes it, or use a send or a workflow. If half is harmless, catch the call's error in the scenario, and check what must hold`
 }

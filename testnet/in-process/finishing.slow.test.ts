@@ -10,7 +10,7 @@ import { createTestMesh, everyCrash } from './index.ts'
 let halfway: (name: string) => unknown
 
 class Account extends Actor<{ book: string[] }> {
-  static readonly options = { readOnly: ['book'] }
+  static readonly options = { methods: { book: { read: true } } }
   override state = { book: [] as string[] }
   book(): string[] {
     return this.state.book

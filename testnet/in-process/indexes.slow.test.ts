@@ -206,9 +206,9 @@ describe('an index', () => {
     expect(await names(mine)).toEqual(['t1'])
   })
 
-  test('has what a relaxed checkpoint has answered', async () => {
+  test('has what relaxed durability has answered', async () => {
     class Relaxed extends Ticket {
-      static override readonly options = { checkpoint: { everyMs: 60_000 } }
+      static override readonly options = { durability: { everyMs: 60_000 } }
     }
     const { mesh, set, mine } = await stage(1, { Ticket: Relaxed })
     await mesh.advance(2000)
@@ -216,9 +216,9 @@ describe('an index', () => {
     expect((await mine.get('ada'))?.key).toEqual(['ada', 5])
   })
 
-  test('that is watched follows a relaxed checkpoint, and causes no writes of its own', async () => {
+  test('that is watched follows relaxed durability, and causes no writes of its own', async () => {
     class Relaxed extends Ticket {
-      static override readonly options = { checkpoint: { everyMs: 1000 } }
+      static override readonly options = { durability: { everyMs: 1000 } }
     }
     const { mesh, set, mine } = await stage(1, { Ticket: Relaxed })
     const shown: unknown[] = []

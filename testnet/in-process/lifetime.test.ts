@@ -7,7 +7,7 @@ import { createTestMesh } from './index.ts'
 async function begin(failsIn?: 'constructor' | 'onActivate') {
   const lives: AbortSignal[] = []
   class Lamp extends Actor {
-    static readonly options = { readOnly: ['look'], idleMs: 60_000 }
+    static readonly options = { methods: { look: { read: true } }, idleMs: 60_000 }
     constructor() {
       super()
       const isFirst = lives.push(this.context.lifetime) === 1

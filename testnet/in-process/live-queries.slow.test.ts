@@ -9,7 +9,7 @@ let code: (context: ActorContext, n: number) => unknown
 
 /** Watches whatever a test gives it. */
 class Probe extends Actor {
-  static readonly options = { readOnly: ['run'] } as const
+  static readonly options = { methods: { run: { read: true } } }
   async run(n = 0): Promise<unknown> {
     runs.push(`probe ${n}`)
     return code(this.context, n)
@@ -18,7 +18,7 @@ class Probe extends Actor {
 
 /** It has no stand-ins. */
 class Member extends Actor<{ nick: string }> {
-  static readonly options = { readOnly: ['nick'], creates: ['join'] } as const
+  static readonly options = { methods: { nick: { read: true }, join: { creates: true } } }
   override state = { nick: '' }
   join(nick: string): void {
     this.state.nick = nick
@@ -29,7 +29,7 @@ class Member extends Actor<{ nick: string }> {
 }
 
 class WithFields extends Actor {
-  static readonly options = { readOnly: ['later', 'promised'] } as const
+  static readonly options = { methods: { later: { read: true }, promised: { read: true } } }
   getState() {
     return {}
   }
@@ -41,7 +41,7 @@ class WithFields extends Actor {
 }
 
 class Audit extends Actor {
-  static readonly options = { readOnly: ['sum'], transactions: ['sum'] } as const
+  static readonly options = { methods: { sum: { read: true, transaction: true } } }
   async sum() {}
 }
 
@@ -321,7 +321,7 @@ test('[depth-breaks-cycles]: queries that begin to read each other end with advi
 test('a list goes on through a deployment that changes all its classes, and adds an index', async () => {
   const { mesh, see, views } = await begin()
   class NewAuthor extends Author {
-    static override readonly options = { readOnly: ['nick', 'knownNick', 'signature'] } as never
+    static override readonly options = { methods: { nick: { read: true }, knownNick: { read: true }, signature: { read: true } } } as never
     signature(): string {
       return `~${this.state.nick}`
     }

@@ -13,7 +13,7 @@ let begun: string[] = []
 let aborted: string[] = []
 
 class Plain extends Actor<{ done: string[] }> {
-  static readonly options: ActorOptions = { readOnly: ['done'] }
+  static readonly options: ActorOptions = { methods: { done: { read: true } } }
   override state = { done: [] as string[] }
   async work(name: string, _data?: Uint8Array): Promise<number> {
     const { signal } = this.context
@@ -88,7 +88,7 @@ class Threaded extends Plain {
 }
 
 class Primary extends Actor<object> {
-  static readonly options: ActorOptions = { transactions: ['noteAt'] }
+  static readonly options: ActorOptions = { methods: { noteAt: { transaction: true } } }
   override state = {}
   noteAt(name: string): Promise<number> {
     return this.context.actor(Plain, name).note('in a transaction')

@@ -20,7 +20,7 @@ const fanEntries = (s: State) =>
 async function stage(peers = 1) {
   const [ofFans, ofAliases] = [vi.fn(fanEntries), vi.fn((s: State) => s.aliases.map((key) => ({ key })))]
   class Article extends Actor<State> {
-    static readonly options = { readOnly: ['read'] } as const
+    static readonly options = { methods: { read: { read: true } } }
     static readonly indexes = { fan: index(ofFans), alias: unique(ofAliases) }
     override state: State = { fans: new Set(), about: { title: '', views: 0 }, aliases: [] }
     like(users: readonly string[]) {

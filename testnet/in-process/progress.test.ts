@@ -9,7 +9,7 @@ import { createTestMesh } from './index.ts'
 let compute: (step: number) => unknown
 
 class Tally extends Actor {
-  static readonly options = { readOnly: ['counts'] }
+  static readonly options = { methods: { counts: { read: true } } }
   override state = { calls: 0, sends: 0 }
   add(what: 'calls' | 'sends') {
     return ++this.state[what]
@@ -23,7 +23,7 @@ class Tally extends Actor {
 }
 
 class Job extends Actor {
-  static readonly options: object = { readOnly: ['progress'], transactions: ['atomic'] }
+  static readonly options: object = { methods: { progress: { read: true }, atomic: { transaction: true } } }
   static readonly indexes = { label: unique((state: { label: string }) => state.label) }
   override state = { step: 0, weights: new Float64Array(200), ids: [] as string[], label: '' }
   async run(steps: number) {

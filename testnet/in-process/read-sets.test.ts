@@ -9,7 +9,7 @@ let ran: string[] = []
 const now = (): number => Date.now()
 
 class Board extends Actor<{ items: { owner: number; text: string }[]; clicks: number; people: number }> {
-  static readonly options = { readOnly: ['mine', 'people'] }
+  static readonly options = { methods: { mine: { read: true }, people: { read: true } } }
   override state = {
     items: Array.from({ length: 1000 }, (_, n) => ({ owner: n % 10, text: '' })),
     clicks: 0,
@@ -72,8 +72,13 @@ test('[unread-change-runs-nothing]: only the watches run that have read what has
 class Mixed extends Board {
   static override readonly options = {
     ...Board.options,
-    readOnly: ['declared', 'undeclared', 'alarms', 'passedOn'],
-    volatile: ['declared'],
+    methods: {
+      ...Board.options.methods,
+      declared: { read: true, volatile: true },
+      undeclared: { read: true },
+      alarms: { read: true },
+      passedOn: { read: true },
+    },
   }
   #count = 0
   bump() {
@@ -123,7 +128,7 @@ test('[watch-contract]: a volatile method runs after each write, and others by w
 
 test('only a read can be volatile', async () => {
   class Wrong extends Board {
-    static override readonly options = { ...Board.options, volatile: ['click'] }
+    static override readonly options = { ...Board.options, methods: { ...Board.options.methods, click: { volatile: true } } }
   }
-  await expect(createTestMesh({ peers: 1, actors: { Wrong } })).rejects.toThrow('not in readOnly')
+  await expect(createTestMesh({ peers: 1, actors: { Wrong } })).rejects.toThrow('not a read')
 })

@@ -6,7 +6,7 @@ import { createTestMesh } from './index.ts'
 describe('the collections of a state find a reference by its actor', () => {
   type Member = ActorRef<Counter>
   class Club extends Actor {
-    static readonly options = { readOnly: ['has'] } as const
+    static readonly options = { methods: { has: { read: true } } }
     override state = { set: new Set<Member>(), dues: new Map<Member, number>(), list: [] as Member[] }
     join(...members: Member[]) {
       const { set, dues, list } = this.state

@@ -10,7 +10,7 @@ import { createTestMesh } from './index.ts'
 class Favourite extends Relation {}
 
 class Article extends Actor {
-  static readonly options = { creates: ['write'], readOnly: ['check', 'isLikedBy'] } as const
+  static readonly options = { methods: { write: { creates: true }, check: { read: true }, isLikedBy: { read: true } } }
   write() {}
   check() {}
   async isLikedBy(user: string) {

@@ -9,7 +9,7 @@ let work: (self: Account) => unknown
 let afterCredit: ((signal: AbortSignal) => unknown) | undefined
 
 class Account extends Actor<{ cents: number }> {
-  static readonly options = { readOnly: ['failures'] }
+  static readonly options = { methods: { failures: { read: true } } }
   override state = { cents: 0 }
   failures(): number[] {
     return this.schedule.list().map(({ failures }) => failures)

@@ -13,7 +13,7 @@ let afterAdd: (() => unknown) | undefined
 const keys: string[] = []
 
 class Book extends Actor {
-  static readonly options = { readOnly: ['lines', 'quote'], transactions: ['transfer'] }
+  static readonly options = { methods: { lines: { read: true }, quote: { read: true }, transfer: { transaction: true } } }
   override state = { lines: [] as string[] }
   lines(): string[] {
     return this.state.lines

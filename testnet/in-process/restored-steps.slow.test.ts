@@ -8,7 +8,7 @@ let pay: (context: ActorContext, run: number) => Promise<unknown>
 let runs = 0
 
 class Account extends Actor {
-  static readonly options = { readOnly: ['cents'] }
+  static readonly options = { methods: { cents: { read: true } } }
   override state = { cents: 100 }
   cents(): number {
     return this.state.cents

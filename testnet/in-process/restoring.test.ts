@@ -162,9 +162,9 @@ test.each(['awake', 'asleep'])(
   },
 )
 
-test('changes that a relaxed checkpoint has not written yet are taken back, too', async () => {
+test('changes that relaxed durability has not written yet are taken back, too', async () => {
   class Relaxed extends Account {
-    static override readonly options = { idleMs: 0, checkpoint: { everyMs: 30_000 } }
+    static override readonly options = { idleMs: 0, durability: { everyMs: 30_000 } }
   }
   const it = await stage({}, Relaxed)
   await it.pay('a', 5)
@@ -176,7 +176,7 @@ test('changes that a relaxed checkpoint has not written yet are taken back, too'
 
 test('a watch sees that its actor goes back', async () => {
   class Meter extends Actor<{ count: number }> {
-    static readonly options = { readOnly: ['count'] } as const
+    static readonly options = { methods: { count: { read: true } } }
     override state = { count: 0 }
     add() {
       this.state.count++

@@ -26,7 +26,7 @@ const plain = (initial: () => object) =>
 
 const own = (initial: () => object, load: (stored: Cart) => object = (stored) => stored) =>
   class extends Actor {
-    static readonly options = { readOnly: ['all'] }
+    static readonly options = { methods: { all: { read: true } } }
     #cart = initial()
     put(cart: object): void {
       this.#cart = cart

@@ -20,7 +20,7 @@ class Shop extends Actor {
 const later = Promise.withResolvers<void>()
 
 class Cart extends Actor {
-  static readonly options = { readOnly: ['peek', 'size'] }
+  static readonly options = { methods: { peek: { read: true }, size: { read: true } } }
   override state = { items: [] as string[] }
   add(item: string) {
     return this.state.items.push(item)

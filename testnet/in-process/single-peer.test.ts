@@ -5,7 +5,7 @@ import { Actor, index, type MeshNode } from '../../node/index.ts'
 import { createTestMesh } from './create.ts'
 
 class Counter extends Actor<{ count: number }> {
-  static readonly options = { readOnly: ['count'] } as const
+  static readonly options = { methods: { count: { read: true } } }
   static readonly indexes = { byCount: index((state: { count: number }) => ({ key: state.count })) }
   override state = { count: 0 }
   add(): number {

@@ -15,9 +15,16 @@ import { createTestMesh, type TestMesh } from './index.ts'
 
 class Purse extends Actor {
   static readonly options = {
-    transactions: ['give', 'giveAll', 'run', 'sum'],
-    readOnly: ['coins', 'sum', 'log', 'alarms'],
-  } as const
+    methods: {
+      give: { transaction: true },
+      giveAll: { transaction: true },
+      run: { transaction: true },
+      sum: { transaction: true, read: true },
+      coins: { read: true },
+      log: { read: true },
+      alarms: { read: true },
+    },
+  }
   override state = { coins: 10, log: [] as string[] }
   coins(): number {
     return this.state.coins
@@ -78,10 +85,14 @@ const script = (code: (typeof scripts)[number]): number => scripts.push(code) - 
 
 class User extends Actor {
   static readonly options = {
-    creates: ['join'],
-    readOnly: ['handle'],
-    transactions: ['swap', 'leave', 'takeAndFind'],
-  } as const
+    methods: {
+      join: { creates: true },
+      handle: { read: true },
+      swap: { transaction: true },
+      leave: { transaction: true },
+      takeAndFind: { transaction: true },
+    },
+  }
   static readonly indexes = { handle: unique((state: { handle: string }) => state.handle) }
   override state = { handle: '' }
   join(handle: string): void {
@@ -110,7 +121,7 @@ class User extends Actor {
 }
 
 class Post extends Actor {
-  static readonly options = { creates: ['write'], transactions: ['write'] } as const
+  static readonly options = { methods: { write: { creates: true, transaction: true } } }
   static readonly indexes = { byAuthor: index((state: { author: string }) => ({ key: state.author })) }
   override state = { author: '' }
   async write(author: string): Promise<void> {
@@ -144,7 +155,7 @@ class Plan extends Actor {
 }
 
 class Project extends Actor {
-  static readonly options = { transactions: ['open'] } as const
+  static readonly options = { methods: { open: { transaction: true } } }
   static readonly indexes = { slug: unique((state: { slug: string }) => state.slug) }
   override state = { slug: '' }
   async open(slug: string): Promise<void> {
@@ -517,7 +528,7 @@ describe('limits', () => {
       'Give the key to the transaction',
     )
     await expect(ada.plain(script(() => node.transaction((tx) => tx.kv.get('k'))))).rejects.toThrow(
-      'options.transactions',
+      'transaction: true',
     )
     await expect(ada.plain(script((self) => self.give('b', 1)))).rejects.toThrow('this.give() outside of one')
     expect(await ada.run(script((self) => self.give('b', 1)))).toBe(9)
@@ -606,7 +617,7 @@ test.each([1, 3])(
       const field = `coins${version}`
       class Wallet extends Actor<Record<string, number>> {
         static readonly version = version
-        static readonly options = { transactions: ['give'], idleMs: 1000 }
+        static readonly options = { methods: { give: { transaction: true } }, idleMs: 1000 }
         override state = { [field]: 10 ** version }
         add(coins: number): number {
           this.state[field]! += coins

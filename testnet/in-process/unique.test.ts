@@ -29,7 +29,7 @@ interface State {
 
 class Unindexed extends Actor<State> {
   static readonly actorName = 'User'
-  static readonly options: ActorOptions = { readOnly: ['get'], retry: { attempts: 1 } }
+  static readonly options: ActorOptions = { methods: { get: { read: true } }, retry: { attempts: 1 } }
   override state: State
   constructor(email = '') {
     super()
@@ -200,10 +200,10 @@ test('workflows, hooks and restores take free values only, and leave no claim be
   await bob.set({ email: 'z', nick: 'a' })
 })
 
-test('a relaxed checkpoint loses no value that was taken, and brings back none that another has taken', async () => {
+test('relaxed durability loses no value that was taken, and brings back none that another has taken', async () => {
   class Relaxed extends User {
     static override readonly actorName = 'User'
-    static override readonly options: ActorOptions = { ...User.options, checkpoint: { everyMs: 60_000 } }
+    static override readonly options: ActorOptions = { ...User.options, durability: { everyMs: 60_000 } }
   }
   const { mesh, user } = await stage({ User: Relaxed })
   await user('bob').set({ rank: 1 })

@@ -14,7 +14,7 @@ let world: string[]
 let isDown: boolean
 
 class Desk extends Actor<{ inbox: string[]; notes: unknown[] }> {
-  static readonly options = { readOnly: ['look'] }
+  static readonly options = { methods: { look: { read: true } } }
   override state = { inbox: [] as string[], notes: [] as unknown[] }
   start(): void {
     this.workflows.start('w', this._work)

@@ -17,7 +17,7 @@ let code: Code
 let method: (state: State) => unknown
 
 class Page extends Actor<State> {
-  static readonly options = { readOnly: ['look'] }
+  static readonly options = { methods: { look: { read: true } } }
   override state = initial()
   start(): void {
     this.workflows.start('w', this._work, this.state)

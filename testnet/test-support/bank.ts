@@ -5,7 +5,7 @@ import { Actor } from '../../node/index.ts'
 export const OPENING = 1000
 
 export class Account extends Actor<{ balance: number; paid: string[] }> {
-  static readonly options = { transactions: ['pay'], readOnly: ['look'] } as const
+  static readonly options = { methods: { pay: { transaction: true }, look: { read: true } } }
   override state = { balance: OPENING, paid: [] as string[] }
 
   async pay(id: string, to: string, amount: number): Promise<void> {

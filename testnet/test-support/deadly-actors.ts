@@ -17,7 +17,7 @@ export const WAYS = {
 export type Way = keyof typeof WAYS
 
 export class Deadly extends Actor {
-  static readonly options = { readOnly: ['read'] }
+  static readonly options = { methods: { read: { read: true } } }
   override state = { count: 0 }
 
   constructor() {

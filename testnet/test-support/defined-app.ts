@@ -17,7 +17,7 @@ class Ticks extends Actor {
 }
 
 class Isolated extends Ticks {
-  static readonly options = { isolation: 'worker' } as const
+  static readonly options = { isolation: 'worker' }
 }
 
 export const app = defineMesh({

@@ -10,7 +10,7 @@ export interface Slept {
 }
 
 export class Sleeper extends Actor<{ notes: Map<string, Date> }> {
-  static readonly options = { idleMs: 300, readOnly: ['look'] }
+  static readonly options = { idleMs: 300, methods: { look: { read: true } } }
   override state = { notes: new Map<string, Date>() }
   /** Has its own record, so that earlier notes are written first. */
   async note(text: string, at: number): Promise<void> {

@@ -38,18 +38,18 @@ class Ledger extends Actor<{ tokens: string[] }> {
 }
 
 export class IsolatedLedger extends Ledger {
-  static readonly options = { isolation: 'worker' } as const
+  static readonly options = { isolation: 'worker' }
 }
 /** Counts as hanging sooner, and has less memory. */
 export class FragileLedger extends Ledger {
   static readonly options = {
     isolation: { worker: import.meta.url, unresponsiveMs: 1000, memoryMb: 64 },
-  } as const
+  }
 }
 
 /** Never counts as hanging, however long it awaits nothing. */
 export class PatientLedger extends Ledger {
-  static readonly options = { isolation: 'worker' } as const
+  static readonly options = { isolation: 'worker' }
   /** Creates one file, and blocks its thread until another one exists. */
   busyUntil(begun: string, enough: string, token: string): number {
     writeFileSync(begun, '')

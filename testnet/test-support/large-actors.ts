@@ -12,7 +12,7 @@ export const LARGE_IDLE_MS = 2000
 export class Large extends Actor<{ blobs: Map<number, Uint8Array>; tokens: string[] }> {
   static readonly options = {
     idleMs: LARGE_IDLE_MS,
-    readOnly: ['blobsWhole', 'callsOfObject'],
+    methods: { blobsWhole: { read: true }, callsOfObject: { read: true } },
   }
   override state = { blobs: new Map<number, Uint8Array>(), tokens: [] as string[] }
   #calls = 0

@@ -7,7 +7,7 @@ export const contentOf = (name: string): Uint8Array =>
   new Uint8Array(createHash('shake256', { outputLength: 100_000 }).update(name).digest())
 
 export class Doc extends Actor<{ bytes: Uint8Array }> {
-  static readonly options = { readOnly: ['digest'] } as const
+  static readonly options = { methods: { digest: { read: true } } }
   override state: { bytes: Uint8Array } = { bytes: new Uint8Array() }
 
   fill(name: string): void {
@@ -23,7 +23,7 @@ export class Doc extends Actor<{ bytes: Uint8Array }> {
 
 /** A chain of promised work that never ends: an alarm, a workflow, a send. If one is given up, the count stops. */
 export class Relay extends Actor<{ rounds: number[] }> {
-  static readonly options = { readOnly: ['rounds'], retry: { attempts: 1 } } as const
+  static readonly options = { methods: { rounds: { read: true } }, retry: { attempts: 1 } }
   override state = { rounds: [] as number[] }
 
   begin(round: number): void {

@@ -26,10 +26,18 @@ type TeamState = {
 
 export class Team extends Actor<TeamState> {
   static readonly options = {
-    creates: ['create'],
-    transactions: ['create', 'admit', 'removeMember', 'openTicket', 'delete'],
-    readOnly: ['name', 'view', 'tickets', 'webhook'],
-  } as const
+    methods: {
+      create: { creates: true, transaction: true },
+      admit: { transaction: true },
+      removeMember: { transaction: true },
+      openTicket: { transaction: true },
+      delete: { transaction: true },
+      name: { read: true },
+      view: { read: true },
+      tickets: { read: true },
+      webhook: { read: true },
+    },
+  }
   static readonly indexes = { all: index((_: TeamState, id) => ({ key: id })) }
   override state: TeamState = { name: '', owner: '', quota: QUOTA, lastNumber: 0 }
 
@@ -188,10 +196,15 @@ const teamOf = (ticket: string) => ticket.split('_')[0]
 
 export class Ticket extends Actor<TicketState> {
   static readonly options = {
-    creates: ['create'], // A late comment does not bring a deleted ticket back.
-    transactions: ['rename', 'setStatus', 'comment', 'delete'],
-    readOnly: ['view'],
-  } as const
+    methods: {
+      create: { creates: true }, // A late comment does not bring a deleted ticket back.
+      rename: { transaction: true },
+      setStatus: { transaction: true },
+      comment: { transaction: true },
+      delete: { transaction: true },
+      view: { read: true },
+    },
+  }
   static readonly indexes = {
     byTeam: index(({ user, title, priority, status, since, comments }: TicketState, id) => ({
       key: [teamOf(id), status, since],

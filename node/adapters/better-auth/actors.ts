@@ -93,7 +93,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   static readonly actorName: string = 'AuthRecord'
   /** @internal Reads take the stored state, so an actor is of no use in memory once it was written. */
   static readonly options: ActorOptions = {
-    readOnly: ['check'],
+    methods: { check: { read: true } },
     idleMs: 30_000,
     retry: { attempts: Number.POSITIVE_INFINITY },
   }
@@ -265,7 +265,7 @@ export interface AuthUserFields {
 export class AuthUser extends AuthRecord<AuthUserFields> {
   static override readonly actorName = 'AuthUser'
   /** @internal */
-  static override readonly options = { ...AuthRecord.options, readOnly: ['check', 'get'] }
+  static override readonly options = { ...AuthRecord.options, methods: { ...AuthRecord.options.methods, check: { read: true }, get: { read: true } } }
 
   /** Undefined if there is no such user. In a transaction, it locks the user, who cannot be deleted before that has ended. */
   get(): AuthUserFields | undefined {

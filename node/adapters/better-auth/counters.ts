@@ -32,7 +32,7 @@ const keyIn = (where: Where): unknown =>
 export class AuthCounters extends Actor<Counters> {
   static readonly actorName = 'AuthCounters'
   /** @internal */
-  static readonly options = { readOnly: ['find'] } as const
+  static readonly options = { methods: { find: { read: true } } }
   /** @internal */
   static readonly indexes = { oldest: index(({ oldest }: Counters) => ({ key: oldest })) }
   override state: Counters = { byKey: new Map(), oldest: Number.MAX_SAFE_INTEGER }

@@ -57,9 +57,9 @@ export class AuthSweep extends Actor<SweepState> {
   static readonly actorName = 'AuthSweep'
   /** @internal */
   static readonly options = {
-    transactions: ['step', 'addPart'],
+    methods: { step: { transaction: true }, addPart: { transaction: true } },
     retry: { attempts: Number.POSITIVE_INFINITY },
-  } as const
+  }
   override state: SweepState = { ...noWork(), phase: 'aborted', hasReservations: false, parts: 0 }
 
   /** @internal Begins a commit with two phases. */

@@ -96,7 +96,7 @@ export function scopeOf(generation?: string, namespace?: string): string {
 
 export class LangGraphRecord extends Actor<RecordState> {
   static readonly actorName = 'LangGraphRecord'
-  static readonly options = { idleMs: RECORD_IDLE_MS } as const
+  static readonly options = { idleMs: RECORD_IDLE_MS }
   static readonly indexes = {
     /** All records of a generation. Those of tasks are under the name of their checkpoint. */
     parts: index(
@@ -159,10 +159,14 @@ export interface Begun {
 export class LangGraphThread extends Actor<ThreadState> {
   static readonly actorName = 'LangGraphThread'
   static readonly options = {
-    readOnly: ['generation'],
-    transactions: ['begin', 'write', 'sweep'],
+    methods: {
+      generation: { read: true },
+      begin: { transaction: true },
+      write: { transaction: true },
+      sweep: { transaction: true },
+    },
     retry: { attempts: Number.POSITIVE_INFINITY },
-  } as const
+  }
   override state: ThreadState = { generation: undefined, dropped: [] }
 
   generation(): string | undefined {

@@ -17,7 +17,7 @@ export const APP = {
 import { defineGateway } from 'actor-mesh/http'
 import { label } from './label'
 export class Counter extends Actor {
-  static options = { readOnly: ['read'] }
+  static options = { methods: { read: { read: true } } }
   state = { count: 0 }
   add() { return ++this.state.count }
   read() { return label + ' ' + this.state.count }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Actor, type CloseReason, type Connection, index, PublicError } from '../../index.ts'
 
 export class Lobby extends Actor {
-  static readonly options = { readOnly: ['events'] } as const
+  static readonly options = { methods: { events: { read: true } } }
   override state = { events: [] as string[] }
 
   protected override onConnect({ user }: Connection) {
@@ -24,9 +24,14 @@ export class Lobby extends Actor {
 
 export class Purse extends Actor {
   static readonly options = {
-    readOnly: ['coins', 'tokens', 'friend', 'echo'],
-    checkpointPerMethod: { guess: 'manual' },
-  } as const
+    methods: {
+      coins: { read: true },
+      tokens: { read: true },
+      friend: { read: true },
+      echo: { read: true },
+      guess: { durability: 'manual' },
+    },
+  }
   static readonly indexes = { byCoins: index((state: { coins: number }) => ({ key: state.coins })) }
   override state = { coins: 0, tokens: [] as number[] }
   readonly #object = crypto.randomUUID()

@@ -10,7 +10,15 @@ const never = (signal: AbortSignal): Promise<void> =>
 
 class Shelf extends Actor<{ books: string[] }> {
   static readonly options: ActorOptions = {
-    readOnly: ['list', 'later', 'cheat', 'where', 'connection', 'first', 'visit'],
+    methods: {
+      list: { read: true },
+      later: { read: true },
+      cheat: { read: true },
+      where: { read: true },
+      connection: { read: true },
+      first: { read: true },
+      visit: { read: true },
+    },
   }
   static hooks: string[] = []
   override state = { books: [] as string[] }
@@ -90,7 +98,7 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
     const reads = [shelf().list!(), shelf('x').list!(), shelf('y', 'z').later!()]
     expect(await mesh.await(Promise.all(reads))).toEqual([[], ['x'], ['y', 'z']])
     expect(await mesh.await(shelf().with({ durability: 'synced' }).list!())).toEqual([])
-    await expect(mesh.await(shelf().cheat!())).rejects.toThrow('is listed in readOnly')
+    await expect(mesh.await(shelf().cheat!())).rejects.toThrow('is a read')
     await expect(mesh.await(shelf().connection!())).rejects.toThrow('so onActivate has not run')
     await expect(mesh.await(shelf('poison').list!())).rejects.toThrow('no such book')
     await mesh.clock.run(300)
@@ -163,7 +171,7 @@ test('sends of reads create nothing, and hold up no later send', async () => {
 
 test('a class with its own fields has stand-ins, too', async () => {
   class Own extends Actor {
-    static readonly options = { readOnly: ['look'] }
+    static readonly options = { methods: { look: { read: true } } }
     #n = 7
     getState() {
       return { n: this.#n }

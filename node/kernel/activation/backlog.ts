@@ -34,7 +34,7 @@ export function overloadedAnswer(): Answer {
 export const tooManyAnswers = ({ actor, method }: CallFrame): Answer =>
   refusal(
     new OverloadedError(
-      `${actor}.${method} has large results, and its host holds too many that their callers have yet to confirm. Make fewer such calls at a time and within one method, or return less. A call from another actor is confirmed only when the outermost call has ended, and in a send only after all earlier sends of that actor, so also look for one that hangs. The results of methods in readOnly need no confirmation`,
+      `${actor}.${method} has large results, and its host holds too many that their callers have yet to confirm. Make fewer such calls at a time and within one method, or return less. A call from another actor is confirmed only when the outermost call has ended, and in a send only after all earlier sends of that actor, so also look for one that hangs. The results of reads need no confirmation`,
     ),
   )
 

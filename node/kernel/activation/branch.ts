@@ -458,5 +458,5 @@ export function failed({ setback, obstacle, error }: AttemptFailure, calls?: Tra
 
 const changedByRead = ({ root }: TransactionAttempt, actor: ActorKey, method: string): Error =>
   new StateError(
-    `${actor}.${method} changes its actor, but the transaction of ${root} is in readOnly. Take it out of that list`,
+    `${actor}.${method} changes its actor, but the transaction of ${root} is a read. Remove its read: true`,
   )

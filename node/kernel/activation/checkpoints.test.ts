@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptions, CheckpointPolicy } from '../../api/actor-options.ts'
+import type { ActorOptions, Durability } from '../../api/actor-options.ts'
 import { Counter } from '../test-support/types.ts'
 import { describeType } from '../type/type-info.ts'
 
@@ -12,9 +12,12 @@ const EVERY_CALLS = 5
 
 class Notes extends Actor<{ tokens: string[] }> {
   static readonly options: ActorOptions = {
-    checkpoint: { everyMs: EVERY_MS, everyCalls: EVERY_CALLS },
-    checkpointPerMethod: { pay: 'every-call', timed: { everyMs: EVERY_MS } },
-    readOnly: ['all'],
+    durability: { everyMs: EVERY_MS, everyCalls: EVERY_CALLS },
+    methods: {
+      pay: { durability: 'synced' },
+      timed: { durability: { everyMs: EVERY_MS } },
+      all: { read: true },
+    },
     idleMs: IDLE_MS,
   }
   override state = { tokens: [] as string[] }
@@ -54,8 +57,8 @@ class Notes extends Actor<{ tokens: string[] }> {
 }
 class ManualNotes extends Notes {
   static override readonly options: ActorOptions = {
-    checkpoint: 'manual',
-    readOnly: ['all'],
+    durability: 'manual',
+    methods: { all: { read: true } },
     idleMs: IDLE_MS,
   }
 }
@@ -102,7 +105,7 @@ async function stage(type: typeof Notes | typeof ManualNotes, seed = 1) {
   return { mesh, key, ref: outside, host, saved, hold, letGo, settled, other }
 }
 
-describe('checkpoint: { everyMs, everyCalls }', () => {
+describe('durability: { everyMs, everyCalls }', () => {
   test('[checkpoint-when-due] the calls of a checkpoint are answered at once, and written together', async () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     hold()
@@ -201,7 +204,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     expect(saved().unsaved).toBe(1)
   })
 
-  test('a method with every-call is answered when its change and all earlier ones are durable', async () => {
+  test('a method with synced is answered when its change and all earlier ones are durable', async () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     hold()
     await mesh.await(ref.add('t1'))
@@ -279,7 +282,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
   })
 })
 
-describe("checkpoint: 'manual'", () => {
+describe("durability: 'manual'", () => {
   test('nothing is written before the class asks for it, and then everything', async () => {
     const { mesh, ref, saved } = await stage(ManualNotes)
     for (let n = 0; n < 300; n++) await mesh.await(ref.add(`t${n}`))
@@ -338,13 +341,13 @@ test('invalid policies of a type are refused at once', () => {
     return describeType(Odd)
   }
   for (const checkpoint of [{}, { everyMs: 0 }, { everyCalls: 1.5 }, { every: 5 }, 'never', null, 5])
-    expect(of({ checkpoint: checkpoint as CheckpointPolicy })).toThrow(
-      /Odd.options.checkpoint is .*'every-call', 'manual'/,
+    expect(of({ durability: checkpoint as Durability })).toThrow(
+      /Odd.options.durability is .*'synced', 'manual'/,
     )
-  expect(of({ checkpointPerMethod: { gone: 'manual' } })).toThrow(
-    'Odd.options.checkpointPerMethod names gone, which is not a method of Odd',
+  expect(of({ methods: { gone: { durability: 'manual' } } })).toThrow(
+    'Odd.options.methods names gone, which is not a method of Odd',
   )
-  expect(of({ checkpointPerMethod: { go: { everyMs: -1 } } })).toThrow(
-    'checkpointPerMethod.go is {"everyMs":-1}',
+  expect(of({ methods: { go: { durability: { everyMs: -1 } } } })).toThrow(
+    'methods.go.durability is {"everyMs":-1}',
   )
 })

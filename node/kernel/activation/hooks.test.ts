@@ -14,7 +14,7 @@ let failing = 0
 let hang = false
 
 class Hooked extends Actor<{ starts: string[]; ends: string[]; count: number }> {
-  static readonly options: ActorOptions = { idleMs: IDLE_MS, readOnly: ['all'] }
+  static readonly options: ActorOptions = { idleMs: IDLE_MS, methods: { all: { read: true } } }
   override state = { starts: [] as string[], ends: [] as string[], count: 0 }
   protected override async onActivate(restored: boolean): Promise<void> {
     seen.push(`start ${restored}`)

@@ -6,7 +6,7 @@ import { Counter } from '../test-support/types.ts'
 import { once } from './output-gate.ts'
 
 class Loose extends Actor<{ count: number }> {
-  static readonly options: ActorOptions = { checkpoint: 'manual', readOnly: ['get'] }
+  static readonly options: ActorOptions = { durability: 'manual', methods: { get: { read: true } } }
   override state = { count: 0 }
   add(by: number): number {
     this.state.count += by
@@ -57,7 +57,7 @@ test('sends take no durability, and other values are refused', async () => {
     runtime.ref(Counter, 'x').with({ durability: 'synced' }).send.increment(1),
   ).rejects.toMatchObject(refused)
   await expect(mesh.await(runtime.ref(Teller, 't').tell())).rejects.toMatchObject(refused)
-  const advice = /the only durability is 'synced'.*checkpoint: /
+  const advice = /the only durability is 'synced'.*durability: /
   const wrong = { durability: 'replicated' as 'synced' }
   await expect(mesh.await(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toThrow(advice)
 })

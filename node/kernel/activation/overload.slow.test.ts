@@ -14,7 +14,7 @@ let door = Promise.withResolvers<void>()
 let hookMs = 0
 
 class Mill extends Actor {
-  static readonly options = { readOnly: ['look', 'count'], idleMs: 60_000 }
+  static readonly options = { methods: { look: { read: true }, count: { read: true } }, idleMs: 60_000 }
   override state = { count: 0 }
   override onActivate(): void {
     mesh.clock.skip(hookMs)

@@ -3,7 +3,7 @@
 //     actor.run({ method: '_tick', by: 'interval', begin: () => encode([elapsedMs]), ended: (answer, gate) => … })
 //
 // The run waits in the mailbox, and takes the path of a call through execution.ts: a draft, the guards, the rules of a full disk,
-// the checkpoint policy of its method, and one record with its sends and alarms. It has a call's default time limit.
+// the durability of its method, and one record with its sends and alarms. It has a call's default time limit.
 //
 // - [own-run-is-never-repeated] Nothing remembers such a run, and nobody retries it. So its record has no result, its calls to
 //   other actors have independent IDs as those of a hook do, and its checkpoints only store its change so far.

@@ -16,7 +16,7 @@ import { Trouble } from '../test-support/trouble.ts'
 type Entry = readonly [key: string, value: number]
 
 class Account extends Actor<{ values: Map<string, number>; friend: ActorRef<Account> | null }> {
-  static readonly options: ActorOptions = { readOnly: ['get', 'entries'] }
+  static readonly options: ActorOptions = { methods: { get: { read: true }, entries: { read: true } } }
   override state = { values: new Map<string, number>(), friend: null as ActorRef<Account> | null }
   add(key: string, by: number): number {
     const value = (this.state.values.get(key) ?? 0) + by

@@ -18,7 +18,7 @@ async function stage(peers = 'a', limits: KernelPeerOptions['limits'] = {}) {
   const seen = { starts: 0, objects: 0 }
   const scripts: ((self: Purse) => unknown)[] = []
   class Purse extends Actor {
-    static readonly options = { readOnly: ['coins', 'look', 'uses'], transactions: ['give'] }
+    static readonly options = { methods: { coins: { read: true }, look: { read: true }, uses: { read: true }, give: { transaction: true } } }
     override state = { coins: 0 }
     readonly number = ++seen.objects
     #uses = 0
@@ -117,7 +117,7 @@ test('a read may call another sleeping actor, and fails if it changes the state'
   expect(await mesh.await(purse().look(script(({ context }) => context.actor(Purse, 'y').coins())))).toBe(10)
   expect(seen.starts).toBe(1)
   const changes = vi.fn((self: { put(coins: number): void }) => self.put(1))
-  await expect(mesh.await(purse('y').look(script(changes)))).rejects.toThrow(/readOnly/)
+  await expect(mesh.await(purse('y').look(script(changes)))).rejects.toThrow(/is a read/)
   expect(changes).toHaveBeenCalledOnce()
   expect(await mesh.await(purse('y').coins())).toBe(10)
 })

@@ -1,5 +1,5 @@
 // The transactions at one live actor: which has its lock, and the two ways in which the actor becomes a primary. It is the
-// root of a method in `options.transactions`, or the app asks it to commit.
+// root of a method with `transaction: true`, or the app asks it to commit.
 //
 // - [decision-is-one-record] The primary's ordinary record is the decision. It has the primary's own change, the call's result
 //   and key, and the participants that wait. So a repeat finds either all of it or nothing, and may simply run again.
@@ -44,7 +44,7 @@ export class Transactions {
   #branch: Branch | undefined
   /** The attempts that have had the lock. */
   readonly #locked = new BoundedMap(ENDED_ATTEMPTS)
-  /** The calls of methods in `options.transactions`, from their first attempt to their end. */
+  /** The calls of methods with `transaction: true`, from their first attempt to their end. */
   readonly #roots = new Map<PendingCall, CoordinatedTransaction>()
 
   constructor(parts: BranchParts) {

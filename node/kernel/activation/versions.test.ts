@@ -9,7 +9,7 @@ import { describeType } from '../type/type-info.ts'
 
 class First extends Actor<{ name: string }> {
   static readonly actorName = 'Person'
-  static readonly options: ActorOptions = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { methods: { look: { read: true } } }
   override state = { name: 'Ada Lovelace' }
   add(name: string): string {
     this.state.name += ` ${name}`
@@ -25,7 +25,7 @@ let during: () => void = () => {}
 class Third extends Actor<{ names: string[] }> {
   static readonly actorName = 'Person'
   static readonly version: number = 3
-  static readonly options: ActorOptions = { readOnly: ['look'], idleMs: 1000 }
+  static readonly options: ActorOptions = { methods: { look: { read: true } }, idleMs: 1000 }
   static migrate(state: { name: string }, fromVersion: number): { names: string[] } {
     migrations.push(fromVersion)
     during()

@@ -134,7 +134,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options: ActorOptions = {
-    readOnly: ['list', 'groups', 'changesOf'],
+    methods: { list: { read: true }, groups: { read: true }, changesOf: { read: true } },
     retry: { maxDelayMs: 60_000 },
   }
   override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map(), changes: new Map() }

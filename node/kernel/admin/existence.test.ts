@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { KEY, rooms } from '../test-support/rooms.ts'
 
-describe.each([{}, { checkpoint: 'manual' }, { transactions: ['post', 'close'] }] as const)(
+describe.each([{}, { durability: 'manual' }, { methods: { post: { transaction: true }, close: { transaction: true } } }] as const)(
   '%j',
   (options) => {
     test('create is not refused for a creation that is lost', async () => {

@@ -164,7 +164,7 @@ export function about(actor: ActorKey, error: unknown): unknown {
 /** Each actor in the cycle waits for the next, and the last one for the first. */
 export const inCycle = (cycle: readonly ActorKey[]): ReentrantCallError =>
   new ReentrantCallError(
-    `${cycle.join(' → ')}: each actor waits for the next one, so none could ever answer. This call was refused to let the others continue: try it again. If it is always refused, pass the data as an argument, read it with a method in readOnly, or use ref.send if you need no answer`,
+    `${cycle.join(' → ')}: each actor waits for the next one, so none could ever answer. This call was refused to let the others continue: try it again. If it is always refused, pass the data as an argument, read it with a method that has read: true, or use ref.send if you need no answer`,
   )
 
 /** A chain of calls that returns to the same actors again and again, although none of them has to wait. */

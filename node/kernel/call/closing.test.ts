@@ -29,7 +29,7 @@ class Buffer extends Actor<{ stored: number[]; ends: string[] }> {
 }
 
 class Unwritten extends Actor<{ count: number }> {
-  static readonly options: ActorOptions = { checkpoint: 'manual' }
+  static readonly options: ActorOptions = { durability: 'manual' }
   override state = { count: 0 }
   add(): number {
     return ++this.state.count

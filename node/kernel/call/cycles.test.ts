@@ -12,7 +12,7 @@ import { Waits } from './waits.ts'
 
 /** Makes payments by calls, in every way in which an actor can wait for another. */
 class Account extends Actor<{ cents: number; starts: number }> {
-  static readonly options: ActorOptions = { readOnly: ['look', 'lookThrough', 'mirror'] }
+  static readonly options: ActorOptions = { methods: { look: { read: true }, lookThrough: { read: true }, mirror: { read: true } } }
   override state = { cents: 100, starts: 0 }
   protected override async onActivate(): Promise<void> {
     const { name } = this.context
@@ -68,7 +68,7 @@ class Account extends Actor<{ cents: number; starts: number }> {
   }
 }
 class Reader extends Account {
-  static override readonly options: ActorOptions = { readOnly: ['endless'] }
+  static override readonly options: ActorOptions = { methods: { endless: { read: true } } }
 }
 
 type Pair = [ActorRef<Account>, ActorRef<Account>]

@@ -122,7 +122,7 @@ export function checkedOptions(options: CallOptions = {}): CallOptions {
 export function checkSendOptions(options: CallOptions, method: string): void {
   if (options.mustExist)
     throw new BadInputError(
-      `${method} was called by send, which takes no mustExist: give its class the option creates`,
+      `${method} was called by send, which takes no mustExist: give the methods that may create the actor creates: true in options.methods`,
     )
   if (options.durability !== undefined)
     throw new BadInputError(`${method} was called by send, which returns nothing: call it without durability`)
@@ -136,7 +136,7 @@ export function checkSendOptions(options: CallOptions, method: string): void {
 export function checkDurability(value: unknown): void {
   if (value === undefined || value === 'synced') return
   throw new BadInputError(
-    `durability is ${JSON.stringify(value)}, but the only durability is 'synced': on the disks of a majority. Write that, or leave it out. To answer before the disks have a change, give the class a relaxed policy, such as checkpoint: { everyMs: 100 }`,
+    `durability is ${JSON.stringify(value)}, but the only durability is 'synced': on the disks of a majority. Write that, or leave it out. To answer before the disks have a change, give the class a relaxed one, such as durability: { everyMs: 100 }`,
   )
 }
 

@@ -311,7 +311,7 @@ export class CallScope implements RunningCall {
     if (this.#init.taskQueue !== undefined) return this.#init.taskQueue
     if (this.supervisor) throw this.supervisor.cannot(what)
     throw new StateError(
-      `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly nor onDeactivate`,
+      `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither a read nor onDeactivate`,
     )
   }
 

@@ -75,7 +75,7 @@ function guard(actor: AnyActor, method: string): void {
     const { transaction, origin } = callOf(actor.context) ?? {}
     if (transaction !== undefined || origin?.method === method) return code.apply(actor, args)
     throw new StateError(
-      `${actor.context.type}.${method} is a transaction, but was called as this.${method}() outside of one. List the calling method in options.transactions, too, or call it through a reference from a step or with ref.send`,
+      `${actor.context.type}.${method} is a transaction, but was called as this.${method}() outside of one. Give the calling method transaction: true, too, or call it through a reference from a step or with ref.send`,
     )
   }
   Object.defineProperty(actor, method, { value, configurable: true, writable: true })
@@ -140,6 +140,6 @@ function draftOf(actor: AnyActor): Draft {
   if (scope?.supervisor) throw scope.supervisor.cannot('use this.state')
   const { key, type, name } = actor.context
   throw new StateError(
-    `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of setInterval, give the class the option intervals: { _tick: 50 }, or write this.schedule.every(ms, this.method) for one that is stored. In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,
+    `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of setInterval, give the class the option methods: { _tick: { everyMs: 50 } }, or write this.schedule.every(ms, this.method) for one that is stored. In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,
   )
 }

@@ -9,7 +9,7 @@ import type { TypeInfo } from '../type/type-info.ts'
 export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array | undefined): void {
   if (patches === undefined) return
   throw new StateError(
-    `${info.name}.${method} changed the state, but is listed in readOnly. Remove it from ${info.name}.options.readOnly`,
+    `${info.name}.${method} changed the state, but is a read. Remove read: true from ${info.name}.options.methods.${method}`,
   )
 }
 

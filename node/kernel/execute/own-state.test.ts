@@ -19,7 +19,7 @@ let broken = false
 
 /** Ray's worker, which keeps its state in fields. */
 class Worker extends Actor implements OwnState<Saved> {
-  static readonly options: ActorOptions = { readOnly: ['look'], idleMs: 2000 }
+  static readonly options: ActorOptions = { methods: { look: { read: true } }, idleMs: 2000 }
   #total = 0
   readonly #seen = new Map<string, number>()
   #weights: Float64Array = new Float64Array(3)
@@ -68,7 +68,7 @@ class Worker extends Actor implements OwnState<Saved> {
   }
 }
 class Sneaky extends Worker {
-  static override readonly options: ActorOptions = { readOnly: ['look', 'sneak'] }
+  static override readonly options: ActorOptions = { methods: { look: { read: true }, sneak: { read: true } } }
 }
 /** As on Ray's page, the field with the state is named `state`. */
 class Page extends Actor<{ tasks: number }> implements OwnState<{ tasks: number }> {

@@ -6,7 +6,7 @@ import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 
 class Import extends Actor<{ rows: number[] }> {
-  static readonly options: ActorOptions = { readOnly: ['progress', 'look'] }
+  static readonly options: ActorOptions = { methods: { progress: { read: true }, look: { read: true } } }
   override state = { rows: [] as number[] }
   async run(row: number, ms: number): Promise<number> {
     await pause(ms)

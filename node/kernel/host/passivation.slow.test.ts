@@ -10,7 +10,7 @@ const IDLE_MS = 1000
 let made = 0
 /** Counts the objects that were made of it. */
 class Sleeper extends Actor<{ count: number; text: string }> {
-  static readonly options: ActorOptions = { idleMs: IDLE_MS, readOnly: ['peek'] }
+  static readonly options: ActorOptions = { idleMs: IDLE_MS, methods: { peek: { read: true } } }
   override state = { count: 0, text: '' }
   constructor() {
     super()

@@ -299,6 +299,6 @@ const lost = (why: string): Answer => ({ kind: 'lost', why })
 /** Adds advice to a TypeError, which is all that a read gets if it needs a field that `onActivate` sets. */
 function withAdvice(answer: Answer, { name, hooks }: TypeInfo): Answer {
   if (!('error' in answer) || answer.error?.name !== 'TypeError' || !hooks.has('onActivate')) return answer
-  const advice = `This ${name} does not exist, so onActivate has not run. If the method needs that, create the actor first, or take the method out of readOnly`
+  const advice = `This ${name} does not exist, so onActivate has not run. If the method needs that, create the actor first, or remove its read: true`
   return { ...answer, error: { ...answer.error, message: `${answer.error.message}. ${advice}` } }
 }

@@ -11,7 +11,7 @@ import { fromFrame, toFrame } from './remote-error.ts'
 const noRef = (): undefined => undefined
 
 class Odd extends Actor<{ n: number; starts: number }> {
-  static readonly options: ActorOptions = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { methods: { look: { read: true } } }
   override state = { n: 0, starts: 0 }
   constructor(what?: string) {
     super()

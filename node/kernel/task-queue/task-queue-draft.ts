@@ -347,7 +347,7 @@ function timeOf({ name }: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEnt
     )
   if (every !== undefined && every < MIN_INTERVAL_MS)
     throw new BadInputError(
-      `an interval of ${every} ms is too short for ${name}: the least is ${MIN_INTERVAL_MS} ms. For more frequent work, give the class the option intervals: { _tick: ${every} }`,
+      `an interval of ${every} ms is too short for ${name}: the least is ${MIN_INTERVAL_MS} ms. For more frequent work, give the class the option methods: { _tick: { everyMs: ${every} } }`,
     )
   return { at, every: every ?? 0 }
 }

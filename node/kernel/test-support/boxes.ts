@@ -12,7 +12,7 @@ export const outside: string[] = []
 export let pause = Promise.withResolvers<void>()
 
 export class Box extends Actor<{ items: string[]; changes: number }> {
-  static readonly options = { readOnly: ['items'], retry: { attempts: 1 } } as const
+  static readonly options = { methods: { items: { read: true } }, retry: { attempts: 1 } }
   override state = { items: [] as string[], changes: 0 }
 
   items() {

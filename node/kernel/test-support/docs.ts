@@ -30,8 +30,12 @@ export type DocState = { text: string; count: number; tags: string[] }
 
 export class Doc extends Actor<DocState> {
   static readonly options: ActorOptions = {
-    readOnly: ['read', 'count'],
-    transactions: ['fillAll', 'addAtomically'],
+    methods: {
+      read: { read: true },
+      count: { read: true },
+      fillAll: { transaction: true },
+      addAtomically: { transaction: true },
+    },
   }
   override state: DocState = { text: '', count: 0, tags: [] }
   fill(length: number): void {

@@ -29,7 +29,7 @@ interface SenderState {
 }
 
 export class Sender extends Actor<SenderState> {
-  static readonly options: ActorOptions = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { methods: { look: { read: true } } }
   override state: SenderState = { sent: 0, rung: [] }
 
   async send(to: string, ...texts: string[]): Promise<number> {

@@ -4,7 +4,7 @@ import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 
 export class Counter extends Actor<{ count: number; log: string[] }> {
-  static readonly options: ActorOptions = { readOnly: ['peek', 'bad'] }
+  static readonly options: ActorOptions = { methods: { peek: { read: true }, bad: { read: true } } }
   override state = { count: 0, log: [] as string[] }
   constructor(start = 0) {
     super()

@@ -145,7 +145,7 @@ export class AppTransactions {
     const caller = currentScope()?.chain.at(-1)
     if (caller !== undefined)
       throw new BadInputError(
-        `${caller} used node.transaction, which could not include its own state. Make the calls through this.context.actor, and list the method in options.transactions`,
+        `${caller} used node.transaction, which could not include its own state. Make the calls through this.context.actor, and give the method transaction: true in options.methods`,
       )
     Bypass.note('node.transaction')
     checkHost(mesh, 'a transaction of the app')

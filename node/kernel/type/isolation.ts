@@ -41,7 +41,7 @@ export function isolationOf(name: string, type: ActorClass, input: ActorOptions)
   const { worker, unresponsiveMs, memoryMb } = given
   const [named, known] = [worker && String(worker), moduleOf(type)]
   // An inherited `worker` URL comes second, because the base class's module need not export the subclass.
-  const module = Object.hasOwn(type, 'options') ? (named ?? known) : (known ?? named)
+  const module = Object.hasOwn(type, 'options') && type.options?.isolation ? (named ?? known) : (known ?? named)
   return { module, unresponsiveMs, memoryMb }
 }
 

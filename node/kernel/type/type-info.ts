@@ -8,15 +8,15 @@ import type { ActorOptions } from '../../api/actor-options.ts'
 import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { CONNECTION_HOOKS } from '../../api/connections.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
-import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
+import { type MethodKinds, methodKindsOf, optionsOf } from './class-options.ts'
+import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { BUILT_IN, isReserved, RECEIPTS_TYPE, SYSTEM_CALLS } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { workVersionOf } from './stored-work.ts'
 
-export interface TypeInfo extends TypeEntry {
+export interface TypeInfo extends TypeEntry, MethodKinds, TypeDurability {
   readonly name: string
   readonly type: ActorClass
   /** Failures in a row after which an actor is still started again; -1: no limit. */
@@ -30,12 +30,6 @@ export interface TypeInfo extends TypeEntry {
   readonly allMethods: ReadonlySet<string>
   /** The {@link HOOKS} that the class has. */
   readonly hooks: ReadonlySet<string>
-  readonly readOnly: ReadonlySet<string>
-  /** The reads that depend on more than the state and their arguments. */
-  readonly volatile: ReadonlySet<string>
-  readonly transactions: ReadonlySet<string>
-  /** The methods that create an actor. */
-  readonly creates: ReadonlySet<string>
   /** A read of an actor that does not exist sees the initial state. If false, such a read fails. */
   readonly hasStandIns: boolean
   /** After a failover, the new owner starts the actors that were awake. If false, they start only when called or due. */
@@ -44,8 +38,6 @@ export interface TypeInfo extends TypeEntry {
   readonly ownState: boolean
   /** Undefined if the actors run in the peer's thread. */
   readonly isolation: Isolation | undefined
-  /** For a method that is answered before its change is written: how soon the write has to follow. */
-  readonly relaxed: RelaxedOf
   /** How often a caller repeats a call whose host was lost. -1: until the call's time-out. */
   readonly maxRetries: number
   /** For sends and alarms whose method throws. */
@@ -72,32 +64,22 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
   }
   if (isReserved(name) && !(BUILT_IN in type))
     throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
-  const input = optionsOf(type)
-  if ('history' in input)
-    throw new BadInputError(
-      `${name}.options.history does not exist, so remove it. The mesh keeps the history of the last day by itself, and the option archive of createNode keeps more`,
-    )
-  checkNames(input, OPTIONS, `${name}.options`)
+  const input = optionsOf(name, type)
   const all = withoutGenerators(name, type, [...methodsOf(type)])
   const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
-  const ofConnections = all.filter((method) => CONNECTION_HOOKS.includes(method))
   const methods = new Set([...allMethods].filter((method) => !method.startsWith('_')))
   for (const method of RESERVED_METHODS)
     if (methods.has(method))
       throw new BadInputError(
         `${name}.${method} can't be called, because references need the name ${method} themselves. Rename it`,
       )
-  const readOnly = new Set(input.readOnly ?? [])
-  for (const method of readOnly) {
-    if (!methods.has(method))
-      throw new BadInputError(`${name}.options.readOnly names ${method}, which is not a method of ${name}`)
-  }
-  const volatile = new Set(input.volatile ?? [])
-  for (const method of volatile)
-    if (!readOnly.has(method))
-      throw new BadInputError(
-        `${name}.options.volatile names ${method}, which is not in readOnly. List it there, too`,
-      )
+  const kinds = methodKindsOf(name, input, all, methods)
+  const ownState = hasOwnState(name, methods)
+  const isolation = isolationOf(name, type, input)
+  if (kinds.transactions.size > 0 && (isolation !== undefined || ownState))
+    throw new BadInputError(
+      `${name} can't have transactions, because it ${isolation ? 'runs in a worker' : 'keeps its state in its own fields'}. Keep the data that they change in this.state of another class`,
+    )
   const options = registryOptions(name, input)
   const layout = layoutOf(name, options)
   const version = versionOf(name, type)
@@ -109,58 +91,21 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
     // `maxRestarts` needs this, too: a host's crash counts only against actors that are known to have been awake.
     staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
-    creates: createsOf(
-      name,
-      input,
-      ofConnections.length > 0 ? new Set([...methods, 'onConnect']) : methods,
-      readOnly,
-    ),
-    hasStandIns: input.creates === undefined && (layout === 'hashed' || isReserved(name)),
+    hasStandIns: !kinds.namesCreators && (layout === 'hashed' || isReserved(name)),
     version,
     workVersion: workVersionOf(name, type, version),
     methods,
     allMethods,
     hooks: new Set(all.filter((method) => HOOKS.has(method))),
-    readOnly,
-    volatile,
-    transactions: transactionsOf(name, input, allMethods),
-    ownState: hasOwnState(name, methods),
-    isolation: isolationOf(name, type, input),
-    relaxed: relaxedOf(name, input, new Set([...allMethods, ...ofConnections])),
+    ...kinds,
+    ownState,
+    isolation,
+    ...durabilityOf(name, input),
     maxRetries: limit(name, 'maxRetries', input.maxRetries ?? -1, -1),
     retry: retryPolicyOf(`${name}.options.retry`, input.retry),
     idleMs: input.idleMs === undefined ? undefined : limit(name, 'idleMs', input.idleMs, 0),
   }
 }
-
-/**
- * JavaScript replaces the `options` of a base class as a whole. But a subclass with `{ replicas: 5 }` has the same methods,
- * so it keeps what its base says about them. Otherwise `transfer` would stop being a transaction without a word.
- */
-export function optionsOf(type: ActorClass): ActorOptions {
-  const base: ActorClass = Object.getPrototypeOf(type)
-  const own = type.options ?? {}
-  if (!(base.prototype instanceof Actor)) return own
-  const inherited = optionsOf(base)
-  const ofMethods = Object.entries(inherited).filter(([name]) => ABOUT_METHODS.has(name))
-  const merged: ActorOptions = { ...Object.fromEntries(ofMethods), ...own }
-  const { transactions = [], readOnly } = merged
-  // `transactionsOf` reports a `transactions` that is no list.
-  if (!Array.isArray(transactions)) return merged
-  const stillRead = inherited.volatile?.filter((method) => readOnly?.includes(method)) ?? []
-  return {
-    ...merged,
-    transactions: [...(inherited.transactions ?? []), ...transactions],
-    volatile: [...stillRead, ...(own.volatile ?? [])],
-  }
-}
-
-const ABOUT_METHODS: ReadonlySet<string> = new Set([
-  'readOnly',
-  'creates',
-  'checkpointPerMethod',
-  'intervals',
-])
 
 export const takesConnections = ({ hooks }: TypeInfo): boolean =>
   CONNECTION_HOOKS.some((hook) => hooks.has(hook))
@@ -179,38 +124,6 @@ export const capabilityOf = (info: TypeInfo): Capability => ({
 /** An actor with `resources` needs a shard of its own to reserve them. So do the few built-in actors, to spread evenly. */
 const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
   placement.resources !== undefined || (isReserved(name) && name !== RECEIPTS_TYPE) ? 'dedicated' : 'hashed'
-
-function createsOf(
-  name: string,
-  { creates }: ActorOptions,
-  methods: ReadonlySet<string>,
-  readOnly: ReadonlySet<string>,
-): ReadonlySet<string> {
-  const writes = new Set([...methods].filter((method) => !readOnly.has(method)))
-  if (creates === undefined) return writes
-  const wrong = Array.isArray(creates) ? creates.find((method) => !writes.has(method)) : creates
-  if (wrong === undefined) return new Set(creates)
-  throw new BadInputError(
-    `${name}.options.creates has ${JSON.stringify(wrong)}, but must be a list of methods that are not in readOnly: ${[...writes].join(', ')}`,
-  )
-}
-
-function transactionsOf(
-  name: string,
-  { transactions = [], isolation }: ActorOptions,
-  methods: ReadonlySet<string>,
-): ReadonlySet<string> {
-  const wrong = Array.isArray(transactions) ? transactions.find((each) => !methods.has(each)) : transactions
-  if (wrong !== undefined)
-    throw new BadInputError(
-      `${name}.options.transactions has ${JSON.stringify(wrong)}, but must be a list of methods: ${[...methods].join(', ')}`,
-    )
-  if (transactions.length > 0 && (isolation !== undefined || OWN_STATE.every((each) => methods.has(each))))
-    throw new BadInputError(
-      `${name} can't have transactions, because it ${isolation ? 'runs in a worker' : 'keeps its state in its own fields'}. Keep the data that they change in this.state of another class`,
-    )
-  return new Set(transactions)
-}
 
 function checkIsActor(type: ActorClass, given: string | undefined): void {
   if (typeof type === 'function' && type.prototype instanceof Actor) return
@@ -254,25 +167,6 @@ function versionOf(name: string, { version = 0, migrate, downgrade, schema }: Ac
       `${name} has migrate and no version: set static version, and raise it whenever the state changes its shape`,
     )
   return version
-}
-
-const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
-  maxRestarts: true,
-  maxRetries: true,
-  replicas: true,
-  labels: true,
-  resources: true,
-  owner: true,
-  idleMs: true,
-  readOnly: true,
-  volatile: true,
-  creates: true,
-  transactions: true,
-  isolation: true,
-  checkpoint: true,
-  checkpointPerMethod: true,
-  intervals: true,
-  retry: true,
 }
 
 function registryOptions(name: string, input: ActorOptions): ClassOptions {
@@ -322,7 +216,7 @@ function withoutGenerators(name: string, type: ActorClass, methods: readonly str
   const method = generators.find((each) => !each.startsWith('_'))
   if (method === undefined) return methods.filter((each) => !generators.includes(each))
   throw new BadInputError(
-    `${name}.${method} is a generator, but a call has only one result. To follow changes, watch a method in readOnly: for await (const value of ref.watch.method()). To read much, return pages: ${method}(after, limit). If only the class uses it, name it _${method}`,
+    `${name}.${method} is a generator, but a call has only one result. To follow changes, watch a read: for await (const value of ref.watch.method()). To read much, return pages: ${method}(after, limit). If only the class uses it, name it _${method}`,
   )
 }
 

@@ -56,7 +56,7 @@ export const leasesOn = (mesh: MeshHandle, clock: Clock, culprits: Culprits): Ac
   class Leases extends Actor {
     static readonly actorName = CONSUMERS_TYPE
     static readonly [BUILT_IN] = true
-    static readonly options = { readOnly: ['resetsOf'] }
+    static readonly options = { methods: { resetsOf: { read: true } } }
     /** The entry of a consumer that no release declares any more stays, so that the consumer continues after a rollback. */
     override state = { consumers: new Map<string, LeaseEntry>() }
 

@@ -1,9 +1,10 @@
-// Reads and checks `options.intervals` of a class.
+// Reads and checks the `everyMs` of a class's methods.
 
 import { inspect } from 'node:util'
 import { BadInputError } from '../../api/errors.ts'
 import type { Declaration } from '../../kernel/type/known-types.ts'
-import { optionsOf, type TypeInfo } from '../../kernel/type/type-info.ts'
+import { optionsOf } from '../../kernel/type/class-options.ts'
+import type { TypeInfo } from '../../kernel/type/type-info.ts'
 
 /** A day. For a longer interval, an object would hardly live long enough. */
 const MOST_MS = 24 * 3600_000
@@ -25,19 +26,13 @@ export const declaredIntervals: Declaration = (info) => {
   return {}
 }
 
-function checked({ name, type, allMethods, readOnly, transactions }: TypeInfo): DeclaredIntervals {
-  const { intervals = {} } = optionsOf(type)
-  const wrong = (text: string): Error => new BadInputError(`${name}.options.intervals${text}`)
-  if (typeof intervals !== 'object' || intervals === null || Array.isArray(intervals))
-    throw wrong(` is ${inspect(intervals)}, but must have milliseconds by method, as in { _tick: 50 }`)
-  const entries = Object.entries(intervals)
-  for (const [method, everyMs] of entries) {
-    if (!allMethods.has(method)) throw wrong(` names ${method}, which is not a method of ${name}`)
-    if (readOnly.has(method)) throw wrong(` names ${method}, which is in readOnly. Take it out of that list`)
-    if (transactions.has(method))
-      throw wrong(` names ${method}, which is a transaction. Let another method start it, with a send`)
-    if (typeof everyMs !== 'number' || !(everyMs >= 1 && everyMs <= MOST_MS))
-      throw wrong(`.${method} is ${inspect(everyMs)}, but must be from 1 to ${MOST_MS} milliseconds`)
-  }
-  return entries
+function checked({ name, type }: TypeInfo): DeclaredIntervals {
+  const { methods = {} } = optionsOf(name, type)
+  return Object.entries(methods).flatMap(([method, { everyMs }]) => {
+    if (everyMs === undefined) return []
+    if (typeof everyMs === 'number' && everyMs >= 1 && everyMs <= MOST_MS) return [[method, everyMs] as const]
+    throw new BadInputError(
+      `${name}.options.methods.${method}.everyMs is ${inspect(everyMs)}, but must be from 1 to ${MOST_MS} milliseconds`,
+    )
+  })
 }

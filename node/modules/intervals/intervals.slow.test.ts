@@ -7,7 +7,7 @@ import { Actor, type ActorOptions } from '../../index.ts'
 function game(more: ActorOptions = {}, inTick: (room: Actor) => unknown = () => {}) {
   const seen: string[] = []
   class Room extends Actor {
-    static readonly options: ActorOptions = { readOnly: ['view'], intervals: { _tick: 50 }, ...more }
+    static readonly options: ActorOptions = { ...more, methods: { view: { read: true }, _tick: { everyMs: 50 }, ...more.methods } }
     override state = { ticks: 0, ms: 0 }
     open() {}
     view() {
@@ -40,9 +40,9 @@ async function begin(...wanted: Parameters<typeof game>) {
   return { mesh, Room, room, host, seen, lines, ticksIn }
 }
 
-describe.each(['every-call', 'manual', { everyMs: 500 }] as const)('with the checkpoint %j', (checkpoint) => {
+describe.each(['synced', 'manual', { everyMs: 500 }] as const)('with the durability %j', (durability) => {
   test('[one-clock-per-object]: a watched room ticks at its rate through restarts and a crash', async () => {
-    const { mesh, Room, room, host, ticksIn } = await begin({ checkpoint, idleMs: 2000 })
+    const { mesh, Room, room, host, ticksIn } = await begin({ durability, idleMs: 2000 })
     room.watch.view().subscribe(() => {})
     for (const fault of [
       () => mesh.advance(5000),
@@ -58,7 +58,7 @@ describe.each(['every-call', 'manual', { everyMs: 500 }] as const)('with the che
   })
 
   test('[beats-need-owner]: a host that is cut off stops ticking', async () => {
-    const { Room, seen } = game({ checkpoint, idleMs: 0 })
+    const { Room, seen } = game({ durability, idleMs: 0 })
     const mesh = runtimeMesh()
     for (const name of ['a', 'b', 'c']) await mesh.add(name, [Room])
     await mesh.await(mesh.node('a').runtime.ref(Room, 'r').open())
@@ -74,7 +74,7 @@ describe.each(['every-call', 'manual', { everyMs: 500 }] as const)('with the che
 })
 
 test('the time of a test mesh rests between its steps, however short the interval is', async () => {
-  const { mesh, room, seen, ticksIn } = await begin({ intervals: { _tick: 4 } })
+  const { mesh, room, seen, ticksIn } = await begin({ methods: { _tick: { everyMs: 4 } } })
   expect([await ticksIn(1000), await ticksIn(1000)]).toEqual([250, 250])
   await mesh.settle()
   for (let turn = 0; turn < 2000; turn++) await new Promise(setImmediate)
@@ -84,10 +84,10 @@ test('the time of a test mesh rests between its steps, however short the interva
 })
 
 test.each([
-  ['every-call', 40],
+  ['synced', 40],
   [{ everyMs: 1000 }, 2],
-] as const)('ticks follow the checkpoint policy %j', async (checkpoint, writes) => {
-  const { Room } = game({ checkpoint })
+] as const)('ticks follow the durability %j', async (durability, writes) => {
+  const { Room } = game({ durability })
   const mesh = runtimeMesh()
   const { runtime } = await mesh.add('a', [Room])
   await mesh.await(runtime.ref(Room, 'r').open())
@@ -132,11 +132,11 @@ test('a tick that throws changes nothing, goes on, and is reported with restrain
 })
 
 test.each<[ActorOptions, string]>([
-  [{ intervals: { tick: 50 } }, 'names tick, which is not a method of Room'],
-  [{ intervals: { view: 50 } }, 'which is in readOnly'],
-  [{ transactions: ['_tick'] }, 'which is a transaction'],
-  [{ intervals: { _tick: 0 } }, '_tick is 0, but must be from 1'],
-  [{ intervals: 50 as never }, 'as in { _tick: 50 }'],
+  [{ methods: { tick: { everyMs: 50 } } }, 'names tick, which is not a method of Room'],
+  [{ methods: { view: { read: true, everyMs: 50 } } }, 'view is a read'],
+  [{ methods: { _tick: { transaction: true, everyMs: 50 } } }, '_tick is a transaction'],
+  [{ methods: { _tick: { everyMs: 0 } } }, '_tick.everyMs is 0, but must be from 1'],
+  [{ methods: { _tick: 50 as never } }, 'must be an object'],
 ])('%j is refused', async (options, message) => {
   await expect(begin(options)).rejects.toThrow(message)
 })

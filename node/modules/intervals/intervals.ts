@@ -1,4 +1,4 @@
-// Runs the methods in `options.intervals`, for as long as the actor has an object. See README.md.
+// Runs the methods with `everyMs`, for as long as the actor has an object. See README.md.
 //
 // With `{ _tick: 50 }`, the beats lie 50 ms apart. A tick that takes 120 ms misses two of them:
 //
@@ -38,7 +38,7 @@ export const intervals = ({ harness }: IntervalsOptions): Module => ({
   },
 })
 
-/** One entry of `options.intervals`, in one object. Times are milliseconds on the monotonic clock. */
+/** One method with `everyMs`, in one object. Times are milliseconds on the monotonic clock. */
 interface RunningInterval {
   readonly method: string
   readonly everyMs: number

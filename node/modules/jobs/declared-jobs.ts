@@ -92,7 +92,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
     static readonly actorName = JOBS_TYPE
     static readonly [BUILT_IN] = true
     static readonly options: ActorOptions = {
-      readOnly: ['list'],
+      methods: { list: { read: true } },
       // Never drop the send of `ended`, or its job would wait for ever.
       retry: { attempts: Number.POSITIVE_INFINITY, maxDelayMs: 60_000 },
     }
@@ -225,7 +225,7 @@ export function checkJobs(jobs: Readonly<Record<string, Job>>, types: ActorTypes
     const needsActor = !info.creates.has(job.method) && !(info.hasStandIns && info.readOnly.has(job.method))
     if (needsActor && job.name === undefined)
       throw new BadInputError(
-        `${where} would never run, because ${job.method} does not create ${job.actor}/${id}. List the method in ${job.actor}.options.creates, and not in readOnly. Or give the job the "name" of an actor that your app creates`,
+        `${where} would never run, because ${job.method} does not create ${job.actor}/${id}. Give the method creates: true in ${job.actor}.options.methods, and no read: true. Or give the job the "name" of an actor that your app creates`,
       )
     makeTarget(job.actor, job.name ?? id, info, [])
     nextTime([job.cron, job.timeZone], 0, 0)

@@ -58,7 +58,7 @@ export interface ShardChanges {
 export class KvShard extends Actor<ShardState> {
   static readonly actorName = KV_TYPE
   static readonly [BUILT_IN] = true
-  static readonly options: ActorOptions = { readOnly: ['get', 'keys', 'changes'] }
+  static readonly options: ActorOptions = { methods: { get: { read: true }, keys: { read: true }, changes: { read: true } } }
   override state: ShardState = {
     revision: 0,
     bytes: 0,

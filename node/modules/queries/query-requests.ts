@@ -138,7 +138,7 @@ export const STATES = requestType(
 export interface TailRequest {
   readonly journal: LogKey
   readonly type: string
-  /** Changes of the type that a relaxed checkpoint has deferred are written first. */
+  /** Changes of the type that relaxed durability has deferred are written first. */
   readonly flush?: boolean
   /** The answer waits until a block from this one on has a record of the type. */
   readonly after?: number
@@ -153,7 +153,7 @@ export interface JournalTail {
   readonly length: number
   /** No block from this one on has a record of the type. */
   readonly ofType: number
-  /** The writer's class has a relaxed checkpoint, so a `flush` may bring changes that no block has yet. */
+  /** The writer's class has relaxed durability, so a `flush` may bring changes that no block has yet. */
   readonly defers?: boolean | undefined
   /** For `changes`, if the writer has them in memory: what a {@link SCAN} would give. */
   readonly mentions?: readonly Mention[] | undefined

@@ -16,7 +16,7 @@ export interface RecentRechecks {
 export class RecheckLog extends Actor<RecentRechecks> {
   static readonly actorName = RECHECKS_TYPE
   static readonly [BUILT_IN] = true
-  static readonly options = { readOnly: ['recent'] }
+  static readonly options = { methods: { recent: { read: true } } }
   override state: RecentRechecks = { count: 0, subjects: [] }
 
   add(subject: string): void {

@@ -14,7 +14,7 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 let pause = async (): Promise<void> => {}
 
 class Purse extends Actor<{ coins: number }> {
-  static readonly options = { readOnly: ['coins', 'withOthers'], transactions: ['give'] } as const
+  static readonly options = { methods: { coins: { read: true }, withOthers: { read: true }, give: { transaction: true } } }
   static readonly indexes = { byCoins: index(({ coins }: { coins: number }) => ({ key: coins })) }
   override state = { coins: TOTAL / NAMES.length }
   coins(): number {
@@ -36,7 +36,7 @@ class Purse extends Actor<{ coins: number }> {
 
 /** Exactly one exists. It makes the next one, and deletes itself. */
 class Baton extends Actor<{ n: number }> {
-  static readonly options = { readOnly: ['n'], creates: ['take'], transactions: ['pass'] } as const
+  static readonly options = { methods: { n: { read: true }, take: { creates: true }, pass: { transaction: true } } }
   static readonly indexes = { all: index(({ n }: { n: number }) => ({ key: [n % 3, n] })) }
   override state = { n: 0 }
   n(): number {
@@ -53,8 +53,17 @@ class Baton extends Actor<{ n: number }> {
 
 class Views extends Actor {
   static readonly options = {
-    readOnly: ['calls', 'states', 'rows', 'mixed', 'nested', 'some', 'slow', 'batons'],
-  } as const
+    methods: {
+      calls: { read: true },
+      states: { read: true },
+      rows: { read: true },
+      mixed: { read: true },
+      nested: { read: true },
+      some: { read: true },
+      slow: { read: true },
+      batons: { read: true },
+    },
+  }
   calls(): Promise<number[]> {
     return this.some(NAMES)
   }

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { rooms } from '../../kernel/test-support/rooms.ts'
 
-describe.each([{}, { checkpoint: 'manual' }, { transactions: ['post', 'close'] }] as const)(
+describe.each([{}, { durability: 'manual' }, { methods: { post: { transaction: true }, close: { transaction: true } } }] as const)(
   '%j',
   (options) => {
     test('a watch outlasts a lost creation', async () => {

@@ -6,7 +6,7 @@ import type { Watch } from '../../api/watch.ts'
 import { Doc, docs, LARGE, times } from '../../kernel/test-support/docs.ts'
 
 class Watched extends Doc {
-  static override readonly options = { readOnly: ['read', 'total'] }
+  static override readonly options = { methods: { read: { read: true }, total: { read: true } } }
   async total(names: string[]): Promise<number> {
     return (await this.context.states(Watched, names)).length
   }

@@ -15,9 +15,14 @@ const signals: AbortSignal[] = []
 
 class Purse extends Actor<{ given: number; taken: number }> {
   static readonly options = {
-    readOnly: ['given', 'taken'],
-    transactions: ['give', 'giveLast', 'takeBack'],
-  } as const
+    methods: {
+      given: { read: true },
+      taken: { read: true },
+      give: { transaction: true },
+      giveLast: { transaction: true },
+      takeBack: { transaction: true },
+    },
+  }
   static readonly indexes = { byTaken: index(({ taken }: { taken: number }) => ({ key: taken })) }
   override state = { given: 0, taken: 0 }
   async give(to: string): Promise<void> {
@@ -52,7 +57,7 @@ class Purse extends Actor<{ given: number; taken: number }> {
 class Till extends Purse {}
 
 class Books extends Actor<{ isOpen: boolean }> {
-  static readonly options = { readOnly: ['both', 'balanced', 'ifOpen', 'hanging', 'pair', 'young'] } as const
+  static readonly options = { methods: { both: { read: true }, balanced: { read: true }, ifOpen: { read: true }, hanging: { read: true }, pair: { read: true }, young: { read: true } } }
   override state = { isOpen: true }
   setOpen(isOpen: boolean): void {
     this.state.isOpen = isOpen
@@ -166,7 +171,7 @@ test('[reads-wait-for-outcome]: an input that has voted proves nothing before it
 
 test('[prepared-keys-hold-index]: a transaction that changes only the value of a row appears as a whole', async () => {
   class Shelf extends Actor<{ books: number }> {
-    static readonly options = { readOnly: ['both'], transactions: ['add'] } as const
+    static readonly options = { methods: { both: { read: true }, add: { transaction: true } } }
     override state = { books: 0 }
     async add(): Promise<void> {
       this.state.books++
@@ -363,7 +368,7 @@ test('queries share their inputs and what these cost, and leave nothing behind',
 
 test('each input has a price for its watch, its confirmations and its beats, although its method takes no time', async () => {
   class Crowd extends Actor {
-    static readonly options = { readOnly: ['taken'] } as const
+    static readonly options = { methods: { taken: { read: true } } }
     taken(): Promise<number[]> {
       return Promise.all(Array.from({ length: 20 }, (_, n) => this.context.actor(Till, `${n}`).taken()))
     }
@@ -397,7 +402,7 @@ test('[watch-lets-actor-sleep]: inputs fall asleep, a stored state starts no act
     }
   }
   class View extends Actor {
-    static readonly options = { readOnly: ['taken'], idleMs: 1000 } as const
+    static readonly options = { methods: { taken: { read: true } }, idleMs: 1000 }
     create(): void {}
     async taken(isStored: boolean): Promise<number | undefined> {
       counts.runs++

@@ -1,4 +1,4 @@
-// What can be watched: a method in `readOnly`, with small arguments. The watcher checks that, and the host does so again.
+// What can be watched: a read, with small arguments. The watcher checks that, and the host does so again.
 
 import { types } from 'node:util'
 import { kept } from '../../../checkpoint/records/kept.ts'
@@ -32,7 +32,7 @@ export function checkWatchable(info: TypeInfo, method: string): void {
   checkMethod(info, method, 'call')
   if (!info.readOnly.has(method))
     throw new UnknownMethodError(
-      `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,
+      `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, give it read: true in ${info.name}.options.methods`,
     )
   const why = whyNoQuery(info, method)
   if (why && types.isAsyncFunction(Reflect.get(info.type.prototype, method)))
@@ -44,6 +44,6 @@ export function whyNoQuery({ name, ownState, transactions }: TypeInfo, method: s
   if (!ownState && !transactions.has(method)) return undefined
   const reason = ownState
     ? 'its class has getState, so all calls would have to wait for it. Move it to a class without getState'
-    : 'it is a transaction. Watch a method that is not listed in transactions'
+    : 'it is a transaction. Watch a read without transaction: true'
   return `${name}.${method} can't be watched, because it is asynchronous, and ${reason}`
 }

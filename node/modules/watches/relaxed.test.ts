@@ -1,4 +1,4 @@
-// Watches of an actor with a relaxed checkpoint: how far they run ahead of the disk, and what they are told of a failover.
+// Watches of an actor with relaxed durability: how far they run ahead of the disk, and what they are told of a failover.
 
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -24,9 +24,8 @@ function see(watch: Watch<unknown>): string[] {
 async function stage(options: ActorOptions = {}) {
   class Game extends Actor {
     static readonly options: ActorOptions = {
-      readOnly: ['steps'],
-      checkpoint: 'manual',
-      checkpointPerMethod: { buy: 'every-call' },
+      methods: { steps: { read: true }, buy: { durability: 'synced' } },
+      durability: 'manual',
       ...options,
     }
     override state = { steps: '' }
@@ -41,7 +40,7 @@ async function stage(options: ActorOptions = {}) {
     }
   }
   class Board extends Actor {
-    static readonly options = { readOnly: ['game', 'board'] }
+    static readonly options = { methods: { game: { read: true }, board: { read: true } } }
     game(): Promise<string> {
       return this.context.actor(Game, 'x').steps()
     }
@@ -156,7 +155,7 @@ test('a purchase is shown only when it is durable', async () => {
 })
 
 test('[bounded-unsaved-calls]: a host that cannot write shows no more than it answers', async () => {
-  const { mesh, at, game, host, run } = await stage({ checkpoint: { everyCalls: 2 } })
+  const { mesh, at, game, host, run } = await stage({ durability: { everyCalls: 2 } })
   const seen = see(game.watch.steps())
   await run(100)
   mesh.lose(['append'], host)

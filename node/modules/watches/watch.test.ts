@@ -30,7 +30,7 @@ interface Message {
 
 class Room extends Actor<{ messages: Message[]; topic: { text: string }; naps: number }> {
   static readonly actorName = 'Room'
-  static readonly options: ActorOptions = { readOnly: ['view', 'count', 'atMost', 'naps', 'reused'] }
+  static readonly options: ActorOptions = { methods: { view: { read: true }, count: { read: true }, atMost: { read: true }, naps: { read: true }, reused: { read: true } } }
   override state = { messages: [] as Message[], topic: { text: '' }, naps: 0 }
   readonly #reused = { counts: [0] }
   protected override onActivate(): void {
@@ -130,10 +130,10 @@ async function stage<R extends Room>(type: ActorClass<R> = Room as never, init: 
 }
 
 describe('what is shown', () => {
-  test.each(['every-call', 'manual'] as const)(
-    '[watch-only-committed]: nothing before it is durable, with the checkpoint policy %s and a synced watch',
+  test.each(['synced', 'manual'] as const)(
+    '[watch-only-committed]: nothing before it is durable, with the durability %s and a synced watch',
     async (policy) => {
-      const { mesh, room, host, run } = await stage(roomWith({ checkpoint: policy }))
+      const { mesh, room, host, run } = await stage(roomWith({ durability: policy }))
       const seen = see((policy === 'manual' ? room.with({ durability: 'synced' }) : room).watch.count())
       await mesh.await(room.post('second'))
       await mesh.untilTrue(() => seen.last?.value === 2)
@@ -281,7 +281,7 @@ describe('watchers that share a watch', () => {
   let hour = 0
   let work = (): void => {}
   class Shop extends Room {
-    static override readonly options = { readOnly: ['hour', 'stock', 'slow'], idleMs: 1000 }
+    static override readonly options = { methods: { hour: { read: true }, stock: { read: true }, slow: { read: true } }, idleMs: 1000 }
     hour(): number {
       return hour
     }
@@ -568,7 +568,7 @@ describe('the end', () => {
     const { mesh } = await stage()
     const { runtime } = await mesh.add('d', [])
     const ends = (method: string) => mesh.await(runtime.ref('Room', 'x').watch[method]!().fresh())
-    await expect(ends('post')).rejects.toThrow('list it in Room.options.readOnly')
+    await expect(ends('post')).rejects.toThrow('give it read: true in Room.options.methods')
     await expect(ends('missing')).rejects.toMatchObject({ code: 'UNKNOWN_METHOD' })
     await expect(mesh.await(runtime.ref('Hall', 'x').watch.view!().fresh())).rejects.toMatchObject({
       code: 'UNKNOWN_TYPE',
@@ -578,7 +578,7 @@ describe('the end', () => {
 
 describe('a class with its own fields', () => {
   class Tally extends Actor {
-    static readonly options = { readOnly: ['all', 'broken'] }
+    static readonly options = { methods: { all: { read: true }, broken: { read: true } } }
     #numbers: number[] = []
     #starts = 0
     getState() {

@@ -12,7 +12,7 @@
 //   watchers take the time of calls.
 // - [watch-contract] A watched method is a function of the state and its arguments, so the places that it
 //   has read say when its result can change. Nothing can observe a field of the object or the clock. A method that
-//   uses those is listed in `volatile`, gets no read set, and runs after each change.
+//   uses those is marked `volatile`, gets no read set, and runs after each change.
 // - [unread-change-runs-nothing] A pass skips a method if its last run has read nothing that has changed since.
 // - [one-update-in-flight] A stream has at most one update in flight. The next one has all that happened
 //   meanwhile, as one patch.

@@ -24,7 +24,6 @@ import { explain } from '../../kernel/execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { listsOf } from '../../kernel/task-queue/task-queue-draft.ts'
 import { isStandIn } from '../../kernel/type/actor-entry.ts'
-import { optionsOf } from '../../kernel/type/type-info.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import type { Feed, ResultOrigin } from './feed.ts'
@@ -54,9 +53,7 @@ export class WatchedRuns implements Companion {
   }
 
   constructor(actor: CompanionParts) {
-    const { checkpoint = 'every-call', checkpointPerMethod = {} } = optionsOf(actor.info.type)
-    const policies = [checkpoint, ...Object.values(checkpointPerMethod)]
-    const isRelaxed = !isStandIn(actor.entry) && policies.some((policy) => policy !== 'every-call')
+    const isRelaxed = !isStandIn(actor.entry) && actor.info.mayDefer
     this.#actor = actor
     this.#runsAhead = (feed) => isRelaxed && !feed.isSynced
   }
@@ -220,7 +217,7 @@ function stateFor({ entry, info, commits }: WatchedParts, cut: number | undefine
 /** The error of a watched method's gate, which everything passes that leaves the method, except the reads that inputs answer. */
 const notLive = (actor: string, method: string): Error =>
   new StateError(
-    `${actor}.${method} is watched, so it can only await methods in readOnly, stored states, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,
+    `${actor}.${method} is watched, so it can only await reads, stored states, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,
   )
 
 function errorOfTaking(

@@ -147,7 +147,7 @@ describe.each([
     })
     expect([await actor.scribble(), await actor.scribble()]).toEqual([1, 2])
     for (const [call, text] of [
-      [() => actor.sneak(), 'readOnly'],
+      [() => actor.sneak(), 'is a read'],
       [() => actor.putFunction(), "can't be stored"],
     ] as const) {
       const refused = await failure(call())
@@ -372,7 +372,7 @@ test('a class that its module does not have, and one without a module', async ()
     .poll(async () => String(await failure(hollow.get())), { timeout: 30_000 })
     .toContain('has no actor class Hollow for its worker: it exports Counter')
   class Homeless extends Actor {
-    static readonly options = { isolation: 'worker' } as const
+    static readonly options = { isolation: 'worker' }
   }
   await expect(createNode({ dataDir: join(dataDir, 'other'), actors: { Homeless } })).rejects.toThrow(
     BadInputError,

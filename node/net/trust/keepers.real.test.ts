@@ -10,7 +10,7 @@ const TOO_LOW = { code: 'ROLE_TOO_LOW', executed: 'no' }
 const SECRET = 'Zq7-confidential'
 
 class Patient extends Actor<{ finding: string }> {
-  static readonly options = { readOnly: ['read'], retry: { attempts: 1 } } as const
+  static readonly options = { methods: { read: { read: true } }, retry: { attempts: 1 } }
   static readonly indexes = {
     finding: unique(({ finding }: Patient['state']) => finding && { key: finding, value: finding }),
     all: index(({ finding }: Patient['state']) => ({ key: 1, value: finding })),

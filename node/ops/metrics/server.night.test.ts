@@ -13,7 +13,7 @@ import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../..
 import { readExposition, type Sample } from './test-support/exposition.ts'
 
 class Counter extends Actor<{ count: number }> {
-  static readonly options = { transactions: ['both'] } as const
+  static readonly options = { methods: { both: { transaction: true } } }
   static readonly indexes = { byCount: index((s) => ({ key: s.count })) }
   override state = { count: 0 }
   increment(): number {

@@ -23,7 +23,7 @@ class Cart extends Actor<{ lines: string[] }> {
 }
 
 class Room extends Actor {
-  static readonly options = { readOnly: ['view'] }
+  static readonly options = { methods: { view: { read: true } } }
   protected override onConnect(): void {}
   open(): void {}
   view(_page: number): void {}

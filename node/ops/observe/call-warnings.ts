@@ -112,7 +112,7 @@ const crowded = (
   key: `crowd ${typeOfActor(actor)}`,
   code: 'LONG_MAILBOX',
   badness: waiting,
-  text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: more come than it can run one after the other. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or name methods that only read in readOnly`,
+  text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: more come than it can run one after the other. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or give methods that only read the option read: true`,
   over: `no actor of the type ${typeOfActor(actor)} has many waiting calls here`,
 })
 

@@ -19,7 +19,7 @@ const OFFLINE_MS = 1000 * Number(process.env['OFFLINE_SECONDS'] ?? 0)
 const SOON = { timeout: 60_000 }
 
 class Room extends Actor<{ lines: string[] }> {
-  static readonly options = { readOnly: ['view'] }
+  static readonly options = { methods: { view: { read: true } } }
   override state = { lines: [] as string[] }
   say({ id }: GatewayUser, text: string) {
     this.state.lines.push(`${id}:${text}`)

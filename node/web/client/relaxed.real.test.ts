@@ -1,4 +1,4 @@
-// What a client sees of an actor with a relaxed checkpoint.
+// What a client sees of an actor with relaxed durability.
 
 import { createServer } from 'node:http'
 import { expect, onTestFinished, test } from 'vitest'
@@ -12,10 +12,9 @@ const SOON = { timeout: 30_000 }
 
 class Game extends Actor {
   static readonly options = {
-    readOnly: ['view'],
-    checkpoint: 'manual',
-    checkpointPerMethod: { buy: 'every-call' },
-  } as const
+    methods: { view: { read: true }, buy: { durability: 'synced' } },
+    durability: 'manual',
+  }
   override state = { x: 0, swords: 0 }
   move() {
     this.state.x++

@@ -12,7 +12,7 @@ interface Member {
 }
 
 class Room extends Actor {
-  static readonly options = { readOnly: ['view', 'slowly'] } as const
+  static readonly options = { methods: { view: { read: true }, slowly: { read: true } } }
   static readonly indexes = { byTeam: index(() => ({ key: ['a' as string, 1 as number] })) }
   say(_from: Member, _text: string) {}
   view() {

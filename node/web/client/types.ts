@@ -46,7 +46,7 @@ export type ClientRef<Api extends ActorApi> = {
     ...args: Api['methods'][K]['args']
   ) => Promise<Awaited<Api['methods'][K]['returns']>>
 } & {
-  /** For the methods in `readOnly`. */
+  /** For the reads. */
   readonly watch: {
     readonly [K in keyof Api['methods']]: Watcher<
       K & string,
@@ -92,7 +92,7 @@ export interface ClientWatchState<T> {
   readonly isOver: boolean
   /** Why it has no value. The watch keeps trying. */
   readonly error: ClientError | undefined
-  /** How often a value was taken back, as by a failover under a relaxed `checkpoint`. It grows together with the older value. */
+  /** How often a value was taken back, as by a failover under a relaxed `durability`. It grows together with the older value. */
   readonly restarts: number
 }
 

@@ -4,7 +4,7 @@
 export interface ActorApi {
   /** By name: the arguments that a client gives, and what the method itself returns, which may be a promise. */
   readonly methods: Readonly<Record<string, { readonly args: unknown[]; readonly returns: unknown }>>
-  /** The names in `readOnly`, or `string` if they are unknown. */
+  /** The names of the reads, or `string` if they are unknown. */
   readonly reads: unknown
   /** The messages that a client gives to a connection, and those that it gets. Undefined without `connect`. */
   readonly connection: { readonly input: unknown; readonly output: unknown } | undefined

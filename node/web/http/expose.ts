@@ -24,7 +24,7 @@ export interface Access<Method extends string = string> {
   readonly method: Method
   /**
    * Whether the actor existed a moment ago. An `allow` that reads it is interrupted once and called again, and from then on
-   * costs a round trip to the actor's host. The class option `creates` costs none, and no deletion can come between.
+   * costs a round trip to the actor's host. `creates` in the class's `options.methods` costs none, and no deletion can come between.
    */
   readonly exists: boolean
 }
@@ -56,7 +56,7 @@ type ConnectOption<Types extends ConnectionTypes, User> = [User] extends [Types[
 export interface ExposeOptions<User, Methods, Method extends string, Messages = MessageSchema> {
   /** Runs before each call, watch and connection, and again for those that last: at a `recheck`, and every ten minutes. Only `true` allows. */
   readonly allow: (user: User, access: Access<Method>, node: MeshNode) => boolean | Promise<boolean>
-  /** The methods that clients may call, each with a Standard Schema for each argument. Those in `readOnly` can be watched. */
+  /** The methods that clients may call, each with a Standard Schema for each argument. Reads can be watched. */
   readonly methods: Methods
   /**
    * Lets clients connect, with a Standard Schema for their messages. The text of a raw WebSocket is read as JSON. For another

@@ -22,12 +22,12 @@ import { isPassing } from './protocol.ts'
 import { connect, SESSION } from './test-support/served.ts'
 
 class Game extends Actor {
-  static readonly options = { creates: [], readOnly: ['board'] }
+  static readonly options = { methods: { constructor: { creates: true }, board: { read: true } } }
   board(): void {}
 }
 
 class Lobby extends Actor {
-  static readonly options = { readOnly: ['peek'] }
+  static readonly options = { methods: { peek: { read: true } } }
   async peek(): Promise<void> {
     await this.context.actor(Game, 'secret').board()
   }

@@ -32,7 +32,7 @@ export class ChaosCounter extends Actor<{ count: number }> {
 
 /** One key of a key-value store; `version` counts the writes. */
 export class ChaosRegister extends Actor<{ version: number; value: string }> {
-  static readonly options = { readOnly: ['get'] }
+  static readonly options = { methods: { get: { read: true } } }
   override state = { version: 0, value: '' }
 
   get(): { readonly version: number; readonly value: string } {
@@ -69,7 +69,7 @@ export interface Balance {
 }
 
 export class ChaosAccount extends Actor<{ balance: number; book: BookEntry[] }> {
-  static readonly options = { readOnly: ['look', 'book'] }
+  static readonly options = { methods: { look: { read: true }, book: { read: true } } }
   override state = { balance: OPENING_BALANCE, book: [] as BookEntry[] }
 
   /** The withdrawal and the message about it are one change, so the money leaves once or not at all. */
@@ -145,8 +145,12 @@ export async function runSteps(
 /** A list that transactions and plain calls share. */
 export class ChaosSharedList extends Actor<{ items: string[] }> {
   static readonly options = {
-    readOnly: ['read', 'readAtEnd', 'readMany'],
-    transactions: ['change', 'readMany'],
+    methods: {
+      read: { read: true },
+      readAtEnd: { read: true },
+      readMany: { read: true, transaction: true },
+      change: { transaction: true },
+    },
   }
   override state = { items: [] as string[] }
 

@@ -3,7 +3,7 @@ import { kernelMesh } from '../../../../testnet/in-process/test-support/kernel-m
 import { Actor } from '../../../api/actor.ts'
 
 class List extends Actor {
-  static readonly options = { idleMs: 100, readOnly: ['all'] } as const
+  static readonly options = { idleMs: 100, methods: { all: { read: true } } }
   override state = { items: [] as string[] }
   add(item: string) {
     this.state.items.push(item)

@@ -8,7 +8,7 @@ import type { ActorOptions } from '../../../api/actor-options.ts'
 import type { BlockAppended } from '../../../api/channels.ts'
 
 class Chat extends Actor<{ history: string[]; last: number }> {
-  static readonly options: ActorOptions = { readOnly: ['peek'] }
+  static readonly options: ActorOptions = { methods: { peek: { read: true } } }
   override state = { history: [] as string[], last: 0 }
   fill(bytes: number): void {
     this.state.history.push('.'.repeat(bytes))

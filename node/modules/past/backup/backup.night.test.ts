@@ -25,7 +25,7 @@ const OPENING = 1000
 
 /** Accounts that send each other money, by calls, transactions and sends. */
 class Account extends Actor<{ balance: number; moves: string[] }> {
-  static readonly options = { transactions: ['transfer'] } as const
+  static readonly options = { methods: { transfer: { transaction: true } } }
   override state = { balance: OPENING, moves: [] as string[] }
   async pay(id: string, to: string, amount: number): Promise<void> {
     await this.context.actor(Account, to).receive(id, amount)
@@ -250,7 +250,7 @@ test('the peer with the only copy of the registry returns without its store, and
 
 /** Answers first and writes later, and has alarms. */
 class Notes extends Actor<{ notes: string[] }> {
-  static readonly options = { checkpoint: { everyMs: 60_000, everyCalls: 10_000 } }
+  static readonly options = { durability: { everyMs: 60_000, everyCalls: 10_000 } }
   override state = { notes: [] as string[] }
   add(note: string): void {
     this.state.notes.push(note)

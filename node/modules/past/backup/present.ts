@@ -2,7 +2,7 @@
 // so no host pauses. Only the choice of the stamp needs care.
 //
 // - [present-has-answered-calls] The moment has every call that was answered before the search began. So the hosts first
-//   write what relaxed checkpoints have deferred, and the stamp is taken after their answers, which carry their clocks.
+//   write what relaxed durability have deferred, and the stamp is taken after their answers, which carry their clocks.
 
 import { anything, object, optional, text } from '../../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'

@@ -10,7 +10,7 @@ import { BadInputError } from '../../../api/errors.ts'
 import { restoreOne } from '../backup/test-support/restore-one.ts'
 
 class Diary extends Actor<{ lines: string[] }> {
-  static readonly options: ActorOptions = { readOnly: ['all'] }
+  static readonly options: ActorOptions = { methods: { all: { read: true } } }
   override state = { lines: [] as string[] }
   constructor(first?: string) {
     super()

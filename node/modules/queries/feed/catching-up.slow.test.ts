@@ -11,7 +11,7 @@ import { rankedHosts } from '../rows/index-hosts.ts'
 let runs = 0
 
 class Score extends Actor {
-  static readonly options: object = { idleMs: 100, transactions: ['give', 'count', 'annotate'] }
+  static readonly options: object = { idleMs: 100, methods: { give: { transaction: true }, count: { transaction: true }, annotate: { transaction: true } } }
   static readonly indexes = {
     points: index(({ points }: Score['state']) => {
       runs++
@@ -138,7 +138,7 @@ test.each([0, 2])(
 
 test('nobody vouches for a writer that may have answered a change without writing it', async () => {
   class Relaxed extends Score {
-    static override readonly options = { checkpoint: { everyMs: 60_000 } }
+    static override readonly options = { durability: { everyMs: 60_000 } }
   }
   const { mesh, others, at, count } = await stage(
     0,

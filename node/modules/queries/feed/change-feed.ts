@@ -95,7 +95,7 @@ export interface FeedBatch {
 
 export interface PassOptions {
   readonly want: WantedState
-  /** Also reads changes that a relaxed checkpoint has answered, but not written. */
+  /** Also reads changes that relaxed durability has answered, but not written. */
   readonly flush?: boolean
   /**
    * Also asks the writers of quiet journals. The pass then fails if a writer has given up on a record that a recovery may still

@@ -18,7 +18,7 @@ import { quarantineReason, START } from '../../../kernel/activation/poison-check
 import { SKIPPED, SuspectedState, UnfitState } from '../../../kernel/execute/migration.ts'
 import type { Resident } from '../../../kernel/host/residents.ts'
 import { newestOf, restore } from '../../../kernel/storage/read/restore.ts'
-import { optionsOf, type TypeInfo } from '../../../kernel/type/type-info.ts'
+import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { within } from '../../../ports/timing.ts'
 import { ByteSemaphore } from '../../../scheduling/byte-semaphore.ts'
 import type { QueryParts } from '../parts.ts'
@@ -173,9 +173,7 @@ export class FeedService {
   async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<JournalTail> {
     const { journals, host } = this.#parts.hosting()
     const tails = this.tails ?? refuse('hosts no actors yet')
-    const info = this.#parts.types.find(type)
-    const { checkpoint, checkpointPerMethod } = info ? optionsOf(info.type) : {}
-    const defers = (checkpoint ?? checkpointPerMethod) !== undefined
+    const defers = this.#parts.types.find(type)?.mayDefer ?? false
     if (flush && defers) {
       await host.written(type)
       // The changes may have gone into a journal that the reader does not know.

@@ -89,7 +89,7 @@ export class QuietJournals {
     return journals.flatMap((journal) => {
       const { key, status } = journal
       const tail = this.#heard.get(key)
-      // No replica knows of the changes that a relaxed checkpoint has answered, but not written.
+      // No replica knows of the changes that relaxed durability has answered, but not written.
       if (status.kind !== 'open' || tail === undefined || (flush && tail.defers)) return []
       const own = journal.replicas.find(({ peer }) => peer === mesh.self)
       return (own ? mesh.mostAcknowledged(key, own.store) > tail.length : tail.hasGrown)

@@ -14,7 +14,7 @@ type State = { isOpen: boolean; at: number; coins: number }
 let starts = 0
 
 class Ticket extends Actor<State> {
-  static readonly options = { idleMs: 1000, transactions: ['give', 'peek'] }
+  static readonly options = { idleMs: 1000, methods: { give: { transaction: true }, peek: { transaction: true } } }
   static readonly indexes = { open: index((s: State) => s.isOpen && { key: s.at, value: s.coins }) }
   override state = { isOpen: true, at: 0, coins: 10 }
   protected override onActivate() {
@@ -274,7 +274,7 @@ test.each([
 
 test('[unread-section-is-kept]: a new host gives the state of a sleeping actor that has a workflow', async () => {
   class Order extends Actor {
-    static readonly options = { idleMs: 1000, readOnly: ['flows'] }
+    static readonly options = { idleMs: 1000, methods: { flows: { read: true } } }
     override state = { cents: 5 }
     place() {
       this.workflows.start('wait', this._wait)

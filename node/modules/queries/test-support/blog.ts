@@ -6,7 +6,7 @@ import { Actor, index } from '../../../index.ts'
 export const runs: string[] = []
 
 export class Author extends Actor<{ nick: string; visits: number }> {
-  static readonly options = { readOnly: ['nick', 'knownNick'], idleMs: 60_000 } as const
+  static readonly options = { methods: { nick: { read: true }, knownNick: { read: true } }, idleMs: 60_000 }
   override state = { nick: '', visits: 0 }
   rename(nick: string): void {
     this.state.nick = nick
@@ -43,7 +43,7 @@ export class Article extends Actor<Published> {
 }
 
 export class Views extends Actor<{ heading: string; visits: number }> {
-  static readonly options = { readOnly: ['shelf', 'shelves'], idleMs: 60_000 } as const
+  static readonly options = { methods: { shelf: { read: true }, shelves: { read: true } }, idleMs: 60_000 }
   override state = { heading: '', visits: 0 }
   head(heading: string): void {
     this.state.heading = heading

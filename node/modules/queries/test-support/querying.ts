@@ -9,7 +9,7 @@ export const ENDED_FLOWS = /^1 red(.*read in a step, too){2}/
 
 export class Note extends Actor<State> {
   static readonly options = {
-    readOnly: ['peek', 'label', 'readAfter'],
+    methods: { peek: { read: true }, label: { read: true }, readAfter: { read: true } },
     isolation: { worker: import.meta.url },
   }
   static readonly indexes = { byTag: index(({ tag }: State) => tag && { key: tag }) }

@@ -19,7 +19,17 @@ export class Trainer extends Actor<{ step: number }> {
   static readonly options: ActorOptions = {
     isolation,
     maxRestarts: 0,
-    readOnly: ['step', 'thread', 'label', 'secret', 'cautious', 'refuse', 'spin', 'exit', 'stepOf'],
+    methods: {
+      step: { read: true },
+      thread: { read: true },
+      label: { read: true },
+      secret: { read: true },
+      cautious: { read: true },
+      refuse: { read: true },
+      spin: { read: true },
+      exit: { read: true },
+      stepOf: { read: true },
+    },
   }
   override state = { step: 0 }
   protected name = 'from the constructor'
@@ -86,8 +96,15 @@ export class Trainer extends Actor<{ step: number }> {
 export class Streamer extends Actor<{ left: unknown[] }> {
   static readonly options: ActorOptions = {
     isolation,
-    readOnly: ['who', 'left', 'tell', 'tellName', 'tellLater', 'mark'],
-    intervals: { _tick: 50 },
+    methods: {
+      who: { read: true },
+      left: { read: true },
+      tell: { read: true },
+      tellName: { read: true },
+      tellLater: { read: true },
+      mark: { read: true },
+      _tick: { everyMs: 50 },
+    },
   }
   override state = { left: [] as unknown[] }
   protected name = 'a field'
@@ -143,7 +160,7 @@ export class Streamer extends Actor<{ left: unknown[] }> {
 
 /** Keeps its state in its own fields. */
 export class FieldsTrainer extends Actor implements OwnState<{ step: number }> {
-  static readonly options: ActorOptions = { isolation, readOnly: ['step', 'refuse'] }
+  static readonly options: ActorOptions = { isolation, methods: { step: { read: true }, refuse: { read: true } } }
   #step = 0
 
   getState(): { step: number } {

@@ -56,5 +56,5 @@ export class Fragile extends Hostile {
 
 /** The same class in the peer's own thread. */
 export class HostileHere extends Hostile {
-  static override readonly options: ActorOptions = {}
+  static override readonly options: ActorOptions = { isolation: undefined }
 }

@@ -17,7 +17,7 @@ interface Kept {
 
 /** Runs in the peer's own thread. */
 export class Plain extends Actor<{ count: number }> {
-  static readonly options = { readOnly: ['get'] }
+  static readonly options = { methods: { get: { read: true } } }
   override state = { count: 0 }
   get(): number {
     return this.state.count
@@ -36,7 +36,13 @@ export class Plain extends Actor<{ count: number }> {
 export class Isolated extends Actor<Kept> {
   static readonly options: ActorOptions = {
     isolation,
-    readOnly: ['get', 'sneak', 'thread', 'spin', 'hold'],
+    methods: {
+      get: { read: true },
+      sneak: { read: true },
+      thread: { read: true },
+      spin: { read: true },
+      hold: { read: true },
+    },
   }
   override state: Kept = { count: 0, bytes: new Uint8Array(4), at: new Date(0), friend: undefined, starts: 0 }
   constructor(start = 0) {
@@ -177,7 +183,7 @@ export class Isolated extends Actor<Kept> {
 
 /** The same class in the peer's own thread. */
 export class Here extends Isolated {
-  static override readonly options: ActorOptions = { readOnly: Isolated.options.readOnly! }
+  static override readonly options: ActorOptions = { isolation: undefined }
 }
 
 /** Ends its thread at every start. */
@@ -209,7 +215,7 @@ interface Saved {
 
 /** Keeps its state in its own fields. */
 export class Fields extends Actor implements OwnState<Saved> {
-  static readonly options: ActorOptions = { isolation, readOnly: ['look'] }
+  static readonly options: ActorOptions = { isolation, methods: { look: { read: true } } }
   #total = 0
   #seen = new Map<string, number>()
   #starts: boolean[] = []
@@ -244,12 +250,12 @@ export class Fields extends Actor implements OwnState<Saved> {
 
 /** The same class in the peer's own thread, which it cannot end alone. */
 export class FieldsHere extends Fields {
-  static override readonly options: ActorOptions = { readOnly: ['look'] }
+  static override readonly options: ActorOptions = { isolation: undefined }
 }
 
 /** Its steps stream through buffers, two at a time. */
 export class Streaming extends Actor<{ texts: string[]; most: number }> {
-  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, readOnly: ['look'] }
+  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, methods: { look: { read: true } } }
   override state = { texts: ['', '', ''], most: 0 }
   begin(races: boolean): void {
     this.workflows.start('work', this._work, races)
@@ -279,7 +285,7 @@ export class Streaming extends Actor<{ texts: string[]; most: number }> {
 
 /** Its workflow is cancelled from the start, and then has a step that ends its thread once. */
 export class Working extends Actor<{ notes: string[] }> {
-  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, readOnly: ['notes'] }
+  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, methods: { notes: { read: true } } }
   override state = { notes: [] as string[] }
   begin(): void {
     this.workflows.start('work', this._work)

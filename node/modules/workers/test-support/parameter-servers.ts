@@ -6,7 +6,7 @@ import { Actor } from '../../../index.ts'
 export const PARAMETERS = 100_000
 
 export class Server extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['pull'] }
+  static readonly options: ActorOptions = { methods: { pull: { read: true } } }
   override state = { layers: [{ weights: new Float32Array(PARAMETERS) }] }
 
   protected weights(): Float32Array {

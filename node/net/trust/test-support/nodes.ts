@@ -11,7 +11,7 @@ import { Actor, createNode, type MeshNode, type NodeOptions, type Role } from '.
 import type { Network } from '../../../ports/ports.ts'
 
 export class Counter extends Actor<{ count: number }> {
-  static readonly options = { readOnly: ['get'], retry: { attempts: 2 } } as const
+  static readonly options = { methods: { get: { read: true } }, retry: { attempts: 2 } }
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count

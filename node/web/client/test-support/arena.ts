@@ -18,7 +18,7 @@ interface Game {
 }
 
 export class Arena extends Actor<{ log: string[] }, Game> {
-  static readonly options = { readOnly: ['log'] }
+  static readonly options = { methods: { log: { read: true } } }
   override state = { log: [] as string[] }
   protected override onConnect(connection: Connection<Game>) {
     if (connection.user.id === 'late') throw new PublicError('FULL', 'The arena is full.')

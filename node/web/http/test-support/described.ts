@@ -13,7 +13,7 @@ const Tree = z.object({
 })
 
 export class Shelf extends Actor<{ things: Map<string, unknown> }> {
-  static readonly options = { readOnly: ['list', 'count'] }
+  static readonly options = { methods: { list: { read: true }, count: { read: true } } }
   override state = { things: new Map<string, unknown>() }
   put(user: GatewayUser, name: string, thing: unknown) {
     this.state.things.set(name, { user, thing, at: new Date() })

@@ -22,37 +22,32 @@ class Room extends Actor<{ lines: string[] }> {
   protected tick() {}
 }
 class Exact extends Room {
-  static readonly options = { readOnly: ['last', 'slowly'], creates: ['say'] } as const
-}
-class Widened extends Room {
-  static readonly options = { readOnly: ['lats'] }
+  static readonly options = {
+    methods: { last: { read: true }, slowly: { read: true }, say: { creates: true, durability: 'manual' } },
+    owner: 'head',
+  }
 }
 class Annotated extends Room {
-  static readonly options: ActorOptions = { readOnly: ['lats'] }
+  static readonly options: ActorOptions = { methods: { lats: { read: true } } }
 }
 class Typo extends Room {
-  static readonly options = { readOnly: ['lats'] } as const
+  static readonly options = { methods: { lats: { read: true } } }
 }
 
 type Verdict<Class> = Extract<CheckedClass<Class>, string>
 type With<Options> = Verdict<typeof Room & { options: Options }>
 
 test('each mistake in the options is named', () => {
+  expectTypeOf<Verdict<typeof Typo>>().toEqualTypeOf<'options.methods names lats, which is not a method'>()
   expectTypeOf<
-    Verdict<typeof Typo>
-  >().toEqualTypeOf<'options.readOnly names lats, which is not a public method'>()
+    With<{ methods: { title: { read: boolean }; _tidy: { read: boolean } } }>
+  >().toEqualTypeOf<`options.methods.${'title' | '_tidy'} is a read, but not a public method`>()
   expectTypeOf<
-    With<{ readOnly: ['title', '_tidy'] }>
-  >().toEqualTypeOf<`options.readOnly names ${'title' | '_tidy'}, which is not a public method`>()
+    With<{ methods: { say: { volatile: boolean } } }>
+  >().toEqualTypeOf<'options.methods.say is volatile, but not a read'>()
   expectTypeOf<
-    With<{ creates: ['sya'] }>
-  >().toEqualTypeOf<'options.creates names sya, which is not a public method'>()
-  expectTypeOf<
-    With<{ readOnly: ['last']; creates: ['last'] }>
-  >().toEqualTypeOf<'options.creates names last, which is in readOnly'>()
-  expectTypeOf<
-    With<{ checkpointPerMethod: { sya: 'manual' } }>
-  >().toEqualTypeOf<'options.checkpointPerMethod names sya, which is not a method'>()
+    With<{ methods: { say: { creates: boolean; transactoin: boolean } } }>
+  >().toEqualTypeOf<'options.methods.say.transactoin does not exist'>()
   expectTypeOf<With<{ idleMs: 1; readonly: [] }>>().toEqualTypeOf<'options.readonly does not exist'>()
   expectTypeOf<
     With<{ retry: { factor: 2; atempts: 1 } }>
@@ -60,12 +55,11 @@ test('each mistake in the options is named', () => {
 })
 
 test('what is right, or cannot be known, passes', () => {
+  expectTypeOf<Verdict<typeof Room | typeof Exact | typeof Annotated | ActorClass>>().toBeNever()
   expectTypeOf<
-    Verdict<typeof Room | typeof Exact | typeof Widened | typeof Annotated | ActorClass>
+    With<{ methods: { _tidy: { everyMs: number }; tick: { durability: string } }; labels: { zone: 'a' }; replicas: 5 }>
   >().toBeNever()
-  expectTypeOf<
-    With<{ checkpointPerMethod: { _tidy: 'manual'; tick: 'manual' }; labels: { zone: 'a' }; replicas: 5 }>
-  >().toBeNever()
+  expectTypeOf<With<{ methods: { constructor: { creates: boolean } } }>>().toBeNever()
 })
 
 test('a reserved name is refused for a method, and not for a field', async () => {
@@ -98,12 +92,12 @@ test('mistakes are reported where the classes are given', () => {
     createTestMesh({ actors: { Date } }),
     // @ts-expect-error: no such option
     createTestMesh({ actors: { Exact }, pears: 3 }),
-    createNode({ ...defineMesh({ actors: { Room, Exact, Widened, Annotated } }), dataDir }),
+    createNode({ ...defineMesh({ actors: { Room, Exact, Annotated } }), dataDir }),
   ]
   expectTypeOf(errors).toBeFunction()
 })
 
-test('only methods in readOnly can be watched', () => {
+test('only reads can be watched', () => {
   const errors = (node: MeshNode, { context }: Room): unknown[] => [
     expectTypeOf(node.actor(Exact, 'a').watch.last).toEqualTypeOf<(count: number) => Watch<string[]>>(),
     // @ts-expect-error: it writes
@@ -113,7 +107,6 @@ test('only methods in readOnly can be watched', () => {
     node.actor(Exact, 'a').watch.slowly(),
     // @ts-expect-error: the class has no reads
     node.actor(Room, 'a').watch.last(1),
-    node.actor(Widened, 'a').watch.say(''),
     node.actor(Annotated, 'a').watch.say(''),
     node.actor(Exact, 'a') satisfies ActorRef<Exact>,
     node.actor(Room, 'a') satisfies ActorRef<Room>,
@@ -124,7 +117,7 @@ test('only methods in readOnly can be watched', () => {
 test('actors that call themselves and each other need no return types', () => {
   const nameOf = (ref: ActorRef<Ping>): string | undefined => ref.status()?.name
   class Ping extends Actor<{ friend?: ActorRef<Pong> }> {
-    static readonly options = { readOnly: ['count'] } as const
+    static readonly options = { methods: { count: { read: true } } } as const
     count() {
       return 1
     }
