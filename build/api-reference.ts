@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { wrap } from '../cli/helpers/output.ts'
+import { ERRORS } from '../node/api/errors.ts'
 
 export const API_PATH = 'docs/reference/api.md'
 
@@ -84,8 +85,20 @@ function declarationsOf(text: string, module: string): readonly Declaration[] {
   }))
 }
 
+/** One declaration for each name. A value and a type of one name, such as `MeshError`, are shown together. */
 const unique = (declarations: readonly Declaration[]): readonly Declaration[] =>
-  declarations.filter(({ name }, at) => declarations.findIndex((each) => each.name === name) === at)
+  [...Map.groupBy(declarations, ({ name }) => name).values()].map((same) => {
+    const byKeyword = Map.groupBy(same, ({ code }) => code.split(' ', 1)[0])
+    return { ...same[0]!, code: [...byKeyword.values()].map(([first]) => first!.code).join('\n') }
+  })
+
+function errorTable(): string {
+  const rows = Object.entries(ERRORS).map(
+    ([code, { when, executed = '', http }]) =>
+      `| \`${code}\` | ${when} | ${executed} | ${http?.[0] ?? 500} |`,
+  )
+  return ['| code | when | `executed` | HTTP |', '| --- | --- | --- | --- |', ...rows].join('\n')
+}
 
 export function apiText({ exported, parts }: Api): string {
   const groups = GROUPS.map(([title, modules]) => ({
@@ -105,6 +118,9 @@ export function apiText({ exported, parts }: Api): string {
       ).trimEnd(),
     ),
     ...groups.flatMap(({ title, all }) => [`## ${title}`, ...all.map(entry)]),
+    '## Error codes',
+    'The codes of `MeshError`. `executed` is the usual value. `HTTP` is the status that the clients of a gateway get.',
+    errorTable(),
     '## Parts of these',
     'Types that the ones above are made of. They cannot be imported by name.',
     ...parts.map(entry),

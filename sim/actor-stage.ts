@@ -3,7 +3,7 @@
 import { afterEach } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { Notice } from '../mesh/registry/types.ts'
-import { MeshError } from '../node/api/errors.ts'
+import { CodedError } from '../node/api/errors.ts'
 import { ActorMesh } from './actor-mesh.ts'
 import { Ledger, WideLedger } from './ledger.ts'
 
@@ -23,7 +23,7 @@ export const code = async (promise: Promise<unknown>): Promise<string> => {
   try {
     return JSON.stringify(await promise)
   } catch (error) {
-    return error instanceof MeshError ? error.code : String(error)
+    return error instanceof CodedError ? error.code : String(error)
   }
 }
 

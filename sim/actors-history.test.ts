@@ -87,7 +87,7 @@ test.each([
       .map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'prove').mockImplementation(prove))
     const asked = () => at.runtimes.get(reader)!.past.stateOf(at.key('a'), record)
     await expect(at.mesh.await(asked())).rejects.toMatchObject({
-      name: 'MeshUnavailableError',
+      name: 'MeshError',
       code: 'MESH_UNAVAILABLE',
       executed: 'no',
     })

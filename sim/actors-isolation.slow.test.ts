@@ -351,7 +351,10 @@ test('a watched actor ticks in its thread, and in the next one when that is lost
   const lives: AbortSignal[] = []
   class Clock extends Actor {
     static readonly actorName = 'Ledger'
-    static readonly options = { isolation: SIM_ISOLATION, methods: { ticks: { read: true }, _tick: { everyMs: 50 } } }
+    static readonly options = {
+      isolation: SIM_ISOLATION,
+      methods: { ticks: { read: true }, _tick: { everyMs: 50 } },
+    }
     override state = { ticks: 0 }
     protected override onActivate(): void {
       lives.push(this.context.lifetime)

@@ -388,7 +388,7 @@ test('kill of a passivated actor, and of one whose host is lost meanwhile', asyn
   at.mesh.network.heal()
 })
 
-test('kill without restart: later calls fail with ActorDiedError; create makes a new actor', async () => {
+test('kill without restart: later calls fail with ACTOR_DIED; create makes a new actor', async () => {
   const at = await meshOf(5)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')

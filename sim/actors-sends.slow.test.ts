@@ -20,7 +20,10 @@ const deliveryIn = ({ frame }: SentFrame): CallFrame | undefined =>
 async function stage(onRun: (token: string, peer: PeerId) => Promise<void> | void = () => {}) {
   const runs: string[] = []
   class Ledger extends PlainLedger {
-    static override readonly options = { ...PlainLedger.options, methods: { ...PlainLedger.options.methods, all: { read: true }, peek: { read: true } } }
+    static override readonly options = {
+      ...PlainLedger.options,
+      methods: { ...PlainLedger.options.methods, all: { read: true }, peek: { read: true } },
+    }
     async postAll(tokens: readonly string[], bytes = 0): Promise<void> {
       const { send } = this.context.actor('Ledger', 'b')
       for (const token of tokens)

@@ -3,7 +3,7 @@
 import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
 import { openMemoryStore } from '../checkpoint/store/memory-store.ts'
 import { isAttached, machineOf, type PeerId } from '../mesh/ids.ts'
-import { ActorError, MeshError } from '../node/api/errors.ts'
+import { ActorError, CodedError } from '../node/api/errors.ts'
 import { resumeMesh } from '../node/kernel/task-queue/pause.ts'
 import {
   ArchiveReader,
@@ -23,7 +23,7 @@ import type { Shown } from './swarm/judge.ts'
 
 /** Three crashes in a row can quarantine an innocent read for a while. A method that has called it fails with that cause. */
 const isQuarantine = (error: unknown): boolean =>
-  error instanceof MeshError && (error.code === 'QUARANTINED' || isQuarantine(error.cause))
+  error instanceof CodedError && (error.code === 'QUARANTINED' || isQuarantine(error.cause))
 
 export const pick = <Item>(random: () => number, items: readonly Item[]): Item =>
   items[Math.floor(random() * items.length)]!
@@ -31,7 +31,7 @@ export const pick = <Item>(random: () => number, items: readonly Item[]): Item =
 /** Undefined for an error with that code. */
 export const unless = <Result>(code: string, work: Promise<Result>): Promise<Result | undefined> =>
   work.catch((error) =>
-    error instanceof MeshError && error.code === code ? undefined : Promise.reject(error),
+    error instanceof CodedError && error.code === code ? undefined : Promise.reject(error),
   )
 
 export const STOPS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as const
@@ -251,7 +251,7 @@ export abstract class AppRun {
         this.history.operations++
         return answer.result
       } catch (error) {
-        if (!(error instanceof MeshError) || (error instanceof ActorError && !isQuarantine(error)))
+        if (!(error instanceof CodedError) || (error instanceof ActorError && !isQuarantine(error)))
           throw error
         this.say(`${id}: ${error.message}`)
       }

@@ -27,7 +27,7 @@ const capability = (layout: string) => ({
   options,
   version: 0,
   methods: ['m'],
-  methods: { m: { creates: true } },
+  creates: ['m'],
 })
 const entry = {
   ...replicas[0],

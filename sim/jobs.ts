@@ -14,7 +14,10 @@ export async function meshWithJobs(peers: number, own: ActorOptions = {}, more: 
 
   class Jobs extends Actor<{ done: string[] }> {
     static readonly actorName = 'Ledger'
-    static readonly options: ActorOptions = { ...own, methods: { done: { read: true }, slowly: { read: true }, ...own.methods } }
+    static readonly options: ActorOptions = {
+      ...own,
+      methods: { done: { read: true }, slowly: { read: true }, ...own.methods },
+    }
     override state = { done: [] as string[] }
 
     /** Ignores its abort signal. */

@@ -26,7 +26,10 @@ async function stage(options: ActorOptions = {}, idleMs = 0) {
     return hooks.at(what)
   }
   class Ledger extends PlainLedger {
-    static override readonly options = { ...options, methods: { all: { read: true }, look: { read: true }, ...options.methods } }
+    static override readonly options = {
+      ...options,
+      methods: { all: { read: true }, look: { read: true }, ...options.methods },
+    }
     async put(token: string): Promise<number> {
       callIds.push(this.context.callId)
       await step(`put ${token}`)

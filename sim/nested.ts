@@ -164,7 +164,10 @@ export function nestedClasses(options: ActorOptions, pause: () => Promise<void>)
   }
 
   class Nested extends Actor<NestedState> {
-    static readonly options: ActorOptions = { ...options, methods: { read: { read: true }, readSlowly: { read: true }, ...options.methods } }
+    static readonly options: ActorOptions = {
+      ...options,
+      methods: { read: { read: true }, readSlowly: { read: true }, ...options.methods },
+    }
     override state = firstState()
 
     change(step: number, throws: boolean): Found {

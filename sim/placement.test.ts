@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { ActorUnavailableError } from '../node/api/errors.ts'
+import type { MeshError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
 import { Ledger, type Seen, WideLedger } from './ledger.ts'
@@ -45,8 +45,8 @@ test('the host with the only gpu dies: its actor waits and says for what, and co
     expect(why(at, 'a', peer)).toMatch(/^needs gpu=1: peer-\d\d offers none, /)
   }
   const tooShort = await at.mesh.await(at.send(two, 'a', 'all', [], 2000)).catch((error: unknown) => error)
-  expect(tooShort).toBeInstanceOf(ActorUnavailableError)
-  expect((tooShort as ActorUnavailableError).why).toContain('needs gpu=1: ')
+  expect(tooShort).toMatchObject({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' })
+  expect((tooShort as MeshError<'ACTOR_UNAVAILABLE'>).why).toContain('needs gpu=1: ')
   const patient = at.send(two, 'a', 'add', ['a2'])
   await at.mesh.start(at.mesh.name(9))
   expect(((await at.mesh.await(patient, 90_000)) as Seen).size).toBe(2)

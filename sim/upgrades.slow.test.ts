@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { encodeBlock } from '../checkpoint/records/records.ts'
 import { versionAt } from '../mesh/capabilities.ts'
 import { actorKey, type PeerId, typeOfActor } from '../mesh/ids.ts'
-import { ActorUnavailableError } from '../node/api/errors.ts'
+import type { MeshError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type LedgerState, WideLedger } from './ledger.ts'
@@ -130,8 +130,8 @@ test('no remaining peer can read its state: the actor waits, says for what, and 
   const why =
     /its state has version 1 of Ledger, but the connected peers have version 0. Start a peer with the newer class/
   const error = await at.mesh.await(at.send(zero, 'a', 'all', [], 8000)).catch((thrown: unknown) => thrown)
-  expect(error).toBeInstanceOf(ActorUnavailableError)
-  expect((error as ActorUnavailableError).why).toMatch(why)
+  expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' })
+  expect((error as MeshError<'ACTOR_UNAVAILABLE'>).why).toMatch(why)
   newer.add(2)
   at.mesh.kill(two)
   await at.mesh.start(two)
@@ -243,7 +243,9 @@ test('a rollback goes on without an unreadable record', async () => {
   const { unfit } = await at.mesh.await(at.runtimes.get(zero)!.queries.migrator.finish('Ledger', { to: 0 }))
   expect(unfit).toEqual([{ actor: 'Ledger/bad', why: expect.stringContaining('cannot be read') }])
   expect(await at.tokens(zero, 'b')).toEqual(['b1', 'b2'])
-  await expect(at.mesh.await(at.send(zero, 'bad', 'all', [], 2000))).rejects.toThrow(ActorUnavailableError)
+  await expect(at.mesh.await(at.send(zero, 'bad', 'all', [], 2000))).rejects.toThrow(
+    expect.objectContaining({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' }),
+  )
 })
 
 test('[owner-preference-order]: one of three peers is upgraded and rolled back: nothing was migrated meanwhile, and nobody waits', async () => {

@@ -32,7 +32,7 @@ export class Notes extends Actor {
 export class Apart extends Actor {
   static options = { isolation: { worker: import.meta.url } }
   async where() { return (await import('node:worker_threads')).isMainThread ? 'main' : 'worker' }
-  async ask() { return this.context.actor(Notes, 'a').nothing().catch((error) => error instanceof MeshError) }
+  async ask() { return this.context.actor(Notes, 'a').nothing().catch((error) => error instanceof MeshError && error.code === 'UNKNOWN_METHOD') }
 }`
 
 /** In a chunk, a second `require` is renamed to `require$1`. */
@@ -88,7 +88,7 @@ test('an actor outlives kill -9 of its host, and another one runs in a worker', 
 
 test('all entries share their classes, and a node finds its web page', async () => {
   const printed = await printedBy(`import { createRequire } from 'node:module'
-    import { Actor, createNode, MeshError } from 'actor-mesh'
+    import { Actor, ActorError, createNode } from 'actor-mesh'
     import { instrument } from 'actor-mesh/otel'
     import { DEMO_ACTORS } from 'actor-mesh/testnet'
     const { Counter } = await import(DEMO_ACTORS)
@@ -98,7 +98,7 @@ test('all entries share their classes, and a node finds its web page', async () 
     const files = ['', 'main.js', 'lib/hooks.js', 'lib/uplot.css']
     console.log(JSON.stringify({
       required: createRequire(import.meta.url)('actor-mesh').Actor === Actor,
-      error: [error instanceof MeshError, error.constructor.name],
+      error: [error instanceof ActorError, error.constructor.name],
       page: await Promise.all(files.map(async (file) => (await fetch(node.dashboard + file)).status)),
     }))
     await node.leave()`)

@@ -14,7 +14,9 @@ beforeEach(() => {
 })
 
 class Purse extends Actor<{ coins: number }> {
-  static readonly options = { methods: { coins: { read: true }, coinsWith: { read: true }, give: { transaction: true } } }
+  static readonly options = {
+    methods: { coins: { read: true }, coinsWith: { read: true }, give: { transaction: true } },
+  }
   static readonly indexes = { byCoins: index(({ coins }: { coins: number }) => ({ key: coins })) }
   override state = { coins: 0 }
 

@@ -3,7 +3,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { closeSync, existsSync, openSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { UnsupportedPlatformError } from '../node/api/errors.ts'
+import { MeshError } from '../node/api/errors.ts'
 import { entryUrl } from '../node/entries.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { IN_A_BUNDLE } from '../node/peer/platform/system.ts'
@@ -51,7 +51,7 @@ export class PeerChild {
   #requests = 0
 
   constructor(init: PeerChildInit) {
-    if (!existsSync(PROGRAM)) throw new UnsupportedPlatformError(IN_A_BUNDLE)
+    if (!existsSync(PROGRAM)) throw new MeshError('UNSUPPORTED_PLATFORM', IN_A_BUNDLE)
     this.#init = init
     this.serial = init.serial
     const log = openSync(init.peer.logFile, 'a')

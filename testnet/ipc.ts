@@ -2,7 +2,7 @@
 // survive). Requests carry an ID and get one answer. Events and load reports need no request.
 
 import type { Report } from '../mesh/registry/types.ts'
-import { BadInputError, type Executed } from '../node/api/errors.ts'
+import { type Executed, MeshError } from '../node/api/errors.ts'
 import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { WireError } from '../node/ops/control/wire.ts'
@@ -77,7 +77,8 @@ export type PeerMessage =
 
 /** The error for a value that the channel cannot copy. */
 export const notForIpc = (what: string, executed: Executed, cause: unknown): Error =>
-  new BadInputError(
+  new MeshError(
+    'BAD_INPUT',
     `${what} cannot pass between a test and a peer's process. Use plain data, and the name of an actor in place of a reference to it`,
     { executed, cause },
   )

@@ -3,7 +3,7 @@
 
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { UnsupportedPlatformError } from '../node/api/errors.ts'
+import { MeshError } from '../node/api/errors.ts'
 import type { LeaveOutcome } from '../node/api/node.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { PeerChild, type PeerRequestKind, type RequestAnswer, type RequestBody } from './child.ts'
@@ -158,7 +158,8 @@ export class Peer {
 
   freeze(): void {
     if (!canFreeze())
-      throw new UnsupportedPlatformError(
+      throw new MeshError(
+        'UNSUPPORTED_PLATFORM',
         'Windows has no signal that freezes a process. Cut the peer off or kill it instead, or run the testnet in WSL',
       )
     if (this.state.kind !== 'running') throw new Error(`peer ${this.number} is not running`)

@@ -22,7 +22,11 @@ class Chat extends Actor {
 }
 
 class Game extends Actor {
-  static readonly options = { methods: { _tick: { everyMs: 50 } }, durability: { everyMs: 1000 }, idleMs: 1000 }
+  static readonly options = {
+    methods: { _tick: { everyMs: 50 } },
+    durability: { everyMs: 1000 },
+    idleMs: 1000,
+  }
   override state = { n: 0, players: Array.from({ length: 16 }, () => ({ seq: 0, x: 0, y: 0 })) }
   readonly #inputs = new Map<number, number>()
 

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { BadInputError } from '../../node/api/errors.ts'
+import { hasCode } from '../../node/api/errors.ts'
 import { type App, importApp, whyNotImported } from '../../node/kernel/type/actors-module.ts'
 import { ActorsModuleError } from './errors.ts'
 
@@ -12,7 +12,7 @@ export async function loadActors(path: string, cwd: string, flag = '--actors'): 
   const file = resolve(cwd, path)
   if (!existsSync(file)) throw new ActorsModuleError(`${flag}: there is no file ${file}`)
   const app = await importApp(pathToFileURL(file).href).catch((error: unknown) => {
-    if (error instanceof BadInputError) throw error
+    if (hasCode(error, 'BAD_INPUT')) throw error
     throw new ActorsModuleError(`${flag}: ${path} fails to load: ${whyNotImported(error)}`, { cause: error })
   })
   if (Object.keys(app.actors).length === 0)

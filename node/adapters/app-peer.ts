@@ -125,7 +125,7 @@ export class AppPeer {
   }
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 const gatewayOf = (app: App) => settingsOf((app.gateway as GatewayOptions | undefined) ?? NO_GATEWAY)
 
 function guardOf(node: MeshNode, app: App): GatewayGuard {

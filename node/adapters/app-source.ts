@@ -4,7 +4,7 @@ import { existsSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import { type App, importApp, whyNotImported } from '../kernel/type/actors-module.ts'
 import type { AppPeer } from './app-peer.ts'
 
@@ -34,19 +34,20 @@ export class AppSource {
     this.#file = file
   }
 
-  /** Reads all files anew. Rejects with their errors, or with BadInputError. */
+  /** Reads all files anew. Rejects with their errors, or with BAD_INPUT. */
   async load(): Promise<App> {
     const { cache } = createRequire(this.#file)
     for (const file of this.#stamps.keys()) delete cache[file]
     const stamps = new Map([[this.#file, stampOf(this.#file)]])
     this.#stamps = stamps
-    if (!existsSync(this.#file)) throw new BadInputError(`there is no file ${this.#file}`)
+    if (!existsSync(this.#file)) throw new MeshError('BAD_INPUT', `there is no file ${this.#file}`)
     const app = await importApp(`${pathToFileURL(this.#file)}?v=${++loads}`, 'index', (file) => {
       if (!stamps.has(file)) stamps.set(file, stampOf(file))
     })
     // Some editors empty a file before they write it.
     if (Object.keys(app.actors).length === 0)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${this.#file} exports no actors; write: export const app = defineMesh({ actors: { Counter } })`,
       )
     return app

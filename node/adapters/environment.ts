@@ -1,7 +1,7 @@
 // The settings of a deployment, from environment variables. They are named after the flags of `mesh node`.
 
 import type { ArchiveOptions } from '../api/archive.ts'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MIN_MEMORY_BYTES } from '../limits/memory-budget.ts'
 import { defaultLog } from '../peer/default-log.ts'
@@ -30,7 +30,8 @@ export function isBuild({ env, argv }: Pick<NodeJS.Process, 'env' | 'argv'>): bo
 /** An empty invite is refused, because the peer would found a mesh of its own. */
 export function inviteIn(env: Environment): string | undefined {
   if (env['MESH_INVITE'] !== '') return env['MESH_INVITE']
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     'MESH_INVITE is empty. Set it to an invite, or unset it to found a mesh or return to one',
   )
 }
@@ -44,7 +45,7 @@ const VARIABLES: Readonly<Record<string, (text: string, name: string) => Partial
   MESH_JOIN: (text) => ({ join: listOf(text) }),
   MESH_EXPECT(text) {
     if (/^[1-9]\d*$/.test(text)) return { expect: Number(text) }
-    throw new BadInputError(`MESH_EXPECT: "${text}" is not a number of peers; write for example 3`)
+    throw new MeshError('BAD_INPUT', `MESH_EXPECT: "${text}" is not a number of peers; write for example 3`)
   },
   MESH_SECRET: (secret) => ({ secret }),
   MESH_SECRET_FILE: (file, name) => ({ secret: readSecret(name, file, defaultLog) }),
@@ -56,13 +57,14 @@ const VARIABLES: Readonly<Record<string, (text: string, name: string) => Partial
 
 /**
  * The `given` options win over the variables, and those of an archive do so one by one. Otherwise an address in the code
- * would drop the key in the environment. Throws BadInputError.
+ * would drop the key in the environment. Throws BAD_INPUT.
  */
 export function optionsIn(env: Environment, given: Partial<NodeOptions> = {}): NodeOptions {
   if (env['MESH_SECRET'] && env['MESH_SECRET_FILE'])
-    throw new BadInputError('MESH_SECRET and MESH_SECRET_FILE are both set: unset one')
+    throw new MeshError('BAD_INPUT', 'MESH_SECRET and MESH_SECRET_FILE are both set: unset one')
   if (env['MESH_JOIN'] !== undefined && listOf(env['MESH_JOIN']).length === 0)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'MESH_JOIN is empty. Set it to addresses of peers, or unset it to found a mesh or return to one',
     )
   const invite = inviteIn(env)
@@ -77,7 +79,7 @@ export function optionsIn(env: Environment, given: Partial<NodeOptions> = {}): N
   )
 }
 
-/** The flags of `mesh node` win over the variables. Throws BadInputError. */
+/** The flags of `mesh node` win over the variables. Throws BAD_INPUT. */
 export function archiveIn(
   env: Environment,
   flags: {
@@ -89,11 +91,13 @@ export function archiveIn(
 ): ArchiveOptions | undefined {
   // Whoever sets this variable takes the disks and the archive for encrypted.
   if (env['MESH_ENCRYPTION_KEY_FILE'])
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'MESH_ENCRYPTION_KEY_FILE is set, but a peer does not encrypt its data directory. Put that on an encrypted volume, and give the key of the archive in MESH_ARCHIVE_KEY_FILE',
     )
   if (env['MESH_ARCHIVE_KEY_FILE'] === '')
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'MESH_ARCHIVE_KEY_FILE is empty. Set it to a file with the key, or unset it to do without encryption',
     )
   const keyFile = flags.archiveKeyFile ?? env['MESH_ARCHIVE_KEY_FILE']
@@ -102,7 +106,7 @@ export function archiveIn(
   const days = flags.archiveDays ?? (env['MESH_ARCHIVE_DAYS'] || undefined)
   const daysName = flags.archiveDays === undefined ? 'MESH_ARCHIVE_DAYS' : '--archive-days'
   if (days !== undefined && (!/^\d+(\.\d+)?$/.test(days) || Number(days) === 0))
-    throw new BadInputError(`${daysName}: "${days}" is not a number of days; write for example 30`)
+    throw new MeshError('BAD_INPUT', `${daysName}: "${days}" is not a number of days; write for example 30`)
   const restore = flags.archiveRestore === true || isOn(env, 'MESH_ARCHIVE_RESTORE')
   if (url !== undefined)
     return {
@@ -113,7 +117,8 @@ export function archiveIn(
     }
   if (keyFile === undefined && days === undefined && !restore) return undefined
   const restoreName = flags.archiveRestore ? '--archive-restore' : 'MESH_ARCHIVE_RESTORE'
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${keyFile !== undefined ? keyName : restore ? restoreName : daysName} is set, but there is no archive. Give its address in MESH_ARCHIVE or with --archive`,
   )
 }
@@ -121,7 +126,7 @@ export function archiveIn(
 function isOn(env: Environment, name: string): boolean {
   const text = env[name] || '0'
   if (/^(1|true|0|false)$/.test(text)) return text === '1' || text === 'true'
-  throw new BadInputError(`${name}: "${text}" is neither on nor off; write 1 or 0`)
+  throw new MeshError('BAD_INPUT', `${name}: "${text}" is neither on nor off; write 1 or 0`)
 }
 
 /** `512MiB`, `2Gi`, `1.5GB`, or a number of bytes as Kubernetes passes it → bytes. */
@@ -130,7 +135,8 @@ export function parseBytes(text: string, flag: string, min: number): number {
     /^(\d+(?:\.\d+)?)(?:([KMGT])(I)?B?)?$/.exec(text.toUpperCase()) ?? []
   const bytes = Math.floor(Number(amount) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix))
   if (!(bytes >= min))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${flag}: "${text}" is not a size of at least ${min / 2 ** 20}MiB; write for example 512MiB or 2GiB`,
     )
   return bytes

@@ -2,7 +2,7 @@
 
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
-import { MeshUnavailableError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import { isBuild } from './environment.ts'
 
 /** bin/next/outside.cjs sets this mark before a bundle gets anything of the package. Unlike a variable, no child inherits it. */
@@ -23,10 +23,11 @@ export function stayDynamic(): Promise<void> | undefined {
   }
 }
 
-/** Throws MeshUnavailableError with the reason why there is none. */
+/** Throws MESH_UNAVAILABLE with the reason why there is none. */
 export function peerOfNext<T>(mesh: T | undefined): T {
   if (mesh !== undefined) return mesh
-  throw new MeshUnavailableError(
+  throw new MeshError(
+    'MESH_UNAVAILABLE',
     isBuild(process)
       ? 'no peer runs during "next build": use the mesh only in what is rendered for a request. Before you call a cached function that uses it, write: await connection()'
       : "no peer runs in this process. Add to instrumentation.ts: export { register } from 'actor-mesh/next'",

@@ -4,7 +4,7 @@ import type { Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { asDevServer } from '../api/as-server.ts'
 import { definitionOf, type MeshDefinition } from '../api/definition.ts'
-import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import type { App } from '../kernel/type/actors-module.ts'
 import { rememberNames } from '../kernel/type/class-origins.ts'
@@ -96,7 +96,8 @@ export async function startMesh<Definition extends MeshDefinition>(
     return peerOfNext(await runningMesh(app))
   }
   if (isBuild(process))
-    throw new MeshUnavailableError(
+    throw new MeshError(
+      'MESH_UNAVAILABLE',
       'no peer runs during a build: call startMesh neither at the top of a module nor for a prerendered page. ' +
         'In the hook init of SvelteKit, write: if (!building) await startMesh(app)',
     )
@@ -141,7 +142,7 @@ export async function runningMesh<Definition extends MeshDefinition>(
 
 function checked(app: MeshDefinition): App {
   if (definitionOf(app) !== undefined) return app as App
-  throw new BadInputError('this is no app: give the result of defineMesh({ actors: { Counter } })')
+  throw new MeshError('BAD_INPUT', 'this is no app: give the result of defineMesh({ actors: { Counter } })')
 }
 
 type OpenPeer = (options: NodeOptions) => Promise<Pick<StartedMesh, 'meet'> & { readonly peer: AppPeer }>

@@ -1,14 +1,14 @@
 // Reads the files that flags and environment variables name: secrets, invites and keys.
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import { markPrivate } from '../web/http/private-files.ts'
 
 /** Refuses a key that other users can read, because it protects nothing. */
 export function readKey(flag: string, file: string): string {
   const key = readTextFile(flag, file)
-  if (!isPrivate(file)) throw new BadInputError(`${flag}: ${exposed(file)}`)
+  if (!isPrivate(file)) throw new MeshError('BAD_INPUT', `${flag}: ${exposed(file)}`)
   return key
 }
 
@@ -29,14 +29,14 @@ function isPrivate(file: string): boolean {
 }
 
 function readTextFile(flag: string, file: string): string {
-  if (!existsSync(file)) throw new BadInputError(`${flag}: there is no file ${file}`)
+  if (!existsSync(file)) throw new MeshError('BAD_INPUT', `${flag}: there is no file ${file}`)
   markPrivate(file)
   let text: string
   try {
     text = readFileSync(file, 'utf8').trim()
   } catch (error) {
-    throw new BadInputError(`${flag}: cannot read ${file}: ${(error as Error).message}`)
+    throw new MeshError('BAD_INPUT', `${flag}: cannot read ${file}: ${(error as Error).message}`)
   }
-  if (text === '') throw new BadInputError(`${flag}: ${file} is empty`)
+  if (text === '') throw new MeshError('BAD_INPUT', `${flag}: ${file} is empty`)
   return text
 }

@@ -11,7 +11,7 @@ import type { Server } from 'node:http'
 import { join, normalize, resolve } from 'node:path'
 import { unescape as decode } from 'node:querystring'
 import type { Plugin, ResolvedConfig, ViteDevServer } from 'vite'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import { useFramework } from '../loader/framework.ts'
 import { isInstalled } from '../loader/paths.ts'
 import type { Alias } from '../loader/project.ts'
@@ -137,6 +137,7 @@ function filesAt(url: string, config: ResolvedConfig): readonly string[] {
 
 async function importWith(server: ViteDevServer, specifier: string, importer: string): Promise<object> {
   const found = await server.environments.ssr.pluginContainer.resolveId(specifier, importer)
-  if (found === null) throw new BadInputError(`${importer} imports ${specifier}, which Vite does not find`)
+  if (found === null)
+    throw new MeshError('BAD_INPUT', `${importer} imports ${specifier}, which Vite does not find`)
   return server.ssrLoadModule(found.id)
 }

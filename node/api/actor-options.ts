@@ -1,6 +1,12 @@
 // The options that an actor class declares, and those for creating, restarting and deleting an actor.
 
 /**
+ * The compiler infers `string` for a word in `static options = { owner: 'head' }`. With this type beside the words, such options
+ * need no `as const`, and an editor still offers the words. A node checks the word when it gets the class.
+ */
+type Inferred = string & {}
+
+/**
  * When an actor's changes are written.
  *
  * - `'synced'` (default): before each call is answered. All guarantees hold.
@@ -13,7 +19,11 @@
  * The last two are called relaxed. Only the caller can know of a lost call. A call that calls another actor, sends or
  * schedules is written, with all calls before it, before it is answered. So is a call that comes from an alarm or a send.
  */
-export type Durability = 'synced' | 'manual' | { readonly everyMs?: number; readonly everyCalls?: number }
+export type Durability =
+  | 'synced'
+  | 'manual'
+  | Inferred
+  | { readonly everyMs?: number; readonly everyCalls?: number }
 
 /** What one method is, in `options.methods` of its class. A method without an entry is an ordinary write. */
 export interface MethodOptions {
@@ -73,7 +83,7 @@ export interface ActorOptions {
   readonly durability?: Durability
   /**
    * How many starts in a row may fail before the actor is halted: it keeps its state, and its calls reject with
-   * `ActorUnavailableError` until `restartActor`. The loss of the host, a kill, and an error in `onActivate` count;
+   * `ACTOR_UNAVAILABLE` until `restartActor`. The loss of the host, a kill, and an error in `onActivate` count;
    * planned stops and moves do not. Five seconds without a failure reset the count. Default -1: no limit.
    */
   readonly maxRestarts?: number
@@ -97,7 +107,7 @@ export interface ActorOptions {
    */
   readonly resources?: Readonly<Record<string, number>> | undefined
   /** `'head'`: lives on the peer that leads the mesh, and follows when that changes. Default: anywhere. */
-  readonly owner?: 'head' | undefined
+  readonly owner?: 'head' | Inferred | undefined
   /**
    * Milliseconds without a call after which the actor is passivated: it leaves memory, and the next call loads it from
    * disk. Default 600,000 (ten minutes), and less on a crowded host.
@@ -112,6 +122,7 @@ export interface ActorOptions {
    */
   readonly isolation?:
     | 'worker'
+    | Inferred
     | {
         /** The module that exports the class, usually `import.meta.url`. */
         readonly worker?: URL | string
@@ -124,16 +135,6 @@ export interface ActorOptions {
   /** For sends to this type, and for its alarms. A sender on a peer without the class uses the defaults. */
   readonly retry?: RetryOptions
 }
-
-/**
- * The type that the compiler infers for `static options = { durability: 'manual' }` has `string` in the place of `'manual'`.
- * Such strings are checked when a node gets the class.
- */
-export type Widened<T> = T extends string
-  ? string
-  : T extends URL | readonly unknown[]
-    ? T
-    : { readonly [K in keyof T]: Widened<T[K]> }
 
 /** Options of `createActor`. */
 export interface CreateOptions {
@@ -158,7 +159,7 @@ export interface DeleteOptions {
    */
   readonly force?: boolean
   /**
-   * The name stays taken: calls fail with ActorDiedError until `createActor`, or a deletion without this option. The
+   * The name stays taken: calls fail with ACTOR_DIED until `createActor`, or a deletion without this option. The
    * actor is listed as `stopped`. Default false.
    */
   readonly keepName?: boolean

@@ -5,7 +5,7 @@
 import { fileURLToPath } from 'node:url'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { PACKAGE_ROOT } from '../entries.ts'
-import type { ActorOptions, Widened } from './actor-options.ts'
+import type { ActorOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import {
   type ActorSocket,
@@ -16,7 +16,7 @@ import {
   type Connections,
   type ConnectionTypes,
 } from './connections.ts'
-import { StateError } from './errors.ts'
+import { MeshError } from './errors.ts'
 import type { ActorHistory, HistoryOptions } from './history.ts'
 import type { Change, ChangesOptions, Indexes, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
@@ -121,15 +121,16 @@ export abstract class Actor<State extends object = {}, Types extends ConnectionT
    * }
    * ```
    *
-   * Rejects after it has saved, with `CallCancelledError` if the call was cancelled or its time is over, and with
-   * `ActorDiedError` if the actor is to be restarted, restored or deleted. Rejects with `StateError` in a transaction, a
+   * Rejects after it has saved, with `CALL_CANCELLED` if the call was cancelled or its time is over, and with
+   * `ACTOR_DIED` if the actor is to be restarted, restored or deleted. Rejects with `BAD_STATE_CHANGE` in a transaction, a
    * workflow or a hook. In a read-only method, it only waits until the earlier calls are durable.
    */
   protected checkpoint(): Promise<void> {
     const call = callOfActor(this)
     if (call !== undefined) return call.checkpoint()
     return Promise.reject(
-      new StateError(
+      new MeshError(
+        'BAD_STATE_CHANGE',
         `checkpoint of ${this.context.key} was called outside of its methods (in a timer, a callback or after the method returned). Await it inside the method`,
       ),
     )
@@ -170,7 +171,7 @@ export interface ActorContext {
   readonly epoch: number
   /**
    * Aborted when the caller cancels the running call, or the call for which that one was made. If the method still
-   * returns, it takes effect; if it throws, it has changed nothing. Throws StateError outside of a running method.
+   * returns, it takes effect; if it throws, it has changed nothing. Throws BAD_STATE_CHANGE outside of a running method.
    */
   readonly signal: AbortSignal
   /**
@@ -181,7 +182,7 @@ export interface ActorContext {
   /**
    * ID of the running call, 32 hex digits. It stays the same if the
    * mesh runs the method again: on the next host. If the app repeats a call, or an alarm that threw is retried, that is a
-   * new call with a new ID. Throws StateError outside of a running method, and in hooks.
+   * new call with a new ID. Throws BAD_STATE_CHANGE outside of a running method, and in hooks.
    */
   readonly callId: string
   /**
@@ -191,7 +192,7 @@ export interface ActorContext {
   readonly idempotencyKey: string
   /**
    * A time that stays the same in reruns and retries: when the call or send was made, the alarm or job was due, or the step
-   * began. A call inside a method has the time of that method. Throws StateError outside of methods, steps and turns.
+   * began. A call inside a method has the time of that method. Throws BAD_STATE_CHANGE outside of methods, steps and turns.
    */
   readonly time: Date
   /**
@@ -206,13 +207,13 @@ export interface ActorContext {
    */
   actor<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
-  /** The `services` of this peer, such as a mail client. They are never stored. Throws StateError if it has none. */
+  /** The `services` of this peer, such as a mail client. They are never stored. Throws BAD_STATE_CHANGE if it has none. */
   readonly services: Services
   /** The key-value store of the mesh, like `node.kv`, but as a part of the running call and its transaction. */
   readonly kv: KeyValueStore
   /**
    * Like `node.index`. A query sees the earlier calls of this actor, but not the changes of the running one. Fails with
-   * StateError in a watched method, and in a workflow outside of its steps.
+   * BAD_STATE_CHANGE in a watched method, and in a workflow outside of its steps.
    */
   readonly index: IndexOf
   /** Like `node.states`, with the limits of `index`. */
@@ -225,8 +226,8 @@ export interface ActorContext {
   changes(type: string, options?: ChangesOptions): AsyncIterable<Change>
   /**
    * Deletes this actor once the method has returned. That is a part of the call's change: its sends are delivered, and
-   * nothing happens if it throws. The next call makes a new actor; calls that were waiting fail with ActorDiedError.
-   * Throws StateError outside of a method that may change the state.
+   * nothing happens if it throws. The next call makes a new actor; calls that were waiting fail with ACTOR_DIED.
+   * Throws BAD_STATE_CHANGE outside of a method that may change the state.
    */
   deleteSelf(): void
 }
@@ -254,7 +255,7 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
   new (...init: any[]): A
   /** Name of the type in the mesh. Default: the key under which the class is given or exported. */
   readonly actorName?: string
-  readonly options?: Widened<ActorOptions>
+  readonly options?: ActorOptions
   /** By name, each made by `index` or `unique`. */
   readonly indexes?: Indexes
   /**

@@ -1,7 +1,7 @@
 // The public types of the archive: the continuous backup of a mesh (docs/operating/backup.md).
 
 import type { ArchiveAddress } from '../../checkpoint/archive/address.ts'
-import { BadInputError } from './errors.ts'
+import { MeshError } from './errors.ts'
 
 export type { ArchiveAddress }
 
@@ -9,11 +9,11 @@ export type { ArchiveAddress }
 export const RETENTION_DAYS = 7
 export const DAY_MS = 24 * 3600_000
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function retentionMsOf(days: number): number {
   if (typeof days === 'number' && days > 0)
     return Math.min(Math.round(days * DAY_MS) || 1, Number.MAX_SAFE_INTEGER)
-  throw new BadInputError(`retentionDays of archive is ${days}: give a number above 0, such as 30`)
+  throw new MeshError('BAD_INPUT', `retentionDays of archive is ${days}: give a number above 0, such as 30`)
 }
 
 /** The option `archive` of `createNode`. */

@@ -57,7 +57,11 @@ test('each mistake in the options is named', () => {
 test('what is right, or cannot be known, passes', () => {
   expectTypeOf<Verdict<typeof Room | typeof Exact | typeof Annotated | ActorClass>>().toBeNever()
   expectTypeOf<
-    With<{ methods: { _tidy: { everyMs: number }; tick: { durability: string } }; labels: { zone: 'a' }; replicas: 5 }>
+    With<{
+      methods: { _tidy: { everyMs: number }; tick: { durability: string } }
+      labels: { zone: 'a' }
+      replicas: 5
+    }>
   >().toBeNever()
   expectTypeOf<With<{ methods: { constructor: { creates: boolean } } }>>().toBeNever()
 })

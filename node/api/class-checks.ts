@@ -62,7 +62,7 @@ type Nested = 'replicas' | 'isolation' | 'retry' | 'durability'
 
 type UnknownInnerKeys<Options> = {
   [K in keyof Options & Nested]-?: Options[K] extends object
-    ? `${K}.${UnknownKeys<Options[K], Extract<ActorOptions[K], object>>}`
+    ? `${K}.${UnknownKeys<Options[K], Exclude<Extract<ActorOptions[K], object>, string>>}`
     : never
 }[keyof Options & Nested]
 

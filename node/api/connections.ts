@@ -36,12 +36,12 @@ export interface Connection<Types extends ConnectionTypes = ConnectionTypes> {
   readonly user: Types['user']
   /** The last value of `setData`; undefined before. Frozen. */
   readonly data: Types['data'] | undefined
-  /** Stores up to 16 KiB with the connection, as a part of the running method's change. Throws StateError in a read or a step. */
+  /** Stores up to 16 KiB with the connection, as a part of the running method's change. Throws BAD_STATE_CHANGE in a read or a step. */
   setData(data: Types['data']): void
   /**
    * Sends a message of up to 16 MiB, at most once. In a method that may write, the message leaves with the method's change, and
    * never if the method throws. In a read or a step it leaves at once. Does nothing if the connection is closed.
-   * Throws TooLargeError, or StateError in a watched method.
+   * Throws TOO_LARGE, or BAD_STATE_CHANGE in a watched method.
    */
   send(message: Types['sends']): void
   /** Ends the connection after the messages sent so far. `onDisconnect` follows. Default code: 1000. Throws like `setData`. */
@@ -102,8 +102,8 @@ export interface ActorSocket<Types extends ConnectionTypes = ConnectionTypes>
   readonly ended: Promise<SocketEnd>
   /**
    * Sends a message of up to 16 MiB, in order and at most once. It may be called before `opened`, and does nothing after `close`.
-   * False asks the sender to wait for `drained()`. If 32 MiB wait, the socket is closed with code 1008. Throws TooLargeError or
-   * UnserialisableStateError.
+   * False asks the sender to wait for `drained()`. If 32 MiB wait, the socket is closed with code 1008. Throws TOO_LARGE or
+   * UNSERIALISABLE_STATE.
    */
   send(message: Types['receives']): boolean
   /** Resolves when `send` has room again, or the socket has ended. */

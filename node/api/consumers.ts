@@ -11,7 +11,7 @@ export type ConsumedChange<State = unknown> = Omit<Change<State>, 'cursor'>
 
 /** For one call of `handle` or `reset`. */
 export interface ConsumerContext extends Pick<ActorContext, 'actor'> {
-  /** Reading it throws StateError if the app has none. */
+  /** Reading it throws BAD_STATE_CHANGE if the app has none. */
   readonly services: Services
   /** Aborted when the mesh no longer waits for this call: after `timeoutMs`, or when this peer closes or was replaced. */
   readonly signal: AbortSignal

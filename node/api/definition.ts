@@ -3,7 +3,7 @@
 import type { ActorClass, ActorClasses, ActorRef, StateOf } from './actor.ts'
 import type { CheckedClasses } from './class-checks.ts'
 import type { Consumer } from './consumers.ts'
-import { BadInputError } from './errors.ts'
+import { MeshError } from './errors.ts'
 import { checkNames } from './option-names.ts'
 import type { ServicesOption } from './services.ts'
 import type { ActorName } from './status.ts'
@@ -78,7 +78,7 @@ const MEMBERS: Readonly<Record<keyof MeshDefinition, true>> = {
 }
 
 /**
- * Describes an app (docs/guide/apps.md). Throws BadInputError for an unknown member.
+ * Describes an app (docs/guide/apps.md). Throws BAD_INPUT for an unknown member.
  *
  *     export const app = defineMesh({ actors: { Order }, services: () => ({ mail: new Mailer() }) })
  *     const node = await createNode({ ...app, dataDir: './data' })
@@ -94,7 +94,10 @@ export function defineMesh<
   },
 ): MeshDefinition<Actors, Gateway> & ([Gateway] extends [never] ? unknown : { readonly gateway: Gateway }) {
   if (typeof definition?.actors !== 'object')
-    throw new BadInputError('defineMesh needs the actor classes: write defineMesh({ actors: { Counter } })')
+    throw new MeshError(
+      'BAD_INPUT',
+      'defineMesh needs the actor classes: write defineMesh({ actors: { Counter } })',
+    )
   checkNames(definition, MEMBERS, 'the definition')
   return { ...definition, [DEFINITION]: definition } as never
 }

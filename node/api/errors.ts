@@ -1,18 +1,235 @@
-// The catalogue of errors. Each has a class, a code that never changes, and a message that says what to do next. Errors
-// of calls also say whether the method may have been executed.
+// The errors that an app sees. A `MeshError` comes from the mesh: its code never changes, and its message says what to do
+// next. An `ActorError` is what a method has thrown.
+//
+// `ERRORS` is the one list of the mesh's codes. The reference (build/api-reference.ts) and the statuses of the gateway
+// (node/web/http/problems.ts) are made from it.
 
 export type Executed = 'no' | 'unknown'
 
+/** What the clients of a gateway see in the place of the mesh's message, which names peers, addresses and private methods. */
+export type HttpAnswer = readonly [status: number, code: string, detail: string]
+
+export interface CatalogueEntry {
+  /** For the reference, in Markdown. Links are relative to docs/reference/. */
+  readonly when: string
+  /** The `executed` of an error that is made without one. */
+  readonly executed?: Executed
+  /** Without it, clients get 500: they can do nothing about the error. */
+  readonly http?: HttpAnswer
+  /** It comes from a start, a restore or a rescue, and never from a call. */
+  readonly isForOperators?: true
+}
+
+const AWAY: HttpAnswer = [503, 'UNAVAILABLE', 'The actor cannot be reached now. Try again later.']
+const BUSY: HttpAnswer = [429, 'OVERLOADED', 'There are too many calls. Try again after a pause.']
+
+/** Keeps the codes in the type, and nothing else. */
+const catalogue = <Code extends string>(
+  entries: Record<Code, CatalogueEntry>,
+): Readonly<Record<Code, CatalogueEntry>> => entries
+
+export const ERRORS = catalogue({
+  ACTOR_DIED: {
+    when: 'the actor is stopped, was deleted by force during the call, or could not be created',
+    http: [410, 'ACTOR_DIED', 'The actor was stopped or deleted.'],
+  },
+  INDEX_NOT_READY: {
+    when: 'the index is [being built](../guide/indexes.md#add-or-change-an-index), or it is new and its function fails for most actors',
+    executed: 'no',
+    http: [503, 'INDEX_NOT_READY', 'The list is being prepared. Try again later.'],
+  },
+  CURSOR_EXPIRED: {
+    when: "a reader of the [change feed](indexes.md#the-change-feed) may have missed a deletion, or an index's keys [have changed between two pages](indexes.md#during-a-deployment). Begin anew",
+  },
+  NOT_FOUND: {
+    when: 'the actor does not exist, and this operation [does not create it](../guide/lists.md#methods-that-create)',
+    executed: 'no',
+    http: [404, 'NOT_FOUND', 'The actor does not exist.'],
+  },
+  ACTOR_UNAVAILABLE: {
+    when: 'no working host in time; has `why` and `since` (ms). Try again later',
+    http: AWAY,
+  },
+  CALL_TIMEOUT: {
+    when: 'no answer within `timeoutMs`',
+    http: [504, 'CALL_TIMEOUT', 'The actor has not answered in time.'],
+  },
+  CALL_CANCELLED: {
+    when: "its `signal` was aborted; `executed: 'no'` if the call was not sent yet",
+    http: AWAY,
+  },
+  CALL_EXPIRED: {
+    when: 'a late retry: the result was already forgotten, or the call has no key and its peer had been declared dead',
+    http: [409, 'CALL_EXPIRED', 'The result of this call is no longer known.'],
+  },
+  TAKEN: {
+    when: 'another actor has that [unique value](../guide/indexes.md#unique-values); `index` names the index',
+    executed: 'no',
+    http: [409, 'TAKEN', 'This value is taken. Choose another.'],
+  },
+  TRANSACTION_LIMIT: {
+    when: 'a transaction is [too slow or too large](transactions.md#limits), and has changed nothing',
+    executed: 'no',
+  },
+  TRANSACTION_ABORTED: {
+    when: 'only inside a transaction: this attempt is over. [Let the error pass](transactions.md#errors)',
+  },
+  AMBIGUOUS_RERUN: {
+    when: 'the mesh cannot tell which calls of [interrupted work](calls.md#repeats) have taken effect',
+    executed: 'unknown',
+  },
+  KEY_REUSED: {
+    when: 'the actor knows the idempotency key from a call with another method or other arguments, or a transaction has used it with another `name` or other `args`',
+    executed: 'no',
+    http: [422, 'KEY_REUSED', 'This key was used for another call. Choose a new one.'],
+  },
+  TOO_MANY_KEYS: {
+    when: 'the actor has no room for more keys, or for more of this `keyOwner`',
+    executed: 'no',
+    http: [429, 'TOO_MANY_KEYS', 'The actor takes no new keys now. Try again later.'],
+  },
+  MAILBOX_FULL: {
+    when: '10,000 calls wait for the actor; the caller with most of them loses its newest',
+    executed: 'no',
+    http: BUSY,
+  },
+  OVERLOADED: {
+    when: "this peer or the actor's host has [more calls than it can answer](../operating/production.md#too-much-load), or too many [large values](../operating/production.md#large-values). Call again after a pause",
+    executed: 'no',
+    http: BUSY,
+  },
+  ARCHIVE_TAKEN_OVER: {
+    when: '[another mesh has taken over the archive](../operating/backup.md#a-mesh-that-was-taken-over), and the call is no read',
+    executed: 'no',
+    http: AWAY,
+  },
+  DISK_FULL: {
+    when: '[a disk is full](../operating/production.md#a-full-disk), and the call is no read and no deletion',
+    executed: 'no',
+    http: [507, 'DISK_FULL', 'There is no room for new data. You can still read and delete.'],
+  },
+  QUARANTINED: {
+    when: 'the call has ended its host, or was running at three crashes ([quarantined](lifecycle.md#what-ends-the-process)); `mesh actors restart` makes the mesh try it again',
+    executed: 'no',
+    http: AWAY,
+  },
+  UNFIT_WORK: {
+    when: 'an alarm or a send has the arguments of another version, which [`migrateWork`](state.md#stored-work-of-other-versions) does not convert',
+  },
+  OVERTAKEN: {
+    when: 'the retry of a dead letter did not run, because a later send of its sender has taken effect',
+    executed: 'no',
+  },
+  TASK_QUEUE_FULL: {
+    when: 'too many sends wait, or the actor has 1000 alarms or 100 workflows, or a workflow 1000 names',
+    executed: 'no',
+  },
+  WORKFLOW_CANCELLED: {
+    when: 'thrown in a workflow after `workflows.cancel`, and in the losers of a `flow.race`',
+  },
+  STEP_TIMEOUT: { when: 'the last attempt of a step took longer than its `timeoutMs`' },
+  STEP_INTERRUPTED: { when: 'the actor lost or left its host during a step with `attempts: 1`' },
+  REENTRANT_CALL: {
+    when: 'actors wait for each other, and this call was refused so that the others can continue',
+    executed: 'no',
+  },
+  UNKNOWN_TYPE: { when: 'no peer knows the class', executed: 'no' },
+  UNKNOWN_METHOD: { when: 'the message lists the existing methods', executed: 'no' },
+  UNSERIALISABLE_STATE: {
+    when: 'a state, argument or result cannot be stored; `path` leads to it',
+    executed: 'no',
+  },
+  BAD_STATE_CHANGE: {
+    when: 'a read-only method changed the state, or a part of it was frozen, cloned or used after its call ([values](state.md#values)); or a transaction did not await a call',
+    executed: 'no',
+  },
+  TOO_LARGE: { when: 'more than 64 MiB in one change, argument list or result', executed: 'no' },
+  MESH_UNAVAILABLE: { when: 'the head or the registry is out of reach, or this node was closed', http: AWAY },
+  BAD_INPUT: { when: 'a wrong option or value' },
+  KV_FULL: { when: "the key's part of the [key-value store](kv.md#limits) is full", executed: 'no' },
+  ROLE_TOO_LOW: {
+    when: 'the [role](../operating/trust.md#roles) of this peer does not allow that',
+    executed: 'no',
+  },
+  DATA_DIR_IN_USE: {
+    when: 'the process that holds the directory lets none attach within `joinTimeoutMs`, or is restoring it; or it is not empty, for a restore',
+    isForOperators: true,
+  },
+  DATA_DIR_COPIED: {
+    when: 'the directory is a [copy](../operating/backup.md#moving-a-peer)',
+    isForOperators: true,
+  },
+  DATA_DIR_UNREADABLE: {
+    when: "it cannot be read, is [another user's](../operating/production.md#the-data-directory-has-one-owner), its disk hangs, or it is damaged [beyond repair](../operating/backup.md#damaged-and-missing-files)",
+    isForOperators: true,
+  },
+  DATA_DIR_OTHER_MESH: { when: 'it belongs to another mesh', isForOperators: true },
+  DATA_DIR_OTHER_FORMAT: {
+    when: 'a release with [another format](../operating/upgrades.md#upgrading-actor-mesh-itself) has written it',
+    isForOperators: true,
+  },
+  DATA_DIR_EMPTY: {
+    when: 'it has no mesh, but the `archive` has one, or a restore into it was interrupted; nothing was founded',
+    isForOperators: true,
+  },
+  WRONG_SECRET: {
+    when: 'the mesh refused this peer: its secret is wrong, its invite has ended, or it was expelled',
+    isForOperators: true,
+  },
+  UNSUPPORTED_PLATFORM: {
+    when: 'no peer can run [on this system, or inside a bundle](compatibility.md); the message says why',
+    isForOperators: true,
+  },
+  PORT_IN_USE: { when: 'another process listens on the address', isForOperators: true },
+  INCOMPATIBLE_VERSION: {
+    when: 'the releases of two peers speak [different protocols](../operating/upgrades.md#upgrading-actor-mesh-itself)',
+    isForOperators: true,
+  },
+  JOIN_FAILED: {
+    when: 'within `joinTimeoutMs`, nobody answered or the mesh had no head',
+    isForOperators: true,
+  },
+  NOT_NEEDED: { when: 'a rescue was not necessary; nothing was done', isForOperators: true },
+})
+
+export type ErrorCode = keyof typeof ERRORS
+
+/** Safe for a code from another peer, such as "constructor". */
+export const isErrorCode = (code: unknown): code is ErrorCode =>
+  typeof code === 'string' && Object.hasOwn(ERRORS, code)
+
+/** The further properties of the errors with these codes. */
+interface ErrorDetails {
+  readonly NOT_FOUND: {
+    /** The call has met the tombstone of a deleted actor, which lasts for at least 25 hours. */
+    readonly wasDeleted?: boolean
+  }
+  readonly ACTOR_UNAVAILABLE: {
+    readonly why: string
+    /** Milliseconds since the call first found the actor unavailable. */
+    readonly since: number
+  }
+  readonly UNSERIALISABLE_STATE: {
+    /** Leads to the refused value. */
+    readonly path: string
+  }
+  readonly TAKEN: {
+    /** The name of the index in `static indexes`. The error names neither the value nor its holder. */
+    readonly index: string
+  }
+}
+
+type DetailsOf<Code> = Code extends keyof ErrorDetails ? ErrorDetails[Code] : unknown
+
 export interface MeshErrorOptions {
   readonly cause?: unknown
-  /** For errors of calls: `no` means that this call has not changed the actor's state, and never will. */
   readonly executed?: Executed
 }
 
-/** The base class of all errors that the mesh throws. */
-export class MeshError extends Error {
-  override name = 'MeshError'
+/** What `MeshError` and `ActorError` have in common. By itself, it carries the signals between peers that no app sees. */
+export class CodedError extends Error {
   readonly code: string
+  /** For errors of calls: `no` means that this call has not changed the actor's state, and never will. */
   readonly executed?: Executed
   /** For errors of calls: the actor, as `type/name`. */
   actor?: string
@@ -23,238 +240,48 @@ export class MeshError extends Error {
   }
 }
 
-/** The actor will not return: it was stopped, killed for good or deleted, or its first constructor threw. */
-export class ActorDiedError extends MeshError {
-  override name = 'ActorDiedError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('ACTOR_DIED', message, options)
-  }
-}
-
-/** The actor does not exist, and this operation does not create it: see `creates` in `options.methods`. */
-export class NotFoundError extends MeshError {
-  override name = 'NotFoundError'
-  /** The call has met the tombstone of a deleted actor, which lasts for at least 25 hours. */
-  readonly wasDeleted: boolean
-  constructor(message: string, wasDeleted = false) {
-    super('NOT_FOUND', message, { executed: 'no' })
-    this.wasDeleted = wasDeleted
-  }
-}
-
-/** The actor has no working host at present, but may return. */
-export class ActorUnavailableError extends MeshError {
-  override name = 'ActorUnavailableError'
-  readonly why: string
-  /** Milliseconds since the call first found it unavailable. */
-  readonly since: number
-  constructor(message: string, why: string, since: number, options?: MeshErrorOptions) {
-    super('ACTOR_UNAVAILABLE', message, options)
-    this.why = why
-    this.since = since
-  }
-}
-
-/** No answer came within `timeoutMs`. Without that option, the host has not said for 30 s that the call is running. */
-export class CallTimeoutError extends MeshError {
-  override name = 'CallTimeoutError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('CALL_TIMEOUT', message, options)
-  }
-}
-
 /**
- * A late retry. The result was already forgotten, or the mesh declared the calling peer dead during the call, so
- * the call may have been executed.
+ * An error of the mesh itself. Its `code` says which one, and narrows its details:
+ *
+ * ```ts
+ * if (error instanceof MeshError && error.code === 'TAKEN') form.reject(error.index)
+ * ```
+ *
+ * What a method throws arrives as an `ActorError`, which is no `MeshError`.
  */
-export class CallExpiredError extends MeshError {
-  override name = 'CallExpiredError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('CALL_EXPIRED', message, options)
-  }
+export type MeshError<Code extends ErrorCode = ErrorCode> = Code extends unknown
+  ? CodedError & { readonly code: Code } & DetailsOf<Code>
+  : never
+
+interface MeshErrorConstructor {
+  new <Code extends ErrorCode>(
+    code: Code,
+    message: string,
+    ...options: object extends DetailsOf<Code>
+      ? [options?: MeshErrorOptions & DetailsOf<Code>]
+      : [options: MeshErrorOptions & DetailsOf<Code>]
+  ): MeshError<Code>
+  readonly prototype: MeshError
 }
 
-/** The call's `signal` was aborted. `executed: 'no'`: the call was never sent; otherwise it may have run, or still be running. */
-export class CallCancelledError extends MeshError {
-  override name = 'CallCancelledError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('CALL_CANCELLED', message, options)
+// The instances of a class declaration cannot be a union, and only a union is narrowed by its `code`.
+export const MeshError = class MeshError extends CodedError {
+  override name = 'MeshError'
+  constructor(
+    code: ErrorCode,
+    message: string,
+    { cause, executed = ERRORS[code]?.executed, ...details }: MeshErrorOptions = {},
+  ) {
+    super(code, message, { cause, ...(executed && { executed }) })
+    Object.assign(this, details)
   }
-}
+} as unknown as MeshErrorConstructor
 
-/** 10,000 calls wait for the actor: call it less often, or wait for answers. */
-export class MailboxFullError extends MeshError {
-  override name = 'MailboxFullError'
-  constructor(message: string) {
-    super('MAILBOX_FULL', message, { executed: 'no' })
-  }
-}
-
-/** This peer or the actor's host has more calls than it can answer: call again after a pause, or wait for answers. */
-export class OverloadedError extends MeshError {
-  override name = 'OverloadedError'
-  constructor(message: string, executed: Executed = 'no') {
-    super('OVERLOADED', message, { executed })
-  }
-}
-
-/**
- * Another mesh has taken over the archive of this one, so this one takes no writes: they would be lost. The method may
- * have run, but its change is discarded. Reads work.
- */
-export class ArchiveTakenOverError extends MeshError {
-  override name = 'ArchiveTakenOverError'
-  constructor(message: string) {
-    super('ARCHIVE_TAKEN_OVER', message, { executed: 'no' })
-  }
-}
-
-/**
- * A peer's disk has only its reserve left, so the mesh takes no new data. The method may have run, but its change is
- * discarded. Reads and deletions work, and the state ends by itself when there is room.
- */
-export class DiskFullError extends MeshError {
-  override name = 'DiskFullError'
-  constructor(message: string) {
-    super('DISK_FULL', message, { executed: 'no' })
-  }
-}
-
-/**
- * Work has run again, or would have to, and the mesh cannot tell which of its calls to other actors have taken effect. It may
- * be half done, and is not retried. The method or step fails with this error even if it catches it.
- */
-export class AmbiguousRerunError extends MeshError {
-  override name = 'AmbiguousRerunError'
-  constructor(message: string) {
-    super('AMBIGUOUS_RERUN', message, { executed: 'unknown' })
-  }
-}
-
-/** The actor knows this idempotency key from a call with another method or other arguments. */
-export class KeyReusedError extends MeshError {
-  override name = 'KeyReusedError'
-  constructor(message: string) {
-    super('KEY_REUSED', message, { executed: 'no' })
-  }
-}
-
-/** The actor's memory for idempotency keys is full, or the share of their `keyOwner`. It takes new ones as old ones expire. */
-export class TooManyKeysError extends MeshError {
-  override name = 'TooManyKeysError'
-  constructor(message: string) {
-    super('TOO_MANY_KEYS', message, { executed: 'no' })
-  }
-}
-
-/** A transaction has run for too long, or uses too many actors, or changes too much of one. It has changed nothing. */
-export class TransactionLimitError extends MeshError {
-  override name = 'TransactionLimitError'
-  constructor(message: string) {
-    super('TRANSACTION_LIMIT', message, { executed: 'no' })
-  }
-}
-
-/** This call has ended its host, or was running at three crashes. It is refused for 20 s or more, then longer each time; `restartActor` ends that. */
-export class QuarantinedError extends MeshError {
-  override name = 'QuarantinedError'
-  constructor(message: string) {
-    super('QUARANTINED', message, { executed: 'no' })
-  }
-}
-
-/** Too many sends or alarms of the actor are waiting. */
-export class TaskQueueFullError extends MeshError {
-  override name = 'TaskQueueFullError'
-  constructor(message: string) {
-    super('TASK_QUEUE_FULL', message, { executed: 'no' })
-  }
-}
-
-/** Thrown in a workflow after `workflows.cancel`, and in the losers of a `flow.race`. If nothing catches it, they just end. */
-export class WorkflowCancelledError extends MeshError {
-  override name = 'WorkflowCancelledError'
-  constructor(message: string) {
-    super('WORKFLOW_CANCELLED', message)
-  }
-}
-
-/** The last attempt of a step took longer than its `timeoutMs`. It may have had its effect. */
-export class StepTimeoutError extends MeshError {
-  override name = 'StepTimeoutError'
-  constructor(message: string) {
-    super('STEP_TIMEOUT', message)
-  }
-}
-
-/** The actor lost or left its host during a step with `attempts: 1`. That may have had its effect. */
-export class StepInterruptedError extends MeshError {
-  override name = 'StepInterruptedError'
-  constructor(message: string) {
-    super('STEP_INTERRUPTED', message)
-  }
-}
-
-/** Actors wait for each other. This call was refused before it began, so that the others can continue. */
-export class ReentrantCallError extends MeshError {
-  override name = 'ReentrantCallError'
-  constructor(message: string) {
-    super('REENTRANT_CALL', message, { executed: 'no' })
-  }
-}
-
-/** No peer that could run the actor has its class. */
-export class UnknownTypeError extends MeshError {
-  override name = 'UnknownTypeError'
-  constructor(message: string) {
-    super('UNKNOWN_TYPE', message, { executed: 'no' })
-  }
-}
-
-/** The class has no such method, or it is private. The message lists the existing methods. */
-export class UnknownMethodError extends MeshError {
-  override name = 'UnknownMethodError'
-  constructor(message: string) {
-    super('UNKNOWN_METHOD', message, { executed: 'no' })
-  }
-}
-
-/** A state, argument or result cannot be stored; `path` leads to the refused value. */
-export class UnserialisableStateError extends MeshError {
-  override name = 'UnserialisableStateError'
-  readonly path: string
-  constructor(message: string, path: string) {
-    super('UNSERIALISABLE_STATE', message, { executed: 'no' })
-    this.path = path
-  }
-}
-
-/** A read-only method changed the state, or a method changed a value in place that the mesh cannot watch. */
-export class StateError extends MeshError {
-  override name = 'StateError'
-  constructor(message: string) {
-    super('BAD_STATE_CHANGE', message, { executed: 'no' })
-  }
-}
-
-/** Arguments, a result or a state beyond the size limit. */
-export class TooLargeError extends MeshError {
-  override name = 'TooLargeError'
-  constructor(message: string) {
-    super('TOO_LARGE', message, { executed: 'no' })
-  }
-}
-
-/** The key's part of the key-value store is full. */
-export class KvFullError extends MeshError {
-  override name = 'KvFullError'
-  constructor(message: string) {
-    super('KV_FULL', message, { executed: 'no' })
-  }
-}
+export const hasCode = <Code extends ErrorCode>(error: unknown, code: Code): error is MeshError<Code> =>
+  error instanceof MeshError && error.code === code
 
 /** The actor's method threw. `name` is the name of the thrown error, `remoteStack` its stack. */
-export class ActorError extends MeshError {
+export class ActorError extends CodedError {
   override name: string
   readonly className: string
   readonly remoteStack: string
@@ -285,129 +312,16 @@ export class PublicError extends ActorError {
     const { status = 400, data = {} } = options
     super({ name: 'PublicError', message, code, stack: '', data: { ...data } })
     if (!isErrorStatus(status))
-      throw new BadInputError(`the status of a PublicError is ${status}: give a whole number from 400 to 599`)
+      throw new MeshError(
+        'BAD_INPUT',
+        `the status of a PublicError is ${status}: give a whole number from 400 to 599`,
+      )
     this.status = status
   }
 }
 
 export const isErrorStatus = (status: unknown): status is number =>
   typeof status === 'number' && Number.isInteger(status) && status >= 400 && status <= 599
-
-/** The head, the registry or this node cannot be reached, or the node was closed. */
-export class MeshUnavailableError extends MeshError {
-  override name = 'MeshUnavailableError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('MESH_UNAVAILABLE', message, options)
-  }
-}
-
-/** Loss was accepted, but nothing needs to be lost. Nothing was done. */
-export class NotNeededError extends MeshError {
-  override name = 'NotNeededError'
-  constructor(message: string) {
-    super('NOT_NEEDED', message)
-  }
-}
-
-export type DataDirectoryCode =
-  | 'DATA_DIR_IN_USE'
-  | 'DATA_DIR_COPIED'
-  | 'DATA_DIR_UNREADABLE'
-  | 'DATA_DIR_OTHER_MESH'
-  | 'DATA_DIR_OTHER_FORMAT'
-  | 'DATA_DIR_EMPTY'
-
-/** The data directory is in use, a copy, unreadable, of another mesh, of another release, or in need of a restore: its code says which. */
-export class DataDirectoryError extends MeshError {
-  override name = 'DataDirectoryError'
-  declare readonly code: DataDirectoryCode
-  constructor(code: DataDirectoryCode, message: string, options?: MeshErrorOptions) {
-    super(code, message, options)
-  }
-}
-
-/** The mesh refused this peer: its secret is wrong, its invite has ended, or it was expelled. */
-export class WrongSecretError extends MeshError {
-  override name = 'WrongSecretError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('WRONG_SECRET', message, options)
-  }
-}
-
-/** The role of this peer does not allow that. */
-export class RoleTooLowError extends MeshError {
-  override name = 'RoleTooLowError'
-  constructor(message: string) {
-    super('ROLE_TOO_LOW', message, { executed: 'no' })
-  }
-}
-
-/** Another process listens on that address. */
-export class PortInUseError extends MeshError {
-  override name = 'PortInUseError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('PORT_IN_USE', message, options)
-  }
-}
-
-/** The releases of two peers speak different protocols. Run the same release on all peers. */
-export class IncompatibleVersionError extends MeshError {
-  override name = 'IncompatibleVersionError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('INCOMPATIBLE_VERSION', message, options)
-  }
-}
-
-/** No peer answered, or admission took too long. */
-export class JoinFailedError extends MeshError {
-  override name = 'JoinFailedError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('JOIN_FAILED', message, options)
-  }
-}
-
-/** No peer can run here: the system lacks a library, the package has no binaries for it, or it is inside a bundle. */
-export class UnsupportedPlatformError extends MeshError {
-  override name = 'UnsupportedPlatformError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('UNSUPPORTED_PLATFORM', message, options)
-  }
-}
-
-/** The index is being built, or is new and its function fails for most actors. Its `status()` shows the progress. */
-export class IndexNotReadyError extends MeshError {
-  override name = 'IndexNotReadyError'
-  constructor(message: string) {
-    super('INDEX_NOT_READY', message, { executed: 'no' })
-  }
-}
-
-/** The change would give the actor a unique value that another actor has. The error names neither the value nor its holder. */
-export class TakenError extends MeshError {
-  override name = 'TakenError'
-  /** The name of the index in `static indexes`. */
-  readonly index: string
-  constructor(message: string, index: string) {
-    super('TAKEN', message, { executed: 'no' })
-    this.index = index
-  }
-}
-
-/** The reader of a change feed may have missed a deletion. It has to discard what it has, and begin without a cursor. */
-export class CursorExpiredError extends MeshError {
-  override name = 'CursorExpiredError'
-  constructor(message: string) {
-    super('CURSOR_EXPIRED', message)
-  }
-}
-
-/** An impossible option or value. Nothing was done. */
-export class BadInputError extends MeshError {
-  override name = 'BadInputError'
-  constructor(message: string, options?: MeshErrorOptions) {
-    super('BAD_INPUT', message, options)
-  }
-}
 
 /** The parts of an error that are sent to other peers. */
 export interface ErrorData {

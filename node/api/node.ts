@@ -548,7 +548,7 @@ export interface MeshNode {
   /** A small key-value store that all peers of the mesh share. Also works on peers that run no actors. */
   readonly kv: KeyValueStore
 
-  /** What the actors here get as `this.context.services`. Throws StateError if the node has none. */
+  /** What the actors here get as `this.context.services`. Throws BAD_STATE_CHANGE if the node has none. */
   readonly services: Services
 
   status(): NodeStatus
@@ -791,6 +791,6 @@ export interface MeshNode {
   leave(): Promise<LeaveOutcome>
   /** @internal */
   [CLOSE](): Promise<void>
-  /** Subscribes to an event. Returns the function that ends the subscription. Throws BadInputError for an unknown event. */
+  /** Subscribes to an event. Returns the function that ends the subscription. Throws BAD_INPUT for an unknown event. */
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void
 }

@@ -2,17 +2,18 @@
 
 import { createRequire } from 'node:module'
 import { PACKAGE_ROOT } from '../entries.ts'
-import { BadInputError } from './errors.ts'
+import { MeshError } from './errors.ts'
 
 export const S3_CLIENT = '@aws-sdk/client-s3'
 export const FILE_TRACER = '@vercel/nft'
 
-/** Throws BadInputError unless actor-mesh can import the package `name`. Loads nothing. `feature` begins the message. */
+/** Throws BAD_INPUT unless actor-mesh can import the package `name`. Loads nothing. `feature` begins the message. */
 export function checkInstalled(name: string, feature: string): void {
   try {
     createRequire(new URL('package.json', PACKAGE_ROOT)).resolve(name)
   } catch (cause) {
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${feature} needs the package ${name}. Run this in the project that has actor-mesh: npm install ${name}`,
       { cause },
     )

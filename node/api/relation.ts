@@ -3,7 +3,7 @@
 
 import { Actor } from './actor.ts'
 import type { ActorOptions } from './actor-options.ts'
-import { BadInputError } from './errors.ts'
+import { MeshError } from './errors.ts'
 import { type Index, index } from './indexes.ts'
 import { type Ends, endsInName, endsOf } from './pair-names.ts'
 
@@ -31,7 +31,7 @@ function pairIndex(first: keyof Ends, second: keyof Ends): Index<readonly [strin
  *     await node.actor(Favourite, pair('ada', 'tea')).add()
  *     await node.index(Favourite, 'byTo').count({ prefix: ['tea'] })
  *
- * Its methods throw BadInputError if the actor's name is not from `pair`, or for `removeAll` from `pairsOf`.
+ * Its methods throw BAD_INPUT if the actor's name is not from `pair`, or for `removeAll` from `pairsOf`.
  */
 export abstract class Relation extends Actor<PairState> {
   static readonly options: ActorOptions = { methods: { has: { read: true } } }
@@ -74,7 +74,8 @@ export abstract class Relation extends Actor<PairState> {
     const { context } = this
     const ends = endsInName(context.name)
     if (ends === undefined || (ends.from && ends.to))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${context.key} does not stand for the pairs of one end. Call removeAll with the name pairsOf({ from }) or pairsOf({ to })`,
       )
     const pairs = context.index(context.type, ends.from ? 'byFrom' : 'byTo')
@@ -90,6 +91,6 @@ export abstract class Relation extends Actor<PairState> {
 
   get #exists(): boolean {
     if (endsOf(this.context.name) !== undefined) return this.state.since !== null
-    throw new BadInputError(`${this.context.key} is no pair. Make its name with pair(from, to)`)
+    throw new MeshError('BAD_INPUT', `${this.context.key} is no pair. Make its name with pair(from, to)`)
   }
 }

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage, AsyncResource, executionAsyncId, executionAsyncResource } from 'node:async_hooks'
 import { types } from 'node:util'
 import type { ActorKey } from '../../mesh/ids.ts'
-import { StateError } from './errors.ts'
+import { MeshError } from './errors.ts'
 import type { ScheduledCall } from './schedule-types.ts'
 import type { WorkflowStatus } from './workflow-types.ts'
 
@@ -57,9 +57,9 @@ export interface RunningCall extends Attribution {
   readonly owner: object
   /** See `Actor.checkpoint`. */
   checkpoint(): Promise<void>
-  /** For a method that may change its actor; throws StateError in others. `what`: the intended action, for the error. */
+  /** For a method that may change its actor; throws BAD_STATE_CHANGE in others. `what`: the intended action, for the error. */
   changing(what: string): AlarmsView
-  /** Throws StateError if this call cannot see the task queue. */
+  /** Throws BAD_STATE_CHANGE if this call cannot see the task queue. */
   workflows(): readonly WorkflowStatus[]
   /** Likewise. */
   alarms(): readonly ScheduledCall[]
@@ -90,11 +90,12 @@ export type ContextOwner = { readonly context: object }
 export const callOfActor = ({ context }: ContextOwner): RunningCall | undefined =>
   (context as { [OWN_CALL](): RunningCall | undefined })[OWN_CALL]()
 
-/** The same for a member of the actor that needs a call. Throws StateError. */
+/** The same for a member of the actor that needs a call. Throws BAD_STATE_CHANGE. */
 export function callFor(owner: ContextOwner, member: string): RunningCall {
   const call = callOfActor(owner)
   if (call !== undefined) return call
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     `${member} was used outside of the actor's calls (in its constructor, a timer or a callback). Use it in a method, before that returns`,
   )
 }

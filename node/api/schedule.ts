@@ -1,7 +1,7 @@
 // `this.schedule` and `this.workflows` of the actor whose method is running.
 
 import { inspect, types } from 'node:util'
-import { BadInputError } from './errors.ts'
+import { MeshError } from './errors.ts'
 import { checkNames } from './option-names.ts'
 import {
   type AlarmsView,
@@ -63,7 +63,8 @@ class ActorSchedule {
 /** JavaScript would take `null` for 0, and append a text from the environment to the present time. */
 function millisecondsIn(time: unknown): number {
   if (typeof time === 'number') return time
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `the time of an alarm is ${inspect(time)}: give a number of milliseconds, or a Date to schedule.at`,
   )
 }

@@ -1,6 +1,6 @@
 // What an app gives to its actors besides their state: a mail client, a configuration, a pool of connections.
 
-import { BadInputError, StateError } from './errors.ts'
+import { MeshError } from './errors.ts'
 
 /**
  * The type of `this.context.services`. An app declares its members once:
@@ -26,28 +26,34 @@ export interface OpenServices {
   readonly close: () => Promise<void>
 }
 
-/** Rejects with BadInputError, whose cause is the error of the app's function. */
+/** Rejects with BAD_INPUT, whose cause is the error of the app's function. */
 export async function openServices(given: ServicesOption<object> | undefined): Promise<OpenServices> {
   if (typeof given !== 'function') return { services: given as Services | undefined, close: async () => {} }
   let made: unknown
   try {
     made = await given()
   } catch (cause) {
-    throw new BadInputError(`the function "services" has failed, so the peer does not start: ${cause}`, {
-      cause,
-    })
+    throw new MeshError(
+      'BAD_INPUT',
+      `the function "services" has failed, so the peer does not start: ${cause}`,
+      {
+        cause,
+      },
+    )
   }
   if (typeof made !== 'object' || made === null)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the function "services" returned ${typeof made}: write services: () => ({ mail })`,
     )
   return { services: made as Services, close: async () => Reflect.get(made, Symbol.asyncDispose)?.call(made) }
 }
 
-/** Throws StateError if there are none. */
+/** Throws BAD_STATE_CHANGE if there are none. */
 export function needed(services: Services | undefined): Services {
   if (services !== undefined) return services
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     'there are no services here. Give them to defineMesh, createNode or createTestMesh, as in services: () => ({ mail }). An actor in a worker thread gets them if its module exports the result of defineMesh',
   )
 }

@@ -9,7 +9,7 @@ import type { KeyValueStore } from './kv.ts'
 /**
  * The `tx` of `node.transaction((tx) => …)`, whose members work like those of the node. All that is done through them belongs
  * to the transaction, from whichever callback, and nothing else does. References in their results belong to it, too.
- * Once the function has returned or thrown, they all fail with StateError.
+ * Once the function has returned or thrown, they all fail with BAD_STATE_CHANGE.
  */
 export interface Transaction {
   actor<Class extends ActorClass>(type: Class, name: string, ...init: unknown[]): RefOf<Class>

@@ -1,6 +1,5 @@
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import { TestClock } from '../../testnet/in-process/test-support/clocks.ts'
-import { BadInputError } from './errors.ts'
 import { type Waited, wait, waitOn } from './wait.ts'
 
 /** Settles after this much virtual time. */
@@ -71,7 +70,10 @@ describe('wait', () => {
       { timeoutMs: -1 },
       { timeoutMs: Number.NaN },
     ])
-      await expect(wait([Promise.resolve()], options)).rejects.toBeInstanceOf(BadInputError)
+      await expect(wait([Promise.resolve()], options)).rejects.toMatchObject({
+        name: 'MeshError',
+        code: 'BAD_INPUT',
+      })
   })
 
   test('keeps the types', () => {

@@ -3,7 +3,7 @@
 import type { Clock } from '../ports/ports.ts'
 import { realClock } from '../ports/real-world.ts'
 import { MAX_TIMEOUT_MS } from '../ports/timing.ts'
-import { BadInputError } from './errors.ts'
+import { MeshError } from './errors.ts'
 
 /** Options of `wait`. */
 export interface WaitOptions {
@@ -47,12 +47,13 @@ export async function waitOn<P extends PromiseLike<unknown>>(
   const given = [...promises]
   if (given.length === 0) return { ready: [], pending: [] }
   if (!Number.isSafeInteger(count) || count < 1 || count > given.length) {
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `count is ${count}: a whole number from 1 to ${given.length}, the number of promises`,
     )
   }
   if (timeoutMs !== undefined && !(timeoutMs >= 0))
-    throw new BadInputError(`timeoutMs is ${timeoutMs}: a number of milliseconds, 0 or more`)
+    throw new MeshError('BAD_INPUT', `timeoutMs is ${timeoutMs}: a number of milliseconds, 0 or more`)
   const settled = new Set<number>()
   const { promise: enough, resolve } = Promise.withResolvers<void>()
   for (const [index, promise] of given.entries()) {

@@ -7,5 +7,8 @@
 export type Watcher<Method extends string, Reads, Args extends unknown[], Made> = [Method & Reads] extends [
   never,
 ]
-  ? (this: `${Method} can't be watched, because options.methods does not mark it as a read`, ...args: Args) => Made
+  ? (
+      this: `${Method} can't be watched, because options.methods does not mark it as a read`,
+      ...args: Args
+    ) => Made
   : (...args: Args) => Made

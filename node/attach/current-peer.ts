@@ -7,7 +7,7 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import type { CallOptions } from '../api/call-options.ts'
-import { CallCancelledError, MeshUnavailableError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import { timeoutOf } from '../kernel/call/long-calls.ts'
 import type { RealNode } from '../peer/real-node.ts'
 import { until } from '../ports/real-world.ts'
@@ -16,7 +16,7 @@ import { NO_LIMIT_MS } from '../ports/timing.ts'
 export type PeerWaitOptions = Pick<CallOptions, 'timeoutMs'> & { readonly signal?: AbortSignal | undefined }
 
 export const nodeClosed = (): Error =>
-  new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
+  new MeshError('MESH_UNAVAILABLE', 'this node is closed: create another', { executed: 'no' })
 
 export const WHY_NO_PEER = 'the peer of this process is starting again'
 
@@ -101,9 +101,15 @@ export class CurrentPeer {
     }
     const unsent = { executed: 'no', cause: signal?.reason } as const
     const cancel = (): void =>
-      end(new CallCancelledError('the request was cancelled before it was sent, so nothing happened', unsent))
+      end(
+        new MeshError(
+          'CALL_CANCELLED',
+          'the request was cancelled before it was sent, so nothing happened',
+          unsent,
+        ),
+      )
     const late = (): void =>
-      end(new MeshUnavailableError(`${WHY_NO_PEER}, and nothing was sent. Try again`, unsent))
+      end(new MeshError('MESH_UNAVAILABLE', `${WHY_NO_PEER}, and nothing was sent. Try again`, unsent))
     const timer = setTimeout(late, Math.min(NO_LIMIT_MS, timeoutOf(options)))
     this.#waiting.add(end)
     signal?.addEventListener('abort', cancel)

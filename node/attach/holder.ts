@@ -4,7 +4,7 @@
 import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { attachedPeer } from '../../mesh/ids.ts'
-import { MeshError } from '../api/errors.ts'
+import { CodedError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MESH } from '../driver/mesh-handle.ts'
 import { fileOf } from '../kernel/type/class-origins.ts'
@@ -191,7 +191,7 @@ export class DirectoryHolder {
     { name, args, options, hasProgress }: HolderOperation,
     { signal, back }: IncomingRequest,
   ): Promise<unknown> {
-    if (peer.isEnding) throw new MeshError(ASK_NEXT_HOLDER, 'this holder is ending')
+    if (peer.isEnding) throw new CodedError(ASK_NEXT_HOLDER, 'this holder is ending')
     const count = Number(OPERATIONS[name].kind === 'once')
     const onProgress = (progress: unknown) => void back(progress).catch(() => {})
     const last = options && { ...options, ...(signal && { signal }), ...(hasProgress && { onProgress }) }

@@ -9,7 +9,7 @@ import { machineOf, type PeerId, parseActorKey } from '../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
-import { BadInputError, MeshError, MeshUnavailableError } from '../api/errors.ts'
+import { CodedError, MeshError } from '../api/errors.ts'
 import type { ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../api/indexes.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { LeaveOutcome, MeshNode, NodeEvents, NodeOptions } from '../api/node.ts'
@@ -465,7 +465,8 @@ class ProcessNode {
       const isThere = () =>
         isHolding() || (this.#tenancy.channel?.isOpen === true && this.#tenancy.channel !== ended)
       if (!isThere() && !(await until(() => isThere() || this.#current.isClosed, DEFAULT_TIMEOUT_MS)))
-        throw new MeshUnavailableError(
+        throw new MeshError(
+          'MESH_UNAVAILABLE',
           `no process holds ${this.dataDir} at present. Check that the server runs, and try again`,
           { executed: 'no' },
         )
@@ -475,10 +476,11 @@ class ProcessNode {
       try {
         return await ended.ask('operation', ...this.#requestFor(name, args))
       } catch (error) {
-        if (error instanceof MeshError && error.code === ASK_NEXT_HOLDER) continue
+        if (error instanceof CodedError && error.code === ASK_NEXT_HOLDER) continue
         if (!(error instanceof ChannelClosed)) throw error
         if (OPERATIONS[name].kind === 'once')
-          throw new MeshUnavailableError(
+          throw new MeshError(
+            'MESH_UNAVAILABLE',
             `the process that held ${this.dataDir} has ended during node.${name}. It may have taken effect, so look before you repeat it`,
             { executed: 'unknown' },
           )
@@ -497,7 +499,7 @@ class ProcessNode {
     try {
       checkUser(args, 'arguments')
     } catch (cause) {
-      throw new BadInputError(`${name}: ${(cause as Error).message}. Give plain data`, { cause })
+      throw new MeshError('BAD_INPUT', `${name}: ${(cause as Error).message}. Give plain data`, { cause })
     }
     const operation = {
       name,

@@ -21,7 +21,7 @@ import { type Duplex, duplexPair } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { machineOf } from '../../mesh/ids.ts'
 import { CLOSE } from '../api/close.ts'
-import { BadInputError, DataDirectoryError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { LeaveOutcome, NodeOptions } from '../api/node.ts'
 import { CLOSE_SERVICES_MS, type OpenServices, openServices } from '../api/services.ts'
 import { MESH } from '../driver/mesh-handle.ts'
@@ -123,7 +123,7 @@ export class Tenancy {
   #failure: unknown
   #handedOver = true
 
-  /** Throws BadInputError. */
+  /** Throws BAD_INPUT. */
   constructor(options: NodeOptions, init: TenancyInit) {
     this.checked = readOptions(options)
     this.types = new ActorTypes(options.actors ?? {}, [declaredIndexes, declaredIntervals], [RecheckLog])
@@ -254,7 +254,7 @@ export class Tenancy {
         if (cause instanceof ControlError && cause.code === 'NOT_ALLOWED' && !this.#hasStarted)
           throw (
             refusal ??
-            new DataDirectoryError(
+            new MeshError(
               'DATA_DIR_UNREADABLE',
               `${what} belongs to another user. Start this one as the same user`,
               { cause },
@@ -262,7 +262,7 @@ export class Tenancy {
           )
       }
       if (!this.#hasStarted && waitedMs > (this.#options.joinTimeoutMs ?? JOIN_TIMEOUT_MS))
-        throw new DataDirectoryError('DATA_DIR_IN_USE', silent)
+        throw new MeshError('DATA_DIR_IN_USE', silent)
       if (waitedMs < REPORT_AFTER_MS || hasReported) continue
       hasReported = true
       logger.warn(
@@ -485,21 +485,22 @@ export class Tenancy {
 
 const REFUSALS: Readonly<Record<Refusal | 'replaced', (dataDir: string) => Error>> = {
   version: (dataDir) =>
-    new DataDirectoryError(
+    new MeshError(
       'DATA_DIR_IN_USE',
       `the process that holds ${dataDir} has a release of actor-mesh to which this one cannot attach. Stop it first`,
     ),
   key: (dataDir) =>
-    new BadInputError(
+    new MeshError(
+      'BAD_INPUT',
       `of this process and the one that holds ${dataDir}, only one has a key for the archive. Give the key to both, or stop that one first`,
     ),
   replaced: (dataDir) =>
-    new DataDirectoryError(
+    new MeshError(
       'DATA_DIR_OTHER_MESH',
       `${dataDir} has become the directory of another peer while this process was attached to it. Start this one again`,
     ),
   mesh: (dataDir) =>
-    new DataDirectoryError(
+    new MeshError(
       'DATA_DIR_OTHER_MESH',
       `${dataDir} belongs to another mesh than the invite. Use another data directory to join that mesh`,
     ),

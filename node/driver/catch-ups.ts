@@ -3,7 +3,7 @@
 // - [catch-up-is-fresh] A caller only takes the answer to a request that was sent after its call. An earlier one may
 //   be older than something that the caller has heard of.
 
-import { MeshUnavailableError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { Clock } from '../ports/ports.ts'
 
 /** Called without an error when the peer has caught up. */
@@ -31,7 +31,8 @@ export class CatchUps {
       }
       const timer = this.#clock.setTimer(Math.max(0, timeoutMs), () =>
         end(
-          new MeshUnavailableError(
+          new MeshError(
+            'MESH_UNAVAILABLE',
             'no head answered in time. Too few peers that keep the registry can be reached',
           ),
         ),

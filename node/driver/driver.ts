@@ -33,7 +33,7 @@ import { classKey } from '../../mesh/registry/class.ts'
 import { isAlone } from '../../mesh/registry/recover.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
-import { BadInputError, DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import { outside } from '../api/running-call.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports/ports.ts'
 import { NO_LIMIT_MS, within } from '../ports/timing.ts'
@@ -206,7 +206,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     void this.retained.stop()
     this.background.stop()
     this.#requests.stop()
-    this.#failAll(new MeshUnavailableError('this node was closed'))
+    this.#failAll(new MeshError('MESH_UNAVAILABLE', 'this node was closed'))
   }
 
   /** Hands this peer's work over. Resolves with whether that finished. `spentMs`: see input.ts. */
@@ -389,7 +389,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   /** Rescues a registry whose majority is lost (ADR 0009). Without `acceptLoss`, it only finds out what that would do. */
   rescue(acceptLoss: boolean): Promise<RescueResult> {
-    if (this.#stopped) return Promise.reject(new MeshUnavailableError('this node was closed'))
+    if (this.#stopped) return Promise.reject(new MeshError('MESH_UNAVAILABLE', 'this node was closed'))
     return new Promise<RescueResult>((resolve, reject) =>
       this.#input({ type: 'rescue', token: this.#rescues.add(resolve, reject), acceptLoss }),
     )
@@ -520,12 +520,12 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
 
   #once<Result>(input: (token: number) => MeshInput, timeoutMs: number, late: string): Promise<Result> {
-    if (this.#stopped) return Promise.reject(new MeshUnavailableError('this node was closed'))
+    if (this.#stopped) return Promise.reject(new MeshError('MESH_UNAVAILABLE', 'this node was closed'))
     return new Promise<Result>((resolve, reject) => {
       const timer = this.#options.clock.setTimer(Math.max(0, timeoutMs), () => {
         this.#pending.drop(token)
         this.#input({ type: 'forget', token })
-        reject(new MeshUnavailableError(late))
+        reject(new MeshError('MESH_UNAVAILABLE', late))
       })
       const token = this.#pending.add<Result>(
         (result) => {
@@ -628,7 +628,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'journalFailed':
         return this.#pending.reject(
           effect.token,
-          new MeshUnavailableError(`opening a journal failed: ${effect.why}`),
+          new MeshError('MESH_UNAVAILABLE', `opening a journal failed: ${effect.why}`),
         )
       case 'appended':
         return this.#pending.resolve(effect.token, effect.blockNumber)
@@ -648,9 +648,11 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'event':
         return this.#options.onEvent(effect.event)
       case 'storeForeign':
-        return this.fail(new DataDirectoryError('DATA_DIR_COPIED', effect.detail))
+        return this.fail(new MeshError('DATA_DIR_COPIED', effect.detail))
       case 'entryRefused':
-        return this.fail(new BadInputError(`change the options or classes of this peer: ${effect.detail}`))
+        return this.fail(
+          new MeshError('BAD_INPUT', `change the options or classes of this peer: ${effect.detail}`),
+        )
       case 'stopAnnounced':
         return this.#stopAnnounced.resolve()
       case 'leaveDone':
@@ -692,7 +694,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   /** A promise that only the core, a fencing or a stop settles. Journals of an older boot are gone already. */
   #inJournal<Result>(key: LogKey, input: (token: number) => MeshInput): Promise<Result> {
-    if (this.#stopped) return Promise.reject(new MeshUnavailableError('this node was closed'))
+    if (this.#stopped) return Promise.reject(new MeshError('MESH_UNAVAILABLE', 'this node was closed'))
     if (!this.#journals.has(key)) return Promise.reject(new Fenced(this.#boot))
     return new Promise<Result>((resolve, reject) => this.#input(input(this.#pending.add(resolve, reject))))
   }

@@ -9,7 +9,7 @@ import type { PeerId } from '../../mesh/ids.ts'
 import { hasFullDisk, isLost } from '../../mesh/membership/facts.ts'
 import type { DiskLevel, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import { isAmong, KEEPERS, type Role } from '../../mesh/registry/roles.ts'
-import { ArchiveTakenOverError, DiskFullError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 
 /** Gossip reaches all hosts within this time. They then agree on which work had begun before. */
 const SPREAD_MS = 1000
@@ -63,10 +63,11 @@ export class Quota {
     this.#allowance -= bytes
   }
 
-  error(): DiskFullError | ArchiveTakenOverError {
-    if (this.#isSuperseded) return new ArchiveTakenOverError(SUPERSEDED)
+  error(): MeshError<'DISK_FULL'> | MeshError<'ARCHIVE_TAKEN_OVER'> {
+    if (this.#isSuperseded) return new MeshError('ARCHIVE_TAKEN_OVER', SUPERSEDED)
     const names = this.#full.map(({ description }) => description.name).join(' and of ')
-    return new DiskFullError(
+    return new MeshError(
+      'DISK_FULL',
       `the disk of ${names} is full, so the mesh takes no new data. Reads and deletions still work. Delete actors, free space or enlarge the disk, and call again`,
     )
   }

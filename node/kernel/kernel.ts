@@ -12,7 +12,7 @@ import { invariant } from '../../mesh/invariant.ts'
 import type { ActorClass, ActorClasses, ActorContext, AnyRef, DeactivateReason, RefOf } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
-import { MeshUnavailableError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { IndexOf } from '../api/indexes.ts'
 import type { ImportedActor, ImportOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
@@ -296,7 +296,7 @@ export class Kernel {
     return this.#types.find(type)?.name ?? String(type)
   }
 
-  /** Like {@link nameOf}, but throws BadInputError for a name that no type can have. */
+  /** Like {@link nameOf}, but throws BAD_INPUT for a name that no type can have. */
   typeName(type: string | ActorClass): string {
     const name = this.nameOf(type)
     checkType(name)
@@ -387,7 +387,7 @@ export class Kernel {
     if (this.#closed) return
     this.#closed = true
     for (const module of this.#modules) module.beforeClose?.()
-    this.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
+    this.host.stop(new MeshError('MESH_UNAVAILABLE', 'this node was closed', { executed: 'unknown' }))
     this.client.look()
     this.parts.inventories.stop()
     for (const module of this.#modules) module.stop?.()
@@ -454,7 +454,7 @@ export class Kernel {
 
   #checkOpen(): void {
     if (this.#closed)
-      throw new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
+      throw new MeshError('MESH_UNAVAILABLE', 'this node is closed: create another', { executed: 'no' })
   }
 
   #followMesh(): void {

@@ -30,7 +30,7 @@ import type { ActorKey } from '../../mesh/ids.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import type { ActorSocket, ConnectOptions } from '../api/connections.ts'
-import { StateError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../api/history.ts'
 import type { Watch } from '../api/watch.ts'
 import type { Target } from './call/target.ts'
@@ -87,7 +87,8 @@ export interface ProvidedApi extends Omit<ContextServices, 'actor' | 'services'>
 }
 
 const needs = (module: string) => (): never => {
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     `this runtime was made without node/modules/${module}. Add that to its list of modules`,
   )
 }

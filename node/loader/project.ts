@@ -7,7 +7,7 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Resolver } from 'enhanced-resolve'
 import { createFilesMatcher, createPathsMatcher, parseTsconfig, type TsConfigResult } from 'get-tsconfig'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import { PACKAGE_ROOT } from '../entries.ts'
 import { type CompileInput, isTypeScript } from './compile.ts'
 import { foldersAbove, isFile, isInside, isInstalled } from './paths.ts'
@@ -45,7 +45,7 @@ export class Project {
     this.#onFile = onFile
   }
 
-  /** Throws BadInputError if its tsconfig.json cannot be read. */
+  /** Throws BAD_INPUT if its tsconfig.json cannot be read. */
   source(file: string): CompileInput {
     this.#onFile(file)
     const manifest = nearest(file, ['package.json'])
@@ -115,7 +115,8 @@ export class Project {
       this.configs.set(path, config)
       return config
     } catch (error) {
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `cannot read ${path}: ${(error as Error).message} It says how the app is compiled, so install or generate what it extends wherever the app runs`,
       )
     }

@@ -7,7 +7,7 @@ import { type BootId, machineOf, parseBootId, peerOfBoot } from '../../mesh/ids.
 import { isCalled, knownNames, withNames } from '../../mesh/peer-names.ts'
 import { journalsOf, needsRecovery } from '../../mesh/registry/recover.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError, NotNeededError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { ActorsRescue, RegistryRescue } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
@@ -25,14 +25,17 @@ const RECOVERED_WITHIN_MS = 30_000
 export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RegistryRescue> {
   checkHost(driver, 'a rescue')
   if (driver.members().some(({ peer, description }) => peer === driver.self && !mayLead(peer, description)))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'a rescue makes its peer the head, and this one neither hosts nor keeps. Run it on another peer',
     )
   const before = driver.pointer?.rescues.length ?? 0
   const result = await driver.rescue(acceptLoss)
   if (!result.ok) {
     const text = withNames(result.detail, knownNames(driver))
-    throw result.why === 'not-needed' ? new NotNeededError(text) : new MeshUnavailableError(text)
+    throw result.why === 'not-needed'
+      ? new MeshError('NOT_NEEDED', text)
+      : new MeshError('MESH_UNAVAILABLE', text)
   }
   const { account, done } = result
   const ref = (peer: typeof account.holder) => peerRef(driver, peer)
@@ -63,7 +66,8 @@ export async function recoverBoot(
 ): Promise<ActorsRescue> {
   checkHost(driver, 'accepting a loss')
   const state = driver.registry
-  if (!state) throw new MeshUnavailableError('this peer has not read the registry yet. Try again in a moment')
+  if (!state)
+    throw new MeshError('MESH_UNAVAILABLE', 'this peer has not read the registry yet. Try again in a moment')
   const nameOf = knownNames(driver)
   const boot = findBoot(state, target, nameOf)
   const name = withNames(boot, nameOf)
@@ -73,13 +77,14 @@ export async function recoverBoot(
     actors: shardsOf(state, boot),
     waitingFor: withNames(driver.recoveries().get(boot)?.waitingFor ?? '', nameOf),
   }
-  const refused = (why: string): NotNeededError =>
-    new NotNeededError(`no loss was accepted for ${name}: ${withNames(why, nameOf)}`)
+  const refused = (why: string): MeshError<'NOT_NEEDED'> =>
+    new MeshError('NOT_NEEDED', `no loss was accepted for ${name}: ${withNames(why, nameOf)}`)
   if (!acceptLoss) {
     const refusal = driver.lossRefusal(boot) ?? null
     if (refusal !== null) throw refused(refusal)
     if (missingRegistryReplicas(driver).length > 0)
-      throw new MeshUnavailableError(
+      throw new MeshError(
+        'MESH_UNAVAILABLE',
         `nothing of ${name} can be recovered while the registry has no majority. "mesh status" says which peers to start. If their disks are gone for good, begin with "mesh rescue"`,
         { executed: 'no' },
       )
@@ -96,8 +101,9 @@ export async function recoverBoot(
 }
 
 /** The command is not repeated under another boot, because by then there may be more to lose [command-applies-once]. */
-const maybeAccepted = (name: string): MeshUnavailableError =>
-  new MeshUnavailableError(
+const maybeAccepted = (name: string): MeshError<'MESH_UNAVAILABLE'> =>
+  new MeshError(
+    'MESH_UNAVAILABLE',
     `this peer was cut off before it got an answer, so the loss of ${name} may have been accepted or not. If "mesh reports" does not have it, run the command again`,
     { executed: 'unknown' },
   )
@@ -118,7 +124,8 @@ function findBoot(state: RegistryState, target: string, nameOf: (peer: string) =
     .map(({ boot }) => boot)
   const [only, ...others] = boots
   if (only && others.length === 0) return only
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     only
       ? `${target} can mean several: name one of ${boots.map((boot) => withNames(boot, nameOf)).join(', ')}`
       : `nothing of ${target} is left to recover. "mesh status" and "mesh reports" name the peers that were lost`,

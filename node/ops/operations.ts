@@ -305,7 +305,7 @@ export function addOperations<Parts>(
   }
 }
 
-/** Throws BadInputError for the mesh's own types. */
+/** Throws BAD_INPUT for the mesh's own types. */
 function appTypeName({ runtime }: AnyPeerParts, type: string | ActorClass): string {
   const name = runtime.typeName(type)
   refuseReserved(name)

@@ -3,7 +3,7 @@
 import { isAbsolute, relative, resolve } from 'node:path'
 import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import { type ArchiveOptions, retentionMsOf } from '../api/archive.ts'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 import { keyIn } from '../modules/past/archive/archive-key.ts'
@@ -14,7 +14,7 @@ export interface CheckedArchive extends ArchiveOptions {
   readonly cipher: Cipher | undefined
 }
 
-/** Undefined if there is none. Throws BadInputError. */
+/** Undefined if there is none. Throws BAD_INPUT. */
 export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | undefined {
   if (archive === undefined) return undefined
   const options = typeof archive === 'string' ? { url: archive } : archive
@@ -25,11 +25,15 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
   )
   const retentionMs = options.retentionDays === undefined ? undefined : retentionMsOf(options.retentionDays)
   if (options.restore !== undefined && typeof options.restore !== 'boolean')
-    throw new BadInputError(`restore of archive is ${JSON.stringify(options.restore)}: give true or false`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `restore of archive is ${JSON.stringify(options.restore)}: give true or false`,
+    )
   const url = checkedAddress(options)
   const below = relative(resolve(dataDir), url)
   if (isAbsolute(url) && !below.startsWith('..') && !isAbsolute(below))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the archive ${url} is in the data directory, and would be lost with it. Choose a directory on another disk, or a bucket`,
     )
   return { ...options, url, retentionMs, cipher: keyIn(options, 'archive') }

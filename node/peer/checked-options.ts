@@ -4,7 +4,7 @@
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { NodeOptions, NodeSettings } from '../api/node.ts'
 import { checkDefined, checkNames } from '../api/option-names.ts'
 import { checkLabels, checkResources } from '../kernel/type/placement.ts'
@@ -81,7 +81,7 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
 /** Options whose values no message may contain, because messages end up in logs. */
 const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'services', 'archive'])
 
-/** Throws BadInputError. An undefined option counts as missing, unless it restricts access. */
+/** Throws BAD_INPUT. An undefined option counts as missing, unless it restricts access. */
 export function checkOptions(options: NodeOptions): void {
   if (!isObject(options))
     throw wrong(
@@ -98,16 +98,18 @@ export function checkOptions(options: NodeOptions): void {
     throw wrong(`${name} of createNode`, shown, wanted)
   }
   if (options.expect !== undefined && (!options.join?.length || options.invite !== undefined))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'peers that found a mesh together (expect) have to find each other. Give all of them the same secret and the same addresses to join, and no invite',
     )
   if (!options.dataDir)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'createNode needs a dataDir, the directory for the identity and the logs of this peer',
     )
 }
 
-/** The given settings, with defaults for missing ones. `expect` is the default of `maxCopies`. Throws BadInputError. */
+/** The given settings, with defaults for missing ones. `expect` is the default of `maxCopies`. Throws BAD_INPUT. */
 export const settingsOf = (given: NodeSettings = {}, expect = defaultMeshSettings.maxCopies): MeshSettings =>
   withDefaults(given, { ...defaultMeshSettings, maxCopies: expect }, 'settings')
 
@@ -125,12 +127,12 @@ function withDefaults<Values extends object>(given: object, defaults: Values, pa
 
 const shownValue = (value: unknown): string => inspect(value, { depth: 1, breakLength: Infinity })
 
-const wrong = (what: string, shown: string, wanted: string): BadInputError =>
-  new BadInputError(`${what} is ${shown}: give ${wanted}`)
+const wrong = (what: string, shown: string, wanted: string): MeshError<'BAD_INPUT'> =>
+  new MeshError('BAD_INPUT', `${what} is ${shown}: give ${wanted}`)
 
 export type CheckedOptions = ReturnType<typeof readOptions>
 
-/** What follows from the options. Opens nothing. Throws BadInputError. */
+/** What follows from the options. Opens nothing. Throws BAD_INPUT. */
 export function readOptions(options: NodeOptions) {
   checkOptions(options)
   const settings = settingsOf(options.settings, options.expect)

@@ -21,7 +21,7 @@ import { BadObject } from '../../checkpoint/archive/parts.ts'
 import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelines.ts'
 import type { FoundingStage } from '../../mesh/founding.ts'
 import { lacksText, type Progress } from '../api/archive.ts'
-import { DataDirectoryError, MeshUnavailableError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
@@ -150,7 +150,8 @@ async function look(archive: CheckedArchive, parts: FounderParts): Promise<Archi
       if (cause instanceof BadObject) return { hasMoment: true }
       if (!(cause instanceof StoreUnavailable)) throw userErrorOf(archive.url, 'used', cause)
       if (performance.now() >= deadline)
-        throw new MeshUnavailableError(
+        throw new MeshError(
+          'MESH_UNAVAILABLE',
           `the archive ${archive.url} cannot be read: ${cause.message}. It may have a mesh, so no new one is founded. Start again when it can be read`,
           { executed: 'no', cause },
         ) // [no-empty-mesh-beside-archive]
@@ -220,17 +221,17 @@ async function restore(
   if (lacks) logger.warn({ code: 'ARCHIVE_LACKS' }, `the restored mesh lacks ${lacksText(lacks)}`)
 }
 
-function filledArchive({ url, cipher }: CheckedArchive, { directory }: FounderParts): DataDirectoryError {
+function filledArchive({ url, cipher }: CheckedArchive, { directory }: FounderParts): MeshError {
   const key = cipher === undefined ? '' : ' --key-file <file>'
   const command = `mesh restore ${quote(url)} --take-over --data-dir ${quote(directory.path)}${key}`
-  return new DataDirectoryError(
+  return new MeshError(
     'DATA_DIR_EMPTY',
     `${directory.path} has no mesh, but the archive ${url} has one, so no empty mesh is founded. If that mesh still runs, join it. If it is gone, run "${command}" and start again, or start with --archive-restore (restore: true, MESH_ARCHIVE_RESTORE=1). To begin anew on purpose, give the archive another address`,
   )
 }
 
-const interrupted = (path: string): DataDirectoryError =>
-  new DataDirectoryError(
+const interrupted = (path: string): MeshError =>
+  new MeshError(
     'DATA_DIR_EMPTY',
     `a restore into ${path} was interrupted, so no empty mesh is founded there. Repeat the restore. To begin anew on purpose, use an empty data directory`,
   )

@@ -10,7 +10,7 @@ import type { BootId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { mayKeep } from '../../mesh/placement/replicas.ts'
 import { tolerance } from '../../mesh/quorum.ts'
-import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
@@ -71,14 +71,15 @@ export function planJoining(
   const addresses = [...(options.join ?? []), ...(invite?.addresses ?? []), ...(invite?.spare ?? [])]
   if (known !== undefined) {
     if (invite && invite.meshId !== known)
-      throw new DataDirectoryError(
+      throw new MeshError(
         'DATA_DIR_OTHER_MESH',
         `${directory.path} belongs to mesh ${known.slice(0, 8)}, but the invite is for mesh ${invite.meshId.slice(0, 8)}. Use another data directory to join that mesh`,
       )
     // With other members, an unknown secret may be one that the mesh got while this peer was away.
     const isUnknown = given && stored && !credentials.knownKeys.includes(new SigningKey(given).publicKey)
     if (isUnknown && credentials.roles.size <= 1)
-      throw new WrongSecretError(
+      throw new MeshError(
+        'WRONG_SECRET',
         `the given secret is not that of the mesh to which ${directory.path} belongs. Leave it out, or use another data directory`,
       )
     if (!mesh && !existsSync(directory.identity)) throw lostIdentity(directory.identity, 'missing')
@@ -95,12 +96,14 @@ export function planJoining(
   if (!toJoin && directory.wasMember) throw storeIsGone(directory.path, archive) // [lost-store-never-founds]: in a new mesh, callers would get empty actors in place of theirs
   const hasNoDuties = options.host === false && options.keep === false
   if (!toJoin && hasNoDuties)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join',
     )
   const secret = invite ? undefined : (given ?? stored ?? (toJoin ? undefined : createSecret()))
   if (!secret && !(invite && toJoin))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'joining needs the secret of the mesh. Use an invite ("mesh members invite" on an admin prints one), or give the secret',
     )
   credentials.clear()
@@ -166,7 +169,8 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   }
   if (refusal !== undefined) throw refusal
   if (!hasJoined())
-    throw new JoinFailedError(
+    throw new MeshError(
+      'JOIN_FAILED',
       whyNotYet(kind, parts) || 'the mesh has lost its head during the start. Try again',
     )
   await until(() => hasDuties(parts) && hasCopies(driver), SPREAD_MS)

@@ -16,7 +16,7 @@ import {
 import { withNames } from '../../mesh/peer-names.ts'
 import type { RegistryState, Report } from '../../mesh/registry/types.ts'
 import { peerRecovered } from '../api/channels.ts'
-import { BadInputError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { ActorHere, NodeEvents } from '../api/node.ts'
 import { outside } from '../api/running-call.ts'
 import type { ActorName, PeerRef } from '../api/status.ts'
@@ -48,14 +48,15 @@ const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
   warning: true,
 }
 
-/** Runs the listener outside of the call or the protocol step that emits the event, and catches its errors. Throws BadInputError. */
+/** Runs the listener outside of the call or the protocol step that emits the event, and catches its errors. Throws BAD_INPUT. */
 export function guardedListener<E extends keyof NodeEvents>(
   event: E,
   listener: (detail: NodeEvents[E]) => void,
   warn: (detail: object, text: string) => void,
 ): (detail: NodeEvents[E]) => void {
   if (!Object.hasOwn(EVENTS, event))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `there is no event ${String(event)}. The events are ${Object.keys(EVENTS).join(', ')}`,
     )
   const failed = (err: unknown): void => warn({ err }, `a listener of ${event} failed`)

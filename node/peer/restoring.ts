@@ -14,7 +14,7 @@ import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { JournalEntry } from '../../mesh/registry/types.ts'
 import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
-import { BadInputError, DataDirectoryError } from '../api/errors.ts'
+import { MeshError } from '../api/errors.ts'
 import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 import { refuseOtherFormat } from '../driver/other-format.ts'
@@ -56,7 +56,7 @@ export async function restoreMesh(
   checkNames(options, { at: true, timeline: true, takeOver: true, onProgress: true }, 'options')
   const at = timeOption(options.at)
   if (options.timeline !== undefined && !(Number.isSafeInteger(options.timeline) && options.timeline > 0))
-    throw new BadInputError(`timeline is ${options.timeline}: give its number, from 1`)
+    throw new MeshError('BAD_INPUT', `timeline is ${options.timeline}: give its number, from 1`)
   const path = resolve(dataDir)
   const isNew = await checkUnused(path)
   const store = await openOwnStore(path, { moved: false, hasOthers: false, warn: () => {} })
@@ -79,8 +79,8 @@ export async function restoreMesh(
   }
 }
 
-const notEmpty = (path: string, what: string): DataDirectoryError =>
-  new DataDirectoryError(
+const notEmpty = (path: string, what: string): MeshError =>
+  new MeshError(
     'DATA_DIR_IN_USE',
     `${path} is not empty (it has ${what}), and a backup needs a new directory. Choose one with --data-dir`,
   )

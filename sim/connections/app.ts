@@ -128,6 +128,9 @@ export function roomTypes(version: number, witness: RoomWitness): ActorClasses {
 
   const migration = version > 0 && { version, migrate: (state: object) => state }
   const typeWith = (options: ActorOptions) =>
-    Object.assign(class extends Room {}, { options: { ...options, methods: { ...options.methods, report: { read: true } } }, ...migration })
+    Object.assign(class extends Room {}, {
+      options: { ...options, methods: { ...options.methods, report: { read: true } } },
+      ...migration,
+    })
   return Object.fromEntries(Object.entries(ROOM_OPTIONS).map(([name, options]) => [name, typeWith(options)]))
 }

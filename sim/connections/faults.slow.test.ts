@@ -211,7 +211,10 @@ test('a release without hooks closes the sockets, and removes their connections'
 })
 
 test('ticks and messages under a watch and a socket are not written, unless a hook asks for that', async () => {
-  const { at, host, holder, connect, run } = await begin({ durability: 'manual', methods: { _tick: { everyMs: 100 } } })
+  const { at, host, holder, connect, run } = await begin({
+    durability: 'manual',
+    methods: { _tick: { everyMs: 100 } },
+  })
   hooks = { after: (event, room) => event === 'buy' && room.save() }
   const ada = connect('ada')
   let shown: readonly string[] | undefined

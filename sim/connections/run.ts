@@ -226,7 +226,7 @@ class ConnectionsRun extends AppRun {
     socket.subscribe((heard) => {
       const last = made.heard.at(-1)
       const mayJump = socket.resumes > resumes && !this.#isGentle
-      const mayGoBack = mayJump && ROOM_OPTIONS[type]!.checkpoint !== undefined
+      const mayGoBack = mayJump && ROOM_OPTIONS[type]!.durability !== undefined
       if (heard.entry === NEVER) this.#fail(`${name} has heard a run that threw`)
       if (last && heard.at !== last.at + 1 && !(heard.at > last.at ? mayJump : mayGoBack))
         this.#fail(`${name} has heard entry ${heard.at} after ${last.at}`)
@@ -380,7 +380,7 @@ class ConnectionsRun extends AppRun {
 
   /** Nobody sends or calls any more. Rooms with an interval tick for their sockets, and the others fall asleep. */
   async #checkQuietSockets(): Promise<void> {
-    const isTicking = (type: string): boolean => ROOM_OPTIONS[type]!.intervals !== undefined
+    const isTicking = (type: string): boolean => ROOM_OPTIONS[type]!.methods?.['_tick'] !== undefined
     await this.#until('all sockets are live', () => this.#open.every(({ socket }) => socket.live))
     await this.pause(1000)
     const before = new Map(this.#open.map((each) => [each, each.heard.length]))
@@ -430,7 +430,7 @@ class ConnectionsRun extends AppRun {
   }
 
   #checkSockets(type: string, entries: readonly string[]): void {
-    const isRelaxed = ROOM_OPTIONS[type]!.checkpoint !== undefined
+    const isRelaxed = ROOM_OPTIONS[type]!.durability !== undefined
     for (const [of, entry] of this.#bought)
       if (of === type && entries.filter((each) => each === entry).length !== 1)
         this.#fail(`${type} does not have "${entry}" once`)

@@ -55,7 +55,10 @@ export function tillOf(release: Release, model: Model, now: () => number): Actor
 
   class Till extends Actor<{ booked: number[] }> {
     static readonly version = version
-    static readonly options = { methods: { booked: { read: true } }, retry: { attempts: 5, delayMs: 700, factor: 1 } }
+    static readonly options = {
+      methods: { booked: { read: true } },
+      retry: { attempts: 5, delayMs: 700, factor: 1 },
+    }
     override state = { booked: [] as number[] }
 
     constructor(order?: Order, amount = 0) {

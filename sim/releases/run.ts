@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { actorKey, nameOfActor } from '../../mesh/ids.ts'
 import { quarantinedStarts } from '../../mesh/registry/poison-checks.ts'
-import { MeshError } from '../../node/api/errors.ts'
+import { CodedError } from '../../node/api/errors.ts'
 import type { IndexPage } from '../../node/api/indexes.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import { nameOf } from '../../testnet/in-process/mesh.ts'
@@ -359,7 +359,7 @@ class ReleasesRun extends Fleet {
       return await unless('CURSOR_EXPIRED', runtime.index('Account', 'amounts').page({ limit: 5, after }))
     } catch (error) {
       const runs = this.runtimes.entries().some(([id, its]) => its === runtime && this.mesh.peers.has(id))
-      if (error instanceof MeshError && runs && before === this.disturbances)
+      if (error instanceof CodedError && runs && before === this.disturbances)
         this.model.wrong.push(`a query has failed without a fault: ${error.message}`)
       throw error
     }

@@ -6,7 +6,7 @@
 
 import { actorKey, isAttached, machineOf, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
-import { MeshError } from '../../node/api/errors.ts'
+import { CodedError } from '../../node/api/errors.ts'
 import { leave } from '../../node/peer/leave.ts'
 import { Runtime } from '../../node/runtime.ts'
 import { NotInTime, nameOf, SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -248,7 +248,7 @@ class SequenceRun {
       return await this.mesh.await(Promise.all(calls), SERVED_MS)
     } catch (error) {
       if (!(error instanceof NotInTime)) unlessRefused(error)
-      const why = error instanceof MeshError ? error.message : 'no answer'
+      const why = error instanceof CodedError ? error.message : 'no answer'
       throw new NotInTime(`[serves-without-minority] without [${[...this.#away]}]: ${why}`, this.mesh.dump())
     }
   }
@@ -294,5 +294,5 @@ class SequenceRun {
 
 /** Throws every error but those with which a mesh may end a call. */
 function unlessRefused(error: unknown): void {
-  if (!(error instanceof MeshError)) throw error
+  if (!(error instanceof CodedError)) throw error
 }

@@ -13,7 +13,7 @@ import { actorKey } from '../../mesh/ids.ts'
 import { MOST_LOST } from '../../mesh/registry/poison-checks.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
-import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CodedError } from '../../node/api/errors.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
@@ -359,10 +359,10 @@ export class CheckpointWork {
     } catch (error) {
       let cause = error as Error
       while (cause instanceof ActorError && cause.cause instanceof Error) cause = cause.cause
-      const isFault = cause instanceof MeshError && !(cause instanceof ActorError)
+      const isFault = cause instanceof CodedError && !(cause instanceof ActorError)
       if (isAlive() && !isFault && !caller.signal.aborted && cause.message !== 'boom')
         this.wrong.push(`job ${job}: ${error}`)
-      if (isAlive() && (cause as MeshError).code === 'AMBIGUOUS_RERUN')
+      if (isAlive() && (cause as CodedError).code === 'AMBIGUOUS_RERUN')
         this.wrong.push(`job ${job}: ${error}`)
     } finally {
       this.#calls.delete(isAlive)

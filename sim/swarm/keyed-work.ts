@@ -4,7 +4,7 @@
 
 import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
-import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CodedError } from '../../node/api/errors.ts'
 import { SESSION } from '../../node/kernel/call/internal-options.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
@@ -132,7 +132,7 @@ export class KeyedWork {
     } catch (error) {
       const hasThrown = error instanceof ActorError && error.message === 'boom'
       const isFault =
-        error instanceof MeshError && !(error instanceof ActorError) && error.code !== 'KEY_REUSED'
+        error instanceof CodedError && !(error instanceof ActorError) && error.code !== 'KEY_REUSED'
       // Three kills in a row can quarantine the second actor's work, so that the call to it fails [quarantine-is-a-pause].
       const isHeldUp = error instanceof ActorError && /its own call failed.* quarantined/.test(error.message)
       if (!hasThrown && !isFault && !isHeldUp && isAlive()) this.wrong.push(`keyed call ${token}: ${error}`)

@@ -3,7 +3,7 @@
 // counts as a read at an unknown time: it shows acknowledged values, and later operations must not see older ones.
 
 import { type ActorKey, actorKey } from '../../mesh/ids.ts'
-import { MeshError } from '../../node/api/errors.ts'
+import { CodedError } from '../../node/api/errors.ts'
 import type { KeyValueStore, KvEntry } from '../../node/api/kv.ts'
 import { KV_TYPE } from '../../node/kernel/type/reserved.ts'
 import { shardOf } from '../../node/modules/kv/index.ts'
@@ -117,7 +117,7 @@ export class KvWork {
       else if (draw < 0.9) await kv.put(PASSING, [], { timeoutMs })
       else await kv.delete(PASSING, { timeoutMs })
     } catch (error) {
-      if (alive() && !(error instanceof MeshError))
+      if (alive() && !(error instanceof CodedError))
         this.wrong.push(`kv ${key}: ${error instanceof Error ? error.stack : error}`)
     }
   }
@@ -165,7 +165,7 @@ export class KvWork {
       const place = { life: 0, size: list.length + 1 }
       operations.splice(operations.indexOf(begun), 1, { ...begun, end: mesh.clock.now, place })
     } catch (error) {
-      if (alive() && error instanceof MeshError && error.executed === 'no') not()
+      if (alive() && error instanceof CodedError && error.executed === 'no') not()
       throw error
     }
   }

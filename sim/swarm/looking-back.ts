@@ -2,7 +2,7 @@
 // records that it lacks.
 
 import type { ActorKey } from '../../mesh/ids.ts'
-import { MeshError } from '../../node/api/errors.ts'
+import { CodedError } from '../../node/api/errors.ts'
 import type { ActorHistory } from '../../node/api/history.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import type { LedgerHistory } from '../history.ts'
@@ -45,7 +45,7 @@ async function quietly<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work
   } catch (error) {
-    if (error instanceof MeshError) return undefined
+    if (error instanceof CodedError) return undefined
     throw error
   }
 }

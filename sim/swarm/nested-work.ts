@@ -5,7 +5,7 @@
 // Each client also watches the actor.
 
 import { actorKey } from '../../mesh/ids.ts'
-import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CodedError } from '../../node/api/errors.ts'
 import type { Watch } from '../../node/api/watch.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
@@ -125,7 +125,7 @@ export class NestedWork {
       watch.close()
       // A watch fails only if hosts are lost before they answer it: it is then suspected of crashing them.
       const isExpected =
-        error instanceof MeshError &&
+        error instanceof CodedError &&
         ['QUARANTINED', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'].includes(error.code)
       if (error !== undefined && !isExpected && client.alive()) this.wrong.push(`${name}: ${error.stack}`)
     }
@@ -208,7 +208,7 @@ export class NestedWork {
       const isExpected =
         error instanceof ActorError
           ? error.message === 'boom'
-          : error instanceof MeshError && !isOfState(error)
+          : error instanceof CodedError && !isOfState(error)
       if (alive() && !isExpected)
         this.wrong.push(`${this.actor.key}: ${error instanceof Error ? error.stack : error}`)
       return undefined
@@ -229,7 +229,7 @@ export class NestedWork {
 }
 
 /** Errors that no injected fault can explain. */
-const isOfState = ({ code }: MeshError): boolean =>
+const isOfState = ({ code }: CodedError): boolean =>
   code === 'BAD_STATE_CHANGE' || code === 'UNSERIALISABLE_STATE'
 
 const clientOf = (mesh: SimMesh, peer: SimPeer, runtime: Runtime): Client => ({

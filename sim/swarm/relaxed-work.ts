@@ -3,7 +3,7 @@
 
 import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
-import { MeshError } from '../../node/api/errors.ts'
+import { CodedError } from '../../node/api/errors.ts'
 import type { Watch } from '../../node/api/watch.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
@@ -112,6 +112,6 @@ export class RelaxedWork {
   }
 
   #failed(error: unknown, alive: () => boolean): void {
-    if (alive() && !(error instanceof MeshError)) this.wrong.push(`${this.actor.key}: ${error}`)
+    if (alive() && !(error instanceof CodedError)) this.wrong.push(`${this.actor.key}: ${error}`)
   }
 }

@@ -7,7 +7,7 @@
 
 import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
-import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CodedError } from '../../node/api/errors.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -75,7 +75,7 @@ export class RerunWork {
           const method = habit === 'changes the method' && booked.includes(item) ? 'amend' : 'book'
           const detail = habit === 'passes it on' || hasKey ? booked.length : 30
           const call = books.with(hasKey ? { idempotencyKey: item } : {})[method](item, detail)
-          const entry = await call.catch((error: MeshError) => {
+          const entry = await call.catch((error: CodedError) => {
             const isSteady = habit === 'ignores it' || hasKey
             if (error.code === 'KEY_REUSED' || (isSteady && error.code === 'AMBIGUOUS_RERUN'))
               wrong.push(`[rerun-finds-first-call]: job ${job}, which ${habit}: ${error}`)
@@ -131,7 +131,7 @@ export class RerunWork {
       if (isAlive() && method === 'work') this.#answered.push(job)
     } catch (error) {
       const cause = error instanceof ActorError ? error.cause : error
-      if (!(cause instanceof MeshError) && isAlive()) this.wrong.push(`job ${job}: ${error}`)
+      if (!(cause instanceof CodedError) && isAlive()) this.wrong.push(`job ${job}: ${error}`)
     }
   }
 }

@@ -3,7 +3,7 @@
 
 import type { PeerId } from '../../mesh/ids.ts'
 import type { ShardEntry } from '../../mesh/registry/types.ts'
-import { MeshError } from '../../node/api/errors.ts'
+import { CodedError } from '../../node/api/errors.ts'
 import { NotInTime, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { type Listed, NOBODY, type Seen } from '../ledger.ts'
 import { ONLY_THROWN } from '../lives.ts'
@@ -108,7 +108,7 @@ async function serveWithoutOne(world: World): Promise<void> {
     const peer = world.pick(world.running)!
     const writes = work.actors.map((actor) =>
       lastCall(mesh, peer, () => write(peer, actor)).catch((error: unknown) => {
-        if (!(error instanceof MeshError)) throw error
+        if (!(error instanceof CodedError)) throw error
         if (error.code !== 'ACTOR_DIED')
           throw new NotInTime(`[serves-without-minority] without ${missing}: ${error.message}`, mesh.dump())
       }),
@@ -189,7 +189,7 @@ async function ask(world: World, { type, name, key }: Named, from: PeerId): Prom
     lastCall(world.mesh, peer, () => runtime.call(type, name, method, args, { timeoutMs: ANSWERED_MS }))
   try {
     const listed = (await call('all').catch((error: unknown) => {
-      if (error instanceof MeshError && error.code === 'NOT_FOUND') return NOBODY
+      if (error instanceof CodedError && error.code === 'NOT_FOUND') return NOBODY
       throw error
     })) as Listed
     const token = `${from}#last`
@@ -204,7 +204,7 @@ async function ask(world: World, { type, name, key }: Named, from: PeerId): Prom
       world.work.history.wrong.push(`${key}: a write after ${listed.size} tokens was number ${seen.size}`)
     return listed
   } catch (error) {
-    if (!(error instanceof MeshError)) throw error
+    if (!(error instanceof CodedError)) throw error
     if (error.code === 'ACTOR_DIED') return undefined
     const entries = world.live.map(
       ({ id, driver }) => `${id}: ${JSON.stringify(driver.registry?.shards.of(key))}`,

@@ -5,7 +5,7 @@
 import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
-import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CodedError } from '../../node/api/errors.ts'
 import type { Step, Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
@@ -100,7 +100,7 @@ export class WorkflowWork {
           await flow.turn('shipped', note('shipped'))
         } catch (error) {
           await flow.step('undo', (step) => seen(order, 'undo', step) ?? pause(), { cancellable: false })
-          await flow.turn('undone', note(`undone ${(error as MeshError).code}`), { cancellable: false })
+          await flow.turn('undone', note(`undone ${(error as CodedError).code}`), { cancellable: false })
         }
       }
 
@@ -136,7 +136,7 @@ export class WorkflowWork {
           })
           if (done === true && method === 'begin' && isAlive()) this.#begun.add(order)
         } catch (error) {
-          if (isAlive() && (error instanceof ActorError || !(error instanceof MeshError)))
+          if (isAlive() && (error instanceof ActorError || !(error instanceof CodedError)))
             this.wrong.push(`${method} of order ${order}: ${error}`)
         }
         later()

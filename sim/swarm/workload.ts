@@ -4,7 +4,7 @@
 import { type ActorKey, actorKey, type BootId, type PeerId } from '../../mesh/ids.ts'
 import type { ActorClass } from '../../node/api/actor.ts'
 import type { DeleteOptions } from '../../node/api/actor-options.ts'
-import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CodedError } from '../../node/api/errors.ts'
 import { Runtime } from '../../node/runtime.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
@@ -139,7 +139,7 @@ export class Workload {
     try {
       await this.runtimes.get(id)!.delete(type, name, { ...how, timeoutMs: this.#profile.callTimeoutMs })
     } catch (error) {
-      if (error instanceof MeshError) return false
+      if (error instanceof CodedError) return false
       throw error
     }
     // A later answer could fall between the last reads, which the checker considers simultaneous.
@@ -242,7 +242,7 @@ export class Workload {
     const seen = await runtime
       .call(type, name, method, [name], { timeoutMs: this.#profile.callTimeoutMs })
       .catch((error: unknown) => {
-        if (!(error instanceof MeshError)) throw error
+        if (!(error instanceof CodedError)) throw error
         if (error instanceof ActorError) return error.data
         return error.code === 'NOT_FOUND' ? NOBODY : undefined
       })
@@ -351,13 +351,13 @@ export class Workload {
     const { history } = this
     const isLoose = this.actors.some((each) => each.key === actor && this.#isLoose(each))
     // The method itself threw this error, not a call that it made.
-    if (error instanceof ActorError && !(error.cause instanceof MeshError)) {
+    if (error instanceof ActorError && !(error.cause instanceof CodedError)) {
       const seen = error.data as unknown as Seen
       if (error.message !== 'boom') history.wrong.push(`${token}: ${error.stack}`)
       else if (!isLoose) history.read(actor, 'throw', seen, start, end)
       return
     }
-    if (!(error instanceof MeshError)) {
+    if (!(error instanceof CodedError)) {
       history.wrong.push(`${token}: ${error instanceof Error ? error.stack : error}`)
       return
     }

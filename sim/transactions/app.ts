@@ -101,7 +101,9 @@ export function typesOf(version: 0 | 1, isSlow: () => Promise<void>, hasClerk: b
 
   /** Seats change hands, but each always has exactly one holder. A guest exists only while it holds one. */
   class Guest extends Actor<{ seat: string }> {
-    static readonly options = { methods: { seat: { read: true }, sit: { creates: true }, pass: { transaction: true } } }
+    static readonly options = {
+      methods: { seat: { read: true }, sit: { creates: true }, pass: { transaction: true } },
+    }
     static readonly indexes = { seat: unique((state: { seat: string }) => state.seat) }
     override state = { seat: '' }
 

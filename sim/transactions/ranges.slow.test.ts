@@ -14,7 +14,9 @@ interface RowState {
 
 class Unindexed extends Actor<RowState> {
   static readonly actorName = 'Row'
-  static readonly options = { methods: { get: { read: true }, setIfFree: { transaction: true }, removeAndCount: { transaction: true } } }
+  static readonly options = {
+    methods: { get: { read: true }, setIfFree: { transaction: true }, removeAndCount: { transaction: true } },
+  }
   override state: RowState = { value: null, note: '' }
 
   get(): number | null {

@@ -2,7 +2,7 @@
 // history has to be strictly serializable, and a restored backup has each transaction wholly or not at all.
 
 import type { PeerId } from '../../mesh/ids.ts'
-import { ActorError, MeshError, PublicError } from '../../node/api/errors.ts'
+import { ActorError, CodedError, PublicError } from '../../node/api/errors.ts'
 import type { Transaction } from '../../node/api/transactions.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import { anomalies, notAtomic, type ObservedTransaction } from '../../testnet/check/serializability.ts'
@@ -429,5 +429,5 @@ class TransactionsRun extends AppRun {
 
 /** The error of a method's own call. */
 function rethrowCause(error: unknown): never {
-  throw error instanceof ActorError && error.cause instanceof MeshError ? error.cause : error
+  throw error instanceof ActorError && error.cause instanceof CodedError ? error.cause : error
 }

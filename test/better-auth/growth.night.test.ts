@@ -7,7 +7,7 @@ import { AuthRecord } from '../../node/adapters/better-auth/actors.ts'
 import { AuthCounters } from '../../node/adapters/better-auth/counters.ts'
 import { authActors, strictSignOut } from '../../node/adapters/better-auth/index.ts'
 import { AuthSweep, noWork } from '../../node/adapters/better-auth/sweep.ts'
-import { type MeshNode, TooLargeError } from '../../node/index.ts'
+import { MeshError, type MeshNode } from '../../node/index.ts'
 import { createTestMesh } from '../../testnet/in-process/index.ts'
 import { byId, census, inDays, optionsOn, signUp, times } from './app.ts'
 
@@ -352,7 +352,7 @@ test('records that are too large for one read are read in several', async () => 
   const { mesh, add } = await start()
   const ids = await add(5, 'token', () => ({}))
   const upToTwo = <Result>(size: number, read: () => Result) =>
-    size > 2 ? Promise.reject(new TooLargeError('Read fewer at a time')) : read()
+    size > 2 ? Promise.reject(new MeshError('TOO_LARGE', 'Read fewer at a time')) : read()
   const index = mesh.node.index(AuthRecord, 'fields')
   const node = altered(mesh.node, {
     states: (type: string, names: string[]) => upToTwo(names.length, () => mesh.node.states(type, names)),

@@ -14,7 +14,10 @@ const TEAMS = 10
 const IDLE_MS = 5000
 
 class Account extends Actor {
-  static readonly options = { methods: { read: { read: true }, transfer: { transaction: true } }, idleMs: IDLE_MS }
+  static readonly options = {
+    methods: { read: { read: true }, transfer: { transaction: true } },
+    idleMs: IDLE_MS,
+  }
   static readonly indexes = { latest: index((s: { team: number; at: number }) => ({ key: [s.team, s.at] })) }
   override state = { team: 0, at: 0, balance: 0, profile: '' }
   open(team: number): void {

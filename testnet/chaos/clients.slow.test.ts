@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
-import { CallExpiredError } from '../../node/api/errors.ts'
+import { MeshError } from '../../node/api/errors.ts'
 import { createTestMesh } from '../in-process/index.ts'
 import { Clients } from './clients.ts'
 import { History } from './history.ts'
@@ -19,7 +19,7 @@ const plan: DrivePlan = {
 test('after a call has expired, the next one goes to the same actor', async () => {
   const names: string[] = []
   const call = async (_type: string, name: string): Promise<number> => {
-    if (names.push(name) % 5 === 0) throw new CallExpiredError('fenced', { executed: 'unknown' })
+    if (names.push(name) % 5 === 0) throw new MeshError('CALL_EXPIRED', 'fenced', { executed: 'unknown' })
     return 1
   }
   const clients = await Clients.start({ call, transaction: vi.fn() }, plan, async () => {})

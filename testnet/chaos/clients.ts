@@ -2,7 +2,7 @@
 // The report of the beginning leaves this process before the call is made. So if the process is killed in between, no
 // unknown operation can have an effect.
 
-import { ActorError, CallExpiredError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CodedError, hasCode } from '../../node/api/errors.ts'
 import { seededRandom } from '../random.ts'
 import { nextOf, WorkloadError } from './judge.ts'
 import { loadWorkloads } from './load-workloads.ts'
@@ -102,7 +102,7 @@ export class Clients {
       results.set(actorOf(operation), result)
       void this.#report({ kind: 'ended', id, end: machineNow(), outcome: 'ok', result })
     } catch (error) {
-      if (error instanceof CallExpiredError) expired.push(actorOf(operation))
+      if (hasCode(error, 'CALL_EXPIRED')) expired.push(actorOf(operation))
       void this.#report({ kind: 'ended', id, end: machineNow(), ...failure(error) })
     }
   }
@@ -131,9 +131,9 @@ function failure(error: unknown): {
   readonly code: string
   readonly cause?: string
 } {
-  if (!(error instanceof MeshError)) throw error
+  if (!(error instanceof CodedError)) throw error
   const { executed, code, cause } = error
-  const isPassedOn = error instanceof ActorError && cause instanceof MeshError
+  const isPassedOn = error instanceof ActorError && cause instanceof CodedError
   return {
     outcome: executed === 'no' ? 'refused' : 'unknown',
     code,

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { UnsupportedPlatformError } from '../../node/api/errors.ts'
+import { MeshError } from '../../node/api/errors.ts'
 
 /** Needs Linux with util-linux's prlimit. */
 export const canFillDisk = (): boolean =>
@@ -17,7 +17,8 @@ export const canFillDisk = (): boolean =>
  */
 export function fillDisk(pid: number, dataDir: string, spareBytes: number): void {
   if (!canFillDisk())
-    throw new UnsupportedPlatformError(
+    throw new MeshError(
+      'UNSUPPORTED_PLATFORM',
       'filling a disk needs Linux with prlimit. Install util-linux, or use slowDisk instead',
     )
   const bytes = statSync(join(dataDir, 'store', 'write-ahead')).size + spareBytes

@@ -29,7 +29,10 @@ class Note extends Actor<State> {
 
 class Everything extends Note {
   static readonly version = 1
-  static readonly options = { methods: { watched: { read: true }, together: { transaction: true } }, idleMs: 1000 }
+  static readonly options = {
+    methods: { watched: { read: true }, together: { transaction: true } },
+    idleMs: 1000,
+  }
   static readonly indexes = { all: index(({ text }: State) => passing('index', { key: text })) }
   static readonly schema = {
     '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => passing('schema', { value }) },

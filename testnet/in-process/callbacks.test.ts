@@ -29,7 +29,9 @@ function query<T>(callback: () => T): Promise<T> {
 }
 
 class User extends Actor<{ count: number }> {
-  static readonly options = { methods: { look: { read: true }, lookLong: { read: true }, count: { read: true } } }
+  static readonly options = {
+    methods: { look: { read: true }, lookLong: { read: true }, count: { read: true } },
+  }
   override state = { count: 0 }
   #late: Promise<unknown> | undefined
 

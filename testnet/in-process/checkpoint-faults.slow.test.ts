@@ -34,7 +34,10 @@ class Tally extends Actor<{ count: number; notes: string[] }> {
 
 class Job extends Actor {
   static readonly actorName = 'Job'
-  static readonly options: ActorOptions = { methods: { all: { read: true } }, retry: { attempts: 2, delayMs: 100 } }
+  static readonly options: ActorOptions = {
+    methods: { all: { read: true } },
+    retry: { attempts: 2, delayMs: 100 },
+  }
   override state = { step: 0, counts: [] as number[], ids: [] as string[], returns: 0, title: '', marks: 0 }
   constructor(title = '') {
     super()

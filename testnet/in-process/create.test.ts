@@ -314,7 +314,11 @@ test('a deployment begins with a crashed peer, so that the mesh keeps its majori
 
 test('a read of an absent actor with resources finds none, and its shard gives them back', async () => {
   class Model extends Actor {
-    static readonly options = { methods: { where: { read: true } }, labels: { zone: 'x' }, resources: { gpu: 1 } }
+    static readonly options = {
+      methods: { where: { read: true } },
+      labels: { zone: 'x' },
+      resources: { gpu: 1 },
+    }
     override state = { uses: 0 }
     use(): number {
       return ++this.state.uses

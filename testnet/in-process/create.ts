@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
 import type { ActorClass, ActorClasses } from '../../node/api/actor.ts'
 import type { WithCheckedClasses } from '../../node/api/class-checks.ts'
-import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
+import { MeshError } from '../../node/api/errors.ts'
 import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
 import { outside } from '../../node/api/running-call.ts'
 import { type OpenServices, openServices } from '../../node/api/services.ts'
@@ -35,7 +35,8 @@ export function createTestMesh<Actors extends ActorClasses>(
 /** @internal The types of a saboteur reach into the runtime, and would need those of Node.js. */
 export async function startTestMesh(options: TestMeshOptions, saboteur?: Saboteur): Promise<TestMesh> {
   if (hasFakeTimers)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'fake timers were on when actor-mesh/test was loaded, and a mesh needs the real ones. Import it before they begin, at the top of your file',
     )
   return InProcessMesh.start(checkedOptions(options), saboteur)
@@ -182,14 +183,16 @@ class InProcessMesh implements TestMesh {
 
   hostOf(actor: { status(): ActorStatus | undefined }): number {
     if (typeof actor?.status !== 'function')
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `hostOf got ${shown(actor)}: give a reference, as in hostOf(mesh.actor(Cart, 'a'))`,
       )
     const status = actor.status()
     if (status === undefined)
-      throw new BadInputError(`${actor} does not exist yet. Its first call creates it`)
+      throw new MeshError('BAD_INPUT', `${actor} does not exist yet. Its first call creates it`)
     if (status.peer === null)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${actor} has no host: it is ${[status.status, status.cause ?? []].flat().join(': ')}`,
       )
     return this.#machines.findIndex(({ id }) => id === status.peer?.peerId)
@@ -235,7 +238,10 @@ class InProcessMesh implements TestMesh {
     if (machine.node !== undefined) await this.#time.during('patient', machine.node.leave())
     this.#checkOpen()
     if (machine.node !== undefined || this.#sim.isStarting(machine.id))
-      throw new BadInputError(`peer ${peer} is restarting already. Await each restart before the next one`)
+      throw new MeshError(
+        'BAD_INPUT',
+        `peer ${peer} is restarting already. Await each restart before the next one`,
+      )
     machine.options = changed
     await this.#begin(machine)
   }
@@ -386,7 +392,8 @@ class InProcessMesh implements TestMesh {
   #machineAt(peer: number): Machine {
     this.#checkOpen()
     if (this.peers.includes(peer)) return this.#machines[peer]!
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `there is no peer ${shown(peer)}: give one of the numbers ${this.peers.join(', ')}`,
     )
   }
@@ -394,16 +401,19 @@ class InProcessMesh implements TestMesh {
   #nodeOf(peer: number): PeerNode {
     const { node } = this.#machineAt(peer)
     if (node !== undefined) return node
-    throw new BadInputError(`peer ${peer} is not running. restart(${peer}) starts it again`)
+    throw new MeshError('BAD_INPUT', `peer ${peer} is not running. restart(${peer}) starts it again`)
   }
 
   #checkOpen(): void {
     if (this.#closing !== undefined)
-      throw new MeshUnavailableError('this test mesh is closed: create another', { executed: 'no' })
+      throw new MeshError('MESH_UNAVAILABLE', 'this test mesh is closed: create another', { executed: 'no' })
   }
 }
 
 function some(peers: readonly number[], method: string): readonly number[] {
   if (peers.length > 0) return peers
-  throw new BadInputError(`${method} got no peer: give at least one, as in ${method}(mesh.hostOf(cart))`)
+  throw new MeshError(
+    'BAD_INPUT',
+    `${method} got no peer: give at least one, as in ${method}(mesh.hostOf(cart))`,
+  )
 }

@@ -265,7 +265,9 @@ test('a job whose method does not create its actor is refused, unless it names o
     }
     return defineMesh({ actors: { Reports: Guarded }, jobs: { nightly: job } })
   }
-  await expect(start(withCreates('constructor', at(3)))).rejects.toThrow('creates: true in Reports.options.methods')
+  await expect(start(withCreates('constructor', at(3)))).rejects.toThrow(
+    'creates: true in Reports.options.methods',
+  )
   const { mesh } = await start(withCreates('constructor', { ...at(3), name: 'main' }))
   await mesh.advance('1 day')
   expect(await mesh.node.jobs()).toMatchObject([

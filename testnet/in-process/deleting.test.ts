@@ -7,7 +7,11 @@ import { Actor, type ActorOptions } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class User extends Actor<{ ends: string[] }> {
-  static readonly options: ActorOptions = { methods: { open: { creates: true } }, maxRestarts: 0, retry: { attempts: 1 } }
+  static readonly options: ActorOptions = {
+    methods: { open: { creates: true } },
+    maxRestarts: 0,
+    retry: { attempts: 1 },
+  }
   override state = { ends: [] as string[] }
   protected override onDeactivate(reason: string): void {
     this.state.ends.push(reason)

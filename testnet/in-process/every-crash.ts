@@ -7,7 +7,7 @@ import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { NO_PATCH } from '../../checkpoint/records/codec.ts'
 import type { CallProgress, TaskQueueChange } from '../../checkpoint/records/task-queue.ts'
 import { type ActorKey, isBoot, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
-import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
+import { MeshError } from '../../node/api/errors.ts'
 import type { Invoke } from '../../node/kernel/call/ref.ts'
 import { textOf } from '../../node/kernel/messages/remote-error.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
@@ -55,12 +55,16 @@ export type Scenario = (mesh: TestMesh, crash: Crash | undefined) => unknown
  */
 export async function everyCrash(options: EveryCrashOptions, scenario: Scenario): Promise<readonly string[]> {
   if (typeof scenario !== 'function')
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'everyCrash needs options and a scenario: everyCrash({ actors }, async (mesh) => { … })',
     )
   const { only = () => true, ...rest } = { now: Date.now(), ...options }
   if (typeof only !== 'function' && !CRASH.test(only))
-    throw new BadInputError(`only is ${shown(only)}: give a crash as a failure names it, such as 'after 3'`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `only is ${shown(only)}: give a crash as a failure names it, such as 'after 3'`,
+    )
   const calm =
     typeof only === 'function' ? await new CrashRun(undefined, false).play(rest, scenario) : undefined
   const all = calm ? await possibleCrashes(calm, rest, scenario) : [only as Crash]
@@ -71,7 +75,8 @@ export async function everyCrash(options: EveryCrashOptions, scenario: Scenario)
     if (happened !== undefined) crashes.push(happened)
   }
   if (crashes.length > 0) return crashes
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     options.only === undefined
       ? 'the scenario has changed no actor, so nothing could crash. Use the mesh that it gets, and await its calls'
       : `the scenario has too few records for only: ${shown(only)}. Leave out only, to try all crashes`,
@@ -121,7 +126,7 @@ class CrashRun implements Saboteur {
   readonly #checkpointed = new Set<string>()
   /** One for each open call of the scenario. */
   readonly #calls = new Set<AbortController>()
-  readonly #lost = new MeshUnavailableError('the caller has crashed together with the host', {
+  readonly #lost = new MeshError('MESH_UNAVAILABLE', 'the caller has crashed together with the host', {
     executed: 'unknown',
   })
   /** By the number of a call of the scenario: the first actor that it has changed, at any depth. */

@@ -321,7 +321,9 @@ test('[depth-breaks-cycles]: queries that begin to read each other end with advi
 test('a list goes on through a deployment that changes all its classes, and adds an index', async () => {
   const { mesh, see, views } = await begin()
   class NewAuthor extends Author {
-    static override readonly options = { methods: { nick: { read: true }, knownNick: { read: true }, signature: { read: true } } } as never
+    static override readonly options = {
+      methods: { nick: { read: true }, knownNick: { read: true }, signature: { read: true } },
+    } as never
     signature(): string {
       return `~${this.state.nick}`
     }

@@ -2,7 +2,7 @@
 
 import { inspect, types } from 'node:util'
 import { definitionOf } from '../../node/api/definition.ts'
-import { BadInputError } from '../../node/api/errors.ts'
+import { MeshError } from '../../node/api/errors.ts'
 import { checkNames } from '../../node/api/option-names.ts'
 import { ActorTypes } from '../../node/kernel/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
@@ -54,12 +54,12 @@ const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, true>> = {
 export const shown = (value: unknown): string => inspect(value, { depth: 1, breakLength: Infinity })
 
 function check(isRight: boolean, what: string, value: unknown, wanted: string): void {
-  if (!isRight) throw new BadInputError(`${what} is ${shown(value)}: give ${wanted}`)
+  if (!isRight) throw new MeshError('BAD_INPUT', `${what} is ${shown(value)}: give ${wanted}`)
 }
 
 const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
   check(
     isObject(options),
@@ -99,7 +99,7 @@ export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
 
 /**
  * A definition is a whole release, so it has no jobs or consumers unless it names some. But its own services do not replace those of the
- * test, or a deployment would begin to send real mail. Throws BadInputError.
+ * test, or a deployment would begin to send real mail. Throws BAD_INPUT.
  */
 export function changedOptions(
   before: TestMeshPeerOptions,
@@ -131,7 +131,7 @@ function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
   checkResources(resources, `${where}.resources`)
 }
 
-/** Milliseconds. Throws BadInputError. */
+/** Milliseconds. Throws BAD_INPUT. */
 export function durationOf(duration: number | string): number {
   const ms = typeof duration === 'string' ? msOf(duration) : duration
   check(

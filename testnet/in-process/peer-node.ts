@@ -4,7 +4,7 @@ import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
 import { CLOSE } from '../../node/api/close.ts'
-import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
+import { MeshError } from '../../node/api/errors.ts'
 import type { Change, ChangesOptions, StatesOf } from '../../node/api/indexes.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import type { MeshNode } from '../../node/api/node.ts'
@@ -52,7 +52,8 @@ export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'consumers' | '
 
 const missing = (method: string) => (): Promise<never> =>
   Promise.reject(
-    new BadInputError(
+    new MeshError(
+      'BAD_INPUT',
       `${method} needs real peers, and a test mesh has none. Use createNode, or createTestnet from actor-mesh/testnet`,
     ),
   )
@@ -171,7 +172,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     this.#kill = () => {
       kill()
       // In a later turn, so that the runtime's own errors come first: they say whether a call may have run.
-      time.clock.setTimer(0, () => gone.reject(new MeshUnavailableError('this node was closed')))
+      time.clock.setTimer(0, () => gone.reject(new MeshError('MESH_UNAVAILABLE', 'this node was closed')))
       time.busy()
     }
     beginDates(time, runtime.kv)

@@ -128,7 +128,11 @@ test('[watch-contract]: a volatile method runs after each write, and others by w
 
 test('only a read can be volatile', async () => {
   class Wrong extends Board {
-    static override readonly options = { ...Board.options, methods: { ...Board.options.methods, click: { volatile: true } } }
+    static override readonly options = {
+      ...Board.options,
+      methods: { ...Board.options.methods, click: { volatile: true } },
+    }
   }
+  // @ts-expect-error: the compiler finds it too
   await expect(createTestMesh({ peers: 1, actors: { Wrong } })).rejects.toThrow('not a read')
 })

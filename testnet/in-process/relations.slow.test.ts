@@ -10,7 +10,9 @@ import { createTestMesh } from './index.ts'
 class Favourite extends Relation {}
 
 class Article extends Actor {
-  static readonly options = { methods: { write: { creates: true }, check: { read: true }, isLikedBy: { read: true } } }
+  static readonly options = {
+    methods: { write: { creates: true }, check: { read: true }, isLikedBy: { read: true } },
+  }
   write() {}
   check() {}
   async isLikedBy(user: string) {

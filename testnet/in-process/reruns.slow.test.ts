@@ -13,7 +13,9 @@ let afterAdd: (() => unknown) | undefined
 const keys: string[] = []
 
 class Book extends Actor {
-  static readonly options = { methods: { lines: { read: true }, quote: { read: true }, transfer: { transaction: true } } }
+  static readonly options = {
+    methods: { lines: { read: true }, quote: { read: true }, transfer: { transaction: true } },
+  }
   override state = { lines: [] as string[] }
   lines(): string[] {
     return this.state.lines

@@ -7,7 +7,9 @@ import { createGateway, defineGateway } from '../../node/web/http/index.ts'
 import { everyCrash, type TestMesh } from './index.ts'
 
 class Account extends Actor {
-  static readonly options = { methods: { cents: { read: true }, transfer: { transaction: true }, openChild: { transaction: true } } }
+  static readonly options = {
+    methods: { cents: { read: true }, transfer: { transaction: true }, openChild: { transaction: true } },
+  }
   override state = { cents: 100 }
   cents(): number {
     return this.state.cents

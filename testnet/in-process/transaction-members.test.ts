@@ -5,7 +5,14 @@ import { Actor, type ActorRef, type Transaction } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Purse extends Actor {
-  static readonly options = { methods: { coins: { read: true }, heir: { read: true }, read: { read: true }, transact: { transaction: true } } }
+  static readonly options = {
+    methods: {
+      coins: { read: true },
+      heir: { read: true },
+      read: { read: true },
+      transact: { transaction: true },
+    },
+  }
   override state = { coins: 10, partner: undefined as ActorRef<Purse> | undefined }
   add(coins: number): number {
     this.state.coins += coins

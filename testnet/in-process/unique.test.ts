@@ -9,7 +9,6 @@ import {
   index,
   type MeshError,
   PublicError,
-  TakenError,
   unique,
   type Workflow,
 } from '../../node/index.ts'
@@ -101,7 +100,7 @@ test('a call that would double a value changes nothing, and the value is free af
   const error = await user('bob')
     .set({ email: 'A@x', nick: 'b', rank: 1 })
     .catch((thrown) => thrown)
-  expect(error).toBeInstanceOf(TakenError)
+  expect(error).toMatchObject({ name: 'MeshError', code: 'TAKEN' })
   expect(error.message).not.toMatch(/ada|@x/)
   expect(problemOf(error, 'unknown')).toMatchObject({ status: 409, code: 'TAKEN', data: { index: 'email' } })
   expect(await user('bob').get()).toMatchObject({ email: 'b@x', nick: '', rank: 0 })

@@ -6,7 +6,10 @@ import { Actor, type MethodRan, type Watch } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Counter extends Actor<{ count: number }> {
-  static readonly options = { methods: { get: { read: true }, sneaky: { read: true }, odd: { read: true } }, idleMs: 60_000 }
+  static readonly options = {
+    methods: { get: { read: true }, sneaky: { read: true }, odd: { read: true } },
+    idleMs: 60_000,
+  }
   override state = { count: 0 }
   add(by = 1): void {
     this.state.count += by
@@ -114,6 +117,7 @@ test('a node that closes ends its watches, and begins no more', async () => {
 test('what cannot be watched is refused, with advice', async () => {
   const { counter } = await begin()
   expectTypeOf(counter.watch.get).toEqualTypeOf<() => Watch<number>>()
+  // @ts-expect-error: the compiler finds it too
   expect(() => counter.watch.add()).toThrow('give it read: true in Counter.options.methods')
   await expect(counter.watch.sneaky().fresh()).rejects.toMatchObject({ code: 'BAD_STATE_CHANGE' })
   const odd = loopOver(counter.watch.odd())

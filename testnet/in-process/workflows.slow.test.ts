@@ -19,7 +19,9 @@ const slowly = () =>
   }).then(does('booked'))
 
 class Job extends Actor<{ notes: string[]; inbox: string[] }> {
-  static readonly options: ActorOptions = { methods: { notes: { read: true }, open: { read: true }, view: { read: true } } }
+  static readonly options: ActorOptions = {
+    methods: { notes: { read: true }, open: { read: true }, view: { read: true } },
+  }
   override state = { notes: [] as string[], inbox: [] as string[] }
   start(id = 'w', throws = false): boolean {
     const isNew = this.workflows.start(id, this._work, 0)

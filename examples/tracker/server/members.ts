@@ -1,4 +1,4 @@
-import { type ActorContext, NotFoundError, PublicError, pair, Relation } from 'actor-mesh'
+import { type ActorContext, MeshError, PublicError, pair, Relation } from 'actor-mesh'
 import { AuthUser } from 'actor-mesh/better-auth'
 
 /** Who is asking. The gateway fills this argument in. */
@@ -27,5 +27,5 @@ export async function withNames<Item extends { user: string }>(context: ActorCon
 
 /** For a `catch`: an actor that does not exist gives `undefined`. */
 export function ifMissing(error: unknown): undefined {
-  if (!(error instanceof NotFoundError)) throw error
+  if (!(error instanceof MeshError && error.code === 'NOT_FOUND')) throw error
 }

@@ -12,7 +12,9 @@ const MAX_TEAMS = 20
  * locks it. So either `join` finds that the account is gone, or the erasure finds the new membership.
  */
 export class Person extends Actor {
-  static readonly options = { methods: { createTeam: { transaction: true }, join: { transaction: true }, view: { read: true } } }
+  static readonly options = {
+    methods: { createTeam: { transaction: true }, join: { transaction: true }, view: { read: true } },
+  }
   static readonly indexes = { all: index((_, id) => ({ key: id })) }
   override state = {}
 

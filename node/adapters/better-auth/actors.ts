@@ -265,7 +265,10 @@ export interface AuthUserFields {
 export class AuthUser extends AuthRecord<AuthUserFields> {
   static override readonly actorName = 'AuthUser'
   /** @internal */
-  static override readonly options = { ...AuthRecord.options, methods: { ...AuthRecord.options.methods, check: { read: true }, get: { read: true } } }
+  static override readonly options = {
+    ...AuthRecord.options,
+    methods: { ...AuthRecord.options.methods, check: { read: true }, get: { read: true } },
+  }
 
   /** Undefined if there is no such user. In a transaction, it locks the user, who cannot be deleted before that has ended. */
   get(): AuthUserFields | undefined {

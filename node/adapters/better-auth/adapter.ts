@@ -16,7 +16,7 @@ import {
   type ModelTarget,
 } from '@better-auth/core/db/adapter'
 import { APIError } from '@better-auth/core/error'
-import { BadInputError, type MeshNode } from '../../index.ts'
+import { MeshError, type MeshNode } from '../../index.ts'
 import { AuthRecord, AuthSequence, AuthUser, type Stored } from './actors.ts'
 import { type Fields, oneOf, type RecordPatch, type Sorting, type Where } from './conditions.ts'
 import { AuthCounters, countersOn } from './counters.ts'
@@ -184,7 +184,7 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
   const key = query.modelKey ?? query.model
   const [model, attributes] = [models.get(key), schema[key]?.fields]
   if (model === undefined || attributes === undefined)
-    throw new BadInputError(`Better Auth has no model ${key}. Add the plugin that declares it.`)
+    throw new MeshError('BAD_INPUT', `Better Auth has no model ${key}. Add the plugin that declares it.`)
   const columns = new Map(
     Object.entries(attributes).map(([field, { fieldName }]) => [fieldName || field, field]),
   )

@@ -2,7 +2,7 @@
 // So a counter is no actor. 64 shards share all counters, and a full one forgets its least recently used.
 
 import type { BetterAuthOptions } from '@better-auth/core'
-import { Actor, index, type MeshNode, snapshot, TakenError } from '../../index.ts'
+import { Actor, index, MeshError, type MeshNode, snapshot } from '../../index.ts'
 import { digest } from './actors.ts'
 import { type Fields, matches, patched, type RecordPatch, type Where } from './conditions.ts'
 import { asApp } from './draft.ts'
@@ -114,7 +114,7 @@ export function countersOn(node: MeshNode, { rateLimit, plugins = [] }: BetterAu
       const key = shortened(fields['key'])
       if (await asApp(() => node.actor(AuthCounters, shardOf(key)).create({ ...fields, key }, keepMs)))
         return { fields }
-      throw new TakenError('Another rateLimit has this key.', 'unique')
+      throw new MeshError('TAKEN', 'Another rateLimit has this key.', { index: 'unique' })
     },
     async find(given: Where): Promise<AuthRow[]> {
       const where = withShortKey(given)

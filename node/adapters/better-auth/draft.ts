@@ -17,7 +17,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { outside } from '../../api/running-call.ts'
-import { BadInputError, MeshError, type MeshNode, TakenError, type Transaction } from '../../index.ts'
+import { ActorError, MeshError, type MeshNode, type Transaction } from '../../index.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import {
   AuthUser,
@@ -112,7 +112,8 @@ export const asApp = <Result>(write: () => Promise<Result>): Promise<Result> =>
 
 /** For a `catch`: gives false if another request was first, and passes other errors on. */
 export function falseIfBeaten(error: unknown): false {
-  if (error instanceof MeshError && [CONFLICT, 'TAKEN'].includes(error.code)) return false
+  const code = error instanceof MeshError || error instanceof ActorError ? error.code : undefined
+  if (code === CONFLICT || code === 'TAKEN') return false
   throw error
 }
 
@@ -197,7 +198,10 @@ export class AuthDraft {
       const { incarnation, revision } = before
       const fields = patched(before.fields, patch)
       if (fields['id'] !== before.fields['id'])
-        throw new BadInputError(`The ID of a ${model.name} cannot change. Create another one instead.`)
+        throw new MeshError(
+          'BAD_INPUT',
+          `The ID of a ${model.name} cannot change. Create another one instead.`,
+        )
       const { unique, references, isConstrained } = await this.#admit(model, fields, before)
       const next = { ...before, fields, unique, references }
       const rank = cause ? CONSEQUENCE : isConstrained ? 0 : records.length
@@ -234,7 +238,10 @@ export class AuthDraft {
     const children = await this.#children(model, records)
     for (const { child, condition } of children.filter(isRestricting))
       if ((await this.find(child, [condition], 1)).length > 0)
-        throw new BadInputError(`A ${child.name} still refers to this ${model.name}. Delete that first.`)
+        throw new MeshError(
+          'BAD_INPUT',
+          `A ${child.name} still refers to this ${model.name}. Delete that first.`,
+        )
     for (const record of records) {
       const expected = expect(record)
       const write = { expected, next: undefined, rank, where: expected.where ?? [], patches: [] }
@@ -313,7 +320,8 @@ export class AuthDraft {
     if ((fields[field] ?? null) === null || (parent === child && matches(fields, where))) return undefined
     const [record] = await this.find(parent, where, 1)
     if (record === undefined)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `The ${field} of this ${child.name} names no ${parent.name}. Create that first.`,
       )
     const name = nameOf(parent, record)
@@ -335,7 +343,9 @@ export class AuthDraft {
   async #refuseTaken(model: Model, fields: Fields, group: readonly string[]): Promise<void> {
     const where = group.map((field) => oneOf(field, [fields[field]]))
     if ((await this.find(model, where, 1)).length > 0)
-      throw new TakenError(`Another ${model.name} has this ${group.join(' and ')}.`, 'unique')
+      throw new MeshError('TAKEN', `Another ${model.name} has this ${group.join(' and ')}.`, {
+        index: 'unique',
+      })
   }
 
   /** Gives false, and changes nothing, if another request was first. */

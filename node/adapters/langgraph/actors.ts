@@ -15,7 +15,7 @@
 // - [newest-attempt-writes] An attempt at a run can write only until anybody else begins or writes. So a host that was replaced
 //   stores nothing after its successor has looked, and a run goes on only from its own checkpoint.
 
-import { Actor, type ActorClass, index, StateError } from '../../index.ts'
+import { Actor, type ActorClass, index, MeshError } from '../../index.ts'
 import { type Chunk, hashOf, type StoredValue } from './chunks.ts'
 
 /** Few enough for the five seconds of a transaction on a busy machine. */
@@ -173,7 +173,7 @@ export class LangGraphThread extends Actor<ThreadState> {
     return this.state.generation
   }
 
-  /** Begins an attempt, unless the run has its result. Throws StateError if another run has overtaken it. */
+  /** Begins an attempt, unless the run has its result. Throws BAD_STATE_CHANGE if another run has overtaken it. */
   async begin(thread: string, run: string): Promise<Begun> {
     this.state.generation ??= this.context.randomUUID()
     const { generation } = this.state
@@ -182,7 +182,8 @@ export class LangGraphThread extends Actor<ThreadState> {
     const token = this.context.randomUUID()
     if (record.result === undefined) {
       if (record.isTaken && this.state.writer?.run !== run)
-        throw new StateError(
+        throw new MeshError(
+          'BAD_STATE_CHANGE',
           `the thread "${thread}" has the input of this run, but another run has overtaken it before its end. Read the thread with getState, and ask again with a new call if an answer is missing`,
         )
       this.state.writer = { run, token }
@@ -199,7 +200,8 @@ export class LangGraphThread extends Actor<ThreadState> {
     // [newest-attempt-writes]
     if (token === undefined) delete this.state.writer
     else if (token !== this.state.writer?.token)
-      throw new StateError(
+      throw new MeshError(
+        'BAD_STATE_CHANGE',
         'this run ends, because its thread was deleted or changed by another. Make all runs of a thread in one actor, where they take turns',
       )
     if (reliesOn !== undefined && reliesOn !== this.state.generation) return undefined

@@ -15,7 +15,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { IterableReadableStream } from '@langchain/core/utils/stream'
 import { ERROR, INTERRUPT, RESUME } from '@langchain/langgraph-checkpoint'
 import { type RunningCall, runningCall } from '../../api/running-call.ts'
-import { type Actor, BadInputError, StateError } from '../../index.ts'
+import { type Actor, MeshError } from '../../index.ts'
 import type { AnyRecord } from './actors.ts'
 import { hashOf } from './chunks.ts'
 
@@ -89,10 +89,11 @@ export function attemptOn(thread: string): RunAttempt | undefined {
   return attempt?.thread === thread ? attempt : undefined
 }
 
-/** Throws StateError before a write that a rerun of the method would repeat. */
+/** Throws BAD_STATE_CHANGE before a write that a rerun of the method would repeat. */
 export function refuseRepeatableWrite(): void {
   if (runningCall() !== undefined && attempts.getStore() === undefined)
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       'a graph runs in a method, which runs again after a failover, and would give the graph its input twice. Write saver.once(graph).invoke(input, config), or likewise stream, streamEvents or updateState',
     )
 }
@@ -127,7 +128,8 @@ function refuseBreakpoints(graph: Graph, config: Config): void {
   if (
     [config, graph, ...subgraphs].some((each) => each.interruptBefore?.length || each.interruptAfter?.length)
   )
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'a run that is taken once cannot stop at interruptBefore or interruptAfter. Call interrupt() in a node instead',
     )
 }
@@ -151,14 +153,18 @@ export function runOnce(
     const call = runningCall()
     const key = options.idempotencyKey ?? (call?.owner as Actor | undefined)?.context.idempotencyKey
     if (!key)
-      throw new BadInputError('outside of a method, a run needs a key: write once(graph, { idempotencyKey })')
+      throw new MeshError(
+        'BAD_INPUT',
+        'outside of a method, a run needs a key: write once(graph, { idempotencyKey })',
+      )
     refuseBreakpoints(graph, config)
     const thread = store.threadOf({ ...graph.config?.configurable, ...config.configurable }['thread_id'])
     const run = hashOf([thread, key, options.name ?? ''])
     const ofCall = (call && runsOfCalls.get(call)) ?? new Set<string>()
     if (call !== undefined) runsOfCalls.set(call, ofCall)
     if (ofCall.has(run))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `this call has run a graph on the thread "${thread}" already. Give each run a name of its own: once(graph, { name: 'approval' })`,
       )
     ofCall.add(run)
@@ -198,7 +204,10 @@ export function runOnce(
       streamOf(outputsOf(input, config, (input, config) => graph.stream(input, config))),
     streamEvents(input: unknown, config: Config, filter: unknown) {
       if (config.version === 'v3')
-        throw new BadInputError("a run that is taken once has no events of 'v3'. Use 'v2', or stream")
+        throw new MeshError(
+          'BAD_INPUT',
+          "a run that is taken once has no events of 'v3'. Use 'v2', or stream",
+        )
       return streamOf(
         outputsOf(input, config, async (...given) => graph.streamEvents(given[0], given[1], filter)),
       )

@@ -17,7 +17,7 @@ import {
   TASKS,
   WRITES_IDX_MAP,
 } from '@langchain/langgraph-checkpoint'
-import { BadInputError, type MeshNode } from '../../index.ts'
+import { MeshError, type MeshNode } from '../../index.ts'
 import type { Address, TaskRecord } from './actors.ts'
 import { ChunkSet, type StoredValue } from './chunks.ts'
 import {
@@ -47,7 +47,8 @@ export class MeshSaver extends BaseCheckpointSaver {
   constructor(node: MeshNode, serde?: SerializerProtocol) {
     super(serde)
     if (typeof node?.leave !== 'function')
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         'MeshSaver needs a node, also inside an actor: write new MeshSaver(await createNode(…))',
       )
     this.#threads = new GraphThreads(node)
@@ -55,8 +56,8 @@ export class MeshSaver extends BaseCheckpointSaver {
 
   /**
    * For a graph that runs in a method: `saver.once(graph).invoke(input, config)`. If the method runs again, the run goes on
-   * from its last checkpoint, or gives its stored result. Rejects with StateError if another run has overtaken it, and with
-   * BadInputError if the graph has static breakpoints, or the call makes a second run of that `name` on the thread.
+   * from its last checkpoint, or gives its stored result. Rejects with BAD_STATE_CHANGE if another run has overtaken it, and with
+   * BAD_INPUT if the graph has static breakpoints, or the call makes a second run of that `name` on the thread.
    */
   once<Graph extends Record<'invoke', unknown>>(
     graph: Graph,
@@ -237,7 +238,8 @@ export class MeshSaver extends BaseCheckpointSaver {
 /** Nothing else is made into a text, or all users without an ID would share the thread "null". */
 function threadOf(id: unknown): string {
   if ((typeof id === 'string' && id !== '') || Number.isFinite(id)) return String(id)
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     "a thread_id is a text that is not empty, or a number: write graph.invoke(input, { configurable: { thread_id: 'chat-1' } })",
   )
 }
@@ -254,7 +256,7 @@ function searchOf(config: GraphConfig): CheckpointSearch {
 function addressOf(config: GraphConfig, id: string | undefined): Address {
   const { thread, namespace = '' } = searchOf(config)
   if (id === undefined)
-    throw new BadInputError('the checkpoint_id is missing: pass the config that put has returned')
+    throw new MeshError('BAD_INPUT', 'the checkpoint_id is missing: pass the config that put has returned')
   return { thread: threadOf(thread), namespace, id }
 }
 

@@ -7,7 +7,7 @@
 import { realpathSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkInstalled, FILE_TRACER } from '../../api/optional-packages.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { isFile, isInside } from '../../loader/paths.ts'
@@ -52,19 +52,20 @@ const STAND_INS = {
 
 /**
  * Wraps the object of next.config. `module`: the file that exports the result of `defineMesh`; by default `mesh.ts` or
- * `mesh.js`, also in `src`. Run `next` in the project's folder. Throws BadInputError.
+ * `mesh.js`, also in `src`. Run `next` in the project's folder. Throws BAD_INPUT.
  */
 export function withMesh<const Config extends object>(
   config: Config = {} as Config,
   module?: string,
 ): Config {
   if (typeof config !== 'object')
-    throw new BadInputError('withMesh takes an object: call it inside your function, on its result')
+    throw new MeshError('BAD_INPUT', 'withMesh takes an object: call it inside your function, on its result')
   const given: NextConfig = config
   const project = realpathSync('.')
   const app = (module === undefined ? MODULES : [module]).find(isFile)
   if (app === undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `withMesh finds no ${module ?? 'mesh.ts'} in ${project}. Run next in the project's folder, and name the file that exports your app: withMesh(config, './lib/mesh.ts')`,
     )
   const own = realpathSync(fileURLToPath(PACKAGE_ROOT))

@@ -5,7 +5,7 @@ import { Server } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { isAbsolute, resolve, sep } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { BadInputError, MeshError } from '../../api/errors.ts'
+import { CodedError, MeshError } from '../../api/errors.ts'
 import { whyNotImported } from '../../kernel/type/actors-module.ts'
 import { useFramework } from '../../loader/framework.ts'
 import { isInside } from '../../loader/paths.ts'
@@ -28,7 +28,7 @@ export async function register(options: StartOptions = {}): Promise<void> {
   const isDev = NODE_ENV === 'development'
   try {
     if (!ACTOR_MESH_MODULE)
-      throw new BadInputError('next.config lacks the adapter: write export default withMesh({ … })')
+      throw new MeshError('BAD_INPUT', 'next.config lacks the adapter: write export default withMesh({ … })')
     checkDataDir(options.dataDir ?? dataDirIn(process.env), !!__NEXT_PRIVATE_STANDALONE_CONFIG)
     const settings = peerSettings()
     for (const [name, value] of Object.entries(settings.env ?? {})) process.env[name] = value
@@ -40,7 +40,7 @@ export async function register(options: StartOptions = {}): Promise<void> {
     await startFrom(resolve(ACTOR_MESH_MODULE), { ...options, exits }, { isDev, ...(drain && { drain }) })
     announceReady()
   } catch (error) {
-    const why = error instanceof MeshError ? error.message : whyNotImported(error)
+    const why = error instanceof CodedError ? error.message : whyNotImported(error)
     console.error(`actor-mesh: the peer does not start: ${why}`)
     exitNow(1)
   }
@@ -50,13 +50,18 @@ export async function register(options: StartOptions = {}): Promise<void> {
 function checkDataDir(dataDir: string, isStandalone: boolean): void {
   const path = resolve(dataDir)
   if (isStandalone && (!isAbsolute(dataDir) || isInside(resolve(), path)))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `set MESH_DATA_DIR to the absolute path of a lasting directory outside of ${resolve()}, which the next build replaces`,
     )
   if (isInside(resolve('public'), path))
-    throw new BadInputError(`Next.js would serve ${path}: set MESH_DATA_DIR to a place outside of public`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `Next.js would serve ${path}: set MESH_DATA_DIR to a place outside of public`,
+    )
   if (path.split(sep).includes('.next'))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the next build would delete ${path}: set MESH_DATA_DIR to a place outside of .next`,
     )
 }
@@ -131,7 +136,8 @@ function removeSignalListener(): void {
     .listeners('SIGTERM')
     .find((each) => each.name === 'cleanup' && process.listenerCount('SIGINT', each) > 0)
   if (listener === undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'this version of Next.js would exit at a signal before the peer has left. Start it with NEXT_MANUAL_SIG_HANDLE=true in its environment, not in a .env file',
     )
   process.off('SIGTERM', listener).off('SIGINT', listener)

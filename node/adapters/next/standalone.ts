@@ -7,7 +7,7 @@ import fs from 'node:fs'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { parseEnv } from 'node:util'
 import { createPathsMatcher, type TsConfigResult } from 'get-tsconfig'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { S3_CLIENT } from '../../api/optional-packages.ts'
 import { entryUrl, PACKAGE_ROOT } from '../../entries.ts'
 import { foldersAbove, isFile, isInside } from '../../loader/paths.ts'
@@ -45,7 +45,7 @@ await import('./server.js')
 
 /**
  * Resolves with the step that is left for when Next.js has written the output. All paths are absolute. Both throw
- * BadInputError.
+ * BAD_INPUT.
  */
 export async function prepareStandalone(
   project: Project,
@@ -54,7 +54,10 @@ export async function prepareStandalone(
   const settings = SETTINGS.map((name) => join(folder, name)).filter(isFile)
   settings.forEach(checkSettings)
   if (isPrivateFile(app))
-    throw new BadInputError(`${app} is inside a data directory: move the data into a folder of its own`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${app} is inside a data directory: move the data into a folder of its own`,
+    )
   const ofNext = OF_NEXT.flatMap((name) => project.resolve(name, app, ['node', 'require']) ?? [])
   const traced = await trace(project, [app, ...ofNext], folder)
   return () => {
@@ -63,7 +66,10 @@ export async function prepareStandalone(
     const output = join(distDir, 'standalone')
     const placeOf = (path: string): string => {
       if (!isInside(root, path))
-        throw new BadInputError(`the peer needs ${path}: set outputFileTracingRoot to a folder that has it`)
+        throw new MeshError(
+          'BAD_INPUT',
+          `the peer needs ${path}: set outputFileTracingRoot to a folder that has it`,
+        )
       const place = join(output, relative(root, path))
       fs.mkdirSync(dirname(place), { recursive: true })
       return place
@@ -97,7 +103,8 @@ function checkSettings(file: string): void {
   const variables = parseEnv(fs.readFileSync(file, 'utf8'))
   const secret = SECRET_VARIABLES.find((name) => variables[name])
   if (secret !== undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `Next.js would copy ${file} into the output, with ${secret}. Move that to .env.local, and set it in the environment of your server`,
     )
 }

@@ -4,7 +4,7 @@
 import { readFileSync, realpathSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { dirname, join, parse } from 'node:path'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { compile, isCode, isLoadable, transform } from '../../loader/compile.ts'
 import { isFile } from '../../loader/paths.ts'
 import { isOfThisPackage, isOwn, type Project } from '../../loader/project.ts'
@@ -17,7 +17,7 @@ const ADAPTER = /^actor-mesh\/(better-auth|langgraph|otel)$/
 const isProvided = (specifier: string): boolean =>
   isBuiltin(specifier) || /^(actor-mesh(\/|$)|server-only$|data:)/.test(specifier)
 
-/** Throws for a static import at which the peer would not start: BadInputError, or the SyntaxError of a file. */
+/** Throws for a static import at which the peer would not start: BAD_INPUT, or the SyntaxError of a file. */
 export function checkImports(project: Project, app: string): void {
   const files = new Set([app])
   for (const file of files)
@@ -25,7 +25,8 @@ export function checkImports(project: Project, app: string): void {
       if (isProvided(specifier)) continue
       const found = project.resolve(specifier, file, [...CONDITIONS, 'import'])
       if (found === undefined || !isLoadable(found))
-        throw new BadInputError(
+        throw new MeshError(
+          'BAD_INPUT',
           `${file} imports ${specifier}, which the peer cannot ${found ? 'load. It loads code and JSON: read other files with node:fs, and leave styles and images to your pages' : 'find. Install it, or give it a path in tsconfig.json'}`,
         )
       const real = realpathSync(found)

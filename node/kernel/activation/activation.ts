@@ -5,7 +5,7 @@ import type { ChainLink } from '../../../checkpoint/records/links.ts'
 import { isEnding, NEVER, wakeTimeOf } from '../../../checkpoint/records/records.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { within } from '../../ports/timing.ts'
 import { killedForGood } from '../call/call-errors.ts'
@@ -406,9 +406,9 @@ export class Activation {
         return void answerCallbacks(this.#parts, () => this.phase === 'ending').catch(() => {}) // Rejects only after an eviction.
       case 'redirect':
         for (const call of this.pending.takeAll()) this.pending.answer(call, MOVING)
-        this.#copying?.reject(new MeshUnavailableError(`${this.entry.key} is moving`))
+        this.#copying?.reject(new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is moving`))
         this.#copying = undefined
-        this.#converter.abort(new MeshUnavailableError(`${this.entry.key} is moving`))
+        this.#converter.abort(new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is moving`))
         return this.#tellWakers()
     }
   }
@@ -616,7 +616,7 @@ export class Activation {
     const { tests, converts, isSkippedIfUnfit, resolve, reject } = must(this.#copying, 'the wanted copy')
     this.#copying = undefined
     const beforeWriting = (): void => {
-      if (this.isLeaving) throw new MeshUnavailableError(`${this.entry.key} is moving`) // [nothing-after-hand-over]
+      if (this.isLeaving) throw new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is moving`) // [nothing-after-hand-over]
       // Replaying the older records would bring the erased answers back, so vacate all links.
       if (this.log.eraseAnswers()) tests.push(() => true)
     }

@@ -10,7 +10,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import type { SettledKey } from '../../../checkpoint/records/key-table.ts'
 import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import { BadInputError, MeshError } from '../../api/errors.ts'
+import { CodedError, MeshError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
 import type { StateAndInit } from '../execute/migration.ts'
 import { type Answer, type CallFrame, type Reply, refusal } from '../messages/frames.ts'
@@ -122,7 +122,9 @@ async function record(call: PendingCall, parts: Parts, signal: AbortSignal): Pro
   }
   if (method !== RESTART) return restore(call, parts, signal)
   if (living === undefined)
-    throw now?.absence === 'stopped' ? new BadInputError(wasStopped(actor).message) : noSuchActor(actor)
+    throw now?.absence === 'stopped'
+      ? new MeshError('BAD_INPUT', wasStopped(actor).message)
+      : noSuchActor(actor)
   const { health } = living.taskQueue
   const isKill = force && health.haltedBy === ''
   const killed = { ...health, kills: health.kills + 1 }
@@ -146,7 +148,7 @@ async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal):
   const replacement = await replacementIn(call.frame, { ...parts, entry })
   const { mayReplace } = replacement
   if (mayReplace === false && isTaken(log.now))
-    throw new MeshError(EXISTS, `${entry.key} exists already`, { executed: 'no' })
+    throw new CodedError(EXISTS, `${entry.key} exists already`, { executed: 'no' })
   // An actor keeps its constructor's arguments, unless those are for another version of the class, or this is an import.
   const keepsInit = log.living?.version === parts.info.version && call.frame.method !== IMPORT
   const stored = keepsInit ? { ...replacement.stored, init: log.living.init } : replacement.stored

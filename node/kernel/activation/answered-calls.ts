@@ -11,7 +11,7 @@ import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { isErased } from '../../../checkpoint/records/erased.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
-import { CallExpiredError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { type Answer, attemptOf, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { errorIdOf, isSend } from './callers.ts'
 import type { ActorParts } from './live-actor-init.ts'
@@ -112,7 +112,7 @@ export function rememberedAnswer(
       sequence: known.sequence,
     }
   const message = `call ${frame.id.n} to ${frame.actor} was already answered or abandoned, and its result is gone. ${frame.id.path === '' ? 'Make a new call' : 'Await it in the method that makes it, or use ref.send. If a dead letter was retried, check whether the call had its effect: another retry repeats it'}`
-  return { answer: errorAnswer(new CallExpiredError(message, { executed: 'unknown' })) }
+  return { answer: errorAnswer(new MeshError('CALL_EXPIRED', message, { executed: 'unknown' })) }
 }
 
 /** The recorded error of a nested call that has run before [step-calls-finish], [earlier-tries-are-stored]. */
@@ -125,7 +125,7 @@ export function storedError(log: CallTables | undefined, frame: CallFrame): Answ
 export function ifErased(result: Uint8Array, { actor, id, dropsResult }: CallFrame): Answer | undefined {
   if (!isErased(result) || isSend(id) || dropsResult) return undefined
   const message = `${actor} has answered this call, and was deleted. The answer is erased, and the call does not run again`
-  return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
+  return errorAnswer(new MeshError('CALL_EXPIRED', message, { executed: 'unknown' }))
 }
 
 /** Decodes a stored answer. The bytes may come from another peer's disk, so unreadable ones become an error for the caller. */
@@ -134,6 +134,6 @@ export function answerIn(bytes: Uint8Array, { id, actor }: CallFrame): Answer {
     return decode(bytes) as Answer
   } catch {
     const message = `call ${id.n} to ${actor} was already answered, but its result can't be read any more. Make a new call`
-    return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
+    return errorAnswer(new MeshError('CALL_EXPIRED', message, { executed: 'unknown' }))
   }
 }

@@ -9,7 +9,7 @@
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import { OverloadedError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { QueuePatience } from '../call/window.ts'
 import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
@@ -23,7 +23,8 @@ let overloaded: Answer | undefined
 /** One answer for all refused calls, because making an error costs more than most calls do. */
 export function overloadedAnswer(): Answer {
   overloaded ??= refusal(
-    new OverloadedError(
+    new MeshError(
+      'OVERLOADED',
       "the actor's host gets more calls than it can answer, and has refused this one. Call again after a pause, or wait for answers before you make more calls. If the load lasts, spread it over more actors and hosts",
     ),
   )
@@ -33,7 +34,8 @@ export function overloadedAnswer(): Answer {
 /** The refusal of a method with large results [large-answers-are-bounded]. */
 export const tooManyAnswers = ({ actor, method }: CallFrame): Answer =>
   refusal(
-    new OverloadedError(
+    new MeshError(
+      'OVERLOADED',
       `${actor}.${method} has large results, and its host holds too many that their callers have yet to confirm. Make fewer such calls at a time and within one method, or return less. A call from another actor is confirmed only when the outermost call has ended, and in a send only after all earlier sends of that actor, so also look for one that hangs. The results of reads need no confirmation`,
     ),
   )

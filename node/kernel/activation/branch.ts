@@ -15,7 +15,7 @@ import type { PreparedEntry, TaskQueueChange } from '../../../checkpoint/records
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
-import { BadInputError, StateError, TransactionLimitError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import { Backoff } from '../../ports/timing.ts'
 import { notFound } from '../call/call-errors.ts'
 import { seedOf } from '../call/keys.ts'
@@ -293,7 +293,7 @@ export class Branch {
         writes = 1
       }
     } catch (error) {
-      if (error instanceof TransactionLimitError) calls.fail(fatal(error))
+      if (hasCode(error, 'TRANSACTION_LIMIT')) calls.fail(fatal(error))
       outcome = { error: toFrame(error) }
     }
     if (this.#writer === call) this.#writerTasks = undefined
@@ -324,7 +324,8 @@ export class Branch {
     // A read that stems from the actor itself may run, because the creating call may be waiting for that read.
     if (!exists && !mayRunUncreated && !(seesFirstState && frame.chain.includes(entry.key)))
       throw notFound(entry.key, info.creates, isDeleted)
-    if (method === CREATE && exists) throw new BadInputError(`${entry.key} exists, so it can't be created`)
+    if (method === CREATE && exists)
+      throw new MeshError('BAD_INPUT', `${entry.key} exists, so it can't be created`)
     if (method === DELETE) tasks.push(['deleted', optionsOfAdminCall(frame).keepName])
     return frame.system ? done(undefined) : undefined
   }
@@ -370,7 +371,7 @@ export class Branch {
     return this.isOver ? NO : { ...YES, keys: claims.flatMap((claim) => claim.keys()) }
   }
 
-  /** From now on, no call of the attempt begins, and plain reads wait. Throws DiskFullError. */
+  /** From now on, no call of the attempt begins, and plain reads wait. Throws DISK_FULL. */
   beginVoting(): void {
     this.changes.checkRoom()
     this.#phase = 'voting'
@@ -457,6 +458,7 @@ export function failed({ setback, obstacle, error }: AttemptFailure, calls?: Tra
 }
 
 const changedByRead = ({ root }: TransactionAttempt, actor: ActorKey, method: string): Error =>
-  new StateError(
+  new MeshError(
+    'BAD_STATE_CHANGE',
     `${actor}.${method} changes its actor, but the transaction of ${root} is a read. Remove its read: true`,
   )

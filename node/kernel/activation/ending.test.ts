@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { ActorDiedError } from '../../api/errors.ts'
 import type { Kernel } from '../kernel.ts'
 
 type How = 'stop' | 'delete'
@@ -35,7 +34,7 @@ test('an actor that ends itself, or is ended by one that it called, returns firs
     await mesh.await(own.add())
     expect(await mesh.await(own.finish(how))).toBe(2)
     const next = mesh.await(own.add())
-    if (how === 'stop') await expect(next).rejects.toBeInstanceOf(ActorDiedError)
+    if (how === 'stop') await expect(next).rejects.toMatchObject({ name: 'MeshError', code: 'ACTOR_DIED' })
     else expect(await next).toBe(1)
     const other = runtime.ref(Order, `${how} other`)
     expect(await mesh.await(other.letOtherFinish(how))).toBe(`${how} other ended`)

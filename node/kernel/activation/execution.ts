@@ -33,7 +33,7 @@ import type {
 import { typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { methodRan } from '../../api/channels.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { dropped } from '../call/call-errors.ts'
@@ -321,7 +321,7 @@ export class Execution {
 
   #create(call: PendingCall): MaybePending {
     if (this.#init.log.absence !== 'provisional')
-      throw new BadInputError(`${call.frame.actor} exists, so it can't be created`)
+      throw new MeshError('BAD_INPUT', `${call.frame.actor} exists, so it can't be created`)
     const done = { result: encode(undefined), patches: undefined, hasCalledOut: true }
     const checking = checkCall(this.#init, call, undefined)
     return after(checking && this.#busy(() => checking, call, true), () => {

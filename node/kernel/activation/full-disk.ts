@@ -68,7 +68,7 @@ export class FullDiskWrite {
     return this.#permit !== 'wait'
   }
 
-  /** Call this before the call enters the task queue. That entry is new data, and a promise to finish. Throws DiskFullError. */
+  /** Call this before the call enters the task queue. That entry is new data, and a promise to finish. Throws DISK_FULL. */
   enter(): void {
     const isRefused = !mayGrow(this.#permit) && this.#quota.isFull
     this.#permit = isRefused ? 'wait' : 'finish'

@@ -3,7 +3,7 @@
 //
 //     guardOf: (info) => info.name !== 'Account' ? undefined : {
 //       check({ after }) {
-//         if (after && (after as AccountState).balance < 0) throw new BadInputError('an account cannot be overdrawn')
+//         if (after && (after as AccountState).balance < 0) throw new BAD_INPUT('an account cannot be overdrawn')
 //       },
 //     }
 //

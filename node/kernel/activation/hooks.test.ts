@@ -4,7 +4,7 @@ import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-su
 import type { DeactivateReason } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { UnknownMethodError } from '../../api/errors.ts'
+import type { MeshError } from '../../api/errors.ts'
 import { Counter } from '../test-support/types.ts'
 
 const IDLE_MS = 1000
@@ -151,7 +151,7 @@ test('onActivate can schedule and send, which takes effect once its change is du
       try {
         this.schedule.after(1, this.ring)
       } catch (error) {
-        seen.push((error as Error).name)
+        seen.push((error as MeshError).code)
       }
     }
     ring(): void {
@@ -167,7 +167,7 @@ test('onActivate can schedule and send, which takes effect once its change is du
   const ref = mesh.node('a').runtime.ref(Planner, 'x')
   expect(await mesh.await(ref.rung())).toBe(0)
   await mesh.clock.run(2 * IDLE_MS)
-  expect(seen).toEqual(['StateError'])
+  expect(seen).toEqual(['BAD_STATE_CHANGE'])
   await mesh.clock.run(3 * IDLE_MS)
   expect(await mesh.await(ref.rung())).toBe(1)
   expect(await mesh.await(mesh.node('a').runtime.ref(Counter, 'sent').get())).toBe(1)
@@ -177,7 +177,8 @@ test('hooks are not methods', async () => {
   const mesh = await peers('a')
   const { runtime } = mesh.node('a')
   for (const hook of ['onActivate', 'onDeactivate'])
-    await expect(mesh.await(runtime.call('Hooked', 'x', hook, [true]))).rejects.toBeInstanceOf(
-      UnknownMethodError,
-    )
+    await expect(mesh.await(runtime.call('Hooked', 'x', hook, [true]))).rejects.toMatchObject({
+      name: 'MeshError',
+      code: 'UNKNOWN_METHOD',
+    })
 })

@@ -4,7 +4,7 @@
 //     through     call                 the account                                                  answer
 //     gateway A   deposit(5), key k    runs it. One record has the new balance, k and the result    105, lost with A
 //     gateway B   deposit(5), key k    finds k in its key table, and runs nothing                   105
-//     gateway B   deposit(9), key k    finds k, but with the digest of other arguments              KeyReusedError
+//     gateway B   deposit(9), key k    finds k, but with the digest of other arguments              KEY_REUSED
 //     gateway B   deposit(5), key k    two days later: it has forgotten k, and runs the call        110
 //
 // The key is in the same record as the change, so the second line is the same if the account has failed over in between.
@@ -12,7 +12,7 @@
 // is kept under a key that is made from the call's ID (`errorKeyOf`), where only a retry of that very call finds it.
 //
 // Each key takes room for a day. A *session* is cheaper: its client numbers its calls, and says below which number it has
-// all answers. The actor forgets those results, and answers a late repeat of one with CallExpiredError.
+// all answers. The actor forgets those results, and answers a late repeat of one with CALL_EXPIRED.
 //
 // This file only looks keys up. execution.ts records them, and checkpoint/records/key-table.ts holds them.
 //
@@ -25,7 +25,7 @@
 
 import { decode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, type KeptAnswer, KeyTable, ownerIn } from '../../../checkpoint/records/key-table.ts'
-import { CallExpiredError, KeyReusedError, TooManyKeysError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { hashOf } from '../call/keys.ts'
 import {
   type Answer,
@@ -111,7 +111,8 @@ const answerOf = ({ result, isError }: KeptAnswer): Answer =>
 function reused({ actor }: CallFrame, { isSession, n }: CallKey): Answer {
   const what = isSession ? `number ${n} of this session` : 'this idempotency key'
   return refusal(
-    new KeyReusedError(
+    new MeshError(
+      'KEY_REUSED',
       `${actor} knows ${what} from a call with another method or other arguments. Repeat that call exactly, or take a new ${isSession ? 'number' : 'key'}`,
     ),
   )
@@ -120,7 +121,8 @@ function reused({ actor }: CallFrame, { isSession, n }: CallKey): Answer {
 function tooMany({ actor }: CallFrame, key: CallKey): Answer {
   const whose = ownerIn(key.name) && ' of this keyOwner'
   return refusal(
-    new TooManyKeysError(
+    new MeshError(
+      'TOO_MANY_KEYS',
       `${actor} has no room for more idempotency keys and sessions${whose}. Call again when older ones have expired, use one session for many calls, or return smaller results`,
     ),
   )
@@ -128,5 +130,5 @@ function tooMany({ actor }: CallFrame, key: CallKey): Answer {
 
 function expired({ actor }: CallFrame, { n }: CallKey): Answer {
   const message = `call ${n} of this session to ${actor} is below the session's floor, so its result is gone. Make a new call`
-  return errorAnswer(new CallExpiredError(message, { executed: 'unknown' }))
+  return errorAnswer(new MeshError('CALL_EXPIRED', message, { executed: 'unknown' }))
 }

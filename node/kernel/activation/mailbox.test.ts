@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { type BootId, bootId, peerId } from '../../../mesh/ids.ts'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { MailboxFullError } from '../../api/errors.ts'
+import type { MeshError } from '../../api/errors.ts'
 import type { ServiceFrame } from '../../ports/ports.ts'
 import { Mailbox } from './mailbox.ts'
 
@@ -81,8 +81,8 @@ const outcome = (call: Promise<unknown>): Promise<Outcome> =>
   call.then(
     () => 'done' as const,
     (error: unknown) => {
-      expect(error).toBeInstanceOf(MailboxFullError)
-      expect((error as MailboxFullError).executed).toBe('no')
+      expect(error).toMatchObject({ name: 'MeshError', code: 'MAILBOX_FULL' })
+      expect((error as MeshError<'MAILBOX_FULL'>).executed).toBe('no')
       return 'full' as const
     },
   )

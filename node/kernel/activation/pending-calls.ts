@@ -16,7 +16,7 @@ import { identityOf } from '../../../checkpoint/records/nested-path.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
-import { MailboxFullError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { weightOfCall } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
@@ -475,7 +475,7 @@ export class PendingCalls {
   #full({ id, actor }: CallFrame): Answer {
     if (isSend(id)) return { kind: 'retry', why: 'its mailbox is full' }
     const message = `${typeOfActor(actor)} has ${this.#services.limits.mailboxLimit} waiting calls, which is its limit. Call it less often, or wait for answers`
-    this.#fullAnswer ??= refusal(new MailboxFullError(message))
+    this.#fullAnswer ??= refusal(new MeshError('MAILBOX_FULL', message))
     return this.#fullAnswer
   }
 

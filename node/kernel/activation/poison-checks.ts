@@ -12,7 +12,7 @@ import { actorOfCaller, type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { isProven, isSame, MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorWork, HostWork, PoisonCheck } from '../../../mesh/registry/types.ts'
-import { QuarantinedError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { CodeOrigin } from '../../api/running-call.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -351,5 +351,5 @@ export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method, arg
   return `${what} is quarantined: ${WHY_QUARANTINED}. It may run again after a pause, or at once after \`mesh actors restart ${key}\``
 }
 
-export const quarantinedError = (entry: ActorEntry, work: HostWork): QuarantinedError =>
-  new QuarantinedError(quarantineReason(entry, work))
+export const quarantinedError = (entry: ActorEntry, work: HostWork): MeshError<'QUARANTINED'> =>
+  new MeshError('QUARANTINED', quarantineReason(entry, work))

@@ -9,7 +9,7 @@ import { seededRandom } from '../../../testnet/random.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { type ActorError, CallCancelledError } from '../../api/errors.ts'
+import { type ActorError, hasCode } from '../../api/errors.ts'
 import { waitOn } from '../../api/wait.ts'
 import { Trouble } from '../test-support/trouble.ts'
 
@@ -128,7 +128,7 @@ class Program {
     this.#mesh.clock.set(this.#random() * 15, () => giveUp.abort())
     const before = this.#models[which]!.get(key)
     const answer: unknown = await call.catch((error: unknown) => error)
-    if (answer instanceof CallCancelledError) {
+    if (hasCode(answer, 'CALL_CANCELLED')) {
       this.counts.cancelled++
       const now = await this.#account(which).add(key, 0)
       expect([before ?? 0, ...(answer.executed === 'no' ? [] : [(before ?? 0) + by])]).toContain(now)

@@ -22,7 +22,7 @@
 
 import type { CallEntry, CallProgress, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { must } from '../../../mesh/invariant.ts'
-import { ActorDiedError, StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { NO_LIMIT_MS, sleep } from '../../ports/timing.ts'
 import { dropped } from '../call/call-errors.ts'
 import { afterCheckpoint, seedAt } from '../call/keys.ts'
@@ -70,7 +70,8 @@ interface WriteRun {
 const nestedOf = ({ nested }: PendingCall): NestedCalls => must(nested, 'the nested calls of a run')
 
 const endedByAdmin = ({ frame: { actor, method } }: PendingCall): Error =>
-  new ActorDiedError(
+  new MeshError(
+    'ACTOR_DIED',
     `${actor} is being restarted, restored or deleted, so ${method} has ended at a checkpoint. A new call finds the state of that checkpoint, unless it was replaced`,
     { executed: 'unknown' },
   )
@@ -143,7 +144,8 @@ async function saveProgress(parts: ProgressParts, run: WriteRun, checkpoint: Che
   const { call, goesOn } = run
   const { pending, entry, services } = parts
   if (!goesOn())
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `${entry.key} has given up this run of ${call.frame.method}, so it takes no checkpoint`,
     )
   if (call.checkpointError !== undefined) throw call.checkpointError
@@ -187,7 +189,8 @@ async function store(
   const { changes, ofAlarm } = draft.takeChanges(call.alarm?.id)
   const outputs = call.outputs?.splice(0) ?? []
   if (changes.some(([kind]) => kind === 'deleted'))
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
     )
   const seed = call.nested?.seed // Undefined for the run of a companion [own-run-is-never-repeated].

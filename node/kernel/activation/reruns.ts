@@ -18,7 +18,7 @@ import { type CallId, LARGE_PAYLOAD_BYTES, type SettledCall } from '../../../che
 import type { CallKey, SettledKey } from '../../../checkpoint/records/key-table.ts'
 import { identityOf, placesOf, readPath, siblingPlace } from '../../../checkpoint/records/nested-path.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { AmbiguousRerunError, CallTimeoutError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { seedOf } from '../call/keys.ts'
 import { NestedCalls } from '../call/nested-calls.ts'
 import { type CallKind, isStoredFirst, type RunOutcome } from '../call/repeat-rules.ts'
@@ -57,7 +57,7 @@ export function outcomeOfThrow(
   if (isFromTaskQueue(id) || (call.checkpoints && isStoredFirst(kind))) return ['overran', error]
   if (id.path === '') return ['aborted', error]
   const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
-  return ['aborted', toFrame(new CallTimeoutError(message, { executed: 'unknown' }))]
+  return ['aborted', toFrame(new MeshError('CALL_TIMEOUT', message, { executed: 'unknown' }))]
 }
 
 /** Gives a run the IDs for its nested calls, which a rerun gets again. Entered calls use `EnteredCalls.scopeOf` instead. */
@@ -123,7 +123,7 @@ export function answerToRerun(log: ActorLog | undefined, frame: CallFrame): Answ
     return answerOfStepKey(log, frame)
   // The first run made another call at this position, and that call has taken effect [ambiguous-rerun-fails].
   const message = `${chain.at(-1)} has run again after an interruption, and calls ${actor}.${method} where its first run made another call that took effect: one with other arguments, or of another method. Its work may be half done: check that before you retry it, which repeats all its calls. Take times and IDs from this.context.time and this.context.randomUUID(). If the calls depend on what the code reads, give each an idempotencyKey, or make them in a transaction`
-  return errorAnswer(new AmbiguousRerunError(message))
+  return errorAnswer(new MeshError('AMBIGUOUS_RERUN', message))
 }
 
 /** Gives a rerun's call the key of its half-done first call. The entry is filed under the first arguments' digest. */
@@ -218,7 +218,8 @@ function answerOfStepKey(log: ActorLog | undefined, frame: CallFrame): Answer | 
 
 const doubt = ({ chain, actor, method }: CallFrame, why: string): Answer =>
   errorAnswer(
-    new AmbiguousRerunError(
+    new MeshError(
+      'AMBIGUOUS_RERUN',
       `a step of ${chain[0]} runs after a restore, and its call of ${actor}.${method} may have taken effect before: ${why}. Check that, also for the later steps. Then retry the workflow's dead letter, which makes the step's calls anew, or drop it`,
     ),
   )

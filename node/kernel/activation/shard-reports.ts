@@ -24,7 +24,7 @@ import type {
   ShardEpoch,
   ShardTally,
 } from '../../../mesh/registry/types.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../../ports/timing.ts'
@@ -45,9 +45,10 @@ const PATIENCE_MS = 1000
 type ActorInEpoch = Pick<ActorEntry, 'key' | 'epoch'>
 
 /** The shard's states were downgraded, so the shard takes no state of a newer version [downgrade-is-final]. */
-export class TakenBack extends MeshUnavailableError {
+export class TakenBack extends MeshError<'MESH_UNAVAILABLE'> {
   constructor(type: string, version: number) {
     super(
+      'MESH_UNAVAILABLE',
       `the states of ${type} were taken back to an older version. Start a host with that release, or undo it with "mesh actors migrate ${type} --to ${version}"`,
       { executed: 'no' },
     )

@@ -18,7 +18,14 @@ async function stage(peers = 'a', limits: KernelPeerOptions['limits'] = {}) {
   const seen = { starts: 0, objects: 0 }
   const scripts: ((self: Purse) => unknown)[] = []
   class Purse extends Actor {
-    static readonly options = { methods: { coins: { read: true }, look: { read: true }, uses: { read: true }, give: { transaction: true } } }
+    static readonly options = {
+      methods: {
+        coins: { read: true },
+        look: { read: true },
+        uses: { read: true },
+        give: { transaction: true },
+      },
+    }
     override state = { coins: 0 }
     readonly number = ++seen.objects
     #uses = 0

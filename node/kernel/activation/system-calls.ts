@@ -10,7 +10,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateAndInit, StoredState } from '../../../checkpoint/records/replay.ts'
 import { TaskQueue, type TaskQueueChange, taskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
-import { BadInputError, MeshError } from '../../api/errors.ts'
+import { CodedError, MeshError } from '../../api/errors.ts'
 import type { CodeOrigin } from '../../api/running-call.ts'
 import { runAppCode } from '../call/app-code.ts'
 import { tooLarge } from '../execute/method-errors.ts'
@@ -79,7 +79,7 @@ export const FITS = 'FITS'
 
 /** Throws {@link FITS} if the restore is only a trial. Call this after the last check, and before anything is written. */
 export function endTrial({ isTrial }: Replacement): void {
-  if (isTrial) throw new MeshError(FITS, 'the state would fit', { executed: 'no' })
+  if (isTrial) throw new CodedError(FITS, 'the state would fit', { executed: 'no' })
 }
 
 const sentState = object<SentState>({
@@ -118,7 +118,7 @@ export async function replacementIn(frame: CallFrame, actor: HostedActor): Promi
     return sent
   }
   const sent = tryRead(read, source)
-  if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs a state`)
+  if (sent === undefined) throw new MeshError('BAD_INPUT', `restoring ${entry.key} needs a state`)
   const { version, fields, init, alarms = [], mayReplace, partners, isTrial, record } = sent
   const state = decodeUser(sent.state, makeRef) as object
   const work = { actor: entry.key, method: frame.method, args: frame.args }
@@ -126,13 +126,13 @@ export async function replacementIn(frame: CallFrame, actor: HostedActor): Promi
   const by = { origin: work, strayed: (error: unknown) => services.strayed(entry, error) }
   const refusal =
     frame.method === IMPORT ? runAppCode(by, () => whySchemaRefuses(actor.info, stored.state)) : undefined
-  if (refusal !== undefined) throw new BadInputError(refusal)
+  if (refusal !== undefined) throw new MeshError('BAD_INPUT', refusal)
   const origin = record === undefined ? 'backup' : `record ${record}`
   const label = `#restore ${frame.method === IMPORT ? 'import' : origin}`
   return { label, stored, alarms, mayReplace, partners, isTrial }
 }
 
-/** Converts an earlier state to the present version of the class. Rejects with BadInputError. */
+/** Converts an earlier state to the present version of the class. Rejects with BAD_INPUT. */
 export async function currentOf(
   {
     entry,
@@ -149,11 +149,11 @@ export async function currentOf(
   } catch (error) {
     if (!(error instanceof UnfitState)) throw error
     if (earlier.version === info.version) return earlier // Only the constructor fails, which a release may mend.
-    throw new BadInputError(`restoring it failed: ${error.message}`)
+    throw new MeshError('BAD_INPUT', `restoring it failed: ${error.message}`)
   }
 }
 
-/** Encodes patches. Throws TooLargeError. */
+/** Encodes patches. Throws TOO_LARGE. */
 export function encodeWithin({ limits }: HostServices, value: unknown): Uint8Array {
   const encoded = encode(value)
   if (encoded.length > limits.maxBytes) throw tooLarge('state', encoded.length, limits.maxBytes)

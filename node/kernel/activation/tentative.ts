@@ -134,7 +134,7 @@ export class Tentative {
     this.writes++
   }
 
-  /** Throws DiskFullError [full-disk-refuses-growth]. Call this before the vote, because nothing may refuse a prepared change. */
+  /** Throws DISK_FULL [full-disk-refuses-growth]. Call this before the vote, because nothing may refuse a prepared change. */
   checkRoom(): void {
     const { log, services } = this.#parts
     const { quota } = services.mesh

@@ -11,12 +11,7 @@ import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { lockTaken } from '../../api/channels.ts'
-import {
-  ActorUnavailableError,
-  ArchiveTakenOverError,
-  CallCancelledError,
-  DiskFullError,
-} from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { BoundedMap } from '../call/cancellation.ts'
 import { seedOf } from '../call/keys.ts'
@@ -234,9 +229,9 @@ export class Transactions {
       if (!isActive() && (branch === undefined || failure.setback === 'conflict'))
         return pending.answer(call, MOVING)
       // A call without a time limit waits for an unavailable participant, however long that takes [outage-uses-no-attempt].
-      const isOutage = failure.error instanceof ActorUnavailableError && isPatient()
+      const isOutage = hasCode(failure.error, 'ACTOR_UNAVAILABLE') && isPatient()
       const final = isOutage ? undefined : transaction.verdict(failure)
-      if (final?.error instanceof DiskFullError || final?.error instanceof ArchiveTakenOverError)
+      if (hasCode(final?.error, 'DISK_FULL') || hasCode(final?.error, 'ARCHIVE_TAKEN_OVER'))
         return pending.answer(call, diskFullAnswer(services.mesh.quota))
       if (final !== undefined) return execution.conclude(call, { error: frameOf(final.error) })
       call.isRetrying = true
@@ -280,4 +275,4 @@ class FramedError {
 const frameOf = (error: unknown): ErrorFrame => (error instanceof FramedError ? error.frame : toFrame(error))
 
 const cancelled = (): Error =>
-  new CallCancelledError('the transaction was cancelled, so nothing was changed', { executed: 'no' })
+  new MeshError('CALL_CANCELLED', 'the transaction was cancelled, so nothing was changed', { executed: 'no' })

@@ -23,13 +23,7 @@ import type {
   DeadLetterQuery,
   DeadLetterRetryOptions,
 } from '../../api/dead-letters.ts'
-import {
-  ActorError,
-  BadInputError,
-  CallCancelledError,
-  MeshError,
-  TaskQueueFullError,
-} from '../../api/errors.ts'
+import { ActorError, CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { snapshot } from '../../api/snapshot.ts'
@@ -170,7 +164,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const before = alarm === undefined ? undefined : state.letters.get(state.alarms.get(alarm) ?? 0)
     if (before !== undefined) this.#remove(before)
     if (state.letters.size >= MAX_SENDS || state.bytes + sizeOf(work) > MAX_SEND_BYTES)
-      throw new TaskQueueFullError(
+      throw new MeshError(
+        'TASK_QUEUE_FULL',
         `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
       )
     const id = before?.id ?? ++state.lastId
@@ -317,7 +312,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const { letters } = this.state
     const unknown = ids.find((id) => !letters.has(id))
     if (unknown !== undefined)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `there is no dead letter ${JSON.stringify(unknown)}, so nothing was done. It may have been retried or dropped: "mesh dead-letters" lists the current ones`,
       )
     const wanted = new Set(ids)
@@ -359,7 +355,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       this.#send(work, later)
       return true
     } catch (error) {
-      if (error instanceof TaskQueueFullError) return false
+      if (hasCode(error, 'TASK_QUEUE_FULL')) return false
       throw error
     }
   }
@@ -483,9 +479,9 @@ export class DeadLetters {
     checkHost(mesh, 'reading dead letters')
     checkNames(query, { actor: true, ids: true, limit: true }, 'query')
     if (query.limit !== undefined && !(query.limit >= 1))
-      throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
+      throw new MeshError('BAD_INPUT', `limit is ${query.limit}: give a number of at least 1`)
     if (query.ids !== undefined && !Array.isArray(query.ids))
-      throw new BadInputError('ids must be a list of the IDs of dead letters, such as group.ids')
+      throw new MeshError('BAD_INPUT', 'ids must be a list of the IDs of dead letters, such as group.ids')
     // A call would create the store, so first check that it exists.
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
     if (mesh.registry?.shards.has(DEAD_LETTERS) !== true) return []
@@ -499,7 +495,7 @@ export class DeadLetters {
   ): Promise<void> {
     checkNames(options, { force: true }, 'options')
     if (!Array.isArray(ids))
-      throw new BadInputError('give a list of the IDs of dead letters, such as [letter.id]')
+      throw new MeshError('BAD_INPUT', 'give a list of the IDs of dead letters, such as [letter.id]')
     if (ids.length > 0) await this.#call(how, [ids, options.force === true])
   }
 
@@ -534,13 +530,14 @@ export class DeadLetters {
   ): void {
     const { logger, events, closed } = this.#init
     const { key, type, name, info, init } = target
-    const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
+    const hadNoEffect =
+      error instanceof ActorError || (error instanceof CodedError && error.executed === 'no')
     // Retry only after a throw or a refusal, because a retry has a new ID, and makes new calls [new-calls-only-after-throw].
     const pauseMs =
       hadNoEffect && !wasInterrupted ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
     const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
     const report = (follows: string): void => reportSend(logger, events, event, follows)
-    if (error instanceof CallCancelledError) return report('is not kept, because the app has cancelled it')
+    if (hasCode(error, 'CALL_CANCELLED')) return report('is not kept, because the app has cancelled it')
     if (isForDeleted(key, error)) return report(NOT_KEPT)
     const lost = 'is lost unless its method has run'
     if (closed()) return report(`${lost}, because this node was closed first`)

@@ -12,7 +12,7 @@ import {
   typeOfActor,
 } from '../../../mesh/ids.ts'
 import type { JournalEntry, ShardEntry } from '../../../mesh/registry/types.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { bootsOn } from '../../driver/presence.ts'
 import { checkCaller } from '../../driver/rights.ts'
 import { Backoff, sleep } from '../../ports/timing.ts'
@@ -104,7 +104,8 @@ export class Directory {
       const listed = await this.list(range)
       if (listed.unreadable.length === 0) return listed
       if (clock.now() >= until)
-        throw new MeshUnavailableError(
+        throw new MeshError(
+          'MESH_UNAVAILABLE',
           `the list may lack actors: ${listed.unreadable.join('; ')}. Try again later, or give allowPartial: true to get those that are in reach`,
           { executed: 'no' },
         )
@@ -253,7 +254,8 @@ const foundIn = (
       }
     : undefined
 
-const unavailable = (actor: ActorKey, why: string): MeshUnavailableError =>
-  new MeshUnavailableError(
+const unavailable = (actor: ActorKey, why: string): MeshError<'MESH_UNAVAILABLE'> =>
+  new MeshError(
+    'MESH_UNAVAILABLE',
     `nobody can say at present whether ${actor} exists: ${why}. "mesh status" says what is missing`,
   )

@@ -4,27 +4,28 @@ import { describe, expect, test } from 'vitest'
 import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { KEY, rooms } from '../test-support/rooms.ts'
 
-describe.each([{}, { durability: 'manual' }, { methods: { post: { transaction: true }, close: { transaction: true } } }] as const)(
-  '%j',
-  (options) => {
-    test('create is not refused for a creation that is lost', async () => {
-      const { app, own, unsaved, acrossCrash, has } = await rooms(kernelMesh(), options)
-      await unsaved(() => own.post())
-      expect([await acrossCrash(app.create('Room', 'x')), await has()]).toEqual([undefined, true])
-    })
-    test('a list has an actor as soon as it has answered, and not after its deletion', async () => {
-      const { mesh, doomed, own, list } = await rooms(kernelMesh(), options)
-      expect(await mesh.await(own.post().then(list))).toEqual({ keys: [KEY], unreadable: [] })
-      expect(await mesh.await(doomed.delete('Room', 'x').then(list))).toEqual({ keys: [], unreadable: [] })
-    })
-    test('has outlasts a lost deletion', async () => {
-      const { mesh, app, room, own, unsaved, acrossCrash } = await rooms(kernelMesh(), options)
-      await mesh.await(room.post())
-      await unsaved(() => own.close())
-      expect(await acrossCrash(Promise.all([app.has('Room', 'x'), room.count()]))).toEqual([true, 1])
-    })
-  },
-)
+describe.each([
+  {},
+  { durability: 'manual' },
+  { methods: { post: { transaction: true }, close: { transaction: true } } },
+] as const)('%j', (options) => {
+  test('create is not refused for a creation that is lost', async () => {
+    const { app, own, unsaved, acrossCrash, has } = await rooms(kernelMesh(), options)
+    await unsaved(() => own.post())
+    expect([await acrossCrash(app.create('Room', 'x')), await has()]).toEqual([undefined, true])
+  })
+  test('a list has an actor as soon as it has answered, and not after its deletion', async () => {
+    const { mesh, doomed, own, list } = await rooms(kernelMesh(), options)
+    expect(await mesh.await(own.post().then(list))).toEqual({ keys: [KEY], unreadable: [] })
+    expect(await mesh.await(doomed.delete('Room', 'x').then(list))).toEqual({ keys: [], unreadable: [] })
+  })
+  test('has outlasts a lost deletion', async () => {
+    const { mesh, app, room, own, unsaved, acrossCrash } = await rooms(kernelMesh(), options)
+    await mesh.await(room.post())
+    await unsaved(() => own.close())
+    expect(await acrossCrash(Promise.all([app.has('Room', 'x'), room.count()]))).toEqual([true, 1])
+  })
+})
 
 test('has does not show a kept name as free before that is durable', async () => {
   const { app, doomed, unsaved, acrossCrash, stop, has } = await rooms(kernelMesh())

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { ActorDiedError, ActorUnavailableError, CallTimeoutError } from '../../api/errors.ts'
+import type { MeshError } from '../../api/errors.ts'
 import { Counter, Relay, Store } from '../test-support/types.ts'
 
 const types = [Counter, Store, Relay]
@@ -69,9 +69,10 @@ describe('lifecycle', () => {
     const { runtime } = mesh.node('a')
     await mesh.await(runtime.ref(Counter, 'x').increment(1))
     await mesh.await(runtime.delete('Counter', 'x', { keepName: true }))
-    expect(await mesh.await(failure(mesh.node('b').runtime.ref(Counter, 'x').get()))).toBeInstanceOf(
-      ActorDiedError,
-    )
+    expect(await mesh.await(failure(mesh.node('b').runtime.ref(Counter, 'x').get()))).toMatchObject({
+      name: 'MeshError',
+      code: 'ACTOR_DIED',
+    })
     await mesh.await(runtime.create(Counter, 'x', { init: [50] }))
     expect(await mesh.await(mesh.node('b').runtime.ref(Counter, 'x').increment(1))).toBe(51)
     const error = await mesh.await(failure(runtime.create(Counter, 'x')))
@@ -91,7 +92,7 @@ describe('lifecycle', () => {
     const mesh = kernelMesh()
     for (const name of ['a', 'b']) await mesh.add(name, [Broken])
     const error = await mesh.await(failure(mesh.node('a').runtime.ref(Broken, 'x').get()))
-    expect(error).toBeInstanceOf(ActorDiedError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_DIED' })
     expect((error as Error).message).toContain('no database')
   })
 
@@ -104,8 +105,8 @@ describe('lifecycle', () => {
     await mesh.clock.run(500)
     const error = (await mesh.await(
       failure(mesh.node('b').runtime.ref('Counter', 'x').with({ timeoutMs: 2000 }).get!()),
-    )) as ActorUnavailableError
-    expect(error).toBeInstanceOf(ActorUnavailableError)
+    )) as MeshError<'ACTOR_UNAVAILABLE'>
+    expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' })
     expect(error.executed).toBe('no')
     expect(error.why).toContain('no owner')
     expect(error.since).toBeGreaterThan(1900)
@@ -123,8 +124,8 @@ describe('lifecycle', () => {
     await mesh.add('a', [Slow])
     const error = (await mesh.await(
       failure(mesh.node('a').runtime.ref(Slow, 'x').with({ timeoutMs: 1000 }).wait()),
-    )) as CallTimeoutError
-    expect(error).toBeInstanceOf(CallTimeoutError)
+    )) as MeshError<'CALL_TIMEOUT'>
+    expect(error).toMatchObject({ name: 'MeshError', code: 'CALL_TIMEOUT' })
     expect(error.executed).toBe('unknown')
     expect(error.message).toContain('`mesh explain Slow/x` or node.explainActor says which')
   })
@@ -149,8 +150,8 @@ describe('lifecycle', () => {
     mesh.crash(mesh.hostOf('Picky/x'))
     const error = (await mesh.await(
       failure(caller().with({ timeoutMs: 3000 }).bump()),
-    )) as ActorUnavailableError
-    expect(error).toBeInstanceOf(ActorUnavailableError)
+    )) as MeshError<'ACTOR_UNAVAILABLE'>
+    expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' })
     expect(error.why).toContain('no licence')
     broken = false
     expect(await mesh.await(caller().bump())).toBe(2)

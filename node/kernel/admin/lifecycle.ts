@@ -6,13 +6,7 @@ import { isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import { hostsOf } from '../../../mesh/registry/shards.ts'
 import type { CreateOptions } from '../../api/actor-options.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import {
-  ActorDiedError,
-  BadInputError,
-  MeshError,
-  MeshUnavailableError,
-  NotFoundError,
-} from '../../api/errors.ts'
+import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import type { ImportedActor, ImportOptions } from '../../api/inspection.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
@@ -47,8 +41,7 @@ export class Lifecycle {
     if (currentScope()?.transaction === undefined) return this.#directory.has(target.key)
     const exists = this.#parts.client.call(target, LOCK, [], {}, 'system') as Promise<boolean>
     return exists.catch((error: unknown) => {
-      if (error instanceof NotFoundError || error instanceof ActorDiedError)
-        return error instanceof ActorDiedError
+      if (hasCode(error, 'NOT_FOUND') || hasCode(error, 'ACTOR_DIED')) return hasCode(error, 'ACTOR_DIED')
       throw error
     })
   }
@@ -56,7 +49,8 @@ export class Lifecycle {
   /** Creates an actor, even under a name that an earlier deletion has kept. Rejects if the actor exists. */
   create(target: Target, options: CreateOptions): Promise<void> {
     if ('options' in options)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         'all actors of a type have the options of its class. For other ones, make a subclass with its own static options',
       )
     checkNames(options, { init: true }, 'options')
@@ -87,7 +81,8 @@ export class Lifecycle {
       // The shard may never get an owner, as when the only peer with its resources is gone. It is dedicated, so drop all of it.
       if (shard.owner === null && method === DELETE && !keepName && !isHashed(shard.key)) {
         if (shard.segments.length > 0 && !force)
-          throw new MeshUnavailableError(
+          throw new MeshError(
+            'MESH_UNAVAILABLE',
             `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh actors delete --force ${key}" or { force: true }`,
             { executed: 'no' },
           )
@@ -99,7 +94,8 @@ export class Lifecycle {
         if (dropped.ok) return
       }
       if (hostsOf(registryOf(mesh), target.type).length === 0)
-        throw new BadInputError(
+        throw new MeshError(
+          'BAD_INPUT',
           `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh actors delete --all ${target.type}" or node.deleteType`,
         )
     }
@@ -141,29 +137,32 @@ export class Lifecycle {
       await client.call(target, IMPORT, [sent], { maxRetries: -1 }, 'system')
       return true
     } catch (error) {
-      const exists = error instanceof MeshError && error.code === EXISTS
-      if (sent === undefined ? error instanceof NotFoundError : exists) return false
+      const exists = error instanceof CodedError && error.code === EXISTS
+      if (sent === undefined ? hasCode(error, 'NOT_FOUND') : exists) return false
       throw error
     }
   }
 }
 
-/** Throws BadInputError for a line that cannot be imported. */
+/** Throws BAD_INPUT for a line that cannot be imported. */
 function encodeImport({ state, version, args = [], fields = [] }: ImportedActor): SentState {
-  if (typeof state !== 'object' || state === null) throw new BadInputError('"state" must be an object')
+  if (typeof state !== 'object' || state === null)
+    throw new MeshError('BAD_INPUT', '"state" must be an object')
   if (version === undefined || !Number.isSafeInteger(version) || version < 0)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       '"version" must say to which version of its class the state belongs. It is 0 for a class without one',
     )
-  if (!Array.isArray(args)) throw new BadInputError('"args" must list the arguments of the constructor')
+  if (!Array.isArray(args))
+    throw new MeshError('BAD_INPUT', '"args" must list the arguments of the constructor')
   if (!Array.isArray(fields) || !fields.every((path) => typeof path === 'string' && path.includes('/')))
-    throw new BadInputError('"fields" must be as it was exported. Or leave it out')
+    throw new MeshError('BAD_INPUT', '"fields" must be as it was exported. Or leave it out')
   try {
     const init = args.length === 0 ? undefined : encodeUser(args, 'args')
     return { state: encodeUser(state, 'state'), version, fields, init }
   } catch (cause) {
     if (!(cause instanceof UnserialisableValue)) throw cause
-    throw new BadInputError(`${cause.message}, which cannot be stored. Give plain data`, { cause })
+    throw new MeshError('BAD_INPUT', `${cause.message}, which cannot be stored. Give plain data`, { cause })
   }
 }
 
@@ -173,17 +172,19 @@ export async function deleteType(mesh: MeshHandle, deadLetters: DeadLetters, typ
   await mesh.catchUp()
   const hosts = hostsOf(registryOf(mesh), type)
   if (hosts.length > 0)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the class ${type} is still on ${hosts.join(', ')}. Start them without it, or "mesh members remove" those that are gone for good`,
     )
   const shards = [...registryOf(mesh).shards.values()].filter(({ key }) => typeOfActor(key) === type)
-  if (shards.length === 0) throw new BadInputError(`there are no actors of the type ${type}`)
+  if (shards.length === 0) throw new MeshError('BAD_INPUT', `there are no actors of the type ${type}`)
   await deadLetters.erase(type) // Before the drop, because nothing would erase them after a crash.
   const results = await Promise.all(
     shards.map(({ key: shard, epoch }) => mesh.command({ kind: 'occupy', shard, epoch, by: 'nothing' })),
   )
   if (results.some(({ ok }) => !ok))
-    throw new MeshUnavailableError(
+    throw new MeshError(
+      'MESH_UNAVAILABLE',
       `some shards of ${type} still have an owner. Try again when "mesh status" shows no recovery`,
       { executed: 'unknown' },
     )

@@ -2,23 +2,7 @@
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import {
-  ActorDiedError,
-  ActorError,
-  ActorUnavailableError,
-  ArchiveTakenOverError,
-  CallCancelledError,
-  CallTimeoutError,
-  DiskFullError,
-  type Executed,
-  MeshError,
-  MeshUnavailableError,
-  NotFoundError,
-  OverloadedError,
-  ReentrantCallError,
-  TakenError,
-  TransactionLimitError,
-} from '../../api/errors.ts'
+import { ActorError, CodedError, type Executed, hasCode, MeshError } from '../../api/errors.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { isA } from '../messages/thrown.ts'
 import type { Target } from './target.ts'
@@ -29,12 +13,12 @@ export function timedOut(
   method: string,
   { timeoutMs, isForAnother }: { readonly timeoutMs: number; readonly isForAnother?: boolean },
   executed: Executed,
-): CallTimeoutError {
+): MeshError<'CALL_TIMEOUT'> {
   const more = isForAnother
     ? 'it was made by another call, whose time was over. Give that one more time'
     : `a method may hang, or peers with copies of the actor may be lost. \`mesh explain ${key}\` or node.explainActor says which. If the call only needs more time, use ref.with({ timeoutMs }). Without that, a caller waits as long as the method runs in a thread (isolation: 'worker'), or makes checkpoints`
   const message = `${key}.${method} did not answer within ${Math.round(timeoutMs)} ms. It is aborted, but may have taken effect: ${more}`
-  return new CallTimeoutError(message, { executed })
+  return new MeshError('CALL_TIMEOUT', message, { executed })
 }
 
 export function cancelled(
@@ -42,18 +26,19 @@ export function cancelled(
   method: string,
   signal: AbortSignal | undefined,
   executed: Executed,
-): CallCancelledError {
+): MeshError<'CALL_CANCELLED'> {
   const what =
     executed === 'no'
       ? 'before it was sent, so nothing happened'
       : "after it was sent, so it may have taken effect. Look at the actor's state before you repeat the call"
   const message = `${key}.${method} was cancelled ${what}`
-  return new CallCancelledError(message, { executed, cause: signal?.reason })
+  return new MeshError('CALL_CANCELLED', message, { executed, cause: signal?.reason })
 }
 
 /** For a method that ignores its abort. Its caller has given up, so only another attempt of the same call can get this error. */
-export const dropped = (actor: ActorKey, method: string, graceMs: number): CallCancelledError =>
-  new CallCancelledError(
+export const dropped = (actor: ActorKey, method: string, graceMs: number): MeshError<'CALL_CANCELLED'> =>
+  new MeshError(
+    'CALL_CANCELLED',
     `${actor}.${method} still ran ${graceMs} ms after its caller had given up, so its changes are discarded. Pass this.context.signal to whatever it waits for. If it only needs more time, use ref.with({ timeoutMs }) or ref.send`,
     { executed: 'unknown' },
   )
@@ -63,79 +48,96 @@ export function unavailable(
   why: string,
   forMs: number,
   executed: Executed,
-): ActorUnavailableError {
+): MeshError<'ACTOR_UNAVAILABLE'> {
   const since = Math.round(forMs)
   const again =
     executed === 'no' ? 'later' : 'later. The method may have run, so look at its state first if that matters'
   const message = `${key} is unavailable: ${why} (for ${since} ms). Call it again ${again}`
-  return new ActorUnavailableError(message, why, since, { executed })
+  return new MeshError('ACTOR_UNAVAILABLE', message, { why, since, executed })
 }
 
-export const halted = ({ key }: Target, why: string, executed: Executed): ActorUnavailableError =>
-  new ActorUnavailableError(`${key} is unavailable: ${why}`, why, 0, { executed })
+export const halted = ({ key }: Target, why: string, executed: Executed): MeshError<'ACTOR_UNAVAILABLE'> =>
+  new MeshError('ACTOR_UNAVAILABLE', `${key} is unavailable: ${why}`, { why, since: 0, executed })
 
-export const tooManyCalls = (bytes: number): OverloadedError =>
-  new OverloadedError(
+export const tooManyCalls = (bytes: number): MeshError<'OVERLOADED'> =>
+  new MeshError(
+    'OVERLOADED',
     `this peer makes more calls and sends than the mesh answers, and has refused this one. The unanswered ones take ${Math.round(bytes / 2 ** 20)} MiB. Call again after a pause, or wait for answers before you make more calls`,
   )
 
-export const tooManyNestedCalls = (bytes: number, executed: Executed): OverloadedError =>
-  new OverloadedError(
+export const tooManyNestedCalls = (bytes: number, executed: Executed): MeshError<'OVERLOADED'> =>
+  new MeshError(
+    'OVERLOADED',
     `the methods on this peer have ${Math.round(bytes / 2 ** 20)} MiB of unanswered calls, so this one was refused. Await some calls before you make more, or give them smaller arguments`,
-    executed,
+    { executed },
   )
 
-export function retriesUsedUp({ key }: Target, retries: number, lost: string): ActorUnavailableError {
+export function retriesUsedUp(
+  { key }: Target,
+  retries: number,
+  lost: string,
+): MeshError<'ACTOR_UNAVAILABLE'> {
   const why = `${lost}, and this call may be retried only ${retries} time(s)`
   const message = `${key} was lost during the call: ${why}. The method may have run, so look at its state before you call it again, or raise maxRetries`
-  return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
+  return new MeshError('ACTOR_UNAVAILABLE', message, { why, since: 0, executed: 'unknown' })
 }
 
 export function standInsLost(
   { key }: Pick<Target, 'key'>,
   method: string,
   why: string,
-): ActorUnavailableError {
+): MeshError<'ACTOR_UNAVAILABLE'> {
   const message = `${key} does not exist, and ${method} was lost twice while it ran on the first state: ${why}. If the method or the constructor ends its process, repair it. Otherwise call it again`
-  return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
+  return new MeshError('ACTOR_UNAVAILABLE', message, { why, since: 0, executed: 'unknown' })
 }
 
-export const recreated = (key: ActorKey): ActorDiedError =>
-  new ActorDiedError(`${key} was deleted, and this call was meant for no other actor of that name`, {
+export const recreated = (key: ActorKey): MeshError<'ACTOR_DIED'> =>
+  new MeshError('ACTOR_DIED', `${key} was deleted, and this call was meant for no other actor of that name`, {
     executed: 'unknown',
   })
 
-export const killedForGood = (key: ActorKey): ActorDiedError =>
-  new ActorDiedError(
+export const killedForGood = (key: ActorKey): MeshError<'ACTOR_DIED'> =>
+  new MeshError(
+    'ACTOR_DIED',
     `${key} was killed and deleted while it ran this call. A new call finds no actor, or a new one`,
     { executed: 'unknown' },
   )
 
-export const wasStopped = (key: ActorKey): ActorDiedError =>
-  new ActorDiedError(
+export const wasStopped = (key: ActorKey): MeshError<'ACTOR_DIED'> =>
+  new MeshError(
+    'ACTOR_DIED',
     `${key} was stopped. It will not come back by itself. Create it again to start afresh: "mesh actors create ${key}" or node.createActor`,
     { executed: 'unknown' },
   )
 
-export const notCreated = (key: ActorKey, cause: string): ActorDiedError =>
-  new ActorDiedError(`${key} was not created: ${cause}. Repair that, and call it again`, { executed: 'no' })
+export const notCreated = (key: ActorKey, cause: string): MeshError<'ACTOR_DIED'> =>
+  new MeshError('ACTOR_DIED', `${key} was not created: ${cause}. Repair that, and call it again`, {
+    executed: 'no',
+  })
 
-export const leavesWithCaller = (key: ActorKey): MeshUnavailableError =>
-  new MeshUnavailableError(
+export const leavesWithCaller = (key: ActorKey): MeshError<'MESH_UNAVAILABLE'> =>
+  new MeshError(
+    'MESH_UNAVAILABLE',
     `onDeactivate can't call ${key}, which leaves this peer together with its caller. Call an actor of another class, or make the call in onActivate`,
     { executed: 'unknown' },
   )
 
-export const calledBack = (key: ActorKey): NotFoundError =>
-  new NotFoundError(
+export const calledBack = (key: ActorKey): MeshError<'NOT_FOUND'> =>
+  new MeshError(
+    'NOT_FOUND',
     `${key} was deleted, and a call that stems from its own send does not create it anew. Catch NOT_FOUND, or let the actor delete itself in this call instead`,
-    true,
+    { wasDeleted: true },
   )
 
-export const notFound = (key: ActorKey, creates: ReadonlySet<string>, wasDeleted = false): NotFoundError =>
-  new NotFoundError(
+export const notFound = (
+  key: ActorKey,
+  creates: ReadonlySet<string>,
+  wasDeleted = false,
+): MeshError<'NOT_FOUND'> =>
+  new MeshError(
+    'NOT_FOUND',
     `${key} does not exist, or was deleted. Create it first, with ${[...creates, 'node.createActor'].join(' or ')}`,
-    wasDeleted,
+    { wasDeleted },
   )
 
 /**
@@ -144,11 +146,11 @@ export const notFound = (key: ActorKey, creates: ReadonlySet<string>, wasDeleted
  * cycle.
  */
 export function passedOn(thrown: unknown, actor: ActorKey, method: string): unknown {
-  if (!isA(thrown, MeshError) || thrown.actor === undefined || thrown.actor === actor) return thrown
-  if (thrown instanceof ActorError || thrown instanceof ReentrantCallError) return thrown
-  if (thrown instanceof TakenError) return thrown // The error is about a value, whichever actor was to get it.
-  if (thrown instanceof DiskFullError || thrown instanceof ArchiveTakenOverError) return thrown // These are about the whole mesh.
-  if (thrown instanceof TransactionLimitError) return thrown
+  if (!isA(thrown, CodedError) || thrown.actor === undefined || thrown.actor === actor) return thrown
+  if (thrown instanceof ActorError || hasCode(thrown, 'REENTRANT_CALL')) return thrown
+  if (hasCode(thrown, 'TAKEN')) return thrown // The error is about a value, whichever actor was to get it.
+  if (hasCode(thrown, 'DISK_FULL') || hasCode(thrown, 'ARCHIVE_TAKEN_OVER')) return thrown // These are about the whole mesh.
+  if (hasCode(thrown, 'TRANSACTION_LIMIT')) return thrown
   const message = `${actor}.${method} failed because its own call failed: ${thrown.message}`
   const { stack = '' } = thrown
   const error = new ActorError({ name: 'ActorError', message, code: undefined, stack, data: {} })
@@ -157,24 +159,26 @@ export function passedOn(thrown: unknown, actor: ActorKey, method: string): unkn
 
 /** Sets `error.actor`, unless the error names an actor already, because it comes from a nested call. */
 export function about(actor: ActorKey, error: unknown): unknown {
-  if (error instanceof MeshError) error.actor ??= actor
+  if (error instanceof CodedError) error.actor ??= actor
   return error
 }
 
 /** Each actor in the cycle waits for the next, and the last one for the first. */
-export const inCycle = (cycle: readonly ActorKey[]): ReentrantCallError =>
-  new ReentrantCallError(
+export const inCycle = (cycle: readonly ActorKey[]): MeshError<'REENTRANT_CALL'> =>
+  new MeshError(
+    'REENTRANT_CALL',
     `${cycle.join(' → ')}: each actor waits for the next one, so none could ever answer. This call was refused to let the others continue: try it again. If it is always refused, pass the data as an argument, read it with a method that has read: true, or use ref.send if you need no answer`,
   )
 
 /** A chain of calls that returns to the same actors again and again, although none of them has to wait. */
-export const tooDeep = (chain: readonly ActorKey[], key: ActorKey): ReentrantCallError => {
+export const tooDeep = (chain: readonly ActorKey[], key: ActorKey): MeshError<'REENTRANT_CALL'> => {
   const last = [...chain.slice(chain.lastIndexOf(key)), key].join(' → ')
-  return new ReentrantCallError(`${last}: these calls would never end. Pass the data as an argument`)
+  return new MeshError('REENTRANT_CALL', `${last}: these calls would never end. Pass the data as an argument`)
 }
 
-export const repeatedTooLate = ({ key }: Target): MeshUnavailableError =>
-  new MeshUnavailableError(
+export const repeatedTooLate = ({ key }: Target): MeshError<'MESH_UNAVAILABLE'> =>
+  new MeshError(
+    'MESH_UNAVAILABLE',
     `this peer was cut off during a call to ${key}, and has had no answer for minutes. Repeat the call while its key or session lasts`,
     { executed: 'unknown' },
   )
@@ -192,16 +196,21 @@ export class ActorHookTimeout extends Error {
   }
 }
 
-export const noSuchActor = (actor: ActorKey): NotFoundError =>
-  new NotFoundError(`there is no actor ${actor}, or it was deleted. "mesh actors" lists those that exist`)
+export const noSuchActor = (actor: ActorKey): MeshError<'NOT_FOUND'> =>
+  new MeshError(
+    'NOT_FOUND',
+    `there is no actor ${actor}, or it was deleted. "mesh actors" lists those that exist`,
+  )
 
 export const isLeaving = (what: string): Error =>
-  new MeshUnavailableError(`this node is leaving its mesh. ${what} through another one`, { executed: 'no' })
+  new MeshError('MESH_UNAVAILABLE', `this node is leaving its mesh. ${what} through another one`, {
+    executed: 'no',
+  })
 
 /** Throws `error` with the stack of the app's `await`. Its own stack would only show where the answer was read. */
 export function throwHere(error: unknown): never {
   // Refusals for load come in thousands, and each stack costs as much as a call.
-  if (isError(error) && !(error instanceof OverloadedError)) {
+  if (isError(error) && !hasCode(error, 'OVERLOADED')) {
     const { stack } = error
     Error.captureStackTrace(error, throwHere)
     if (stack !== undefined && error.stack?.includes('\n') !== true) error.stack = stack

@@ -1,15 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
-import {
-  ActorError,
-  MailboxFullError,
-  ReentrantCallError,
-  StateError,
-  TooLargeError,
-  UnknownMethodError,
-  UnknownTypeError,
-  UnserialisableStateError,
-} from '../../api/errors.ts'
+import { ActorError, hasCode, type MeshError } from '../../api/errors.ts'
 import { Counter, Relay, Store } from '../test-support/types.ts'
 
 const types = [Counter, Store, Relay]
@@ -86,7 +77,7 @@ describe('calls', () => {
     const { runtime } = mesh.node('a')
     for (const method of ['_private', 'constructor', 'nothing', 'hasOwnProperty', 'state', 'context']) {
       const error = await failure(runtime.call('Counter', 'x', method, []))
-      expect(error).toBeInstanceOf(UnknownMethodError)
+      expect(error).toMatchObject({ name: 'MeshError', code: 'UNKNOWN_METHOD' })
       expect((error as Error).message).toContain('bad, failAfter, get')
     }
     const ref = runtime.ref('Counter', 'x')
@@ -97,7 +88,7 @@ describe('calls', () => {
   test('an unknown type gives an error with the known ones', async () => {
     const mesh = await threePeers()
     const error = await mesh.await(failure(mesh.node('a').runtime.call('Nope', 'x', 'get', [])))
-    expect(error).toBeInstanceOf(UnknownTypeError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'UNKNOWN_TYPE' })
     expect((error as Error).message).toContain('Counter, Relay, Store')
   })
 
@@ -106,7 +97,7 @@ describe('calls', () => {
     const { runtime } = await mesh.add('d', [])
     expect(await mesh.await(runtime.ref('Counter', 'y', 5).increment!(1))).toBe(6)
     const error = await mesh.await(failure(runtime.ref('Counter', 'y').nothing!()))
-    expect(error).toBeInstanceOf(UnknownMethodError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'UNKNOWN_METHOD' })
   })
 
   test('state, arguments and results that cannot be stored are refused with their path, and nothing changed', async () => {
@@ -120,8 +111,8 @@ describe('calls', () => {
       [() => store.put('x', new URL('http://localhost')), 'arguments[1]'],
     ]
     for (const [call, path] of cases) {
-      const error = (await mesh.await(failure(call()))) as UnserialisableStateError
-      expect(error).toBeInstanceOf(UnserialisableStateError)
+      const error = (await mesh.await(failure(call()))) as MeshError<'UNSERIALISABLE_STATE'>
+      expect(error).toMatchObject({ name: 'MeshError', code: 'UNSERIALISABLE_STATE' })
       expect(error.path).toBe(path)
       expect(error.message).toContain(path)
     }
@@ -164,7 +155,10 @@ describe('calls', () => {
   test('a read-only method that changes the state fails', async () => {
     const mesh = await threePeers()
     const counter = mesh.node('a').runtime.ref(Counter, 'x')
-    expect(await mesh.await(failure(counter.bad()))).toBeInstanceOf(StateError)
+    expect(await mesh.await(failure(counter.bad()))).toMatchObject({
+      name: 'MeshError',
+      code: 'BAD_STATE_CHANGE',
+    })
     expect(await mesh.await(counter.peek())).toBe(0)
   })
 
@@ -176,16 +170,17 @@ describe('calls', () => {
     await mesh.await(counter.get())
     const calls = Array.from({ length: 8 }, () => counter.slowly(1, 50).catch((error: unknown) => error))
     const results = await mesh.await(Promise.all(calls))
-    expect(results.filter((result) => result instanceof MailboxFullError)).toHaveLength(3)
-    expect(await mesh.await(failure(runtime.ref(Store, 's').put('k', 'x'.repeat(2000))))).toBeInstanceOf(
-      TooLargeError,
-    )
+    expect(results.filter((result) => hasCode(result, 'MAILBOX_FULL'))).toHaveLength(3)
+    expect(await mesh.await(failure(runtime.ref(Store, 's').put('k', 'x'.repeat(2000))))).toMatchObject({
+      name: 'MeshError',
+      code: 'TOO_LARGE',
+    })
   })
 
   test('a chain of calls that returns to a waiting actor is refused at once, and the error shows the chain', async () => {
     const mesh = await threePeers()
     const error = (await mesh.await(failure(mesh.node('a').runtime.ref(Relay, 'one').loop('two')))) as Error
-    expect(error).toBeInstanceOf(ReentrantCallError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'REENTRANT_CALL' })
     expect(error.message).toContain('Relay/one → Relay/two → Relay/one')
   })
 

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { CallCancelledError, StateError } from '../../api/errors.ts'
+import type { MeshError } from '../../api/errors.ts'
 import type { ServiceFrame } from '../../ports/ports.ts'
 
 interface Steps {
@@ -47,7 +47,7 @@ class Worker extends Actor<Steps> {
     try {
       await other.heed(name)
     } catch (error) {
-      seen.push(`${this.context.name} caught ${(error as Error).name}`)
+      seen.push(`${this.context.name} caught ${(error as MeshError).code}`)
       throw error
     }
   }
@@ -61,7 +61,7 @@ class Worker extends Actor<Steps> {
     this.state.steps.push('gave up')
     return await answer.then(
       () => 'answered',
-      (error: Error) => error.name,
+      (error: MeshError) => error.code,
     )
   }
   leak(): void {
@@ -84,13 +84,13 @@ async function threePeers(seed = 1): Promise<KernelMesh> {
   return mesh
 }
 
-const failure = async (call: Promise<unknown>): Promise<CallCancelledError> => {
+const failure = async (call: Promise<unknown>): Promise<MeshError<'CALL_CANCELLED'>> => {
   const error: unknown = await call.then(
     (value) => new Error(`resolved with ${String(value)}`),
     (caught: unknown) => caught,
   )
-  expect(error).toBeInstanceOf(CallCancelledError)
-  return error as CallCancelledError
+  expect(error).toMatchObject({ name: 'MeshError', code: 'CALL_CANCELLED' })
+  return error as MeshError<'CALL_CANCELLED'>
 }
 
 /** A peer that is not the host of `Worker/x`. */
@@ -180,7 +180,7 @@ describe('cancelled calls', () => {
     giveUp.abort()
     await mesh.await(call)
     await mesh.untilTrue(() => seen.includes('y is told'))
-    expect(seen).toContain('x caught CallCancelledError')
+    expect(seen).toContain('x caught CALL_CANCELLED')
     expect(await mesh.await(runtime.ref(Worker, 'y').read())).toEqual(['durable job'])
   })
 
@@ -289,7 +289,7 @@ describe('cancelled calls', () => {
     await mesh.clock.run(500)
     expect(seen).not.toContain('y is told')
     gate(`patience of ${mesh.hostOf('Worker/x')}`).resolve()
-    expect(await mesh.await(answer)).toBe('CallCancelledError')
+    expect(await mesh.await(answer)).toBe('CALL_CANCELLED')
     await mesh.untilTrue(() => seen.includes('y is told'))
     expect(await mesh.await(x['read']!())).toEqual(['gave up'])
   })
@@ -298,6 +298,6 @@ describe('cancelled calls', () => {
     const mesh = await threePeers()
     const x = mesh.node('a').runtime.ref(Worker, 'x')
     await mesh.await(x.leak())
-    expect(leaked).toThrow(StateError)
+    expect(leaked).toThrow(expect.objectContaining({ name: 'MeshError', code: 'BAD_STATE_CHANGE' }))
   })
 })

@@ -1,7 +1,7 @@
 // Cancelled calls: an AbortSignal at the caller, and the running call's own signal at the host.
 
 import { must } from '../../../mesh/invariant.ts'
-import { CallCancelledError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { Attribution } from '../../api/running-call.ts'
 import { runAppCode } from './app-code.ts'
 
@@ -60,8 +60,8 @@ export class Cancellation {
   }
 }
 
-const reason = (): CallCancelledError =>
-  new CallCancelledError('the caller cancelled this call, or its time is over. End the method', {
+const reason = (): MeshError<'CALL_CANCELLED'> =>
+  new MeshError('CALL_CANCELLED', 'the caller cancelled this call, or its time is over. End the method', {
     executed: 'unknown',
   })
 

@@ -10,7 +10,7 @@ import type { PeerId } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError, type Executed } from '../../api/errors.ts'
+import { type Executed, hasCode } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Reachability } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
@@ -366,7 +366,7 @@ export class CallClient {
         this.#send(call, this.#deliveries, false, (result, error) => {
           waited?.()
           if (result !== undefined) resolve({ error: undefined })
-          else if (call.isFinal || error instanceof BadInputError)
+          else if (call.isFinal || hasCode(error, 'BAD_INPUT'))
             resolve({
               error: about(init.target.key, error),
               isInterrupted: call.failure?.isInterrupted === true,

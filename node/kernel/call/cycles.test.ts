@@ -5,14 +5,15 @@ import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-su
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { ReentrantCallError } from '../../api/errors.ts'
 import type { RefuseFrame } from '../messages/frames.ts'
 import { Cycles } from './cycles.ts'
 import { Waits } from './waits.ts'
 
 /** Makes payments by calls, in every way in which an actor can wait for another. */
 class Account extends Actor<{ cents: number; starts: number }> {
-  static readonly options: ActorOptions = { methods: { look: { read: true }, lookThrough: { read: true }, mirror: { read: true } } }
+  static readonly options: ActorOptions = {
+    methods: { look: { read: true }, lookThrough: { read: true }, mirror: { read: true } },
+  }
   override state = { cents: 100, starts: 0 }
   protected override async onActivate(): Promise<void> {
     const { name } = this.context
@@ -96,7 +97,7 @@ describe.each([1, 2, 3, 4, 5])('seed %i', (seed) => {
     const began = mesh.clock.now
     const errors = refused(await outcomes(mesh, ada.give(10, 'bob'), bob.give(10, 'ada')))
     expect(errors).toHaveLength(1)
-    expect(errors[0]).toBeInstanceOf(ReentrantCallError)
+    expect(errors[0]).toMatchObject({ name: 'MeshError', code: 'REENTRANT_CALL' })
     expect(errors[0]).toMatchObject({
       executed: 'no',
       message: expect.stringMatching(/Account\/(\w+) → Account\/\w+ → Account\/\1:/),
@@ -117,7 +118,7 @@ describe.each([1, 2, 3, 4, 5])('seed %i', (seed) => {
     expect(refused(await outcomes(mesh, ...behind))).toEqual([])
     const crowd = refs.map((ref, at) => ref.give(1, names[(at + 1) % 4]!, names[(at + 2) % 4]!))
     for (const error of refused(await outcomes(mesh, ...crowd)))
-      expect(error).toBeInstanceOf(ReentrantCallError)
+      expect(error).toMatchObject({ name: 'MeshError', code: 'REENTRANT_CALL' })
     expect(mesh.clock.now - began).toBeLessThan(5000)
   })
 })
@@ -127,7 +128,7 @@ test('an onActivate that calls its own caller: the caller gets the error, and th
   const { runtime } = mesh.node('a')
   const began = mesh.clock.now
   const [error] = refused(await outcomes(mesh, runtime.ref(Account, 'ada').give(10, 'greets ada')))
-  expect(error).toBeInstanceOf(ReentrantCallError)
+  expect(error).toMatchObject({ name: 'MeshError', code: 'REENTRANT_CALL' })
   expect(mesh.clock.now - began).toBeLessThan(1000)
   expect(await mesh.await(runtime.ref(Account, 'greets ada').put(0))).toBe(100)
   expect(await mesh.await(runtime.ref(Account, 'ada').give(10, 'greets ada'))).toBe(90)
@@ -198,7 +199,7 @@ test('[confirm-cycle-twice] a cycle that changed since the first walk does not c
 test('reads that call themselves without end are refused after some rounds', async () => {
   const mesh = await peers()
   const [error] = refused(await outcomes(mesh, mesh.node('c').runtime.ref(Reader, 'one').endless('one')))
-  expect(error).toBeInstanceOf(ReentrantCallError)
+  expect(error).toMatchObject({ name: 'MeshError', code: 'REENTRANT_CALL' })
 })
 
 test('a long wait is not a cycle, whether for a busy actor or for one that can still continue', async () => {

@@ -8,7 +8,7 @@ import { type CallKey, ownerIn } from '../../../checkpoint/records/key-table.ts'
 import { identityOf } from '../../../checkpoint/records/nested-path.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { type InternalOptions, SESSION } from './internal-options.ts'
 
@@ -47,11 +47,11 @@ const digestOf = (method: string, args: Uint8Array): string =>
     .digest('base64url')
     .slice(0, HASH_LENGTH)
 
-/** The prefix of the names of the `keyOwner`'s keys. Empty without a `keyOwner`. Throws BadInputError. */
+/** The prefix of the names of the `keyOwner`'s keys. Empty without a `keyOwner`. Throws BAD_INPUT. */
 export const ownerOf = ({ keyOwner }: CallOptions): string =>
   keyOwner === undefined ? '' : `${hashOf(`owner ${checkedText(keyOwner, 'keyOwner')}`)}.`
 
-/** The key that a call carries, or undefined if it has neither an idempotency key nor a session. Throws BadInputError. */
+/** The key that a call carries, or undefined if it has neither an idempotency key nor a session. Throws BAD_INPUT. */
 export function keyOf(options: InternalOptions, method: string, args: Uint8Array): CallKey | undefined {
   const { idempotencyKey, [SESSION]: session } = options
   if (session === undefined) {
@@ -80,16 +80,17 @@ export function derivedKey(
   return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }
 }
 
-/** Throws BadInputError if the options have a key. */
+/** Throws BAD_INPUT if the options have a key. */
 export function refuseKey({ idempotencyKey }: CallOptions, why: string, instead: string): void {
   if (idempotencyKey !== undefined)
-    throw new BadInputError(`${why}, so it takes no idempotencyKey. ${instead}`)
+    throw new MeshError('BAD_INPUT', `${why}, so it takes no idempotencyKey. ${instead}`)
 }
 
 function checkedText(text: unknown, what: string): string {
   if (typeof text === 'string' && text !== '' && text.length <= MAX_LENGTH && text.isWellFormed()) return text
   const given = inspect(text, { maxStringLength: 40 })
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${what} is ${given}: give a text of 1 to ${MAX_LENGTH} whole characters, such as crypto.randomUUID()`,
   )
 }

@@ -6,7 +6,7 @@ import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { awaitsRoom } from '../../../mesh/registry/owners.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
-import { UnknownTypeError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -126,7 +126,8 @@ export class UnusedShards {
       if (info !== undefined || types.has(type) || this.#clock.now() - this.#startedAt <= TYPE_GRACE_MS)
         return `no peer that hosts actors has the class ${type}`
       const known = [...types].filter((each) => !isReserved(each)).sort()
-      return new UnknownTypeError(
+      return new MeshError(
+        'UNKNOWN_TYPE',
         `no peer of the mesh has the class ${type}. Start one with that class (${known.length === 0 ? 'no classes are known' : `known are ${known.join(', ')}`})`,
       )
     }

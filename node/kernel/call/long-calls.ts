@@ -20,7 +20,7 @@
 //   Otherwise nothing could end the call.
 
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 
 /** The time of a call without a `timeoutMs`, and the length of a lease. */
@@ -29,8 +29,8 @@ export const DEFAULT_TIMEOUT_MS = 30_000
 /** The time between two polls. It is short, so that most of a lease is left for a failover. */
 export const POLL_MS = 5000
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: Pick<CallOptions, 'timeoutMs'>): number {
   if (timeoutMs > 0 && !Number.isNaN(timeoutMs)) return Math.min(timeoutMs, MAX_TIMEOUT_MS)
-  throw new BadInputError(`timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
+  throw new MeshError('BAD_INPUT', `timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
 }

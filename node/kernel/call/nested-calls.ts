@@ -11,7 +11,7 @@ import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import { identityOf, readPath, siblingPlace, writePath } from '../../../checkpoint/records/nested-path.ts'
 import type { RestoreAge, Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { AmbiguousRerunError, MeshError } from '../../api/errors.ts'
+import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { derivedKey, hashOf } from './keys.ts'
@@ -151,9 +151,9 @@ export class NestedCalls {
 
   /** Notes how a nested call has failed, which `threw` needs. */
   failed({ target, method, key }: NestedCall, error: unknown, answer: ErrorAnswer | undefined): void {
-    if (error instanceof AmbiguousRerunError) this.ambiguity ??= toFrame(error)
+    if (hasCode(error, 'AMBIGUOUS_RERUN')) this.ambiguity ??= toFrame(error)
     if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // The called method has thrown.
-    const ofMesh = error instanceof MeshError ? error : undefined
+    const ofMesh = error instanceof CodedError ? error : undefined
     const how = answer?.isPostponed
       ? 'outage'
       : answer?.isInterrupted
@@ -175,7 +175,8 @@ export class NestedCalls {
     const last = this.#last ?? 'threw'
     if (last === 'outage' || last === 'unanswered') return [isTransient(error) ? last : 'gave up', error]
     if (this.#unknown === undefined || !isTransient(error)) return [last, error]
-    const doubt = new AmbiguousRerunError(
+    const doubt = new MeshError(
+      'AMBIGUOUS_RERUN',
       `${this.#unknown} has not answered, and may have taken effect. Its caller has made further calls and then failed, so a retry could repeat it. Check its effect before you retry. To have such work retried, give that call an idempotencyKey`,
     )
     return ['ambiguous', toFrame(doubt)]

@@ -54,7 +54,7 @@ import {
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { callEnded } from '../../api/channels.ts'
-import { CallExpiredError, type Executed, MeshUnavailableError, NotFoundError } from '../../api/errors.ts'
+import { type Executed, hasCode, MeshError } from '../../api/errors.ts'
 import { type Reachability, registryOf } from '../../driver/mesh-handle.ts'
 import { NO_LIMIT_MS, Signal, sleep, within } from '../../ports/timing.ts'
 import type { Answer, AwaitedAnswer, ErrorAnswer } from '../messages/frames.ts'
@@ -412,7 +412,9 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     this.#stopAwaitingOwner = this.#answer = this.#seenShard = undefined
     if (answer !== undefined) return this.#handle(answer)
     if (closed())
-      throw new MeshUnavailableError('this node was closed during the call', { executed: this.#executed })
+      throw new MeshError('MESH_UNAVAILABLE', 'this node was closed during the call', {
+        executed: this.#executed,
+      })
     const now = clock.now()
     if (now >= this.#deadline) this.#timeOut()
     if (this.#reliesOnKey && now - (this.#runningAt ?? this.#startedAt) >= REPEAT_MS)
@@ -437,7 +439,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const now = clock.now()
     const isNew = attempt === undefined || attempt.boot !== owner || attempt.epoch !== shard.epoch
     if (isNew && isOrphan?.())
-      throw new MeshUnavailableError(`${chain.at(-1)} has given up the run that made this call`, {
+      throw new MeshError('MESH_UNAVAILABLE', `${chain.at(-1)} has given up the run that made this call`, {
         executed: 'unknown',
       })
     const isDue = isNew || now >= this.#resendAt(attempt)
@@ -511,7 +513,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const attempt = must(this.#attempt, 'the attempt that is answered')
     if (answer.kind === 'retry') {
       if (answer.needsInit) noteExists(target, false)
-      if (after !== undefined) throw new MeshUnavailableError(answer.why) // The outbox repeats such sends, in their order.
+      if (after !== undefined) throw new MeshError('MESH_UNAVAILABLE', answer.why) // The outbox repeats such sends, in their order.
       const mayHaveRun = this.#attempts > 1 || attempt.frames !== 1 || this.#mayBeRepeat
       if (answer.isHalted && timeoutMs < NO_LIMIT_MS)
         throw halted(target, answer.why, mayHaveRun ? 'unknown' : 'no')
@@ -550,7 +552,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const mayHaveRun = executed === 'unknown' || this.#hadOtherHosts || this.#reliesOnKey
     if (this.#init.identity !== undefined || (mayHaveRun && this.#init.key === undefined)) {
       this.isFinal = true
-      throw new CallExpiredError(why, { executed: 'unknown' })
+      throw new MeshError('CALL_EXPIRED', why, { executed: 'unknown' })
     }
     this.#refusedBoot = this.#identity?.id.caller
     this.#giveUpId()
@@ -586,7 +588,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     // A newer call may send this call meanwhile [first-calls-keep-order]. Then `#attempt` has changed, and `placed` is ignored.
     const why = await within(clock, placed, this.#deadline - clock.now(), 'the head has not placed it').catch(
       (error) => {
-        this.isFinal = this.#attempt === before && error instanceof NotFoundError
+        this.isFinal = this.#attempt === before && hasCode(error, 'NOT_FOUND')
         if (this.#attempt === before) throw error
       },
     )

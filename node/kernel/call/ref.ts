@@ -6,7 +6,7 @@ import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
@@ -109,23 +109,30 @@ const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
   mustExist: true,
 }
 
-/** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BadInputError. */
+/** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BAD_INPUT. */
 export function checkedOptions(options: CallOptions = {}): CallOptions {
   checkNames(options, CALL_OPTIONS, 'options')
   checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
   const { signal } = options
   if (signal !== undefined && typeof signal?.addEventListener !== 'function')
-    throw new BadInputError('signal is no AbortSignal: give controller.signal, or AbortSignal.timeout(5000)')
+    throw new MeshError(
+      'BAD_INPUT',
+      'signal is no AbortSignal: give controller.signal, or AbortSignal.timeout(5000)',
+    )
   return options
 }
 
 export function checkSendOptions(options: CallOptions, method: string): void {
   if (options.mustExist)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${method} was called by send, which takes no mustExist: give the methods that may create the actor creates: true in options.methods`,
     )
   if (options.durability !== undefined)
-    throw new BadInputError(`${method} was called by send, which returns nothing: call it without durability`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${method} was called by send, which returns nothing: call it without durability`,
+    )
   refuseKey(
     options,
     `${method} was called by send, which could not tell you of a refusal`,
@@ -135,7 +142,8 @@ export function checkSendOptions(options: CallOptions, method: string): void {
 
 export function checkDurability(value: unknown): void {
   if (value === undefined || value === 'synced') return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `durability is ${JSON.stringify(value)}, but the only durability is 'synced': on the disks of a majority. Write that, or leave it out. To answer before the disks have a change, give the class a relaxed one, such as durability: { everyMs: 100 }`,
   )
 }

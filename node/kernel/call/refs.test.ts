@@ -4,7 +4,7 @@ import { decode, decodeUser, encodeUser } from '../../../checkpoint/records/code
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import type { ActorRef, AnyRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
-import { type ActorError, ReentrantCallError } from '../../api/errors.ts'
+import type { ActorError } from '../../api/errors.ts'
 import { Counter } from '../test-support/types.ts'
 import { makeRef } from './ref.ts'
 import { makeTarget } from './target.ts'
@@ -108,7 +108,7 @@ describe('references are values', () => {
     expect(await mesh.await(one.askFriends())).toEqual([[101]])
     await mesh.await(one.befriend(one))
     const error: unknown = await mesh.await(one.askFriends().catch((caught: unknown) => caught))
-    expect(error).toBeInstanceOf(ReentrantCallError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'REENTRANT_CALL' })
   })
 
   test('a peer that does not have the class passes a reference on, and calls through it', async () => {

@@ -13,7 +13,7 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
-import { MeshUnavailableError, StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import {
   type AlarmsView,
   type CodeOrigin,
@@ -89,7 +89,7 @@ export interface Checkpoint {
 /** A running call's access to its actor's task queue. */
 export interface TaskQueueView extends AlarmsView {
   readonly info: TypeInfo
-  /** Throws TaskQueueFullError. */
+  /** Throws TASK_QUEUE_FULL. */
   send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array, version?: number): void
 }
 
@@ -162,8 +162,9 @@ export interface CallInterceptor {
   ): Promise<Uint8Array>
 }
 
-export const lateCall = (): StateError =>
-  new StateError(
+export const lateCall = (): MeshError<'BAD_STATE_CHANGE'> =>
+  new MeshError(
+    'BAD_STATE_CHANGE',
     'this request comes from a transaction whose code has returned or failed, so it is not made. Await all work inside the transaction, or use ref.send. Afterwards, take new references from the node or from this.context',
   )
 
@@ -310,7 +311,8 @@ export class CallScope implements RunningCall {
     this.#hasActed = true
     if (this.#init.taskQueue !== undefined) return this.#init.taskQueue
     if (this.supervisor) throw this.supervisor.cannot(what)
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither a read nor onDeactivate`,
     )
   }
@@ -327,7 +329,8 @@ export class CallScope implements RunningCall {
     this.draft?.reads?.addEverything() // A read set cannot name these lists, so any change counts as a change of them.
     if (this.#init.lists !== undefined) return this.#init.lists
     if (this.supervisor) throw this.supervisor.cannot(`list ${what}`)
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `${this.chain.at(-1)} can't list its ${what} in onDeactivate. Do it in another method`,
     )
   }
@@ -380,13 +383,13 @@ export class CallScope implements RunningCall {
     return this.checkpointer?.checkpoint(this) ?? this.pass()
   }
 
-  /** Rejects with StateError where there are no checkpoints. `hasUsedIds` is given for a method that runs in a worker. */
+  /** Rejects with BAD_STATE_CHANGE where there are no checkpoints. `hasUsedIds` is given for a method that runs in a worker. */
   async save(
     patches: Uint8Array | undefined,
     hasUsedIds = this.#hasActed || Boolean(this.drawn),
   ): Promise<void> {
     this.supervisor?.check('checkpoint', this.chain.at(-1))
-    if (this.#init.save === undefined) throw new StateError(this.#whyNoCheckpoint())
+    if (this.#init.save === undefined) throw new MeshError('BAD_STATE_CHANGE', this.#whyNoCheckpoint())
     this.#passed = undefined // Later calls have to wait at the output gate for the checkpoint's record.
     if (this.drawn !== undefined) this.drawn = 0
     this.#hasActed = false
@@ -407,7 +410,8 @@ export class CallScope implements RunningCall {
     this.#passed.catch(() => {}) // No unhandled rejection: each call that awaits the gate gets the error.
     await (this.waits?.leaving(this.#passed) ?? this.#passed)
     if (this.#init.goesOn?.() === false)
-      throw new MeshUnavailableError(
+      throw new MeshError(
+        'MESH_UNAVAILABLE',
         `${this.chain.at(-1)} has left this peer, or the method or step that made this call has ended. Await the call, or use ref.send`,
         { executed: 'no' },
       )

@@ -10,7 +10,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
-import { BadInputError, TooLargeError, UnserialisableStateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { hasArguments } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -32,10 +32,11 @@ export interface Target {
 export const MAX_NAME = 512
 export const NO_ARGUMENTS = new Uint8Array()
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function checkType(type: string): void {
   if (!/^[^/\s]+$/.test(type) || type.length > MAX_NAME)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${JSON.stringify(type)} can't be an actor type: give a text without slashes and spaces, ${MAX_NAME} long at most`,
     )
 }
@@ -50,7 +51,8 @@ export function makeTarget(
   if (typeof name !== 'string' || name === '' || name.length > MAX_NAME || !name.isWellFormed()) {
     const text = typeof name === 'string' ? JSON.stringify(name) : inspect(name)
     const given = name?.length > MAX_NAME ? `one of ${name.length}` : text
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `an actor's name must be a text of 1 to ${MAX_NAME} whole characters, not ${given}`,
     )
   }
@@ -83,9 +85,10 @@ export function encodeArguments(args: readonly unknown[], what: string): Uint8Ar
     return encodeUser([...args], 'arguments')
   } catch (error) {
     if (!(error instanceof UnserialisableValue)) throw error
-    throw new UnserialisableStateError(
+    throw new MeshError(
+      'UNSERIALISABLE_STATE',
       `${what}: ${error.message}, which can't be sent: pass plain data`,
-      error.path,
+      { path: error.path },
     )
   }
 }
@@ -108,7 +111,8 @@ export type Arguments = readonly unknown[] | Uint8Array
 export function encodedWithin(target: Target, method: string, args: Arguments, maxBytes: number): Uint8Array {
   const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
   if (encoded.length <= maxBytes) return encoded
-  throw new TooLargeError(
+  throw new MeshError(
+    'TOO_LARGE',
     `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
   )
 }

@@ -8,7 +8,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { IndexRef } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 
@@ -75,7 +75,8 @@ export class Bypass {
   /** The error that replaces the outcome of the code, if any. `cause`: what the code has thrown. */
   error(cause?: unknown): Error | undefined {
     if (this.hasJoined || this.#firstTarget === undefined) return undefined
-    return new BadInputError(
+    return new MeshError(
+      'BAD_INPUT',
       `nothing was done through this transaction, but ${this.#firstTarget} was called beside it, and such calls take effect by themselves. Take references from tx.actor in node.transaction(async (tx) => …), and from this.context.actor in a method`,
       cause === undefined ? {} : { cause },
     )

@@ -7,7 +7,7 @@ import { inspect, types } from 'node:util'
 import { isOrdinary, isTooDeep } from '../../../checkpoint/records/checked.ts'
 import { isPlain, type Patch, shallowCopy } from '../../../checkpoint/records/patches.ts'
 import { must } from '../../../mesh/invariant.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { difference, isObject, pathTo } from './diff.ts'
 import type { Footprint, FootprintNode } from './footprint.ts'
 import type { Shield } from './inherited.ts'
@@ -99,7 +99,8 @@ export abstract class DraftPart<Stored extends object = object> {
   /** Every use of a view has to call this first: once the call has ended, later records change `stored` in place. */
   checkOpen(): void {
     if (!this.whole.isOver) return
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `${this.path} was used after its call had ended. Await the work inside the method, or keep a copy: snapshot(value) from actor-mesh`,
     )
   }
@@ -230,7 +231,8 @@ export const REFUSING_TRAPS = {
 }
 
 function refuse({ path }: DraftPart, what: string): never {
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     `${path} cannot ${what}, because the state is plain data. Do that with a copy: snapshot(value) from actor-mesh`,
   )
 }

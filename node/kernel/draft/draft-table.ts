@@ -7,7 +7,7 @@ import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { type Collection, KEYS, type Patch, shallowCopy, VALUE } from '../../../checkpoint/records/patches.ts'
 import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { crowded, difference, isObject, memberOf, pathTo } from './diff.ts'
 import {
   DraftPart,
@@ -148,7 +148,8 @@ export class ObjectPart extends TablePart<RecordMembers> implements ProxyHandler
       throw new UnserialisableValue(this.path, `an object with a key ${String(key)}`)
     // For the word `toString`, `counts[word] = (counts[word] ?? 0) + 1` would store the text of a function.
     if (key === this.#inherited && !this.holds(key))
-      throw new StateError(
+      throw new MeshError(
+        'BAD_STATE_CHANGE',
         `${pathTo(this.path, this.stored, key)} was read before it was set, and gave what every object inherits. ${USE_A_MAP}`,
       )
     this.write(key, value)
@@ -206,7 +207,8 @@ export class CollectionPart extends TablePart<Collection> {
       if (property !== undefined)
         throw new UnserialisableValue(this.path, `${what} with a property ${property}`)
       if (Reflect.get(Object.getPrototypeOf(view), 'size', view) !== 1)
-        throw new StateError(
+        throw new MeshError(
+          'BAD_STATE_CHANGE',
           `${this.path} was changed with a method of the prototype. Call its own method, as in map.set(key, value)`,
         )
     })
@@ -217,7 +219,8 @@ export class CollectionPart extends TablePart<Collection> {
   }
 
   #refuseClone(): never {
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `${this.path} cannot be cloned by the engine. Copy it with snapshot(value) from actor-mesh`,
     )
   }

@@ -9,7 +9,7 @@ import { Reference } from '../../../checkpoint/records/reference.ts'
 import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { AnyRef } from '../../api/actor.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
 import { areEqual, difference, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
@@ -137,7 +137,10 @@ export class Draft implements CallState, DraftContext {
 
   #encodeChange(): Uint8Array | undefined {
     if (!isObject(this.state))
-      throw new StateError(`state was set to ${String(this.state)}: it must stay an object`)
+      throw new MeshError(
+        'BAD_STATE_CHANGE',
+        `state was set to ${String(this.state)}: it must stay an object`,
+      )
     const patch = this.#patch()
     return patch && encodePatch(this.#stored, patch)
   }

@@ -5,7 +5,7 @@
 //   `__proto__` is undefined, and an inherited function comes in a wrapper that can be called, but not changed.
 
 import { types } from 'node:util'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { isObject } from './diff.ts'
 
 export type PropertyName = string | symbol
@@ -43,7 +43,10 @@ export function readOnly(shared: object): object {
 }
 
 function refuseWrite(): never {
-  throw new StateError(`a key led out of the state, to an inherited function such as toString. ${USE_A_MAP}`)
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
+    `a key led out of the state, to an inherited function such as toString. ${USE_A_MAP}`,
+  )
 }
 
 const NOTHING: object = Object.create(null)

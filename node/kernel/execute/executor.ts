@@ -46,7 +46,7 @@ export interface Invocation {
   readonly blamed?: Omit<CodeOrigin, 'actor'>
   readonly base: StateVersion
   readonly scope: CallScopeInit
-  /** If given, a method that returns a promise fails with an UnknownMethodError that has this message. */
+  /** If given, a method that returns a promise fails with an UNKNOWN_METHOD error that has this message. */
   readonly ifAsync?: string | undefined
   /** For a tracked read: called if its method returns a promise. */
   readonly detach?: (() => void) | undefined

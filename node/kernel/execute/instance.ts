@@ -5,7 +5,7 @@ import { types } from 'node:util'
 import { checkUser, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import { isObject } from '../draft/diff.ts'
 import { Draft } from '../draft/draft.ts'
@@ -26,7 +26,10 @@ export function makeInstance(info: TypeInfo, context: ActorContext, make: () => 
   if (info.ownState) return { actor, initial: () => ownInitial(info.name, actor) }
   const initial: unknown = Object.hasOwn(actor, 'state') && actor.state !== undefined ? actor.state : {}
   if (!isObject(initial))
-    throw new StateError(`the state of ${info.name} starts as ${String(initial)}, but must be an object`)
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
+      `the state of ${info.name} starts as ${String(initial)}, but must be an object`,
+    )
   refuseAliases(info.name, actor, initial)
   withState(actor)
   for (const method of info.transactions) guard(actor, method)
@@ -50,7 +53,8 @@ function refuseAliases(type: string, actor: AnyActor, initial: object): void {
   // A frozen object, such as a reference or a constant, cannot change, so sharing it with the state is harmless.
   const [alias] = [...fields, ...inner].find(([, value]) => parts.has(value) && !Object.isFrozen(value)) ?? []
   if (alias !== undefined)
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `the constructor of ${type} keeps a part of the first state in this.${alias}, where methods would neither see the stored state nor change it. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, keep snapshot(value)`,
     )
 }
@@ -74,7 +78,8 @@ function guard(actor: AnyActor, method: string): void {
   const value = (...args: unknown[]): unknown => {
     const { transaction, origin } = callOf(actor.context) ?? {}
     if (transaction !== undefined || origin?.method === method) return code.apply(actor, args)
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `${actor.context.type}.${method} is a transaction, but was called as this.${method}() outside of one. Give the calling method transaction: true, too, or call it through a reference from a step or with ref.send`,
     )
   }
@@ -119,7 +124,8 @@ export const timeOf = (context: ActorContext): Date => new Date(seedIn(scopeOf(c
 function seedIn(scope: CallScope, wanted: 'time' | IdName): Seed {
   if (scope.seed !== undefined) return scope.seed()
   if (scope.supervisor) throw scope.supervisor.cannot(`use this.context.${wanted}`)
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     `${scope.chain.at(-1)} used ${wanted} in a hook or a watch, which has none. Use it in a method that is called`,
   )
 }
@@ -127,7 +133,8 @@ function seedIn(scope: CallScope, wanted: 'time' | IdName): Seed {
 function scopeOf(context: ActorContext, wanted: 'signal' | 'time' | IdName): CallScope {
   const scope = callOf(context)
   if (scope !== undefined) return scope
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     `the ${wanted} of ${context.key} was used outside of its calls. Take it while the method runs: const { ${wanted} } = this.context`,
   )
 }
@@ -139,7 +146,8 @@ function draftOf(actor: AnyActor): Draft {
   if (scope?.draft instanceof Draft) return scope.draft
   if (scope?.supervisor) throw scope.supervisor.cannot('use this.state')
   const { key, type, name } = actor.context
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of setInterval, give the class the option methods: { _tick: { everyMs: 50 } }, or write this.schedule.every(ms, this.method) for one that is stored. In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,
   )
 }

@@ -10,7 +10,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
-import { UnknownMethodError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { CodeOrigin, Strayed } from '../../api/running-call.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
@@ -116,7 +116,7 @@ export class LocalExecutor implements Executor {
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
       if (work.ifAsync !== undefined) {
         returned.then(undefined, () => {}) // Nobody awaits the promise, so a rejection would be unhandled.
-        throw new UnknownMethodError(work.ifAsync)
+        throw new MeshError('UNKNOWN_METHOD', work.ifAsync)
       }
       work.detach?.()
       return this.#returnedLater(work, scope, draft, returned)
@@ -253,7 +253,8 @@ export class LocalExecutor implements Executor {
     // `async`, so that a hook always gives a promise, even if it throws synchronously.
     if (kind === 'hook') return (async () => call?.apply(this.#instance, values))()
     if (call === undefined)
-      throw new UnknownMethodError(
+      throw new MeshError(
+        'UNKNOWN_METHOD',
         `${this.#info.name} has no method ${JSON.stringify(method)} any more, but an alarm calls it. Add it again, and the alarm runs. Or drop its dead letter, and end a repeating one with this.schedule.cancel(id)`,
       )
     return call.apply(this.#instance, values)

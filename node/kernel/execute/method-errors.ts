@@ -1,14 +1,15 @@
 // Error messages about things that a method must not do.
 
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
-import { StateError, TooLargeError, UnserialisableStateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { VIEW_NAME } from '../draft/draft-part.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
 export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array | undefined): void {
   if (patches === undefined) return
-  throw new StateError(
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
     `${info.name}.${method} changed the state, but is a read. Remove read: true from ${info.name}.options.methods.${method}`,
   )
 }
@@ -16,15 +17,17 @@ export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array
 /** Replaces a low-level error of the engine or the encoder by one that names the method and says what to do. */
 export function explain(info: TypeInfo, method: string, error: unknown): unknown {
   if (isA(error, DOMException) && error.name === 'DataCloneError' && error.message.includes(VIEW_NAME))
-    return new StateError(
+    return new MeshError(
+      'BAD_STATE_CHANGE',
       `${info.name}.${method}: the engine cannot clone a ${VIEW_NAME}, so copy it with snapshot(value) from actor-mesh`,
     )
   if (!isA(error, UnserialisableValue)) return error
   const message = `${info.name}.${method}: ${error.message}, which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)`
-  return new UnserialisableStateError(message, error.path)
+  return new MeshError('UNSERIALISABLE_STATE', message, { path: error.path })
 }
 
-export const tooLarge = (what: string, size: number, most: number): TooLargeError =>
-  new TooLargeError(
+export const tooLarge = (what: string, size: number, most: number): MeshError<'TOO_LARGE'> =>
+  new MeshError(
+    'TOO_LARGE',
     `a ${what} of ${size} bytes is over the limit of ${most}. Split it into several calls or actors`,
   )

@@ -12,7 +12,7 @@
 //   the reference. Any other request of its actor fails meanwhile, because it may be the method's own or a subscription's.
 
 import type { ActorContext, AnyActor } from '../../api/actor.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { isSharable, running } from '../../api/running-call.ts'
 import { besideCalls, CallScope, currentScope, currentStrayed, lateCall } from '../call/scope.ts'
 import { type OwnerScope, through } from '../call/through.ts'
@@ -78,19 +78,20 @@ export const throughCall = (context: ActorContext, maker: CallScope | undefined)
 const isRolledBack = (scope: CallScope | undefined): boolean =>
   scope?.open === false && scope.transaction?.isCommitted === false
 
-/** For a request that neither its context nor its reference ties to an open call. Throws StateError [no-guessed-members]. */
+/** For a request that neither its context nor its reference ties to an open call. Throws BAD_STATE_CHANGE [no-guessed-members]. */
 function callOfStrayRequest(context: ActorContext, maker: CallScope | undefined): CallScope | undefined {
   const writer = candidates(context).find(writes)?.scope
   if (writer?.transaction) throw unclear(context)
   return maker === undefined ? writer : undefined
 }
 
-const unclear = ({ key }: ActorContext): StateError =>
-  new StateError(
+const unclear = ({ key }: ActorContext): MeshError<'BAD_STATE_CHANGE'> =>
+  new MeshError(
+    'BAD_STATE_CHANGE',
     `${key} takes part in a transaction, and it is not clear whether this request belongs to that. Get the reference from this.context in the method that uses it, outside of callbacks, and do not keep it in a field. A callback of no method can await a call of its own actor, which does the work`,
   )
 
-/** The call of the object to which the running code belongs. Throws StateError if that is ambiguous [reads-are-isolated]. */
+/** The call of the object to which the running code belongs. Throws BAD_STATE_CHANGE if that is ambiguous [reads-are-isolated]. */
 export const callOf = (context: ActorContext): CallScope | undefined =>
   namedCall(context) ?? callOfCallback(context)
 
@@ -101,7 +102,8 @@ function callOfCallback(context: ActorContext): CallScope | undefined {
   const { scope, base } = call
   const isChanged = scope.draft instanceof Draft && scope.draft.isChanged
   if (isChanged || calls.some((other) => other.base !== base))
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `a callback used ${context.key} while several of its calls run that see different states. Turn the callback into a promise, and use the state after awaiting it. Or pass AsyncResource.bind(callback), from node:async_hooks`,
     )
   joinedByCallback.add(scope)

@@ -68,7 +68,9 @@ class Worker extends Actor implements OwnState<Saved> {
   }
 }
 class Sneaky extends Worker {
-  static override readonly options: ActorOptions = { methods: { look: { read: true }, sneak: { read: true } } }
+  static override readonly options: ActorOptions = {
+    methods: { look: { read: true }, sneak: { read: true } },
+  }
 }
 /** As on Ray's page, the field with the state is named `state`. */
 class Page extends Actor<{ tasks: number }> implements OwnState<{ tasks: number }> {

@@ -14,7 +14,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import type { AnyActor, OwnState } from '../../api/actor.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
 import { difference, encodePatch, isObject } from '../draft/diff.ts'
 import type { UnknownFields } from '../draft/unknown-fields.ts'
@@ -99,11 +99,14 @@ function loadAtOnce(actor: OwnStateActor, state: unknown): void {
   throw new TypeError('it returned a promise. Load the state at once, and do asynchronous work in onActivate')
 }
 
-/** Runs `getState`. Throws StateError unless that returns an object synchronously. */
+/** Runs `getState`. Throws BAD_STATE_CHANGE unless that returns an object synchronously. */
 function stateOf(type: string, actor: OwnStateActor): object {
   const value: unknown = actor.getState()
   if (types.isPromise(value)) value.catch(() => {})
   else if (isObject(value)) return value
   const what = types.isPromise(value) ? 'a promise' : String(value)
-  throw new StateError(`${type}.getState() gave ${what}: return the state, an object, at once`)
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
+    `${type}.getState() gave ${what}: return the state, an object, at once`,
+  )
 }

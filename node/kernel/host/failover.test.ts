@@ -7,7 +7,7 @@ import {
   kernelMesh,
 } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { ActorUnavailableError } from '../../api/errors.ts'
+import type { MeshError } from '../../api/errors.ts'
 import { Counter, Relay, Store } from '../test-support/types.ts'
 
 const types = [Counter, Store, Relay]
@@ -223,8 +223,8 @@ describe('failover', () => {
     const call = runtime.ref(Counter, 'x').with({ maxRetries: 0 }).slowly(1, 1_000_000)
     await mesh.clock.run(5)
     mesh.crash(host)
-    const error = (await mesh.await(failure(call))) as ActorUnavailableError
-    expect(error).toBeInstanceOf(ActorUnavailableError)
+    const error = (await mesh.await(failure(call))) as MeshError<'ACTOR_UNAVAILABLE'>
+    expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' })
     expect(error.executed).toBe('unknown')
   })
 

@@ -11,7 +11,7 @@ import { must } from '../../../mesh/invariant.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 import { Debounce, within } from '../../ports/timing.ts'
@@ -280,7 +280,8 @@ export class Host {
     isSkippedIfUnfit: boolean,
   ): Promise<{ readonly conversion: Conversion; readonly bytes: number }> {
     const { key, shard } = resident
-    if (this.openShard(key, shard.epoch) === undefined) throw new MeshUnavailableError(`${key} is moving`)
+    if (this.openShard(key, shard.epoch) === undefined)
+      throw new MeshError('MESH_UNAVAILABLE', `${key} is moving`)
     const activation = this.residents.activationOf(resident)
     const conversion = await activation.convert(isSkippedIfUnfit)
     if (conversion === 'converted') this.#revisits.addActor(resident)

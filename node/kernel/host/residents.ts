@@ -13,7 +13,7 @@ import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { Activation, type ActivationInit, type CallRecipient } from '../activation/activation.ts'
 import { MOVING } from '../activation/pending-calls.ts'
@@ -241,7 +241,7 @@ export class Residents {
     let found: { readonly shard: ShardEntry; readonly newest: NewestRecords | undefined } | undefined
     for (;;) {
       const shard = this.shardOf(key)
-      if (shard === undefined) throw new MeshUnavailableError(`${key} is not hosted here`)
+      if (shard === undefined) throw new MeshError('MESH_UNAVAILABLE', `${key} is not hosted here`)
       const locked = this.locksIn(shard)?.get(key)
       if (locked !== undefined) {
         await locked
@@ -288,7 +288,7 @@ export class Residents {
         if (prepared ? !counts(prepared) || leftMs === 0 : !(isUnknown && mayLoad)) return work(resident)
         // A move waits for a prepared actor. So a caller with `patienceMs`, such as an index, must not wait for that move.
         const isStaying = this.isOpen(shard) || (prepared && leftMs !== undefined)
-        if (!isStaying) throw new MeshUnavailableError(`${key} is moving`)
+        if (!isStaying) throw new MeshError('MESH_UNAVAILABLE', `${key} is moving`)
         return (activation ?? this.activationOf(resident)).resolved(leftMs).then(() => again)
       })
       if (result !== again) return result
@@ -430,7 +430,7 @@ export class Residents {
   #drop(shard: ActorKey, tenure: Tenure): void {
     const { epoch, awake, passive } = tenure
     const { wakeUps, events, taskQueue, mesh } = this.#init
-    const error = new MeshUnavailableError(`${shard} is not hosted here any more`)
+    const error = new MeshError('MESH_UNAVAILABLE', `${shard} is not hosted here any more`)
     endReaders(tenure)
     this.#tenures.delete(shard)
     taskQueue.sleepers.dropAll((actor) => (registryOf(mesh).shards.of(actor)?.key ?? shard) === shard)

@@ -1,46 +1,19 @@
 // Errors that are sent between peers. A method's own error arrives as an ActorError that names its class. An error of
-// the mesh keeps its class and code.
+// the mesh keeps its code and its details.
 
 import { types } from 'node:util'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import {
-  ActorDiedError,
   ActorError,
-  ActorUnavailableError,
-  AmbiguousRerunError,
-  ArchiveTakenOverError,
-  BadInputError,
-  CallCancelledError,
-  CallExpiredError,
-  CallTimeoutError,
-  CursorExpiredError,
-  DiskFullError,
+  CodedError,
+  ERRORS,
+  type ErrorCode,
   type Executed,
-  IndexNotReadyError,
+  isErrorCode,
   isErrorStatus,
-  KeyReusedError,
-  MailboxFullError,
   MeshError,
-  MeshUnavailableError,
-  NotFoundError,
-  OverloadedError,
   PublicError,
-  QuarantinedError,
-  ReentrantCallError,
-  RoleTooLowError,
-  StateError,
-  StepInterruptedError,
-  StepTimeoutError,
-  TakenError,
-  TaskQueueFullError,
-  TooLargeError,
-  TooManyKeysError,
-  TransactionLimitError,
-  UnknownMethodError,
-  UnknownTypeError,
-  UnserialisableStateError,
-  WorkflowCancelledError,
 } from '../../api/errors.ts'
 import { withSourceLines } from '../../loader/source-lines.ts'
 import { attempt, describe, isError, nameOf, PlainCopies, property, textIn } from './thrown.ts'
@@ -70,9 +43,11 @@ export interface ErrorFrame {
 export const MAX_CAUSES = 16
 const MAX_ERRORS = 100
 
-/** The name and message of whatever was thrown, for use in another message. */
-export const textOf = (thrown: unknown): string =>
-  isError(thrown) ? `${nameOf(thrown)}: ${textIn(thrown, 'message')}` : describe(thrown)
+/** The name and message of whatever was thrown, for use in another message. An error of the mesh is named by its code. */
+export function textOf(thrown: unknown): string {
+  if (!isError(thrown)) return describe(thrown)
+  return `${thrown instanceof MeshError ? thrown.code : nameOf(thrown)}: ${textIn(thrown, 'message')}`
+}
 
 /** Never throws, whatever was thrown. */
 export const toFrame = (thrown: unknown): ErrorFrame => new ErrorFramer().frame(thrown, 0)
@@ -93,7 +68,7 @@ class ErrorFramer {
   }
 
   #error(thrown: Error, depth: number): ErrorFrame {
-    const isMesh = thrown instanceof MeshError
+    const isMesh = thrown instanceof CodedError
     const isPublic = thrown instanceof PublicError
     const code = property(thrown, 'code')
     // Callers take a code of the mesh, such as CALL_TIMEOUT, as news about their own call. So a method's error cannot have one.
@@ -164,68 +139,36 @@ const SUPPRESSED = ['error', 'suppressed']
 const ownKeys = (error: Error): readonly string[] =>
   attempt(() => {
     const hidden = SUPPRESSED.filter((key) => Object.hasOwn(error, key))
-    const isMesh = error instanceof MeshError
+    const isMesh = error instanceof CodedError
     return [...new Set([...Object.keys(error), ...hidden])].filter(
       (key) => !HIDDEN.has(key) && !(isMesh && HIDDEN_OF_MESH.has(key)),
     )
   }, [])
 
-type ErrorRebuilder = (frame: ErrorFrame, data: Readonly<Record<string, unknown>>) => MeshError
-const because = (frame: ErrorFrame): { readonly executed?: Executed } =>
-  frame.executed === undefined ? {} : { executed: frame.executed }
-
 /** Leaves objects out: `String` or `Number` of another peer's object could throw, or make a text of any length. */
 const simple = (value: unknown): unknown => (typeof value === 'object' ? undefined : value)
 
-/** A Map, because the codes come from other peers, and an object would also find "constructor". */
-const CATALOGUE: ReadonlyMap<string | undefined, ErrorRebuilder> = new Map<string, ErrorRebuilder>(
-  Object.entries({
-    ACTOR_DIED: (frame) => new ActorDiedError(frame.message, because(frame)),
-    ACTOR_UNAVAILABLE: (frame, data) =>
-      new ActorUnavailableError(
-        frame.message,
-        String(simple(data['why'])),
-        Number(simple(data['since'])),
-        because(frame),
-      ),
-    CALL_TIMEOUT: (frame) => new CallTimeoutError(frame.message, because(frame)),
-    CALL_CANCELLED: (frame) => new CallCancelledError(frame.message, because(frame)),
-    BAD_INPUT: (frame) => new BadInputError(frame.message, because(frame)),
-    CALL_EXPIRED: (frame) => new CallExpiredError(frame.message, because(frame)),
-    AMBIGUOUS_RERUN: (frame) => new AmbiguousRerunError(frame.message),
-    KEY_REUSED: (frame) => new KeyReusedError(frame.message),
-    NOT_FOUND: (frame, data) => new NotFoundError(frame.message, data['wasDeleted'] === true),
-    INDEX_NOT_READY: (frame) => new IndexNotReadyError(frame.message),
-    CURSOR_EXPIRED: (frame) => new CursorExpiredError(frame.message),
-    TAKEN: (frame, data) => new TakenError(frame.message, String(simple(data['index']))),
-    TOO_MANY_KEYS: (frame) => new TooManyKeysError(frame.message),
-    TRANSACTION_LIMIT: (frame) => new TransactionLimitError(frame.message),
-    MAILBOX_FULL: (frame) => new MailboxFullError(frame.message),
-    OVERLOADED: (frame) => new OverloadedError(frame.message),
-    ARCHIVE_TAKEN_OVER: (frame) => new ArchiveTakenOverError(frame.message),
-    DISK_FULL: (frame) => new DiskFullError(frame.message),
-    ROLE_TOO_LOW: (frame) => new RoleTooLowError(frame.message),
-    QUARANTINED: (frame) => new QuarantinedError(frame.message),
-    TASK_QUEUE_FULL: (frame) => new TaskQueueFullError(frame.message),
-    WORKFLOW_CANCELLED: (frame) => new WorkflowCancelledError(frame.message),
-    STEP_TIMEOUT: (frame) => new StepTimeoutError(frame.message),
-    STEP_INTERRUPTED: (frame) => new StepInterruptedError(frame.message),
-    REENTRANT_CALL: (frame) => new ReentrantCallError(frame.message),
-    UNKNOWN_TYPE: (frame) => new UnknownTypeError(frame.message),
-    UNKNOWN_METHOD: (frame) => new UnknownMethodError(frame.message),
-    UNSERIALISABLE_STATE: (frame, data) =>
-      new UnserialisableStateError(frame.message, String(simple(data['path']))),
-    BAD_STATE_CHANGE: (frame) => new StateError(frame.message),
-    TOO_LARGE: (frame) => new TooLargeError(frame.message),
-    MESH_UNAVAILABLE: (frame) => new MeshUnavailableError(frame.message, because(frame)),
-  }),
-)
+function detailsOf(code: ErrorCode, data: Readonly<Record<string, unknown>>): object {
+  switch (code) {
+    case 'ACTOR_UNAVAILABLE':
+      return { why: String(simple(data['why'])), since: Number(simple(data['since'])) }
+    case 'NOT_FOUND':
+      return { wasDeleted: data['wasDeleted'] === true }
+    case 'TAKEN':
+      return { index: String(simple(data['index'])) }
+    case 'UNSERIALISABLE_STATE':
+      return { path: String(simple(data['path'])) }
+    default:
+      return {}
+  }
+}
 
 /** Whether only the mesh may use the code. Apps may use TAKEN for their own purposes, because the mesh never reacts to it. */
-const isReserved = (code: string): boolean => CATALOGUE.has(code) && code !== 'TAKEN'
+const isReserved = (code: string): boolean =>
+  isErrorCode(code) && !ERRORS[code].isForOperators && code !== 'TAKEN'
 
 /** `makeRef` makes references in the error's data usable. */
-export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): MeshError {
+export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): CodedError {
   const error = withoutCauses(frame, makeRef)
   const { actor, cause, errors } = frame
   if (actor !== undefined) error.actor = actor
@@ -238,15 +181,15 @@ export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): MeshError {
   return error
 }
 
-function withoutCauses(frame: ErrorFrame, makeRef: MakeRef): MeshError {
+function withoutCauses(frame: ErrorFrame, makeRef: MakeRef): CodedError {
   const data = dataOf(frame, makeRef)
   const { code = 'ACTOR_ERROR', message, status, stack } = frame
   if (isErrorStatus(status))
     return Object.assign(new PublicError(code, message, { status, data }), { remoteStack: stack })
   if (frame.kind === 'user') return new ActorError({ ...frame, data })
-  const rebuild = CATALOGUE.get(frame.code)
-  const error = rebuild?.(frame, data) ?? new MeshError(frame.code ?? 'UNKNOWN', frame.message)
-  return Object.assign(error, because(frame)) // The frame's `executed` overrides the default of the class.
+  const options = frame.executed === undefined ? {} : { executed: frame.executed }
+  if (!isErrorCode(code)) return new CodedError(code, message, options)
+  return new MeshError(code, message, { ...options, ...detailsOf(code, data) })
 }
 
 /** If the data is unreadable, the error still has its message. */
@@ -267,6 +210,6 @@ export const typeOfFrame = ({ code, name }: ErrorFrame): string => typeOf(code, 
 
 /** Like `typeOfFrame`, for an error as its caller gets it. */
 export const typeOfError = (error: unknown): string =>
-  error instanceof MeshError
+  error instanceof CodedError
     ? typeOf(error.code, error instanceof ActorError ? error.className : USUAL)
     : 'INTERNAL'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { ActorError, CallTimeoutError } from '../../api/errors.ts'
+import { ActorError } from '../../api/errors.ts'
 
 class Shelf extends Actor<{ left: number }> {
   override state = { left: 1 }
@@ -74,7 +74,7 @@ test('a time-out inside a method does not look like a time-out of the call to th
   const shop = mesh.node('b').runtime.ref(Shop, 's')
   const inside = (await mesh.await(failure(shop.wait('y')))) as ActorError
   expect(inside).toMatchObject({ code: 'ACTOR_ERROR', actor: 'Shop/s' })
-  expect(inside.cause).toBeInstanceOf(CallTimeoutError)
+  expect(inside.cause).toMatchObject({ name: 'MeshError', code: 'CALL_TIMEOUT' })
   const own = await mesh.await(failure(shop.with({ timeoutMs: 200 }).wait('z')))
   expect(own).toMatchObject({ code: 'CALL_TIMEOUT', actor: 'Shop/s' })
 })

@@ -9,7 +9,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallIssuer, Rhythm, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorKey, type CallerId } from '../../../mesh/ids.ts'
-import { MeshError, NotFoundError } from '../../api/errors.ts'
+import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS_TYPE, JOBS_TYPE } from '../type/reserved.ts'
@@ -61,7 +61,7 @@ export interface EndedRun {
 
 export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => ({
   cause: textOf(error).slice(0, CAUSE_LENGTH).toWellFormed(),
-  code: error instanceof MeshError ? error.code : undefined,
+  code: error instanceof CodedError ? error.code : undefined,
 })
 
 /** Quarantined work has not thrown, so its nested calls still stand, and a retry has to reuse their IDs (ADR 0051). */
@@ -116,7 +116,7 @@ export function nextAttemptAt(
 
 /** A send to a deleted `target` leaves no dead letter, whose arguments would outlast the deletion. */
 export const isForDeleted = (target: ActorKey, error: unknown): boolean =>
-  error instanceof NotFoundError && error.wasDeleted && error.actor === target
+  hasCode(error, 'NOT_FOUND') && error.wasDeleted === true && error.actor === target
 
 /** Ends the log line about a send to a deleted actor, after "and". */
 export const NOT_KEPT = 'is not kept, because that actor was deleted'

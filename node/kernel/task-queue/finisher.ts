@@ -3,7 +3,7 @@
 
 import type { CallEntry, CallProgress } from '../../../checkpoint/records/task-queue.ts'
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
-import { CallTimeoutError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, NO_LIMIT_MS } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
@@ -105,7 +105,7 @@ export class Finisher {
     const reply: Reply = (answer) => this.#answered(pending, answer)
     if (frame.leftMs > 0) return this.#receive(frame, reply, entry.progress !== undefined)
     const late = `the time-out of ${frame.actor}.${frame.method} was over before the call could go on from its checkpoint`
-    reply({ kind: 'error', error: toFrame(new CallTimeoutError(late, { executed: 'unknown' })) })
+    reply({ kind: 'error', error: toFrame(new MeshError('CALL_TIMEOUT', late, { executed: 'unknown' })) })
   }
 
   /** A call that continues from a checkpoint keeps its original ID, so the caller's retry joins the rerun, and can cancel it. */

@@ -1,6 +1,6 @@
 // Limits of an actor's task queue, which is in every snapshot of the actor.
 
-import { BadInputError, TooLargeError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { encodeArguments } from '../call/target.ts'
 
 /** Undelivered sends. A method may reach thousands of actors, but a target that is away for long must not fill the journals. */
@@ -42,12 +42,13 @@ type TaskKindText = 'an alarm' | 'a workflow'
 export function checkId(what: TaskKindText, id: string): void {
   const isText = typeof id === 'string' && id.isWellFormed()
   if (isText && id !== '' && id.length <= MAX_ID_LENGTH && !id.startsWith('#')) return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${what} can't have the id ${JSON.stringify(id)}: give a text of 1 to ${MAX_ID_LENGTH} characters that does not begin with #`,
   )
 }
 
-/** Encodes the arguments of an alarm or a workflow. Throws TooLargeError. */
+/** Encodes the arguments of an alarm or a workflow. Throws TOO_LARGE. */
 export function storedArguments(
   what: TaskKindText,
   type: string,
@@ -56,7 +57,8 @@ export function storedArguments(
 ): Uint8Array {
   const args = encodeArguments(values, `${type}.${method}`)
   if (args.length <= MAX_ALARM_BYTES) return args
-  throw new TooLargeError(
+  throw new MeshError(
+    'TOO_LARGE',
     `the arguments of ${what} of ${type} take ${args.length} bytes, over the limit of ${MAX_ALARM_BYTES}. Keep them in the state`,
   )
 }

@@ -27,7 +27,7 @@ import { afterThrow } from '../../../checkpoint/records/seed.ts'
 import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
-import { ReentrantCallError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import type { DeliveryOutcome } from '../call/client.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -193,8 +193,7 @@ export class Outbox {
       // The target has called its deleted sender. No retry can succeed, and the sender's tombstone would wait for all of them.
       if (isForDeleted(actor, (error as Error).cause)) pauseMs = undefined
       // Two deleted actors wait for each other, and a retry would deadlock again [last-sends-have-no-deadline].
-      if (this.#init.waits && error instanceof ReentrantCallError && error.actor === target)
-        pauseMs = undefined
+      if (this.#init.waits && hasCode(error, 'REENTRANT_CALL') && error.actor === target) pauseMs = undefined
       const every = origin.job ? ([origin.job[1], origin.job[2]] as const) : 0
       retryAt = nextAttemptAt(pauseMs, every, 0, services.clock.wall())
       const isDropped = isForDeleted(target, error)

@@ -10,7 +10,7 @@
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -24,5 +24,5 @@ export const isPausedFor = (registry: RegistryState | undefined, actor: ActorKey
 export async function resumeMesh(mesh: MeshHandle): Promise<void> {
   checkHost(mesh, 'resuming the mesh')
   const result = await mesh.command({ kind: 'resume' })
-  if (!result.ok) throw new MeshUnavailableError(`the mesh was not resumed: ${result.detail}`)
+  if (!result.ok) throw new MeshError('MESH_UNAVAILABLE', `the mesh was not resumed: ${result.detail}`)
 }

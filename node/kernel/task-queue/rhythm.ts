@@ -2,7 +2,7 @@
 
 import { createRequire } from 'node:module'
 import type { Rhythm } from '../../../checkpoint/records/task-queue.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { textOf } from '../messages/remote-error.ts'
 
@@ -12,7 +12,7 @@ export const isSameRhythm = (a: Rhythm, b: Rhythm): boolean => String(a) === Str
 
 /**
  * The first time after both `last`, a time of the rhythm, and `wall`. Undefined if there is none. All in wall-clock
- * milliseconds. Throws BadInputError for a calendar that cannot be read.
+ * milliseconds. Throws BAD_INPUT for a calendar that cannot be read.
  */
 export function nextTime(every: Rhythm, last: number, wall: number): number | undefined {
   if (every === 0) return undefined
@@ -22,7 +22,8 @@ export function nextTime(every: Rhythm, last: number, wall: number): number | un
   try {
     return new Cron(expression, { timezone }).nextRun(new Date(Math.max(last, wall)))?.getTime()
   } catch (error) {
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${JSON.stringify(expression)} in ${JSON.stringify(timezone)} is no schedule: write for example cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, this.method). ${textOf(error)}`,
     )
   }

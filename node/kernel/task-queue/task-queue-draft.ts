@@ -22,7 +22,7 @@ import {
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { BadInputError, TaskQueueFullError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { AlarmTime, WorkflowsView } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import { MAX_AHEAD_MS } from '../../ports/timing.ts'
@@ -142,12 +142,13 @@ export class TaskQueueDraft {
     return this.#init.taskQueue.sends()
   }
 
-  /** Adds a send in any form that a task queue can hold. Throws TaskQueueFullError. */
+  /** Adds a send in any form that a task queue can hold. Throws TASK_QUEUE_FULL. */
   add(entry: Omit<SendEntry, 'n'>): void {
     const { taskQueue, info, take } = this.#init
     const bytes = this.#sendBytes + entry.args.length + entry.init.length
     if (taskQueue.sendCount + this.#sends >= MAX_SENDS || taskQueue.sendBytes + bytes > MAX_SEND_BYTES) {
-      throw new TaskQueueFullError(
+      throw new MeshError(
+        'TASK_QUEUE_FULL',
         `${info.name} has ${taskQueue.sendCount + this.#sends} undelivered sends of ${taskQueue.sendBytes + this.#sendBytes} bytes, and the limits are ${MAX_SENDS} and ${MAX_SEND_BYTES}. Send less at a time, or call and await the answers`,
       )
     }
@@ -156,7 +157,7 @@ export class TaskQueueDraft {
     this.#change(['send', ...sendLine({ ...entry, n: take() })])
   }
 
-  /** Sets an alarm, and returns its ID. Throws BadInputError, UnknownMethodError, TooLargeError or TaskQueueFullError. */
+  /** Sets an alarm, and returns its ID. Throws BAD_INPUT, UNKNOWN_METHOD, TOO_LARGE or TASK_QUEUE_FULL. */
   set(id: string | undefined, when: AlarmTime, method: string, values: readonly unknown[]): string {
     const { taskQueue, info, take, wall } = this.#init
     checkMethod(info, method, 'alarm')
@@ -169,7 +170,8 @@ export class TaskQueueDraft {
     const known = id ?? this.#idFor(wanted)
     const isNew = known === undefined || this.#find(known) === undefined
     if (isNew && this.#count() >= MAX_ALARMS) {
-      throw new TaskQueueFullError(
+      throw new MeshError(
+        'TASK_QUEUE_FULL',
         `${info.name} has ${MAX_ALARMS} alarms, which is its limit (${taskQueue.alarmCount} before this call). Give alarms that replace each other the same id, or keep a list in the state and use one alarm`,
       )
     }
@@ -328,13 +330,14 @@ const serves = (alarm: AlarmCall | undefined, wanted: RequestedAlarm): boolean =
 const isSame = (a: AlarmCall | undefined, b: AlarmCall): a is AlarmCall =>
   a?.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
 
-/** The first time of an alarm, and its rhythm. Throws BadInputError. */
+/** The first time of an alarm, and its rhythm. Throws BAD_INPUT. */
 function timeOf({ name }: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEntry, 'at' | 'every'> {
   if ('cron' in when) {
     const every = [when.cron, when.timeZone] as const
     const at = nextTime(every, now, now)
     if (at !== undefined) return { at, every }
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the schedule ${JSON.stringify(when.cron)} of ${name} would never run: check its days and months`,
     )
   }
@@ -342,11 +345,13 @@ function timeOf({ name }: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEnt
   const every = 'afterMs' in when && when.repeats ? when.afterMs : undefined
   const aheadMs = at - now
   if (!(aheadMs <= MAX_AHEAD_MS))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `an alarm of ${name} can't be set ${Number.isNaN(aheadMs) ? 'at an invalid time' : `${aheadMs} ms ahead`}: times are in milliseconds, at most ten years ahead`,
     )
   if (every !== undefined && every < MIN_INTERVAL_MS)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `an interval of ${every} ms is too short for ${name}: the least is ${MIN_INTERVAL_MS} ms. For more frequent work, give the class the option methods: { _tick: { everyMs: ${every} } }`,
     )
   return { at, every: every ?? 0 }

@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
-import { StateError, TaskQueueFullError, UnknownMethodError } from '../../api/errors.ts'
 import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
 import { attempts, Inbox, runs, Sender } from '../test-support/task-queue-types.ts'
 
@@ -211,7 +210,7 @@ describe('sends', () => {
     const { mesh, sender, got, sent } = await stage()
     const error = await mesh.await(failure(sender.flood('x', 10_001)))
     expect(error).toMatchObject({ code: 'TASK_QUEUE_FULL', executed: 'no' })
-    expect(error).toBeInstanceOf(TaskQueueFullError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'TASK_QUEUE_FULL' })
     await mesh.await(sender.send('x', 'one'))
     await sent()
     expect(await got('x')).toEqual(['one'])
@@ -219,7 +218,10 @@ describe('sends', () => {
 
   test('a read-only method cannot send', async () => {
     const { mesh, sender } = await stage()
-    expect(await mesh.await(failure(sender.look('x')))).toBeInstanceOf(StateError)
+    expect(await mesh.await(failure(sender.look('x')))).toMatchObject({
+      name: 'MeshError',
+      code: 'BAD_STATE_CHANGE',
+    })
   })
 
   test('outside of an actor, a send resolves at once, and a failure is reported', async () => {
@@ -362,7 +364,7 @@ describe('alarms', () => {
     await mesh.add('a', [Wrong])
     const { runtime } = mesh.node('a')
     const wrong = (kind: string): Promise<unknown> => mesh.await(failure(runtime.ref(Wrong, 'w').wrong(kind)))
-    expect(await wrong('method')).toBeInstanceOf(UnknownMethodError)
+    expect(await wrong('method')).toMatchObject({ name: 'MeshError', code: 'UNKNOWN_METHOD' })
     for (const kind of ['far', 'nan', 'short', 'id'])
       expect(await wrong(kind)).toMatchObject({ code: 'BAD_INPUT' })
     expect(await wrong('many')).toMatchObject({ code: 'TASK_QUEUE_FULL' })

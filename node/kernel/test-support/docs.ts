@@ -4,7 +4,7 @@ import type { KernelMesh } from '../../../testnet/in-process/test-support/kernel
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import type { MeshError } from '../../api/errors.ts'
+import type { CodedError } from '../../api/errors.ts'
 import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
 import type { Kernel } from '../kernel.ts'
 
@@ -19,7 +19,7 @@ export const outcomesOf = (calls: readonly Promise<unknown>[]): Promise<string[]
     calls.map((call) =>
       call.then(
         () => 'ok',
-        ({ code }: MeshError) => code,
+        ({ code }: CodedError) => code,
       ),
     ),
   )

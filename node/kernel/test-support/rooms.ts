@@ -19,7 +19,10 @@ export async function rooms<Made extends Kernel>(
   const hook = vi.fn(async (_room: { close(): void }) => {})
   class Room extends Actor<{ n: number }> {
     static readonly actorName = 'Room'
-    static readonly options: ActorOptions = { ...options, methods: { count: { read: true }, ...options.methods } }
+    static readonly options: ActorOptions = {
+      ...options,
+      methods: { count: { read: true }, ...options.methods },
+    }
     override state = { n: 0 }
     protected override async onActivate(): Promise<void> {
       if (this.context.name !== 'x') return

@@ -9,13 +9,7 @@ import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { Actor } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import {
-  ActorDiedError,
-  BadInputError,
-  CallCancelledError,
-  CallExpiredError,
-  NotFoundError,
-} from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { running } from '../../api/running-call.ts'
 import type { KeyedTransaction, TransactionOptions, TransactionWork } from '../../api/transactions.ts'
@@ -62,21 +56,23 @@ interface Commit {
   readonly timeoutMs: number
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 function checkTransaction(work: unknown, options: TransactionOptions): void {
   checkNames(options, OPTIONS, 'options')
-  if (typeof work !== 'function') throw new BadInputError('write node.transaction(async (tx) => { … })')
+  if (typeof work !== 'function')
+    throw new MeshError('BAD_INPUT', 'write node.transaction(async (tx) => { … })')
   const { name: _, args: __, ...ofCall } = options as KeyedTransaction
   checkedOptions(ofCall as CallOptions)
   keyOfTransaction(options)
 }
 
-/** Undefined without an idempotency key. Throws BadInputError. */
+/** Undefined without an idempotency key. Throws BAD_INPUT. */
 function keyOfTransaction(options: TransactionOptions): CallKey | undefined {
   if (options.idempotencyKey === undefined) return undefined
   const { name, args } = options
   if (typeof name !== 'string' || name === '' || !Array.isArray(args))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       "a transaction with an idempotencyKey has to say what it does, so that another one with that key is not taken for its repeat. Give it a name and args: { idempotencyKey, name: 'refund', args: [orderId, cents] }",
     )
   return keyOf(options as CallOptions, name, encodeArguments(args, `the transaction ${name}`))
@@ -123,7 +119,7 @@ function repeated(first: KeptResult, key: CallKey): FunctionOutcome {
   if (first.returned) return first.returned
   const text =
     'a transaction with this idempotencyKey has committed, and does not run again. An erasure has removed its result, so read what you need from the actors'
-  return { error: new CallExpiredError(text, { executed: 'unknown' }) }
+  return { error: new MeshError('CALL_EXPIRED', text, { executed: 'unknown' }) }
 }
 
 export class AppTransactions {
@@ -144,7 +140,8 @@ export class AppTransactions {
     const key = keyOfTransaction(options)
     const caller = currentScope()?.chain.at(-1)
     if (caller !== undefined)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${caller} used node.transaction, which could not include its own state. Make the calls through this.context.actor, and give the method transaction: true in options.methods`,
       )
     Bypass.note('node.transaction')
@@ -161,7 +158,7 @@ export class AppTransactions {
     })
     const cancel = (): void =>
       transaction.cancel(
-        new CallCancelledError('the transaction was cancelled, so nothing was changed', {
+        new MeshError('CALL_CANCELLED', 'the transaction was cancelled, so nothing was changed', {
           executed: 'no',
           cause: signal?.reason,
         }),
@@ -266,7 +263,7 @@ export class AppTransactions {
     const { setback = 'error', obstacle } = answer?.report ?? {}
     if (setback !== 'error') return { setback, obstacle }
     // The attempt was to create the primary, and has lost the primary's lock. Another attempt can create it.
-    if (error instanceof NotFoundError || error instanceof ActorDiedError) return CONFLICT
+    if (hasCode(error, 'NOT_FOUND') || hasCode(error, 'ACTOR_DIED')) return CONFLICT
     throw error
   }
 }

@@ -9,7 +9,7 @@
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { NotFoundError, ReentrantCallError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { hashOf } from '../call/keys.ts'
 import { type NestedCall, Occurrences } from '../call/nested-calls.ts'
@@ -253,13 +253,13 @@ export class TransactionCalls implements InTransaction {
     error: unknown,
   ): void {
     const { chain, steps } = this.#init
-    if (error instanceof ReentrantCallError) {
+    if (hasCode(error, 'REENTRANT_CALL')) {
       // The call was refused to end a deadlock. Another attempt cannot help if the called actor waits for this very call, or if
       // this attempt holds no lock. `chain` says nothing about a LOCK call: the root is in it, but never waits for its own lock.
       const isFinal = method === LOCK ? this.holdsNothing : chain.includes(key)
       if (!isFinal) this.fail({ setback: 'conflict', obstacle: key })
     } else if (answer !== undefined) return
-    else if (error instanceof NotFoundError) this.add({ actor: key, found: 'absent', token: '', writes: 0 })
+    else if (hasCode(error, 'NOT_FOUND')) this.add({ actor: key, found: 'absent', token: '', writes: 0 })
     else if (steps.clock.now() >= this.#deadline - 1) this.#expire()
     else this.fail(steps.isOver(this.attempt) ? CONFLICT : fatal(error))
   }

@@ -28,7 +28,7 @@ import { type ActorKey, nameOfActor, parseActorKey, typeOfActor } from '../../..
 import { invariant } from '../../../mesh/invariant.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { transactionEnded } from '../../api/channels.ts'
-import { NotFoundError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep } from '../../ports/timing.ts'
 import type { CallNumbers } from '../call/call-numbers.ts'
@@ -187,7 +187,7 @@ export class CoordinatedTransaction {
     const scope = this.scope()
     const locked = outside(() => scope.run(() => client.call(target(actor), LOCK, [], {}, 'system')))
     const failed = (error: unknown): void => {
-      if (!(error instanceof NotFoundError)) calls.fail(fatal(error))
+      if (!hasCode(error, 'NOT_FOUND')) calls.fail(fatal(error))
     }
     await calls.outcomeOf(locked.catch(failed).then(() => ({})))
     calls.holdsNothing = false

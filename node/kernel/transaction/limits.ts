@@ -1,14 +1,7 @@
 // The limits of a transaction, and its errors. Others wait for its locks, so a transaction has to be short and small.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import {
-  BadInputError,
-  CallTimeoutError,
-  KeyReusedError,
-  MeshError,
-  StateError,
-  TransactionLimitError,
-} from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 /** The time for the code of one attempt. Long enough for a hundred calls in a row across a continent. */
 export const ATTEMPT_MS = 5000
@@ -30,38 +23,45 @@ export const HELD_PER_CHANGE = 3
 const IN_PIECES = 'Do the work in several transactions, for example in the steps of a workflow'
 
 export const tookTooLong = (): Error =>
-  new TransactionLimitError(
+  new MeshError(
+    'TRANSACTION_LIMIT',
     `the transaction ran for more than ${ATTEMPT_MS} ms, so nothing was changed. Others wait for its actors: do slow work, such as a fetch, before it, or after it by a send. ${IN_PIECES} if there is much of it. A call through a reference of the node waits like that of anybody else, so it cannot end while the transaction has locked its actor: use tx.actor, or this.context.actor in a method`,
   )
 
 export const tooManyActors = (): Error =>
-  new TransactionLimitError(
+  new MeshError(
+    'TRANSACTION_LIMIT',
     `the transaction uses more than ${MOST_ACTORS} actors, so nothing was changed. ${IN_PIECES}`,
   )
 
 export const tooManyQueries = (): Error =>
-  new TransactionLimitError(
+  new MeshError(
+    'TRANSACTION_LIMIT',
     `the transaction makes more than ${MOST_QUERIES} queries, so nothing was changed. ${IN_PIECES}`,
   )
 
 export const changesTooMuch = (actor: ActorKey): Error =>
-  new TransactionLimitError(
+  new MeshError(
+    'TRANSACTION_LIMIT',
     `the transaction changes more than ${MOST_CHANGE_BYTES} bytes of ${actor}, so nothing was changed. ${IN_PIECES}`,
   )
 
 export const hostIsFull = (actor: ActorKey): Error =>
-  new TransactionLimitError(
+  new MeshError(
+    'TRANSACTION_LIMIT',
     `the host of ${actor} has no memory left for the changes of open transactions, so nothing was changed. ${IN_PIECES}, and run fewer of them at a time`,
   )
 
 export const notInTime = (obstacle: ActorKey | undefined): Error =>
-  new CallTimeoutError(
+  new MeshError(
+    'CALL_TIMEOUT',
     `the transaction did not commit in time, so nothing was changed${obstacle ? `. It last waited for ${obstacle}: "mesh explain ${obstacle}" says why` : ''}. Try it again`,
     { executed: 'no' },
   )
 
 export const rangeKeptChanging = (): Error =>
-  new CallTimeoutError(
+  new MeshError(
+    'CALL_TIMEOUT',
     'the transaction did not commit in time, so nothing was changed. Other calls kept changing rows that it had read in an index. Read a smaller range, or read it before the transaction if an older result will do',
     { executed: 'no' },
   )
@@ -75,14 +75,16 @@ export const aborted = (): Error =>
   )
 
 export const notAwaited = (actor: ActorKey, method: string): Error =>
-  new StateError(
+  new MeshError(
+    'BAD_STATE_CHANGE',
     `a transaction did not await its call of ${actor}.${method}, so nothing was changed. Await the call, or use ref.send`,
   )
 
 export const keyReused = (): Error =>
-  new KeyReusedError(
+  new MeshError(
+    'KEY_REUSED',
     'this idempotency key was used for a transaction with another name or other args. Repeat that transaction exactly, or take a new key',
   )
 
 export const cannotTakePart = (what: string, instead: string): Error =>
-  new BadInputError(`${what} can't be a part of a transaction. ${instead}`, { executed: 'no' })
+  new MeshError('BAD_INPUT', `${what} can't be a part of a transaction. ${instead}`, { executed: 'no' })

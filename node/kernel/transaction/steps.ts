@@ -3,7 +3,7 @@
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type ActorKey, peerOfBoot } from '../../../mesh/ids.ts'
-import { NotFoundError, UnknownTypeError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { CallIdentity } from '../call/call-numbers.ts'
@@ -70,7 +70,7 @@ export class Steps {
     const call = { target: target(actor), method: STEP, args: encode(step), timeoutMs, identity }
     const { answer, error } = await client.system(call)
     if (answer?.kind === 'result') return vote(decode(answer.result))
-    if (!(error instanceof NotFoundError || error instanceof UnknownTypeError)) throw error
+    if (!(hasCode(error, 'NOT_FOUND') || hasCode(error, 'UNKNOWN_TYPE'))) throw error
     // The actor has no shard, so it has neither locks nor decisions. That is valid if the attempt has found no shard either.
     return step.kind === 'validate' && step.token === '' ? YES : NO
   }

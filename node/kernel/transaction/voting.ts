@@ -9,7 +9,7 @@
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
-import { MeshError, TakenError } from '../../api/errors.ts'
+import { CodedError, MeshError } from '../../api/errors.ts'
 import {
   type CommitVote,
   NO,
@@ -148,7 +148,7 @@ export class Voting {
         this.#steps.ask(actor, step({ token, writes }), leftMs).catch((error: unknown) => ({
           ...NO,
           failure:
-            error instanceof MeshError && OBJECTIONS.has(error.code)
+            error instanceof CodedError && OBJECTIONS.has(error.code)
               ? fatal(error)
               : { ...CONFLICT, obstacle: actor },
         })),
@@ -165,7 +165,8 @@ function failureIn(votes: readonly CastVote[]): AttemptFailure | undefined {
 }
 
 const takenTwice = (one: ActorKey, other: ActorKey, title: string): Error =>
-  new TakenError(
+  new MeshError(
+    'TAKEN',
     `the transaction gives ${one} and another ${typeOfActor(other)} the same value in ${title}, so nothing was changed. Choose another value`,
-    title.slice(title.lastIndexOf('.') + 1),
+    { index: title.slice(title.lastIndexOf('.') + 1) },
   )

@@ -3,7 +3,7 @@
 import { fileURLToPath } from 'node:url'
 import type { ActorClass } from '../../api/actor.ts'
 import { definitionOf, type MeshDefinition } from '../../api/definition.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import { importModule } from '../../loader/import-module.ts'
 import { isOfThisPackage } from '../../loader/project.ts'
 import { SOURCE_DIGEST } from '../../loader/source-digest.ts'
@@ -13,7 +13,7 @@ import { namedExports } from './type-names.ts'
 
 export type App = MeshDefinition<Readonly<Record<string, ActorClass>>>
 
-/** Like `importModule`. The app may have no classes. Rejects with errors of the module itself, or with BadInputError. */
+/** Like `importModule`. The app may have no classes. Rejects with errors of the module itself, or with BAD_INPUT. */
 export async function importApp(...[url, ...how]: Parameters<typeof importModule>): Promise<App> {
   const { exports, digest } = await importModule(url, ...how)
   const app = { ...appIn(exports), [SOURCE_DIGEST]: digest }
@@ -24,7 +24,7 @@ export async function importApp(...[url, ...how]: Parameters<typeof importModule
 /** The error of a failed import in one line, with its file and line number, unless the file is one of this package. */
 export function whyNotImported(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
-  if (error instanceof BadInputError) return error.message
+  if (hasCode(error, 'BAD_INPUT')) return error.message
   // Syntax errors show the place in the first line of their stack, others in the first frame.
   const stack = withSourceLines(error.stack ?? '').replace(error.message, '')
   const [, place, line] = /([^\s()]+\.[cm]?[jt]sx?)(?:\?[\w=]+)?:(\d+)/.exec(stack) ?? []
@@ -33,11 +33,11 @@ export function whyNotImported(error: unknown): string {
   return file === undefined || isOfThisPackage(file) ? what : `${what} (${file}:${line})`
 }
 
-/** The app among the exports of a module. Throws BadInputError. */
+/** The app among the exports of a module. Throws BAD_INPUT. */
 function appIn(exports: Readonly<Record<string, unknown>>): App {
   const [definition, other] = new Set(Object.values(exports).filter(definitionOf))
   if (other !== undefined)
-    throw new BadInputError('the module exports two results of defineMesh: export only one')
+    throw new MeshError('BAD_INPUT', 'the module exports two results of defineMesh: export only one')
   if (definition !== undefined) return definition as App
   const { gateway } = exports as Pick<App, 'gateway'>
   return { actors: namedExports(exports, extendsActor), ...(gateway && { gateway }) }

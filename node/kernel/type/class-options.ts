@@ -4,7 +4,7 @@ import { inspect } from 'node:util'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { ActorOptions, MethodOptions } from '../../api/actor-options.ts'
 import { CONNECTION_HOOKS } from '../../api/connections.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 
 const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
@@ -35,13 +35,13 @@ const FLAGS = ['read', 'volatile', 'transaction', 'creates'] as const
 /**
  * JavaScript replaces the `options` of a base class as a whole. But a subclass with `{ idleMs: 5000 }` has the same code,
  * so it inherits all that it does not set. Otherwise `transfer` would stop being a transaction, or `train` would leave its
- * thread, without a word. Throws BadInputError for an unknown name. The values are checked where they are used.
+ * thread, without a word. Throws BAD_INPUT for an unknown name. The values are checked where they are used.
  */
 export function optionsOf(name: string, type: ActorClass): ActorOptions {
   const base: ActorClass = Object.getPrototypeOf(type)
   const inherited = base.prototype instanceof Actor ? optionsOf(name, base) : {}
   if (!Object.hasOwn(type, 'options') || type.options === undefined) return inherited
-  const own = type.options as ActorOptions
+  const own = type.options
   checkTable(own, `${name}.options`, '{ idleMs: 60_000 }')
   checkNames(own, OPTIONS, `${name}.options`)
   const { methods: ownMethods = {} } = own
@@ -57,7 +57,10 @@ export function optionsOf(name: string, type: ActorClass): ActorOptions {
 
 function checkTable(value: unknown, where: string, example: string): void {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new BadInputError(`${where} is ${inspect(value)}, but must be an object, such as ${example}`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${where} is ${inspect(value)}, but must be an object, such as ${example}`,
+    )
 }
 
 /** What the table of a class says about its methods. */
@@ -72,7 +75,7 @@ export interface MethodKinds {
   readonly namesCreators: boolean
 }
 
-/** `all`: the methods of the class, with its hooks and those that begin with `_`. `callable`: without them. Throws BadInputError. */
+/** `all`: the methods of the class, with its hooks and those that begin with `_`. `callable`: without them. Throws BAD_INPUT. */
 export function methodKindsOf(
   name: string,
   { methods = {} }: ActorOptions,
@@ -82,18 +85,21 @@ export function methodKindsOf(
   const entries = new Map(Object.entries(methods))
   for (const [method, entry] of entries) {
     if (!all.includes(method) && method !== 'constructor')
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${name}.options.methods names ${method}, which is not a method of ${name}. It has ${all.toSorted().join(', ') || 'none'}`,
       )
     const mistake = mistakeIn(entry, method, callable.has(method))
-    if (mistake !== undefined) throw new BadInputError(`${name}.options.methods.${method}${mistake}`)
+    if (mistake !== undefined) throw new MeshError('BAD_INPUT', `${name}.options.methods.${method}${mistake}`)
   }
   const marked = (flag: (typeof FLAGS)[number]): ReadonlySet<string> =>
     new Set(entries.keys().filter((method) => entries.get(method)?.[flag]))
   const readOnly = marked('read')
   const namesCreators = marked('creates').size > 0
   const takesConnections = CONNECTION_HOOKS.some((hook) => all.includes(hook))
-  const writes = [...callable, ...(takesConnections ? ['onConnect'] : [])].filter((method) => !readOnly.has(method))
+  const writes = [...callable, ...(takesConnections ? ['onConnect'] : [])].filter(
+    (method) => !readOnly.has(method),
+  )
   return {
     readOnly,
     volatile: marked('volatile'),
@@ -106,7 +112,8 @@ export function methodKindsOf(
 /** An option that would do nothing, or that contradicts another one. The text follows the name of the method. */
 function mistakeIn(entry: MethodOptions, method: string, isCallable: boolean): string | undefined {
   const notBoolean = FLAGS.find((flag) => !['boolean', 'undefined'].includes(typeof entry[flag]))
-  if (notBoolean !== undefined) return `.${notBoolean} is ${inspect(entry[notBoolean])}, but must be true or false`
+  if (notBoolean !== undefined)
+    return `.${notBoolean} is ${inspect(entry[notBoolean])}, but must be true or false`
   const possible = isCallable ? Object.keys(METHOD_OPTIONS) : optionsOfUncallable(method)
   const [useless] = Object.entries(entry).find(([option, value]) => value && !possible.includes(option)) ?? []
   if (useless !== undefined)

@@ -1,7 +1,7 @@
 // Reads the option `durability`: whether the changes of each method are written before or after the answer.
 
 import type { ActorOptions, Durability } from '../../api/actor-options.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 /** Answered changes are written after this time or this many calls. If both are Infinity, the class calls `checkpoint` itself. */
 export interface RelaxedLimits {
@@ -16,8 +16,11 @@ export interface TypeDurability {
   readonly mayDefer: boolean
 }
 
-/** Throws a BadInputError that names the class and the option. */
-export function durabilityOf(type: string, { durability = 'synced', methods = {} }: ActorOptions): TypeDurability {
+/** Throws a BAD_INPUT error that names the class and the option. */
+export function durabilityOf(
+  type: string,
+  { durability = 'synced', methods = {} }: ActorOptions,
+): TypeDurability {
   const ofClass = limitsOf(`${type}.options.durability`, durability)
   const own = new Map<string, RelaxedLimits | undefined>()
   for (const [method, entry] of Object.entries(methods))
@@ -31,8 +34,10 @@ export function durabilityOf(type: string, { durability = 'synced', methods = {}
 
 function limitsOf(option: string, durability: Durability): RelaxedLimits | undefined {
   if (durability === 'synced') return undefined
-  if (durability === 'manual') return { everyMs: Number.POSITIVE_INFINITY, everyCalls: Number.POSITIVE_INFINITY }
-  const wrong = new BadInputError(
+  if (durability === 'manual')
+    return { everyMs: Number.POSITIVE_INFINITY, everyCalls: Number.POSITIVE_INFINITY }
+  const wrong = new MeshError(
+    'BAD_INPUT',
     `${option} is ${JSON.stringify(durability)}: 'synced', 'manual', or { everyMs, everyCalls } with one of them or both, whole numbers from 1`,
   )
   if (typeof durability !== 'object' || durability === null) throw wrong

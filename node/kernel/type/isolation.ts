@@ -3,7 +3,7 @@
 import { integer, object, optional, type ShapeFields, tryRead, where } from '../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { moduleOf } from './class-origins.ts'
 
@@ -20,7 +20,7 @@ const MIN_UNRESPONSIVE_MS = 250
 /** With less memory, the runtime itself would not fit. */
 const MIN_MEMORY_MB = 16
 
-const fields: ShapeFields<Exclude<ActorOptions['isolation'], 'worker' | undefined>> = {
+const fields: ShapeFields<Exclude<ActorOptions['isolation'], string | undefined>> = {
   worker: optional(where((value) => URL.canParse(String(value)), 'a URL')),
   unresponsiveMs: optional(
     where((ms) => typeof ms === 'number' && ms >= MIN_UNRESPONSIVE_MS && ms <= 2 ** 31 - 1, 'milliseconds'),
@@ -29,26 +29,29 @@ const fields: ShapeFields<Exclude<ActorOptions['isolation'], 'worker' | undefine
 }
 const options = object(fields)
 
-/** Undefined if the class runs in the peer's thread. Throws BadInputError. */
+/** Undefined if the class runs in the peer's thread. Throws BAD_INPUT. */
 export function isolationOf(name: string, type: ActorClass, input: ActorOptions): Isolation | undefined {
   if (input.isolation === undefined) return undefined
   const given = tryRead(options, input.isolation === 'worker' ? {} : input.isolation)
   if (given === undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name}.options.isolation is invalid: write 'worker', or { worker: new URL('./its-module.js', import.meta.url), unresponsiveMs: at least ${MIN_UNRESPONSIVE_MS}, memoryMb: at least ${MIN_MEMORY_MB} }, each of them optional`,
     )
-  if (input.isolation !== 'worker') checkNames(input.isolation, fields, `${name}.options.isolation`)
+  if (typeof input.isolation === 'object') checkNames(input.isolation, fields, `${name}.options.isolation`)
   const { worker, unresponsiveMs, memoryMb } = given
   const [named, known] = [worker && String(worker), moduleOf(type)]
   // An inherited `worker` URL comes second, because the base class's module need not export the subclass.
-  const module = Object.hasOwn(type, 'options') && type.options?.isolation ? (named ?? known) : (known ?? named)
+  const module =
+    Object.hasOwn(type, 'options') && type.options?.isolation ? (named ?? known) : (known ?? named)
   return { module, unresponsiveMs, memoryMb }
 }
 
-/** Throws BadInputError for a class that no worker could load. */
+/** Throws BAD_INPUT for a class that no worker could load. */
 export function checkModule(name: string, isolation: Isolation | undefined): void {
   if (isolation !== undefined && isolation.module === undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name} runs in a worker, which must load the class from a module, but the mesh has only the class. Export it from a module that starts no node, and there write isolation: { worker: import.meta.url }`,
     )
 }

@@ -2,7 +2,7 @@
 
 import type { Capabilities, Capability } from '../../../mesh/capabilities.ts'
 import type { ActorClass, ActorClasses } from '../../api/actor.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { rememberedName } from './class-origins.ts'
 import { checkModule } from './isolation.ts'
 import { capabilityOf, describeType, type TypeInfo } from './type-info.ts'
@@ -10,7 +10,7 @@ import { namesOf } from './type-names.ts'
 
 /**
  * Checks a static member of a class that only a module understands, such as `static indexes`, and returns what other peers learn
- * of it. Throws BadInputError. No hook of `Module`, because workers and attached processes check classes without a kernel.
+ * of it. Throws BAD_INPUT. No hook of `Module`, because workers and attached processes check classes without a kernel.
  */
 export type Declaration = (info: TypeInfo) => Partial<Capability>
 
@@ -26,7 +26,7 @@ export class ActorTypes {
   /** By class, because a reference is made from a class, whose own name may differ from that of its type. */
   readonly #classes = new Map<ActorClass, TypeInfo>()
 
-  /** Throws BadInputError if something is no actor class, or a name is used twice. */
+  /** Throws BAD_INPUT if something is no actor class, or a name is used twice. */
   constructor(
     types: ActorClasses,
     declarations: readonly Declaration[] = [],
@@ -39,14 +39,15 @@ export class ActorTypes {
     this.add(types)
   }
 
-  /** Throws BadInputError, like the constructor. */
+  /** Throws BAD_INPUT, like the constructor. */
   add(types: ActorClasses): void {
     for (const [type, name] of namesOf(types)) {
       const info = this.#describe(type, name)
       if (this.#inTest === undefined) checkModule(info.name, info.isolation)
       const known = this.#types.get(info.name)
       if (known !== undefined && known.type !== type) {
-        throw new BadInputError(
+        throw new MeshError(
+          'BAD_INPUT',
           `two actor classes are named ${info.name}: give them names of their own, as in actors: { ${info.name}, Other${info.name}: … }`,
         )
       }

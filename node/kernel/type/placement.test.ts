@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { BadInputError } from '../../api/errors.ts'
 import { describeType } from './type-info.ts'
 
 function described(options: ActorOptions) {
@@ -39,7 +38,7 @@ test.each<[keyof ActorOptions, unknown]>([
   ['owner', 'atlas'],
 ])('%s: %j is refused, with the class and the option', (option, value) => {
   const options = { [option]: value } as ActorOptions
-  expect(() => described(options)).toThrow(BadInputError)
+  expect(() => described(options)).toThrow(expect.objectContaining({ name: 'MeshError', code: 'BAD_INPUT' }))
   expect(() => described(options)).toThrow(`Trainer.options.${option} is `)
 })
 

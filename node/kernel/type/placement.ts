@@ -3,24 +3,25 @@
 import type { PlacementDemands } from '../../../mesh/placement/occupancy.ts'
 import { isAmount, MAX_AMOUNT } from '../../../mesh/resources.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
-/** The options `resources` and `owner` as the registry stores them; undefined if the type has neither. Throws BadInputError. */
+/** The options `resources` and `owner` as the registry stores them; undefined if the type has neither. Throws BAD_INPUT. */
 export function placementOf(type: string, { resources, owner }: ActorOptions): PlacementDemands | undefined {
   if (resources !== undefined) checkResources(resources, `${type}.options.resources`)
   if (owner !== undefined && owner !== 'head')
-    throw new BadInputError(`${type}.options.owner is ${JSON.stringify(owner)}: 'head', or left out`)
+    throw new MeshError('BAD_INPUT', `${type}.options.owner is ${JSON.stringify(owner)}: 'head', or left out`)
   const placement: PlacementDemands = {
     ...(resources !== undefined && { resources }),
-    ...(owner !== undefined && { owner }),
+    ...(owner === 'head' && { owner: 'head' }),
   }
   return Object.keys(placement).length === 0 ? undefined : placement
 }
 
-/** Throws BadInputError. `what` names the option in the message. */
+/** Throws BAD_INPUT. `what` names the option in the message. */
 export function checkResources(resources: Readonly<Record<string, number>>, what: string): void {
   if (isRecordOf(resources, isAmount)) return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${what} is ${JSON.stringify(resources)}: amounts by name, such as { gpu: 1 }, each from 0 to ${MAX_AMOUNT} in steps of 0.001`,
   )
 }
@@ -28,7 +29,8 @@ export function checkResources(resources: Readonly<Record<string, number>>, what
 /** Like {@link checkResources}, for labels. */
 export function checkLabels(labels: Readonly<Record<string, string>>, what: string): void {
   if (isRecordOf(labels, isName)) return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${what} is ${JSON.stringify(labels)}: labels with their values, such as { disk: 'ssd' }, whole texts all of them`,
   )
 }

@@ -2,7 +2,7 @@
 
 import type { BuiltInType } from '../../../mesh/grants.ts'
 import { type ActorKey, actorKey, typeOfActor } from '../../../mesh/ids.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 /** The names of all built-in actor types begin with this prefix. */
 const PREFIX = 'mesh:'
@@ -53,10 +53,11 @@ export const isCounted = ({ key }: { readonly key: ActorKey }): boolean => !key.
 /** Lets a listing in key order skip the built-in actors: for one of their keys, returns a text that sorts after all of them. */
 export const pastReserved = (key: string): string => (key.startsWith(PREFIX) ? 'mesh;' : key)
 
-/** Throws BadInputError for a type of the mesh's own, and says what to use instead. */
+/** Throws BAD_INPUT for a type of the mesh's own, and says what to use instead. */
 export function refuseReserved(type: string): void {
   if (!isReserved(type)) return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `actor types whose names begin with ${PREFIX} are the mesh's own: use node.kv for the key-value store, and node.deadLetters() for dead letters`,
   )
 }

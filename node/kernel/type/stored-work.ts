@@ -14,7 +14,7 @@ import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/code
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import { BadInputError, MeshError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { StoredWork } from '../../api/migrations.ts'
 
 const UNCHANGED = 'unchanged'
@@ -23,7 +23,7 @@ const EMPTY_LIST_BYTES = encode([]).length
 export const UNFIT_WORK = 'UNFIT_WORK'
 
 /** The class cannot convert the work, which then waits for a release that can [undeclared-work-waits]. */
-export class UnfitWork extends MeshError {
+export class UnfitWork extends MeshError<typeof UNFIT_WORK> {
   constructor(message: string) {
     super(UNFIT_WORK, message, { executed: 'no' })
   }
@@ -50,14 +50,15 @@ export interface StoredCall {
 export const hasArguments = (encoded: Uint8Array | undefined): encoded is Uint8Array =>
   encoded !== undefined && encoded.length > EMPTY_LIST_BYTES
 
-/** The lowest version since which work is declared unchanged [work-knows-its-version]. Throws BadInputError for a bad entry. */
+/** The lowest version since which work is declared unchanged [work-knows-its-version]. Throws BAD_INPUT for a bad entry. */
 export function workVersionOf(name: string, { migrateWork = {} }: ActorClass, version: number): number {
   const isEntry = ([from, entry]: [string, unknown]): boolean =>
     /^(0|[1-9]\d*)$/.test(from) &&
     from !== `${version}` &&
     (entry === UNCHANGED || typeof entry === 'function')
   if (typeof migrateWork !== 'object' || migrateWork === null || !Object.entries(migrateWork).every(isEntry))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name}.migrateWork must be an object whose keys are other versions than its own, ${version}, each with a function or 'unchanged': static migrateWork = { ${Math.abs(version - 1)}: 'unchanged' }`,
     )
   let lowest = version

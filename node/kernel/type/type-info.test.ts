@@ -68,9 +68,12 @@ test.each([
 
 test.each([
   [{ readOnly: ['balance'] }, /options.readOnly does not exist. The options are .*methods/],
-  [{ methods: ['balance'] }, 'options.methods is [ \'balance\' ], but must be an object'],
+  [{ methods: ['balance'] }, "options.methods is [ 'balance' ], but must be an object"],
   [{ methods: { balance: true } }, 'methods.balance is true, but must be an object, such as { read: true }'],
-  [{ methods: { balanse: { read: true } } }, /names balanse, which is not a method of Savings. It has .*balance/],
+  [
+    { methods: { balanse: { read: true } } },
+    /names balanse, which is not a method of Savings. It has .*balance/,
+  ],
   [{ methods: { close: { raed: true } } }, 'methods.close.raed does not exist'],
   [{ methods: { close: { read: 'false' } } }, "methods.close.read is 'false', but must be true or false"],
   [{ methods: { close: { volatile: true } } }, 'methods.close is volatile, but not a read'],

@@ -7,7 +7,7 @@ import { Actor, type ActorClass, COPY } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { CONNECTION_HOOKS } from '../../api/connections.ts'
-import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { type MethodKinds, methodKindsOf, optionsOf } from './class-options.ts'
 import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
@@ -53,31 +53,37 @@ const OWN_STATE: readonly string[] = ['getState', 'loadState']
 /** More replicas slow down every write, without making anything safer in practice. */
 const MAX_REPLICAS = 9
 
-/** `given`: the name under which the class was registered, if any. Throws a BadInputError that names the class and the cause. */
+/** `given`: the name under which the class was registered, if any. Throws a BAD_INPUT error that names the class and the cause. */
 export function describeType(type: ActorClass, given?: string): TypeInfo {
   checkIsActor(type, given)
   const name = given ?? type.actorName ?? type.name
   if (!/^[^/\s]+$/.test(name)) {
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `an actor type can't be named ${JSON.stringify(name)}. Set static actorName to a name without slashes and spaces`,
     )
   }
   if (isReserved(name) && !(BUILT_IN in type))
-    throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${name} is a name of the mesh's own. Set static actorName to another one`,
+    )
   const input = optionsOf(name, type)
   const all = withoutGenerators(name, type, [...methodsOf(type)])
   const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
   const methods = new Set([...allMethods].filter((method) => !method.startsWith('_')))
   for (const method of RESERVED_METHODS)
     if (methods.has(method))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${name}.${method} can't be called, because references need the name ${method} themselves. Rename it`,
       )
   const kinds = methodKindsOf(name, input, all, methods)
   const ownState = hasOwnState(name, methods)
   const isolation = isolationOf(name, type, input)
   if (kinds.transactions.size > 0 && (isolation !== undefined || ownState))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name} can't have transactions, because it ${isolation ? 'runs in a worker' : 'keeps its state in its own fields'}. Keep the data that they change in this.state of another class`,
     )
   const options = registryOptions(name, input)
@@ -131,8 +137,9 @@ function checkIsActor(type: ActorClass, given: string | undefined): void {
   const here: unknown = Reflect.get(Actor, COPY)
   const other: unknown = typeof type === 'function' ? Reflect.get(type, COPY) : undefined
   if (other === undefined)
-    throw new BadInputError(`${name} is not an actor. It must be a class that extends Actor`)
-  throw new BadInputError(
+    throw new MeshError('BAD_INPUT', `${name} is not an actor. It must be a class that extends Actor`)
+  throw new MeshError(
+    'BAD_INPUT',
     other === here
       ? `${name} extends Actor of an earlier import: actor-mesh was loaded twice from ${here}. Where a test runner resets modules, import the class again, too`
       : `${name} extends the Actor of another copy of actor-mesh, which lies in ${other}; this one lies in ${here}. Install one for both: "npm ls actor-mesh" shows who brings them, "npm dedupe" may be enough`,
@@ -144,26 +151,36 @@ function hasOwnState(name: string, methods: ReadonlySet<string>): boolean {
   if (missing === undefined) return true
   if (more.length > 0) return false
   const [there] = OWN_STATE.filter((method) => method !== missing)
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${name} has ${there} and no ${missing}: a class with both keeps its state in its own fields; rename ${there} where that is not meant`,
   )
 }
 
 function versionOf(name: string, { version = 0, migrate, downgrade, schema }: ActorClass): number {
   if (!Number.isSafeInteger(version) || version < 0)
-    throw new BadInputError(`${name}.version is ${version}, but must be a whole number of at least 0`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${name}.version is ${version}, but must be a whole number of at least 0`,
+    )
   if (migrate !== undefined && typeof migrate !== 'function')
-    throw new BadInputError(`${name}.migrate must be a function: static migrate(state, fromVersion) { … }`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${name}.migrate must be a function: static migrate(state, fromVersion) { … }`,
+    )
   if (downgrade !== undefined && (typeof downgrade !== 'function' || version === 0))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name}.downgrade has to be a function, and needs a static version above 0: static downgrade(state, toVersion) { … }`,
     )
   if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name}.schema is no Standard Schema. Give it one for the state, such as z.object({ … }) of zod, or rename it`,
     )
   if (migrate !== undefined && version === 0)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name} has migrate and no version: set static version, and raise it whenever the state changes its shape`,
     )
   return version
@@ -173,7 +190,10 @@ function registryOptions(name: string, input: ActorOptions): ClassOptions {
   const wanted = typeof input.replicas === 'number' ? { count: input.replicas } : (input.replicas ?? {})
   const replicas = limit(name, 'replicas', wanted.count ?? DEFAULT_REPLICAS, 1)
   if (replicas > MAX_REPLICAS)
-    throw new BadInputError(`${name}.options.replicas is ${replicas}, but must be at most ${MAX_REPLICAS}`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${name}.options.replicas is ${replicas}, but must be at most ${MAX_REPLICAS}`,
+    )
   const placement = placementOf(name, input)
   checkLabels(input.labels ?? {}, `${name}.options.labels`)
   checkLabels(wanted.labels ?? {}, `${name}.options.replicas.labels`)
@@ -191,7 +211,8 @@ function registryOptions(name: string, input: ActorOptions): ClassOptions {
 
 function limit(type: string, option: string, value: number, least: number): number {
   if (Number.isSafeInteger(value) && value >= least) return value
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${type}.options.${option} is ${value}, but must be a whole number of at least ${least}`,
   )
 }
@@ -208,14 +229,15 @@ function methodsOf(type: ActorClass): ReadonlySet<string> {
   return methods
 }
 
-/** A generator can only be a helper of the class's own methods. Throws BadInputError for a public one. */
+/** A generator can only be a helper of the class's own methods. Throws BAD_INPUT for a public one. */
 function withoutGenerators(name: string, type: ActorClass, methods: readonly string[]): readonly string[] {
   const generators = methods.filter((method) =>
     types.isGeneratorFunction(Reflect.get(type.prototype, method)),
   )
   const method = generators.find((each) => !each.startsWith('_'))
   if (method === undefined) return methods.filter((each) => !generators.includes(each))
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${name}.${method} is a generator, but a call has only one result. To follow changes, watch a read: for await (const value of ref.watch.method()). To read much, return pages: ${method}(after, limit). If only the class uses it, name it _${method}`,
   )
 }
@@ -223,13 +245,14 @@ function withoutGenerators(name: string, type: ActorClass, methods: readonly str
 /** Who calls: an ordinary caller, the runtime (`system`, as with `#delete`), or an alarm of the actor itself. */
 export type InvokedAs = 'call' | 'system' | 'alarm'
 
-/** Throws UnknownMethodError unless this kind of caller may call the method. */
+/** Throws UNKNOWN_METHOD unless this kind of caller may call the method. */
 export function checkMethod(info: TypeInfo, method: string, how: InvokedAs): void {
   if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) return
   const known = [...info.methods].sort()
   const available = known.length === 0 ? 'it has none' : `it has ${known.join(', ')}`
-  throw new UnknownMethodError(
+  throw new MeshError(
+    'UNKNOWN_METHOD',
     `${info.name} has no method ${JSON.stringify(method)} that can be called: ${available}`,
   )
 }

@@ -9,7 +9,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import type { BroadcastOptions, Connection, Connections } from '../../api/connections.ts'
-import { OverloadedError, StateError, UnknownMethodError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { callFor } from '../../api/running-call.ts'
 import { type CallScope, currentScope, OWN_REF } from '../../kernel/call/scope.ts'
@@ -81,11 +81,13 @@ export class ScopeConnections implements RunConnections {
   send(bytes: Uint8Array, to: Parameters<RunConnections['send']>[1]): void {
     const [scope, outlet, key] = [this.#scope, this.#outlet, this.#key]
     if (scope.emit === undefined)
-      throw new StateError(
+      throw new MeshError(
+        'BAD_STATE_CHANGE',
         `${key} can't send to its connections in a watched method, or in a read of a transaction, which may run any number of times. Send from the method that makes the change`,
       )
     if (outlet !== undefined && outlet.gatedBytes > MAX_OUTPUT_BYTES)
-      throw new OverloadedError(
+      throw new MeshError(
+        'OVERLOADED',
         `${key} has ${outlet.gatedBytes} bytes of messages that wait for its replicas. Send less, or await this.checkpoint() in between`,
       )
     // A read that streams for long also reaches those who have connected since it began.
@@ -228,7 +230,10 @@ export class ConnectionHooks implements Extension {
     // Not by `info.hooks`, which lacks a hook that is written as a field with an arrow function.
     const hook = Reflect.get(actor, method) as ((...args: unknown[]) => unknown) | undefined
     if (method === 'onMessage' && hook === undefined)
-      throw new UnknownMethodError(`${info.name} takes no messages. Give it onMessage(connection, message)`)
+      throw new MeshError(
+        'UNKNOWN_METHOD',
+        `${info.name} takes no messages. Give it onMessage(connection, message)`,
+      )
     const connection =
       typeof subject === 'string'
         ? connections.get(subject)

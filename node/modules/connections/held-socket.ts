@@ -9,7 +9,7 @@ import type {
   SocketEnd,
   SocketStatus,
 } from '../../api/connections.ts'
-import { ActorUnavailableError, BadInputError, CallCancelledError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
@@ -63,7 +63,7 @@ export interface SocketRoute {
   remove(n: number): void
 }
 
-/** Throws BadInputError, TooLargeError or UnserialisableStateError. */
+/** Throws BAD_INPUT, TOO_LARGE or UNSERIALISABLE_STATE. */
 export function identityOf(
   { newKey }: HolderParts,
   options: ConnectOptions = {},
@@ -75,7 +75,8 @@ export function identityOf(
   const isKey = typeof key === 'string' && key.length >= MIN_KEY_LENGTH && key.length <= MAX_KEY_LENGTH
   if (isKey && key.isWellFormed() && Number.isSafeInteger(attempt) && attempt >= 0)
     return { key, user, attempt, wasOpen: wasOpen === true }
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `resume must be like { key: crypto.randomUUID(), attempt: 0 }, with a key of ${MIN_KEY_LENGTH} to ${MAX_KEY_LENGTH} characters`,
   )
 }
@@ -126,10 +127,10 @@ export class HeldSocket implements ActorSocket {
     this.#opened.promise.catch(() => {}) // An app may look only at `ended`.
     this.#timer = parts.clock.setTimer(timeoutMs, () => {
       const why = route.why || 'its onConnect has not returned'
-      const error = new ActorUnavailableError(
+      const error = new MeshError(
+        'ACTOR_UNAVAILABLE',
         `${target.key} did not take a connection within ${timeoutMs} ms: ${why}`,
-        why,
-        timeoutMs,
+        { why, since: timeoutMs },
       )
       this.#abort(CLOSED.lost, error)
     })
@@ -325,7 +326,8 @@ export class HeldSocket implements ActorSocket {
     if (!this.#hasOpened)
       this.#opened.reject(
         end.error ??
-          new CallCancelledError(
+          new MeshError(
+            'CALL_CANCELLED',
             `the connection to ${this.target.key} has ended before it was open: ${end.reason || 'it was closed'}`,
           ),
       )

@@ -3,7 +3,7 @@
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey, BootId, PeerId } from '../../../mesh/ids.ts'
 import { CALLERS, isAmong } from '../../../mesh/registry/roles.ts'
-import { UnknownMethodError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { tokenOf } from '../../driver/rights.ts'
 import { isOver } from '../../kernel/activation/callers.ts'
 import { type Host, isValidKey } from '../../kernel/host/host.ts'
@@ -75,7 +75,10 @@ export class HostedConnections implements HostModule {
       if (info === undefined || takesConnections(info)) actor.receive(stream, item)
       else {
         const why = `${info.name} takes no connections. Give it onConnect, onMessage or onDisconnect as a method, not as a field; an empty onConnect() {} is enough`
-        stream.closeSocket(item.n, { ...CLOSED.refused, error: toFrame(new UnknownMethodError(why)) })
+        stream.closeSocket(item.n, {
+          ...CLOSED.refused,
+          error: toFrame(new MeshError('UNKNOWN_METHOD', why)),
+        })
       }
     }
     if (stream.channel.bytes === 0 && (stream.isFinished || stream.sockets.size === 0)) this.end(name)

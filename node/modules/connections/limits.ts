@@ -2,7 +2,7 @@
 
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import type { CloseReason } from '../../api/connections.ts'
-import { BadInputError, TooLargeError, UnserialisableStateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 const MIB = 1024 * 1024
 
@@ -44,14 +44,17 @@ export const CLOSED = {
   slow: closing(1013, 'the actor sends faster than its messages can be delivered. Connect again later'),
 } as const
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function closeReasonOf(code = 1000, reason = ''): CloseReason {
   if (Number.isInteger(code) && code >= 1000 && code <= 4999 && typeof reason === 'string')
     return { code, reason: reason.slice(0, MAX_REASON_LENGTH).toWellFormed() }
-  throw new BadInputError("close takes a code from 1000 to 4999 and a text, such as close(4000, 'game over')")
+  throw new MeshError(
+    'BAD_INPUT',
+    "close takes a code from 1000 to 4999 and a text, such as close(4000, 'game over')",
+  )
 }
 
-/** Throws UnserialisableStateError or TooLargeError. */
+/** Throws UNSERIALISABLE_STATE or TOO_LARGE. */
 export function encodePart(what: 'message' | 'user' | 'data', value: unknown): Uint8Array {
   const [most, advice] =
     what === 'message'
@@ -60,14 +63,16 @@ export function encodePart(what: 'message' | 'user' | 'data', value: unknown): U
   try {
     const bytes = encodeUser(value, what)
     if (bytes.length <= most) return bytes
-    throw new TooLargeError(
+    throw new MeshError(
+      'TOO_LARGE',
       `the ${what} of a connection takes ${bytes.length} bytes, over the limit of ${most}. ${advice}`,
     )
   } catch (error) {
     if (!(error instanceof UnserialisableValue)) throw error
-    throw new UnserialisableStateError(
+    throw new MeshError(
+      'UNSERIALISABLE_STATE',
       `${error.message}, which a connection can't carry: pass plain data`,
-      error.path,
+      { path: error.path },
     )
   }
 }

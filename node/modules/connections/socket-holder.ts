@@ -4,7 +4,7 @@
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
-import { BadInputError, MeshUnavailableError, TooLargeError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { timeoutOf } from '../../kernel/call/long-calls.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
@@ -25,14 +25,16 @@ export class SocketHolder {
 
   connect(target: Target, given: ConnectOptions | undefined, options: CallOptions): ActorSocket {
     if (currentScope() !== undefined)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         'a method or a transaction cannot hold a connection, because it may run again elsewhere. Call the other actor, or use ref.send',
       )
     const [parts, { key }] = [this.#parts, target]
     parts.checkOpen()
     timeoutOf(options) // Throws for a bad `timeoutMs`, before there is a stream.
     if (target.init.length > MAX_STORED_BYTES)
-      throw new TooLargeError(
+      throw new MeshError(
+        'TOO_LARGE',
         `a connection can bring ${MAX_STORED_BYTES} bytes for the constructor of ${key}. Create the actor with createActor, and connect through a reference without arguments`,
       )
     options.signal?.throwIfAborted()
@@ -57,7 +59,7 @@ export class SocketHolder {
   }
 
   stop(): void {
-    const error = new MeshUnavailableError('this node was closed. Connect through another one')
+    const error = new MeshError('MESH_UNAVAILABLE', 'this node was closed. Connect through another one')
     for (const stream of [...this.#streams.values()]) stream.finishAll({ ...CLOSED.left, error })
   }
 }

@@ -12,7 +12,7 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import type { ConsumedChange, ConsumerContext, ConsumerStatus } from '../../api/consumers.ts'
-import { CursorExpiredError, QuarantinedError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { ChangeLetter } from '../../kernel/admin/dead-letters.ts'
@@ -33,7 +33,8 @@ const REST_MS = 3600_000
 
 const OUTDATED = new Error('the lease is over')
 const DEADLY = causeOf(
-  new QuarantinedError(
+  new MeshError(
+    'QUARANTINED',
     'this change has ended the peer of its consumer. Look for an endless loop or process.exit in handle',
   ),
 )
@@ -129,7 +130,7 @@ export class Consumption {
       if (this.#lease.cursor === undefined) await this.#reset()
       await this.#follow()
     } catch (error) {
-      if (error instanceof CursorExpiredError) {
+      if (hasCode(error, 'CURSOR_EXPIRED')) {
         const text = 'a consumer may have missed deletions, or have states that are lost. It begins anew'
         logger.warn({ consumer: consumer.name }, text)
         await this.#save({ cursor: undefined, behindSince: this.behindSince })

@@ -5,7 +5,7 @@ import { hash53 } from '../../../mesh/placement/hash.ts'
 import { downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { Consumer } from '../../api/consumers.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { ActorTypes } from '../../kernel/type/known-types.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
@@ -34,7 +34,7 @@ const MEMBERS: Readonly<Record<keyof Consumer, true>> = {
 /** Attempts go on for as long as an outage lasts, so the pauses stay short. */
 const RETRY: RetryPolicy = { ...DEFAULT_RETRY, maxDelayMs: 64_000 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function checkConsumers(
   consumers: Readonly<Record<string, Consumer>>,
   types: ActorTypes,
@@ -42,16 +42,19 @@ export function checkConsumers(
   return Object.entries(consumers).map(([name, code]) => {
     const where = `consumers.${name}`
     if (!/^[a-z][\w-]{0,63}$/i.test(name))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${JSON.stringify(name)} can't be the name of a consumer: begin with a letter, and use up to 64 letters, digits, - and _`,
       )
     if (typeof code?.handle !== 'function' || typeof code.reset !== 'function')
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${where} is incomplete: write { actor: 'Ticket', handle(changes) { … }, reset() { … } }. If it keeps no copy, reset may be empty`,
       )
     checkNames(code, MEMBERS, where)
     const info = typeof code.actor === 'string' && !isReserved(code.actor) && types.find(code.actor)
-    if (!info) throw new BadInputError(`${where}.actor must be the name of a class in "actors", as a text`)
+    if (!info)
+      throw new MeshError('BAD_INPUT', `${where}.actor must be the name of a class in "actors", as a text`)
     const whole = (
       key: 'version' | 'batchSize' | 'timeoutMs',
       usual: number,
@@ -60,7 +63,8 @@ export function checkConsumers(
     ) => {
       const value = code[key] ?? usual
       if (Number.isInteger(value) && value >= least && value <= most) return value
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${where}.${key} is ${value}, but must be a whole number from ${least} to ${most}`,
       )
     }

@@ -7,7 +7,7 @@ import type { BootId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { ActorClass, ActorContext } from '../../api/actor.ts'
 import type { ConsumedChange, Consumer, ConsumerContext, ConsumerStatus } from '../../api/consumers.ts'
-import { BadInputError, CallCancelledError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
@@ -136,7 +136,8 @@ export class DeclaredConsumers implements Module {
     checkHost(mesh, 'resetting a consumer')
     await mesh.catchUp()
     if (!offersIn(mesh.registry!).some((offer) => offer.name === name))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `no host declares a consumer ${JSON.stringify(name)}. "mesh consumers" lists them`,
       )
     await call(CONSUMERS_TYPE, 'reset', [name], DEFAULT_TIMEOUT_MS)
@@ -227,7 +228,7 @@ class Runner {
   }
 
   abort(): void {
-    this.#aborted.abort(new CallCancelledError('this peer no longer runs the consumer'))
+    this.#aborted.abort(new MeshError('CALL_CANCELLED', 'this peer no longer runs the consumer'))
     this.#calling?.abort(this.#aborted.signal.reason)
     this.finish()
   }
@@ -298,7 +299,10 @@ class Runner {
     const { signal } = controller
     const timer = clock.setTimer(timeoutMs, () =>
       controller.abort(
-        new CallCancelledError(`the consumer ${name} has not returned within its timeoutMs, ${timeoutMs}`),
+        new MeshError(
+          'CALL_CANCELLED',
+          `the consumer ${name} has not returned within its timeoutMs, ${timeoutMs}`,
+        ),
       ),
     )
     this.#calling = controller

@@ -15,7 +15,7 @@ import {
   unpurgedPeers,
 } from '../../../mesh/registry/erasure.ts'
 import type { Erasure } from '../../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { EraseOptions, EraseOutcome } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
@@ -66,12 +66,12 @@ export class Eraser implements Module {
     checkHost(mesh, 'erasing')
     checkNames(options, { waitMs: true, check: true, all: true }, 'options')
     const { waitMs = DEFAULT_WAIT_MS, check, all } = options
-    if (!(waitMs >= 0)) throw new BadInputError(`waitMs is ${waitMs}: give 0 or more milliseconds`)
+    if (!(waitMs >= 0)) throw new MeshError('BAD_INPUT', `waitMs is ${waitMs}: give 0 or more milliseconds`)
     if (check) await mesh.catchUp()
     else {
       await eraseKeptData(this.#parts, this.#queries)
       const result = await mesh.command({ kind: 'erase', at: 0, answers: true, ...(all && { all: true }) })
-      if (!result.ok) throw new MeshUnavailableError(`the erasure has not begun: ${result.detail}`)
+      if (!result.ok) throw new MeshError('MESH_UNAVAILABLE', `the erasure has not begun: ${result.detail}`)
     }
     const isAway = (peer: PeerId): boolean =>
       !mesh

@@ -8,7 +8,7 @@
 
 import { actorKey } from '../../../mesh/ids.ts'
 import { shardsOfType } from '../../../mesh/registry/migrations.ts'
-import { NotFoundError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import { makeTarget } from '../../kernel/call/target.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import { hasResult, type Receipt } from '../../kernel/transaction/app-transactions.ts'
@@ -26,7 +26,7 @@ export async function eraseKeptData({ mesh, client, types }: KernelParts, querie
       names.map((name) =>
         client
           .call(makeTarget(type, name, types.find(type), []), 'erase', [], { mustExist: true })
-          .catch((error: unknown) => error instanceof NotFoundError || Promise.reject(error)),
+          .catch((error: unknown) => hasCode(error, 'NOT_FOUND') || Promise.reject(error)),
       ),
     )
   await mesh.catchUp()

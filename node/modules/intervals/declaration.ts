@@ -1,9 +1,9 @@
 // Reads and checks the `everyMs` of a class's methods.
 
 import { inspect } from 'node:util'
-import { BadInputError } from '../../api/errors.ts'
-import type { Declaration } from '../../kernel/type/known-types.ts'
+import { MeshError } from '../../api/errors.ts'
 import { optionsOf } from '../../kernel/type/class-options.ts'
+import type { Declaration } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 
 /** A day. For a longer interval, an object would hardly live long enough. */
@@ -13,7 +13,7 @@ type DeclaredIntervals = readonly (readonly [method: string, everyMs: number])[]
 
 const known = new WeakMap<TypeInfo, DeclaredIntervals>()
 
-/** Throws a BadInputError that names the class and the cause. */
+/** Throws a BAD_INPUT error that names the class and the cause. */
 export function intervalsOf(info: TypeInfo): DeclaredIntervals {
   const intervals = known.get(info) ?? checked(info)
   known.set(info, intervals)
@@ -31,7 +31,8 @@ function checked({ name, type }: TypeInfo): DeclaredIntervals {
   return Object.entries(methods).flatMap(([method, { everyMs }]) => {
     if (everyMs === undefined) return []
     if (typeof everyMs === 'number' && everyMs >= 1 && everyMs <= MOST_MS) return [[method, everyMs] as const]
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name}.options.methods.${method}.everyMs is ${inspect(everyMs)}, but must be from 1 to ${MOST_MS} milliseconds`,
     )
   })

@@ -7,7 +7,10 @@ import { Actor, type ActorOptions } from '../../index.ts'
 function game(more: ActorOptions = {}, inTick: (room: Actor) => unknown = () => {}) {
   const seen: string[] = []
   class Room extends Actor {
-    static readonly options: ActorOptions = { ...more, methods: { view: { read: true }, _tick: { everyMs: 50 }, ...more.methods } }
+    static readonly options: ActorOptions = {
+      ...more,
+      methods: { view: { read: true }, _tick: { everyMs: 50 }, ...more.methods },
+    }
     override state = { ticks: 0, ms: 0 }
     open() {}
     view() {
@@ -18,7 +21,7 @@ function game(more: ActorOptions = {}, inTick: (room: Actor) => unknown = () => 
       this.state.ticks++
       this.state.ms += elapsedMs
       await inTick(this)
-      if (more.checkpoint === 'manual' && this.state.ticks % 10 === 0) await this.checkpoint()
+      if (more.durability === 'manual' && this.state.ticks % 10 === 0) await this.checkpoint()
     }
   }
   return { Room, seen }

@@ -17,7 +17,7 @@ import { type BootId, nameOfActor } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import type { Job, JobStatus } from '../../api/definition.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { isOver } from '../../kernel/activation/callers.ts'
@@ -122,7 +122,8 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
       if (job === undefined) throw noSuchJob(id, this.list())
       const open = this.state.open.get(queueKeyOf(id, job))
       if (open !== undefined)
-        throw new BadInputError(
+        throw new MeshError(
+          'BAD_INPUT',
           `the run of ${id} from ${new Date(open.running.at).toISOString()} is still under way. "mesh explain ${job.actor}/${job.name ?? id}" says whether its actor answers`,
         )
       const seed = { id: hashOf(`job ${this.context.idempotencyKey}`), at: Math.floor(clock.wall()) }
@@ -185,8 +186,9 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
     }
   }
 
-const noSuchJob = (id: string, known: readonly JobStatus[]): BadInputError =>
-  new BadInputError(
+const noSuchJob = (id: string, known: readonly JobStatus[]): MeshError<'BAD_INPUT'> =>
+  new MeshError(
+    'BAD_INPUT',
     `no running host declares a job ${JSON.stringify(id)}. ${known.length > 0 ? `They declare ${known.map(({ name }) => name).join(', ')}` : 'Add it to the jobs of defineMesh'}`,
   )
 
@@ -207,24 +209,27 @@ function sendRun(id: string, { job, seed, isRequested }: JobRun): void {
   })
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function checkJobs(jobs: Readonly<Record<string, Job>>, types: ActorTypes): void {
   for (const [id, job] of Object.entries(jobs)) {
     const where = `jobs.${id}`
     if (![job?.cron, job?.timeZone, job?.actor, job?.method].every((text) => typeof text === 'string'))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${where} is incomplete: write { cron: '30 2 * * *', timeZone: 'UTC', actor: 'Reports', method: 'make' }`,
       )
     checkNames(job, MEMBERS, where)
     const info = types.find(job.actor)
     if (info === undefined || !info.methods.has(job.method))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${where} calls ${job.actor}.${job.method}: name a class in "actors", and a public method of it`,
       )
     // The app may create an actor that it has named. Nothing creates one that has only the name of its job.
     const needsActor = !info.creates.has(job.method) && !(info.hasStandIns && info.readOnly.has(job.method))
     if (needsActor && job.name === undefined)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${where} would never run, because ${job.method} does not create ${job.actor}/${id}. Give the method creates: true in ${job.actor}.options.methods, and no read: true. Or give the job the "name" of an actor that your app creates`,
       )
     makeTarget(job.actor, job.name ?? id, info, [])
@@ -250,7 +255,7 @@ export class DeclaredJobs implements Module {
   #declared: Promise<unknown> | undefined
   #asking = 0
 
-  /** Throws BadInputError. */
+  /** Throws BAD_INPUT. */
   constructor({ parts }: Kernel, { jobs = {}, harness }: JobsOptions) {
     checkJobs(jobs, parts.types)
     this.actors = [jobLogOn(parts.clock, (host) => isOver(parts.mesh.registry, host))]

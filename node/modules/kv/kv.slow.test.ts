@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import { CallExpiredError, type MeshError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { KeyValueStore, KvChange } from '../../api/kv.ts'
 import { boxes, REFUSED } from '../../kernel/test-support/boxes.ts'
 import { Counter } from '../../kernel/test-support/types.ts'
@@ -311,7 +311,7 @@ test('a watch ends with its signal, and with its node', async () => {
 })
 
 test('a read that expired because its peer was fenced is repeated', async () => {
-  const call = vi.fn().mockRejectedValueOnce(new CallExpiredError('fenced', { executed: 'unknown' }))
+  const call = vi.fn().mockRejectedValueOnce(new MeshError('CALL_EXPIRED', 'fenced', { executed: 'unknown' }))
   const kv = new KeyValue({ call, clock: { now: () => 0 } } as never)
   await expect(kv.get('key')).resolves.toBeUndefined()
   expect(call).toHaveBeenCalledTimes(2)

@@ -2,7 +2,7 @@
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError, CallExpiredError, KvFullError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import type {
   KeyValueStore,
   KvChange,
@@ -80,7 +80,10 @@ export class KeyValue implements KeyValueStore {
     if (typeof what !== 'string') {
       checkPrefix(what.prefix)
       if (after !== undefined)
-        throw new BadInputError('watch: "after" is the version of one key, so leave it out with a prefix')
+        throw new MeshError(
+          'BAD_INPUT',
+          'watch: "after" is the version of one key, so leave it out with a prefix',
+        )
     } else checkKey(what)
     const query = typeof what === 'string' ? { key: what } : { prefix: what.prefix }
     const shards = typeof what === 'string' ? [shardOf(what)] : shardNames
@@ -103,7 +106,7 @@ export class KeyValue implements KeyValueStore {
       return await call(shard, method, args, options)
     } catch (error) {
       const leftMs = deadline - clock.now()
-      if (!(error instanceof CallExpiredError) || leftMs <= 0) throw error
+      if (!hasCode(error, 'CALL_EXPIRED') || leftMs <= 0) throw error
       return call(shard, method, args, { ...options, timeoutMs: leftMs })
     }
   }
@@ -118,7 +121,8 @@ export class KeyValue implements KeyValueStore {
 function versionOf(key: string, done: ShardPut): number {
   if ('version' in done) return done.version
   const why = 'full' in done ? done.full : 'it refused'
-  throw new KvFullError(
+  throw new MeshError(
+    'KV_FULL',
     `${JSON.stringify(key)} can't be put, because its part of the key-value store (${shardOf(key)}) is full: ${why}. Delete keys, or keep large values in actors`,
   )
 }

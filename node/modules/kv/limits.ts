@@ -3,7 +3,7 @@
 
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
-import { BadInputError, TooLargeError, UnserialisableStateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 /**
  * Never changes: with another number, stored keys would be looked for in the wrong shards. Enough to spread over the
@@ -28,47 +28,55 @@ export const shardNames: readonly string[] = Array.from({ length: KV_SHARDS }, (
 
 export const shardOf = (key: string): string => shardNames[hash53(key) % KV_SHARDS]!
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function checkKey(key: unknown): asserts key is string {
   if (typeof key !== 'string' || key === '')
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `a key of the key-value store must be a text that is not empty, not ${describe(key)}`,
     )
   if (!key.isWellFormed())
-    throw new BadInputError('a key of the key-value store has half of a surrogate pair')
+    throw new MeshError('BAD_INPUT', 'a key of the key-value store has half of a surrogate pair')
   const bytes = bytesOf(key)
   if (bytes > KV_KEY_BYTES)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `a key of ${bytes} bytes is over the limit of ${KV_KEY_BYTES}. Shorten it, and keep the rest in the value`,
     )
 }
 
 export function checkPrefix(prefix: unknown): asserts prefix is string {
   if (typeof prefix !== 'string')
-    throw new BadInputError(`a prefix of keys must be a text, which may be empty, not ${describe(prefix)}`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `a prefix of keys must be a text, which may be empty, not ${describe(prefix)}`,
+    )
 }
 
 export function checkVersion(version: unknown, what: string): void {
   if (version === undefined || (Number.isSafeInteger(version) && (version as number) >= 0)) return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${what} is ${describe(version)}, but must be a version from get, put or watch, or undefined`,
   )
 }
 
-/** Base64 of the encoded value. Throws TooLargeError or UnserialisableStateError. */
+/** Base64 of the encoded value. Throws TOO_LARGE or UNSERIALISABLE_STATE. */
 export function encodeValue(key: string, value: unknown): string {
   let bytes: Uint8Array
   try {
     bytes = encodeUser(value, 'value')
   } catch (error) {
     if (!(error instanceof UnserialisableValue)) throw error
-    throw new UnserialisableStateError(
+    throw new MeshError(
+      'UNSERIALISABLE_STATE',
       `the value of ${JSON.stringify(key)}: ${error.message}, which can't be stored: put plain data`,
-      error.path,
+      { path: error.path },
     )
   }
   if (bytes.length > KV_VALUE_BYTES)
-    throw new TooLargeError(
+    throw new MeshError(
+      'TOO_LARGE',
       `the value of ${JSON.stringify(key)} takes ${bytes.length} bytes, over the limit of ${KV_VALUE_BYTES}. Keep it in the state of an actor, and here a reference to that`,
     )
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')

@@ -8,7 +8,7 @@
 
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { TooLargeError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { BUILT_IN, KV_TYPE } from '../../kernel/type/reserved.ts'
 import { checkKey, KV_SHARD_BYTES, KV_SHARD_KEYS, KV_VALUE_BYTES, sizeOf } from './limits.ts'
 
@@ -58,7 +58,9 @@ export interface ShardChanges {
 export class KvShard extends Actor<ShardState> {
   static readonly actorName = KV_TYPE
   static readonly [BUILT_IN] = true
-  static readonly options: ActorOptions = { methods: { get: { read: true }, keys: { read: true }, changes: { read: true } } }
+  static readonly options: ActorOptions = {
+    methods: { get: { read: true }, keys: { read: true }, changes: { read: true } },
+  }
   override state: ShardState = {
     revision: 0,
     bytes: 0,
@@ -75,7 +77,7 @@ export class KvShard extends Actor<ShardState> {
   put(key: string, value: string, expected?: number | null): ShardPut {
     checkKey(key)
     if (typeof value !== 'string' || sizeOf('', value) > KV_VALUE_BYTES)
-      throw new TooLargeError(`a value is at most ${KV_VALUE_BYTES} bytes`)
+      throw new MeshError('TOO_LARGE', `a value is at most ${KV_VALUE_BYTES} bytes`)
     const { state } = this
     const before = state.entries.get(key)
     if (expected !== undefined && before?.version !== (expected ?? undefined))

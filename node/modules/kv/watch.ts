@@ -8,7 +8,7 @@
 import { setMaxListeners } from 'node:events'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { CallCancelledError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
+import { CodedError, MeshError } from '../../api/errors.ts'
 import type { KvChange, KvEntry, KvWatchOptions } from '../../api/kv.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, Signal, sleep } from '../../ports/timing.ts'
@@ -112,7 +112,7 @@ class KvWatch {
   }
 
   readonly #abort = (): void =>
-    this.#fail(new CallCancelledError('the watch was cancelled by its signal', { executed: 'no' }))
+    this.#fail(new MeshError('CALL_CANCELLED', 'the watch was cancelled by its signal', { executed: 'no' }))
 
   #fail(error: unknown): void {
     this.#failure ??= { error }
@@ -135,8 +135,8 @@ class KvWatch {
       } catch (error) {
         if (this.#over.signal.aborted) return
         if (this.#parts.closed())
-          return this.#fail(new MeshUnavailableError('this node is closed: watch at another one'))
-        if (!(error instanceof MeshError) || FINAL.has(error.code)) return this.#fail(error)
+          return this.#fail(new MeshError('MESH_UNAVAILABLE', 'this node is closed: watch at another one'))
+        if (!(error instanceof CodedError) || FINAL.has(error.code)) return this.#fail(error)
         await sleep(this.#parts.clock, pause.next()) // [key-watch-catches-up]
       }
       while (this.#pending.size > MAX_PENDING && !this.#over.signal.aborted) await this.#taken.wait(LONG_MS)

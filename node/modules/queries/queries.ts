@@ -114,7 +114,7 @@ export class Queries implements Module {
     }
   }
 
-  /** Throws BadInputError. */
+  /** Throws BAD_INPUT. */
   index(given: string | ActorClass, index: string): IndexClient {
     const nextId = (): string => `${this.#parts.mesh.boot} ${this.#watches++}`
     return new IndexClient(
@@ -124,7 +124,7 @@ export class Queries implements Module {
     )
   }
 
-  /** Throws BadInputError. */
+  /** Throws BAD_INPUT. */
   changes(given: string | ActorClass, options: ChangesOptions = {}): AsyncIterable<Change> {
     return changesOf(this.#parts, this.#followed(given), options)
   }

@@ -1,7 +1,7 @@
 // The actor through which gateways tell each other whose access to check again (node/web/http/rechecks.ts).
 
 import { Actor } from '../../api/actor.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { BUILT_IN, RECHECKS_TYPE } from '../../kernel/type/reserved.ts'
 
 /** A gateway that has missed more checks everything. */
@@ -20,7 +20,8 @@ export class RecheckLog extends Actor<RecentRechecks> {
   override state: RecentRechecks = { count: 0, subjects: [] }
 
   add(subject: string): void {
-    if (typeof subject !== 'string' || subject.length > 64) throw new BadInputError('a subject is a digest')
+    if (typeof subject !== 'string' || subject.length > 64)
+      throw new MeshError('BAD_INPUT', 'a subject is a digest')
     this.state.subjects[this.state.count++ % KEPT_RECHECKS] = subject
   }
 

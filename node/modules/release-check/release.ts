@@ -12,7 +12,7 @@ import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { whyClassesConflict } from '../../../mesh/registry/shards.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import type { ActorClass, ActorContext } from '../../api/actor.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { type OpenServices, openServices } from '../../api/services.ts'
 import { lettersIn } from '../../kernel/admin/dead-letters.ts'
 import { type Invoke, makeRef } from '../../kernel/call/ref.ts'
@@ -55,7 +55,7 @@ interface StoredTask {
 /** Calls never end in a check. A constructor cannot await them, so it does not notice. */
 const never = (): Promise<never> => new Promise(() => {})
 const refuse = (): never => {
-  throw new StateError('a check has no mesh to watch. Begin that in onActivate')
+  throw new MeshError('BAD_STATE_CHANGE', 'a check has no mesh to watch. Begin that in onActivate')
 }
 const NOWHERE: Invoke = {
   call: never,
@@ -74,7 +74,7 @@ export class Release {
   #services: OpenServices | undefined
   #wantsServices = false
 
-  /** `only`: the types to check; all if it is empty. Throws BadInputError if no peer would start with these classes. */
+  /** `only`: the types to check; all if it is empty. Throws BAD_INPUT if no peer would start with these classes. */
   constructor(app: App, only: readonly string[]) {
     this.#app = app
     this.#types = new ActorTypes(app.actors, [declaredIndexes, declaredIntervals])

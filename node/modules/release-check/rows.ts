@@ -8,7 +8,7 @@ import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { migrationsIn } from '../../../mesh/registry/migrations.ts'
 import type { ArchiveAddress } from '../../api/archive.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { runAppCode, startOf } from '../../kernel/call/app-code.ts'
 import { inPresentShape } from '../../kernel/execute/migration.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
@@ -55,7 +55,7 @@ export type RunningRows =
   | { readonly outline: Outline; readonly migrating: readonly { type: string; version: number }[] }
   | { readonly actor: ActorKey; readonly rows: readonly RowDigests[] }
 
-/** The rows that this peer's classes of these types make. Throws BadInputError if only other peers have their indexes. */
+/** The rows that this peer's classes of these types make. Throws BAD_INPUT if only other peers have their indexes. */
 export async function* runningRows(
   parts: KernelParts,
   backup: ArchiveAddress,
@@ -67,7 +67,8 @@ export async function* runningRows(
   for (const type of wanted.filter((each) => types.find(each) === undefined)) {
     const host = mesh.registry!.peers.values().find((peer) => capabilityAt(peer, type)?.indexes)
     if (host !== undefined)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `this peer has no class of ${type}, so it cannot tell whether its rows would change. Check through ${host.name}, or name the running release with --old`,
       )
   }

@@ -14,7 +14,9 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 let pause = async (): Promise<void> => {}
 
 class Purse extends Actor<{ coins: number }> {
-  static readonly options = { methods: { coins: { read: true }, withOthers: { read: true }, give: { transaction: true } } }
+  static readonly options = {
+    methods: { coins: { read: true }, withOthers: { read: true }, give: { transaction: true } },
+  }
   static readonly indexes = { byCoins: index(({ coins }: { coins: number }) => ({ key: coins })) }
   override state = { coins: TOTAL / NAMES.length }
   coins(): number {
@@ -36,7 +38,9 @@ class Purse extends Actor<{ coins: number }> {
 
 /** Exactly one exists. It makes the next one, and deletes itself. */
 class Baton extends Actor<{ n: number }> {
-  static readonly options = { methods: { n: { read: true }, take: { creates: true }, pass: { transaction: true } } }
+  static readonly options = {
+    methods: { n: { read: true }, take: { creates: true }, pass: { transaction: true } },
+  }
   static readonly indexes = { all: index(({ n }: { n: number }) => ({ key: [n % 3, n] })) }
   override state = { n: 0 }
   n(): number {

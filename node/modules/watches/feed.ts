@@ -139,7 +139,7 @@ export class Feed implements WatchQuery {
     return this.#reads === undefined || overlap(this.#reads, changed)
   }
 
-  /** Stores the result of a run on `copy`. Call it before `copy` can change. Throws UnserialisableValue or TooLargeError. */
+  /** Stores the result of a run on `copy`. Call it before `copy` can change. Throws UnserialisableValue or TOO_LARGE. */
   take(done: MethodSuccess, origin: ResultOrigin, copy: StateCopy, { committed, image }: AsOfCut): void {
     const isAbsent = image ? image.absence !== undefined : this.#isAbsent
     const isEncoded = done.result.length > 0

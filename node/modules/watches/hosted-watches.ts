@@ -3,7 +3,7 @@
 
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { BootEntry } from '../../../mesh/registry/types.ts'
-import { OverloadedError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { Host } from '../../kernel/host/host.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
@@ -191,7 +191,8 @@ export class HostedWatches implements HostModule {
   }
 }
 
-const tooMany = (actor: ActorKey, watches: number): OverloadedError =>
-  new OverloadedError(
+const tooMany = (actor: ActorKey, watches: number): MeshError<'OVERLOADED'> =>
+  new MeshError(
+    'OVERLOADED',
     `${actor} has ${watches} different watches, which is its limit. Close those that nobody needs, or let watchers share one: equal method and arguments count once`,
   )

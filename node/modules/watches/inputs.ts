@@ -6,7 +6,7 @@
 //   as at a deletion, and otherwise after a pause, or when somebody needs a fresh outcome.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
-import { ActorDiedError, NotFoundError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import { haveSameEpochs } from '../../api/lineage.ts'
 import type { WatchState } from '../../api/watch.ts'
 import type { Target } from '../../kernel/call/target.ts'
@@ -206,7 +206,7 @@ export class WatchInput {
   }
 
   #refusal(error: unknown): InputValue {
-    const isAbsent = error instanceof NotFoundError || error instanceof ActorDiedError
+    const isAbsent = hasCode(error, 'NOT_FOUND') || hasCode(error, 'ACTOR_DIED')
     return (isAbsent && this.source.ifAbsent) || { error: toFrame(error) }
   }
 

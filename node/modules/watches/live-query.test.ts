@@ -57,7 +57,16 @@ class Purse extends Actor<{ given: number; taken: number }> {
 class Till extends Purse {}
 
 class Books extends Actor<{ isOpen: boolean }> {
-  static readonly options = { methods: { both: { read: true }, balanced: { read: true }, ifOpen: { read: true }, hanging: { read: true }, pair: { read: true }, young: { read: true } } }
+  static readonly options = {
+    methods: {
+      both: { read: true },
+      balanced: { read: true },
+      ifOpen: { read: true },
+      hanging: { read: true },
+      pair: { read: true },
+      young: { read: true },
+    },
+  }
   override state = { isOpen: true }
   setOpen(isOpen: boolean): void {
     this.state.isOpen = isOpen

@@ -2,7 +2,7 @@
 
 import { types } from 'node:util'
 import { kept } from '../../../checkpoint/records/kept.ts'
-import { UnknownMethodError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { RECORD } from '../../api/watch.ts'
 import { about } from '../../kernel/call/call-errors.ts'
 import type { Target } from '../../kernel/call/target.ts'
@@ -26,17 +26,18 @@ export function queryOf(parts: KernelParts, target: Target, method: string, args
   }
 }
 
-/** Throws UnknownMethodError. */
+/** Throws UNKNOWN_METHOD. */
 export function checkWatchable(info: TypeInfo, method: string): void {
   if (method === RECORD) return
   checkMethod(info, method, 'call')
   if (!info.readOnly.has(method))
-    throw new UnknownMethodError(
+    throw new MeshError(
+      'UNKNOWN_METHOD',
       `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, give it read: true in ${info.name}.options.methods`,
     )
   const why = whyNoQuery(info, method)
   if (why && types.isAsyncFunction(Reflect.get(info.type.prototype, method)))
-    throw new UnknownMethodError(why)
+    throw new MeshError('UNKNOWN_METHOD', why)
 }
 
 /** Why the method can't be a live query, which waits for inputs, and so may hold neither a turn nor locks. Else undefined. */

@@ -6,7 +6,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { OwnCopies } from '../../../checkpoint/records/frozen.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError, CallCancelledError, StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { about, unavailable } from '../../kernel/call/call-errors.ts'
 import { anySignal } from '../../kernel/call/cancellation.ts'
@@ -91,7 +91,7 @@ export class WatchReader implements Watch<unknown> {
 
   subscribe(listener: Listener): () => void {
     if (typeof listener !== 'function')
-      throw new BadInputError('subscribe needs a function: watch.subscribe(({ value }) => …)')
+      throw new MeshError('BAD_INPUT', 'subscribe needs a function: watch.subscribe(({ value }) => …)')
     let last: State = NOT_BEGUN
     // An error of `listener` is rethrown as an uncaught error of its subscriber, so the other listeners still get the state.
     const hear = AsyncResource.bind((state: State) => {
@@ -146,7 +146,8 @@ export class WatchReader implements Watch<unknown> {
    * - `fresh()` waits for the changes of the actor, but runs no method that they do not concern.
    */
   relay(onCost: WatchRelay['onCost']): void {
-    if (this.#use !== undefined) throw new BadInputError('this watch is in use: call relay before subscribe')
+    if (this.#use !== undefined)
+      throw new MeshError('BAD_INPUT', 'this watch is in use: call relay before subscribe')
     this.#relay = { onCost }
   }
 
@@ -290,12 +291,13 @@ export class WatchReader implements Watch<unknown> {
   #cancelled(cause: unknown): Error {
     const { target, method } = this.#init
     const message = `the watch of ${target.key}.${method} was ${cause === undefined ? 'closed' : 'cancelled'}. Begin another one`
-    return new CallCancelledError(message, { executed: 'no', cause })
+    return new MeshError('CALL_CANCELLED', message, { executed: 'no', cause })
   }
 
   #outlasted(): Error {
     const { target, method } = this.#init
-    return new StateError(
+    return new MeshError(
+      'BAD_STATE_CHANGE',
       `a watch of ${target.key}.${method} was still open when the method that began it had returned. Await its values inside the method, or let that actor tell this one with ref.send`,
     )
   }

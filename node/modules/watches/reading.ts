@@ -1,7 +1,7 @@
 // What one run of a watched method reads of other actors and of indexes. Its calls and queries come here instead of
 // leaving the peer, and are answered from inputs (inputs.ts).
 
-import { CallCancelledError, ReentrantCallError, TooLargeError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { notFound } from '../../kernel/call/call-errors.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
@@ -116,7 +116,8 @@ export class WatchReading implements CallInterceptor {
     const { parts, title, depth, isSynced } = this.#init
     // Queries that read each other in a cycle end here [depth-breaks-cycles].
     if (depth >= MOST_DEPTH)
-      throw new ReentrantCallError(
+      throw new MeshError(
+        'REENTRANT_CALL',
         `${title} reads ${target.key}.${query.method}, but is itself read through ${depth} watched methods, which is the limit. They may read each other in a circle. Let one method walk through the actors in a loop`,
       )
     const outcome = await this.read(
@@ -132,7 +133,8 @@ export class WatchReading implements CallInterceptor {
     const { outcomes } = this
     if (this.cancellation.isCancelled) throw this.#cancelled()
     if (outcomes.size >= MOST_INPUTS && !outcomes.has(source.key))
-      throw new TooLargeError(
+      throw new MeshError(
+        'TOO_LARGE',
         `${title} is watched, and makes more than ${MOST_INPUTS} different calls and queries. Watch one page at a time, or keep what it needs in the values of an index`,
       )
     this.detach()
@@ -169,7 +171,7 @@ export class WatchReading implements CallInterceptor {
 
   #cancelled(): Error {
     const message = `nobody needs this run of ${this.#init.title} any more. End the method`
-    return new CallCancelledError(message, { executed: 'no' })
+    return new MeshError('CALL_CANCELLED', message, { executed: 'no' })
   }
 }
 

@@ -14,7 +14,7 @@
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
-import { ActorDiedError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { haveSameEpochs, wasTakenBack } from '../../api/lineage.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { about } from '../../kernel/call/call-errors.ts'
@@ -373,8 +373,9 @@ export class Subscription {
   }
 }
 
-const wasDeleted = ({ key }: Target): ActorDiedError =>
-  new ActorDiedError(
+const wasDeleted = ({ key }: Target): MeshError<'ACTOR_DIED'> =>
+  new MeshError(
+    'ACTOR_DIED',
     `${key} was stopped or deleted while it was watched. A new watch shows the present actor of this name`,
     { executed: 'no' },
   )

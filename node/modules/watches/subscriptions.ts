@@ -4,7 +4,7 @@
 import { GRANTS } from '../../../mesh/grants.ts'
 import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { notAllowed, refusalAsCaller, tokenOf } from '../../driver/rights.ts'
 import type { CallServices } from '../../kernel/call/call-init.ts'
@@ -172,4 +172,4 @@ export class Subscriptions {
 }
 
 const closed = (): Error =>
-  new MeshUnavailableError('this node was closed. Watch through another one', { executed: 'no' })
+  new MeshError('MESH_UNAVAILABLE', 'this node was closed. Watch through another one', { executed: 'no' })

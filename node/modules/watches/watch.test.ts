@@ -9,6 +9,7 @@ import {
 } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
+import type { MeshError } from '../../api/errors.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
 import { restoreOne } from '../past/backup/test-support/restore-one.ts'
@@ -30,7 +31,15 @@ interface Message {
 
 class Room extends Actor<{ messages: Message[]; topic: { text: string }; naps: number }> {
   static readonly actorName = 'Room'
-  static readonly options: ActorOptions = { methods: { view: { read: true }, count: { read: true }, atMost: { read: true }, naps: { read: true }, reused: { read: true } } }
+  static readonly options: ActorOptions = {
+    methods: {
+      view: { read: true },
+      count: { read: true },
+      atMost: { read: true },
+      naps: { read: true },
+      reused: { read: true },
+    },
+  }
   override state = { messages: [] as Message[], topic: { text: '' }, naps: 0 }
   readonly #reused = { counts: [0] }
   protected override onActivate(): void {
@@ -281,7 +290,10 @@ describe('watchers that share a watch', () => {
   let hour = 0
   let work = (): void => {}
   class Shop extends Room {
-    static override readonly options = { methods: { hour: { read: true }, stock: { read: true }, slow: { read: true } }, idleMs: 1000 }
+    static override readonly options = {
+      methods: { hour: { read: true }, stock: { read: true }, slow: { read: true } },
+      idleMs: 1000,
+    }
     hour(): number {
       return hour
     }
@@ -552,10 +564,10 @@ describe('the end', () => {
     await run(100)
     all.push(see(room.watch.view(3)), see(at(far).watch.view(1)))
     await run(100)
-    expect(all.map(({ last }) => last?.error?.name)).toEqual([
+    expect(all.map(({ last }) => (last?.error as MeshError | undefined)?.code)).toEqual([
       undefined,
       undefined,
-      'OverloadedError',
+      'OVERLOADED',
       undefined,
     ])
     for (const letter of 'ab') await mesh.await(room.post(letter.repeat(600)))

@@ -4,7 +4,7 @@
 import { isEnding, isKept, isTaken, isTombstone } from '../../../checkpoint/records/records.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { workOf } from '../../kernel/activation/poison-checks.ts'
 import { notFound, standInsLost, wasStopped } from '../../kernel/call/call-errors.ts'
 import { type Host, isValidKey } from '../../kernel/host/host.ts'
@@ -115,7 +115,7 @@ export class Watchable {
    * arguments for the constructor of a stand-in.
    */
   async read(work: WatchWork, init: Uint8Array | undefined): Promise<void> {
-    if (!this.isServed()) throw new MeshUnavailableError(NOT_HERE)
+    if (!this.isServed()) throw new MeshError('MESH_UNAVAILABLE', NOT_HERE)
     if (!isStandIn(this.#entry)) await this.#readObject(work)
     else if (this.#info.hasStandIns) await this.#readStandIn(work, init)
     else await work((feed, reading) => this.#showAbsence(feed, reading), nothingToStore)
@@ -127,7 +127,7 @@ export class Watchable {
     const { key } = this.#entry
     const activation = residents.activationOf({ key, shard: residents.shardOf(key)! })
     if (activation.live === undefined) await activation.wake()
-    if (activation.live === undefined) throw new MeshUnavailableError(`${key} does not serve`)
+    if (activation.live === undefined) throw new MeshError('MESH_UNAVAILABLE', `${key} does not serve`)
     await activation.live.companion(WatchedRuns).read(commits, work)
   }
 

@@ -25,7 +25,7 @@
 
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { BootId } from '../../../mesh/ids.ts'
-import { OverloadedError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { haveSameEpochs } from '../../api/lineage.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ActorObserver } from '../../kernel/activation/observers.ts'
@@ -97,7 +97,8 @@ export interface WatchedActorInit extends FeedLimits, LiveQueryParts {
 const costOf = ({ costMs }: OutgoingWatchStream) => costMs > 0 && { costUs: Math.ceil(costMs * 1000) }
 
 const takesTooMuch = (title: string, bytes: number): Error =>
-  new OverloadedError(
+  new MeshError(
+    'OVERLOADED',
     `the watches at the host of ${title} have filled their share of its memory, and this one was among the largest, with ${bytes} bytes in its value and inputs. Watch less at a time, let watchers share equal arguments, or raise memoryBytes`,
   )
 

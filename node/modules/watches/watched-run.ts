@@ -4,7 +4,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { methodRan } from '../../api/channels.ts'
-import { StateError, UnknownMethodError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { joinLineages, lineageOf } from '../../api/lineage.ts'
 import { RECORD } from '../../api/watch.ts'
 import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
@@ -165,7 +165,8 @@ function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | 
     ...ownScope(entry.key),
     cancellation,
     interceptor: ifAsync === undefined ? reading : undefined,
-    gate: () => Promise.reject(ifAsync ? new UnknownMethodError(ifAsync) : notLive(entry.key, method)),
+    gate: () =>
+      Promise.reject(ifAsync ? new MeshError('UNKNOWN_METHOD', ifAsync) : notLive(entry.key, method)),
     lists: listsOf((asOf.image ?? log).taskQueue, parts.info, parts.services.taskQueue),
     span,
   }
@@ -216,7 +217,8 @@ function stateFor({ entry, info, commits }: WatchedParts, cut: number | undefine
 
 /** The error of a watched method's gate, which everything passes that leaves the method, except the reads that inputs answer. */
 const notLive = (actor: string, method: string): Error =>
-  new StateError(
+  new MeshError(
+    'BAD_STATE_CHANGE',
     `${actor}.${method} is watched, so it can only await reads, stored states, and the pages, rows and counts of indexes. These run it again when they change. Use one of them instead of a feed, a watch or a status`,
   )
 

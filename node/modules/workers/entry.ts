@@ -1,55 +1,12 @@
 // Stands for `actor-mesh` in a worker's module of actors. It has all exports, but no peer behind them: nodes belong in
 // the main thread. Actors reach others through `this.context.actor` and through references.
 
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 export { defaultMeshSettings } from '../../../mesh/settings.ts'
 export { Actor } from '../../api/actor.ts'
 export { defineMesh } from '../../api/definition.ts'
-export {
-  ActorDiedError,
-  ActorError,
-  ActorUnavailableError,
-  AmbiguousRerunError,
-  ArchiveTakenOverError,
-  BadInputError,
-  CallCancelledError,
-  CallExpiredError,
-  CallTimeoutError,
-  CursorExpiredError,
-  DataDirectoryError,
-  DiskFullError,
-  IncompatibleVersionError,
-  IndexNotReadyError,
-  JoinFailedError,
-  KeyReusedError,
-  KvFullError,
-  MailboxFullError,
-  MeshError,
-  MeshUnavailableError,
-  NotFoundError,
-  NotNeededError,
-  OverloadedError,
-  PortInUseError,
-  PublicError,
-  QuarantinedError,
-  ReentrantCallError,
-  RoleTooLowError,
-  StateError,
-  StepInterruptedError,
-  StepTimeoutError,
-  TakenError,
-  TaskQueueFullError,
-  TooLargeError,
-  TooManyKeysError,
-  TransactionLimitError,
-  UnknownMethodError,
-  UnknownTypeError,
-  UnserialisableStateError,
-  UnsupportedPlatformError,
-  WorkflowCancelledError,
-  WrongSecretError,
-} from '../../api/errors.ts'
+export { ActorError, MeshError, PublicError } from '../../api/errors.ts'
 export { TIME_BOUNDS_MS } from '../../api/metrics.ts'
 export { endsOf, pair, pairsOf } from '../../api/pair-names.ts'
 export { Relation } from '../../api/relation.ts'
@@ -58,7 +15,8 @@ export { wait } from '../../api/wait.ts'
 
 /** A module may start a node when it is loaded in the main thread, but not in an actor's worker. */
 const onlyOutside = (name: string) => async (): Promise<never> => {
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${name} was called in the worker of an actor: put actors with isolation into a module that starts no node`,
   )
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
-import { ActorError, ReentrantCallError } from '../../api/errors.ts'
+import { ActorError, hasCode } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { ODD } from '../../kernel/test-support/odd.ts'
 import { createNode } from '../../on-demand.ts'
@@ -89,7 +89,7 @@ test.each([Hostile, HostileHere])('threads that wait for each other: one call is
   const [one, two] = [node.actor(type, 'one'), node.actor(type, 'two')]
   await Promise.all([one.hear(), two.hear()])
   const both = await Promise.all([failure(one.greet(type.name, 'two')), failure(two.greet(type.name, 'one'))])
-  const refused = both.filter((outcome) => outcome instanceof ReentrantCallError)
+  const refused = both.filter((outcome) => hasCode(outcome, 'REENTRANT_CALL'))
   expect(refused).toHaveLength(1)
   expect((await one.hear()) + (await two.hear())).toBe(6)
 })

@@ -8,13 +8,7 @@ import type { Worker } from 'node:worker_threads'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { Actor } from '../../api/actor.ts'
 import { CLOSE } from '../../api/close.ts'
-import {
-  ActorDiedError,
-  ActorError,
-  ActorUnavailableError,
-  BadInputError,
-  MeshError,
-} from '../../api/errors.ts'
+import { ActorError, MeshError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { createNode } from '../../on-demand.ts'
 import { ENDED_FLOWS, Note, PLACES } from '../queries/test-support/querying.ts'
@@ -281,9 +275,9 @@ describe('the end of a worker affects only its actor, which continues from its l
     const actor = isolated('loop')
     await actor.add(5)
     const error = await answering(failure(actor.with({ maxRetries: 0 }).spin()))
-    expect(error).toBeInstanceOf(ActorUnavailableError)
-    expect((error as ActorUnavailableError).message).toContain('did not answer for 500 ms')
-    expect((error as ActorUnavailableError).executed).toBe('unknown')
+    expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' })
+    expect((error as MeshError<'ACTOR_UNAVAILABLE'>).message).toContain('did not answer for 500 ms')
+    expect((error as MeshError<'ACTOR_UNAVAILABLE'>).executed).toBe('unknown')
     expect(await answering(actor.add(1))).toBe(6)
     expect(await actor.starts()).toBe(2)
     expect((await actor.where()).restored).toBe(true)
@@ -297,7 +291,7 @@ describe('the end of a worker affects only its actor, which continues from its l
     await actor.add(5)
     const error = await answering(failure(actor.with({ maxRetries: 0 }).crash(how)))
     expect(String(error)).toContain(cause)
-    expect(error).toBeInstanceOf(ActorUnavailableError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_UNAVAILABLE' })
     expect(await actor.add(1)).toBe(6)
   })
 
@@ -334,7 +328,7 @@ describe('the end of a worker affects only its actor, which continues from its l
 
   test('an actor that ends at every start is not created, and its caller gets the cause', async () => {
     const error = await failure(node.actor(Doomed, 'x').with({ timeoutMs: 30_000 }).get())
-    expect(error).toBeInstanceOf(ActorDiedError)
+    expect(error).toMatchObject({ name: 'MeshError', code: 'ACTOR_DIED' })
     expect(String(error)).toContain('was not created')
     expect(String(error)).toContain('exit code 7')
   })
@@ -375,7 +369,7 @@ test('a class that its module does not have, and one without a module', async ()
     static readonly options = { isolation: 'worker' }
   }
   await expect(createNode({ dataDir: join(dataDir, 'other'), actors: { Homeless } })).rejects.toThrow(
-    BadInputError,
+    expect.objectContaining({ name: 'MeshError', code: 'BAD_INPUT' }),
   )
   class Odd extends Actor {
     static readonly options = { isolation: { worker: 'actors.js' } }

@@ -6,7 +6,7 @@ import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts
 import { type ActorKey, actorKey, parseActorKey } from '../../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError, CallCancelledError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import type { ActorHistory } from '../../api/history.ts'
 import type {
   Change,
@@ -230,7 +230,8 @@ export class PeerProxy {
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
       connect: () => {
-        throw new BadInputError(
+        throw new MeshError(
+          'BAD_INPUT',
           'code in a worker cannot hold a connection. Call the other actor, or use ref.send',
         )
       },
@@ -276,7 +277,7 @@ export class PeerProxy {
     signal?.addEventListener('abort', abort, { once: true })
     return answer
       .catch((error: unknown) => {
-        if (error instanceof CallCancelledError && signal?.aborted) error.cause = signal.reason
+        if (hasCode(error, 'CALL_CANCELLED') && signal?.aborted) error.cause = signal.reason
         throw error
       })
       .finally(() => signal?.removeEventListener('abort', abort))

@@ -4,7 +4,7 @@
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { type AlarmTime, outside } from '../../api/running-call.ts'
@@ -63,8 +63,8 @@ const handle = (handlers: object, name: string, args: readonly unknown[]): unkno
 
 const nothing = (): undefined => undefined
 
-const overText = (what: string): StateError =>
-  new StateError(`${what} was used after the method returned: use it before`)
+const overText = (what: string): MeshError<'BAD_STATE_CHANGE'> =>
+  new MeshError('BAD_STATE_CHANGE', `${what} was used after the method returned: use it before`)
 
 /** References in arguments are only encoded again, so they need not be usable. */
 const asReference: MakeRef = (referent) => new Reference(referent)

@@ -5,7 +5,7 @@ import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
-import { StepTimeoutError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { emittingBehind } from '../../kernel/activation/output-gate.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
@@ -227,6 +227,7 @@ export const seedOfName = (
 ): Seed => ({ id: hashOf(`name ${key} ${name}`), at: Math.floor(at), throws })
 
 const tooLong = (name: string, limitMs: number, hasCleanedUp: boolean): Error =>
-  new StepTimeoutError(
+  new MeshError(
+    'STEP_TIMEOUT',
     `the step "${name}" did not end within ${limitMs} ms. If it needs more time, give it a larger timeoutMs${hasCleanedUp ? '. It has called actors to clean up, so a retry repeats all its calls without an idempotencyKey' : ''}`,
   )

@@ -5,7 +5,7 @@
 
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { converted, hasArguments, needsConversion, type WorkReader } from '../../kernel/type/stored-work.ts'
 import type { NameRequest } from './flow-requests.ts'
 import type { StepEntry, WorkflowStart } from './workflow-table.ts'
@@ -59,7 +59,8 @@ const hasSucceeded = ({ kind, end }: StepEntry): boolean =>
   end?.how === 'done' && (kind !== 'until' || Buffer.compare(end.value, UNDEFINED) !== 0)
 
 const unfit = ({ name, end }: StepEntry, unknown: string | undefined): Error =>
-  new BadInputError(
+  new MeshError(
+    'BAD_INPUT',
     `this workflow has "${name}" (${end?.how ?? 'open'}), but its code ${unknown === undefined ? 'ends without it' : `asks for "${unknown}" instead`}. Keep "${name}" while workflows have it, and give { added: true } to a name that was put before it. If the code is the same, it depends on a clock, chance or a variable that a name has set: return that from a step. Then retry`,
   )
 

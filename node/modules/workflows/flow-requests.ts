@@ -3,7 +3,7 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { RetryOptions } from '../../api/actor-options.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
 import type { CallScopeInit, Supervisor } from '../../kernel/call/scope.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
@@ -89,7 +89,8 @@ export class FlowScope implements Supervisor {
         `${actor} can't take a checkpoint in a workflow. Use update() in a step, or call a method of an actor that takes checkpoints`,
       )
     if (action !== 'call')
-      throw new StateError(
+      throw new MeshError(
+        'BAD_STATE_CHANGE',
         `a workflow has no ${action}. Use the key of a step: flow.step('a name', ({ key }) => …)`,
       )
     if (this.place !== 'step')
@@ -98,7 +99,7 @@ export class FlowScope implements Supervisor {
       )
   }
 
-  cannot(what: string): StateError {
+  cannot(what: string): MeshError<'BAD_STATE_CHANGE'> {
     const instead =
       this.place === 'step'
         ? "Write const value = await flow.turn('a name', () => …) before or after the step, or update(() => …) inside it"
@@ -112,8 +113,8 @@ export class FlowScope implements Supervisor {
     return error
   }
 
-  #refuse(why: string): StateError {
-    return this.mistake(new StateError(why))
+  #refuse(why: string): MeshError<'BAD_STATE_CHANGE'> {
+    return this.mistake(new MeshError('BAD_STATE_CHANGE', why))
   }
 }
 

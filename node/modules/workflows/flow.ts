@@ -6,7 +6,7 @@ import { inspect, types } from 'node:util'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
-import { BadInputError, StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import type {
@@ -180,7 +180,10 @@ class Flow {
   async #all(branches: readonly (() => unknown)[]): Promise<unknown> {
     const keys = this.#checked('flow.all', () => {
       if (Array.isArray(branches) && branches.every(isFunction)) return Object.keys(branches)
-      throw new BadInputError('flow.all needs a list of functions: flow.all([() => flow.until(…), () => …])')
+      throw new MeshError(
+        'BAD_INPUT',
+        'flow.all needs a list of functions: flow.all([() => flow.until(…), () => …])',
+      )
     })
     if (keys === undefined) return never()
     const fork = this.#flows.nextNumber()
@@ -292,7 +295,8 @@ function unambiguous(name: string, look: () => unknown): () => unknown {
     const scope = currentScope()!
     if (result || result === undefined || isFound(result) === (scope.draft as Draft).isChanged) return result
     throw flowOf(scope)!.mistake(
-      new StateError(
+      new MeshError(
+        'BAD_STATE_CHANGE',
         isFound(result)
           ? `the condition of "${name}" gave ${inspect(result)}, which could mean both to wait and to go on. To wait, return false, as in () => this.state.count > 0. To go on with that value, return it in an object: { value }`
           : `the condition of "${name}" changed the state and gave ${result}, which means to wait, so the change would be dropped. To take such a value, return it in an object: () => list.length > 0 && { value: list.shift() }`,
@@ -304,14 +308,16 @@ function unambiguous(name: string, look: () => unknown): () => unknown {
 /** Wraps `work` so that it throws if it is asynchronous. A turn that awaited anything would block the actor's calls. */
 function atOnce(name: string, work: () => unknown): () => unknown {
   if (types.isAsyncFunction(functionOf(name, work)))
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `the function of "${name}" is asynchronous, but only that of a step may be. Remove async, and await things in flow.step. ref.send needs no await`,
     )
   return () => {
     const result = work()
     if (!types.isPromise(result)) return result
     result.catch(() => {}) // nobody waits for it
-    throw new StateError(
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
       `the function of "${name}" returned a promise, but only that of a step may. Await things in flow.step. For a send, write () => void ref.send.method()`,
     )
   }
@@ -319,20 +325,22 @@ function atOnce(name: string, work: () => unknown): () => unknown {
 
 function functionOf<Work>(name: string, work: Work): Work {
   if (isFunction(work)) return work
-  throw new BadInputError(`"${name}" got no function. Put () => in front of its work`)
+  throw new MeshError('BAD_INPUT', `"${name}" got no function. Put () => in front of its work`)
 }
 
 function keysOf(name: string, branches: BranchFunctions): readonly string[] {
   const works = Object.values(branches ?? {})
   if (works.length > 0 && works.every(isFunction)) return Object.keys(branches)
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `the race "${name}" needs a function for each branch: flow.race('${name}', { reply: () => flow.until(…), timeout: () => flow.sleep(…) })`,
   )
 }
 
 function checkPlace(name: string, flow: FlowScope | undefined): void {
   if (flow?.place !== 'workflow')
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `"${name}" is inside a ${flow?.place === 'update' ? 'step' : (flow?.place ?? 'call')}. Use flow only in the workflow's method itself, and update(() => …) to change the state from a step`,
     )
 }
@@ -342,11 +350,13 @@ const isName = (name: unknown): boolean =>
 
 function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
   if (!isName(name))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${inspect(name, { maxStringLength: 40 })} can't be a name in a workflow. Begin with a text of 1 to ${MAX_NAME_LENGTH} characters: flow.step('pay', () => …)`,
     )
   if (used.has(name))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the name "${name}" is used twice in one workflow. Give each a name of its own, in a loop with its number: \`${name} \${i}\``,
     )
 }
@@ -355,7 +365,10 @@ function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): Na
   checkNames(options, { ...usual, ...MARKS, timeoutMs: true, limit: true }, 'options')
   const { timeoutMs: ms, cancellable: _, added: __, limit, ...retry } = options
   if (ms !== undefined && (typeof ms !== 'number' || !(ms > 0)))
-    throw new BadInputError(`timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`,
+    )
   return {
     kind: 'step',
     ms: ms && Math.min(ms, MAX_TIMEOUT_MS),
@@ -365,11 +378,12 @@ function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): Na
   }
 }
 
-/** Checks the option `limit` of a step, and returns a copy. Throws BadInputError. */
+/** Checks the option `limit` of a step, and returns a copy. Throws BAD_INPUT. */
 function limitOf(step: string, limit: StepLimit | undefined): StepLimit | undefined {
   if (limit === undefined) return undefined
   const wrong = (wanted: string): Error =>
-    new BadInputError(
+    new MeshError(
+      'BAD_INPUT',
       `the limit of "${step}" is ${inspect(limit)}: give ${wanted}, as in { name: 'mail', concurrency: 10, perSecond: 50 }`,
     )
   if (typeof limit !== 'object' || limit === null) throw wrong('an object')
@@ -387,5 +401,8 @@ function limitOf(step: string, limit: StepLimit | undefined): StepLimit | undefi
 /** A negative duration counts as 0, because `sleep(name, at - Date.now())` gives one in a replay. */
 function durationOf(name: string, ms: number): number {
   if (typeof ms === 'number' && ms <= MAX_AHEAD_MS) return Math.max(0, ms)
-  throw new BadInputError(`"${name}" can't wait for ${inspect(ms)}: give milliseconds, at most ten years`)
+  throw new MeshError(
+    'BAD_INPUT',
+    `"${name}" can't wait for ${inspect(ms)}: give milliseconds, at most ten years`,
+  )
 }

@@ -8,7 +8,7 @@
 
 import { types } from 'node:util'
 import { classHere, typeOf } from '../../../checkpoint/realms.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import { bytesOf, isObject } from '../../kernel/draft/diff.ts'
@@ -29,7 +29,7 @@ export class FrozenCopies {
     return value
   }
 
-  /** Throws StateError if a typed array was changed. One that is empty was only transferred to another thread. */
+  /** Throws BAD_STATE_CHANGE if a typed array was changed. One that is empty was only transferred to another thread. */
   checkBinaries(): void {
     for (const [binary, was] of this.#binaries)
       if (binary.byteLength > 0 && Buffer.compare(bytesOf(binary), was) !== 0)
@@ -116,6 +116,7 @@ export const explainFrozen = (error: unknown): unknown =>
     : error
 
 const changedCopy = (what: string): Error =>
-  new StateError(
+  new MeshError(
+    'BAD_STATE_CHANGE',
     `${what}. A workflow's arguments and results are frozen copies, and so is an object that it has put into the state: nothing would store the change. Reach it through this.state in a turn or update: this.state.jobs[at].done = true. For a value that you want to go on changing, take or store a snapshot(value)`,
   )

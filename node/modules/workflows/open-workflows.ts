@@ -7,7 +7,7 @@ import { type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { DEFAULT_PAGE, LARGEST_PAGE } from '../../api/actor-list.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { WorkflowCount, WorkflowPage, WorkflowQuery } from '../../api/workflow-types.ts'
 import { bootsOn } from '../../driver/presence.ts'
@@ -84,9 +84,12 @@ export class OpenWorkflows {
     checkNames(query, { type: true, method: true, after: true, limit: true }, 'query')
     const { type, method, after, limit = DEFAULT_PAGE } = query
     if (!Number.isInteger(limit) || limit < 1 || limit > LARGEST_PAGE)
-      throw new BadInputError(`limit is ${inspect(limit)}: give a whole number from 1 to ${LARGEST_PAGE}`)
+      throw new MeshError(
+        'BAD_INPUT',
+        `limit is ${inspect(limit)}: give a whole number from 1 to ${LARGEST_PAGE}`,
+      )
     if (method !== undefined && typeof method !== 'string')
-      throw new BadInputError(`method is ${inspect(method)}: give its name`)
+      throw new MeshError('BAD_INPUT', `method is ${inspect(method)}: give its name`)
     return {
       ...(type !== undefined && { type: this.#parts.types.find(type)?.name ?? String(type) }),
       ...(method !== undefined && { method }),
@@ -100,6 +103,6 @@ function placeAfter(after: string): WorkflowListPosition {
   try {
     return listPlace(JSON.parse(after))
   } catch {
-    throw new BadInputError(`after is ${inspect(after)}: give the "next" of a page, or leave it out`)
+    throw new MeshError('BAD_INPUT', `after is ${inspect(after)}: give the "next" of a page, or leave it out`)
   }
 }

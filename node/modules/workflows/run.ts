@@ -42,7 +42,7 @@
 
 import { decode, decodePatch, encode } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import { PublicError, WorkflowCancelledError } from '../../api/errors.ts'
+import { MeshError, PublicError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { convertFor } from '../../kernel/activation/converter.ts'
 import { release } from '../../kernel/activation/output-gate.ts'
@@ -609,7 +609,7 @@ export class WorkflowRun {
 
   #cancellationAt(name: string): ErrorFrame {
     const who = this.#head.isCancelled ? `the workflow "${this.#head.id}"` : 'the loser of a race'
-    return toFrame(new WorkflowCancelledError(`${who} was cancelled at "${name}"`))
+    return toFrame(new MeshError('WORKFLOW_CANCELLED', `${who} was cancelled at "${name}"`))
   }
 
   /** Runs a turn or an `until`, ends a wait that is due, or notes an interrupted step. False if the name goes on waiting. */

@@ -10,7 +10,7 @@ import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import { isPlain, patched } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
-import { StateError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { CallScope } from '../../kernel/call/scope.ts'
 import { difference, memberOf } from '../../kernel/draft/diff.ts'
@@ -201,7 +201,8 @@ function fieldsIn(draft: Draft, work: () => unknown): UpdateEffect {
 
 const unrepeatable = ({ name }: Updater): ErrorFrame =>
   toFrame(
-    new StateError(
+    new MeshError(
+      'BAD_STATE_CHANGE',
       `an update of "${name}" had to run again, because others had changed its fields of the state meanwhile, and then it did something else. Give it constants: const text = buffer, at = Date.now(); update(() => this.state.lines.push({ text, at }))`,
     ),
   )

@@ -1,7 +1,7 @@
 // What a running call does to its actor's workflows. These are only changes of the task queue: runs.ts follows them.
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import { BadInputError, TaskQueueFullError, UnknownMethodError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { WorkflowsView } from '../../api/running-call.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import { withdrawLetter } from '../../kernel/task-queue/failed-work.ts'
@@ -60,7 +60,8 @@ export class WorkflowsDraft implements WorkflowsView {
     // Only a workflow may replace itself, and not once it is cancelled: a loop would escape by starting its successor.
     if (open !== undefined && (open.isCancelled ? isOwn || open.next !== undefined : !isOwn)) return false
     if (before === undefined && this.#heads.size >= MAX_WORKFLOWS)
-      throw new TaskQueueFullError(
+      throw new MeshError(
+        'TASK_QUEUE_FULL',
         `${info.name} has ${MAX_WORKFLOWS} open or failed workflows, which is its limit. Give each job an actor of its own, or keep a list in the state that one workflow works through`,
       )
     if (before !== undefined && !open?.isCancelled) this.#remove(before)
@@ -142,11 +143,13 @@ const isSkipped = ({ kind, attempts, end }: StepEntry): boolean =>
 /** Throws if the class cannot run that method as a workflow. */
 export function checkRunnable({ name, allMethods, ownState }: TypeInfo, method: string): void {
   if (ownState)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name} keeps its state in its own fields, so it can't have workflows. Keep it in this.state, without getState and loadState`,
     )
   if (!allMethods.has(method))
-    throw new UnknownMethodError(
+    throw new MeshError(
+      'UNKNOWN_METHOD',
       `${name} has no method ${JSON.stringify(method)} for a workflow. It needs one of the class, which it can find again after a restart: async _work(flow: Workflow) { … }, and this.workflows.start('an id', this._work)`,
     )
 }

@@ -3,7 +3,7 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { CompanionType, SystemMethod } from '../../kernel/activation/actor-module.ts'
@@ -111,7 +111,8 @@ export class WorkflowsModule implements Module {
     checkHost(mesh, 'terminating a workflow')
     await this.#kernel.directory.entryOf(target.key)
     if (!(await client.call(target, TERMINATE, [id], {}, 'system')))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${target.key} has no workflow "${id}". "mesh explain ${target.key}" shows those that have not ended`,
       )
   }

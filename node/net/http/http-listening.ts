@@ -1,7 +1,7 @@
 // Binds an HTTP server to a configured address, with errors that say what to do.
 
 import type { AddressInfo, Server } from 'node:net'
-import { BadInputError, PortInUseError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 interface ListenAddress {
   /** What is served there. */
@@ -10,12 +10,13 @@ interface ListenAddress {
   readonly port: number
 }
 
-/** `listen`: `host:port`, or only a port of the loopback address. Throws BadInputError. */
+/** `listen`: `host:port`, or only a port of the loopback address. Throws BAD_INPUT. */
 export function placeOf(what: string, listen: string): ListenAddress {
   const match = /^(?:(?:\[([0-9a-f:.]+)\]|([^\s:/[\]]+)):)?(\d{1,5})$/i.exec(listen.trim())
   const port = Number(match?.[3])
   if (match === null || port > 65_535)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `cannot serve ${what} on "${listen}": write host:port, such as 127.0.0.1:9464, or only a port`,
     )
   return { what, host: match[1] ?? match[2] ?? '127.0.0.1', port }
@@ -28,11 +29,12 @@ export function listenAt(server: Server, { what, host, port }: ListenAddress): P
       const where = `cannot serve ${what} on ${host}:${port}`
       reject(
         cause.code === 'EADDRINUSE'
-          ? new PortInUseError(
+          ? new MeshError(
+              'PORT_IN_USE',
               `${where}: the port is in use; stop the other process or choose another port`,
               { cause },
             )
-          : new BadInputError(`${where}: ${cause.message}`, { cause }),
+          : new MeshError('BAD_INPUT', `${where}: ${cause.message}`, { cause }),
       )
     })
     server.listen(port, host, () => {

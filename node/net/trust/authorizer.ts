@@ -20,7 +20,7 @@ import { machineOf, type PeerId } from '../../../mesh/ids.ts'
 import { hasSecret, isExpelled, isOpenInvite, memberOf, roleIn } from '../../../mesh/registry/access.ts'
 import { HOSTS, isAmong, isPromotion, type Role } from '../../../mesh/registry/roles.ts'
 import type { Command, MeshAccess, RegistryState, RejectReason } from '../../../mesh/registry/types.ts'
-import { WrongSecretError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { until } from '../../ports/real-world.ts'
 import { type RefusalCode, refusalText } from '../transport/errors.ts'
@@ -211,7 +211,7 @@ export class Authorizer implements Trust, Door {
   #look(): void {
     if (this.#running === undefined) return
     const { driver, network } = this.#running
-    if (this.#isExpelled) return driver.fail(new WrongSecretError(refusalText.EXPELLED))
+    if (this.#isExpelled) return driver.fail(new MeshError('WRONG_SECRET', refusalText.EXPELLED))
     const command = driver.registry && this.#ownCommand(driver.registry, driver.admitted)
     if (command || this.#guests.size + this.#witnesses.size > 0) this.#lookAgain()
     if (command) this.#ask(this.#self, () => driver.command(command, ASK_MS))

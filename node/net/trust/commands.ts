@@ -5,7 +5,7 @@ import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasSecret, roleIn, runningAs } from '../../../mesh/registry/access.ts'
 import { ADMINS, ROLES, type Role, whyNotAllowed } from '../../../mesh/registry/roles.ts'
 import type { Command } from '../../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError, RoleTooLowError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { Fenced } from '../../driver/mesh-handle.ts'
@@ -23,7 +23,8 @@ export interface TrustParts {
 const ROLE_MS = 5000
 
 export function checkRoleName(role: Role): void {
-  if (!ROLES.includes(role)) throw new BadInputError(`the role is ${role}: give one of ${ROLES.join(', ')}`)
+  if (!ROLES.includes(role))
+    throw new MeshError('BAD_INPUT', `the role is ${role}: give one of ${ROLES.join(', ')}`)
 }
 
 /** This peer's role in the newest registry. Rejects with MESH_UNAVAILABLE. */
@@ -45,20 +46,24 @@ export async function checkAdmin(driver: MeshDriver, what: string): Promise<void
     runningAs(driver.registry!, 'admin').length > 0
       ? ''
       : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "mesh members set-role ${name} admin" on most of the hosts`
-  throw new RoleTooLowError(whyNotAllowed(what, ADMINS, name, role) + remedy)
+  throw new MeshError('ROLE_TOO_LOW', whyNotAllowed(what, ADMINS, name, role) + remedy)
 }
 
 /** Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. */
 export async function commit(driver: MeshDriver, command: Command): Promise<void> {
   const result = await driver.command(command).catch((error: unknown) => {
     if (!(error instanceof Fenced)) throw error
-    throw new MeshUnavailableError('this peer was cut off before it got an answer. Run the command again', {
-      executed: 'unknown',
-    })
+    throw new MeshError(
+      'MESH_UNAVAILABLE',
+      'this peer was cut off before it got an answer. Run the command again',
+      {
+        executed: 'unknown',
+      },
+    )
   })
   if (result.ok) return
-  if (result.why === 'not-allowed') throw new RoleTooLowError(result.detail)
-  throw new MeshUnavailableError(result.detail, { executed: 'no' })
+  if (result.why === 'not-allowed') throw new MeshError('ROLE_TOO_LOW', result.detail)
+  throw new MeshError('MESH_UNAVAILABLE', result.detail, { executed: 'no' })
 }
 
 /** Also knows peers that have left, or were expelled. */

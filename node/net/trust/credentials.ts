@@ -9,7 +9,7 @@ import { count, list, object, optional, text } from '../../../checkpoint/shapes.
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { Role } from '../../../mesh/registry/roles.ts'
 import type { MemberEntry, MeshAccess } from '../../../mesh/registry/types.ts'
-import { DataDirectoryError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { role } from '../../driver/registry-shapes.ts'
 import { DAMAGED, readOrDiscard, writeCheckedFile } from '../transport/checked-file.ts'
 import { messageOf } from '../transport/errors.ts'
@@ -219,8 +219,8 @@ export function copyToUse(
   return same < copy.length && same >= copy.length / 4 ? copy : undefined
 }
 
-export const lostSecret = (file: string): DataDirectoryError =>
-  new DataDirectoryError(
+export const lostSecret = (file: string): MeshError =>
+  new MeshError(
     'DATA_DIR_UNREADABLE',
     `${file} is damaged. Put a copy back, or move it away: a member does not need the secret, and "mesh members rotate-secret" makes a new one`,
   )

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { isOpenInvite } from '../../../mesh/registry/access.ts'
-import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import {
   DEFAULT_INVITE,
   type InviteOptions,
@@ -35,15 +35,19 @@ export async function makeInvite(parts: TrustParts, options: InviteOptions = {})
     expiresInMs = DEFAULT_INVITE.expiresInMs,
   } = options
   if (!Number.isInteger(uses) || uses < 1 || uses > MAX_INVITE_USES)
-    throw new BadInputError(`uses is ${uses}: give a whole number from 1 to ${MAX_INVITE_USES}`)
+    throw new MeshError('BAD_INPUT', `uses is ${uses}: give a whole number from 1 to ${MAX_INVITE_USES}`)
   if (typeof expiresInMs !== 'number' || !(expiresInMs >= 1 && expiresInMs <= MAX_DURATION_MS))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `expiresInMs is ${expiresInMs}: give a number of milliseconds from 1 to ten years`,
     )
   checkRoleName(role)
   const meshId = driver.pointer?.meshId
   if (meshId === undefined)
-    throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
+    throw new MeshError(
+      'MESH_UNAVAILABLE',
+      'this peer is not in a mesh yet. It is still looking for a member',
+    )
   await checkAdmin(driver, 'making an invite')
   const [id, at] = [randomBytes(4).toString('hex'), driver.wall]
   const { secret, publicKey: key } = new SigningKey(createSecret())
@@ -79,6 +83,9 @@ export async function withdrawInvite({ driver }: TrustParts, invite: string): Pr
   await checkAdmin(driver, 'withdrawing an invite')
   // The text is left out of the message, because it may be an invite.
   if (!driver.registry?.access.invites.some((each) => each.id === id))
-    throw new BadInputError('the mesh has no such invite. "mesh members invites" lists them with their IDs')
+    throw new MeshError(
+      'BAD_INPUT',
+      'the mesh has no such invite. "mesh members invites" lists them with their IDs',
+    )
   await commit(driver, { kind: 'withdraw', id })
 }

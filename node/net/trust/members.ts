@@ -10,7 +10,7 @@ import { isExpelled, isOpenInvite, memberOf, missingVotes, roleIn } from '../../
 import { keepsAnything } from '../../../mesh/registry/copies.ts'
 import { losesRights, type Role } from '../../../mesh/registry/roles.ts'
 import type { Command } from '../../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError, NotNeededError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type {
   ExpelOptions,
   ExpelOutcome,
@@ -59,7 +59,8 @@ export async function removePeer(
   }
   await until(() => isDone() || isEnding(), REMOVAL_MS)
   if (isDone()) return { peer: ref, copies: driver.registry!.copies }
-  throw new MeshUnavailableError(
+  throw new MeshError(
+    'MESH_UNAVAILABLE',
     `the copies of ${ref.name} are still being replaced, so keep its disk. "mesh status" says what is missing. Run the command again to wait for the end`,
     { executed: 'unknown' },
   )
@@ -113,7 +114,8 @@ export async function changeRole(parts: TrustParts, target: string, role: Role):
 /** For a peer that loses rights. Only an admin may have the secret [demotion-revokes-credentials]. */
 function newSecretAgainst({ driver, authorizer }: TrustParts, peer: PeerId): { readonly key?: string } {
   if (peer === driver.self)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'that is this peer, which would know the new secret. Run the command on another admin. To take this peer out, use "mesh members remove"',
     )
   return roleIn(driver.registry!, peer) === 'admin' ? { key: authorizer.credentials.propose() } : {}
@@ -141,13 +143,14 @@ async function checkUnneeded(
   needed = majority,
 ): Promise<void> {
   if (!(await until(() => whyNeeded(driver, peer, needed) === '', COPIES_MS)))
-    throw new MeshUnavailableError(whyNeeded(driver, peer, needed) + otherWay, { executed: 'no' })
+    throw new MeshError('MESH_UNAVAILABLE', whyNeeded(driver, peer, needed) + otherWay, { executed: 'no' })
 }
 
 function findPeer(driver: MeshDriver, target: string): PeerId {
   const peer = findMember(driver, target)
   if (!isAttached(peer)) return peer
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${target} is a process, and has the key and the role of its machine. Stop the process, or name the machine: ${knownNames(driver)(machineOf(peer))}`,
   )
 }
@@ -159,13 +162,15 @@ function findMember(driver: MeshDriver, target: string): PeerId {
   const all = [...new Set(named.map(({ peer }) => peer as PeerId))]
   const [peer, ...others] = all.filter((each) => memberOf(driver.registry!, each))
   if (peer === undefined && all.some((each) => isExpelled(driver.registry!, each)))
-    throw new NotNeededError(`${target} was expelled before`)
+    throw new MeshError('NOT_NEEDED', `${target} was expelled before`)
   if (peer === undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh members rotate-secret" keeps it out`,
     )
   if (others.length > 0)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${target} can mean several peers: name one of ${[peer, ...others].map(shortId).join(', ')}`,
     )
   return peer

@@ -16,7 +16,7 @@ import {
 } from '../../../checkpoint/shapes.ts'
 import { LARGEST_PAGE } from '../../api/actor-list.ts'
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
-import { CallCancelledError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import type { IndexRange } from '../../api/indexes.ts'
 import type { KvEntry } from '../../api/kv.ts'
 import type { MeshNode } from '../../api/node.ts'
@@ -158,7 +158,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
           status: await node.migrate(type, { to, signal: AbortSignal.timeout(waitMs) }),
         }
       } catch (error) {
-        if (!(error instanceof CallCancelledError)) throw error
+        if (!hasCode(error, 'CALL_CANCELLED')) throw error
         return { hasEnded: false, status: node.migrations().find((each) => each.type === type) }
       }
     },

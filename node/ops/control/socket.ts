@@ -3,7 +3,7 @@
 import type { ClientRequest, RequestOptions } from 'node:http'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
-import { DataDirectoryError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
 import { request } from '../../net/http/node-http.ts'
 import { connectTo, isForbidden } from './location.ts'
@@ -151,8 +151,7 @@ export class ControlSocket {
   }
 
   #failure(error: NodeJS.ErrnoException): ControlError {
-    if (error instanceof DataDirectoryError)
-      return new ControlError({ code: error.code, message: error.message })
+    if (error instanceof MeshError) return new ControlError({ code: error.code, message: error.message })
     if (['ENOENT', 'ENOTDIR', 'ECONNREFUSED'].includes(error.code ?? ''))
       return new ControlError({ code: 'NOT_RUNNING', message: this.#delegate.notRunning })
     if (!isForbidden(error)) return this.#noAnswer(`broke off: ${error.message}`)

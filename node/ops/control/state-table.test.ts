@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TooLargeError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { StatesOf } from '../../api/indexes.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
 import { stateTable } from './state-table.ts'
@@ -12,7 +12,7 @@ async function tableOf(all: readonly unknown[], costMs = 0) {
   const states = async (_: string, names: readonly string[], { [ON_COST]: onCost }: InternalOptions) => {
     asked.push(names.length)
     const found = names.map((name) => all[Number(name)])
-    if (found.includes(TOO_LARGE)) throw new TooLargeError('too large')
+    if (found.includes(TOO_LARGE)) throw new MeshError('TOO_LARGE', 'too large')
     onCost!(costMs * names.length)
     return found
   }

@@ -6,7 +6,7 @@
 import { types } from 'node:util'
 import { isMap, isSet } from '../../../checkpoint/realms.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
-import { TooLargeError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
 import { toReadable } from './readable.ts'
@@ -62,7 +62,7 @@ export async function stateTable(
     try {
       rows.push(...(await node.states(type, some, options)).map(rowOf))
     } catch (error) {
-      if (!(error instanceof TooLargeError)) throw error
+      if (!hasCode(error, 'TOO_LARGE')) throw error
       most = 1 // to find the one
       if (some.length > 1) continue
       rows.push('too large')

@@ -5,7 +5,7 @@ import { types } from 'node:util'
 import { TYPED_ARRAYS } from '../../../checkpoint/cbor.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { contentOf, Reference, referentOf } from '../../../checkpoint/records/reference.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 /** For any value that a state can have. docs/reference/cli.md lists the tags. */
 export function toTagged(value: unknown): unknown {
@@ -69,7 +69,7 @@ for (const TypedArray of TYPED_ARRAYS.values())
       : WRONG,
   )
 
-/** The way back. A reference can be stored or sent, but not called. Throws BadInputError. */
+/** The way back. A reference can be stored or sent, but not called. Throws BAD_INPUT. */
 export function fromTagged(json: unknown): unknown {
   if (typeof json !== 'object' || json === null) return json
   if (Array.isArray(json)) return json.map(fromTagged)
@@ -79,7 +79,8 @@ export function fromTagged(json: unknown): unknown {
     return Object.fromEntries(members.map(([key, item]) => [key.replace(/^\$/, ''), item]))
   const read = TAGS.get(tag)
   if (read === undefined || members.length > 1)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `"${tag}" is no tag, or not alone in its object. For a key of that name, write "$${tag}"`,
     )
   try {
@@ -88,7 +89,8 @@ export function fromTagged(json: unknown): unknown {
   } catch {
     // The error below says more.
   }
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `the content of a "${tag}" is wrong. Write it as "mesh export" does, such as {"$date":"2030-01-31"} or {"$map":[[key,value]]}`,
   )
 }

@@ -1,7 +1,7 @@
 // The HTTP server for Prometheus and for the health checks of orchestrators. It listens while the
 // peer is still joining, because that can take long.
 
-import { PortInUseError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import type { Logger } from '../../api/logger.ts'
 import { listenAt, placeOf } from '../../net/http/http-listening.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
@@ -80,7 +80,7 @@ export async function serveMetrics(
   try {
     logger.info({ url: await listenAt(server, place) }, 'serves metrics')
   } catch (error) {
-    if (!(error instanceof PortInUseError && (await isShared()))) throw error
+    if (!(hasCode(error, 'PORT_IN_USE') && (await isShared()))) throw error
     timer = setInterval(() => server.listen(place.port, place.host), LISTEN_AGAIN_MS).unref()
     server.once('listening', () => clearInterval(timer))
   }

@@ -3,7 +3,7 @@
 import { inspect } from 'node:util'
 import { actorKey } from '../../../mesh/ids.ts'
 import { type ActorPage, type ActorQuery, DEFAULT_PAGE, LARGEST_PAGE } from '../../api/actor-list.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import type { Runtime } from '../../runtime.ts'
@@ -18,24 +18,30 @@ const OPTIONS: Readonly<Record<keyof ActorQuery, true>> = {
   allowPartial: true,
 }
 
-/** Rejects with BadInputError or MeshUnavailableError. */
+/** Rejects with BAD_INPUT or MESH_UNAVAILABLE. */
 export async function actorPage(driver: MeshDriver, runtime: Runtime, query: ActorQuery): Promise<ActorPage> {
   if (typeof query !== 'object' || query === null)
-    throw new BadInputError(`actors() got ${inspect(query)}. Give options, as in actors({ type: 'Cart' })`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `actors() got ${inspect(query)}. Give options, as in actors({ type: 'Cart' })`,
+    )
   checkNames(query, OPTIONS, 'options')
   checkDefined(query, ['prefix'], 'options', 'to list all names')
   const { prefix = '', after, limit = DEFAULT_PAGE } = query
   const type = query.type === undefined ? undefined : runtime.typeName(query.type)
   if (!Number.isInteger(limit) || limit < 1 || limit > LARGEST_PAGE)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `limit is ${inspect(limit)}: give a whole number from 1 to ${LARGEST_PAGE}, and ask for further pages with after`,
     )
-  if (typeof prefix !== 'string') throw new BadInputError(`prefix is ${inspect(prefix)}: give a text`)
+  if (typeof prefix !== 'string')
+    throw new MeshError('BAD_INPUT', `prefix is ${inspect(prefix)}: give a text`)
   if (prefix !== '' && type === undefined)
-    throw new BadInputError('prefix is the beginning of names within one type: give type, too')
+    throw new MeshError('BAD_INPUT', 'prefix is the beginning of names within one type: give type, too')
   const start = type === undefined ? '' : actorKey(type, prefix)
   if (after !== undefined && !(typeof after === 'string' && after.includes('/') && after.startsWith(start)))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `after is ${inspect(after)}: give the "next" of a page with the same type and prefix, or leave it out`,
     )
   const { directory } = runtime

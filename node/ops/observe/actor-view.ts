@@ -15,7 +15,7 @@ import {
 import { knownNames, withNames } from '../../../mesh/peer-names.ts'
 import { hasLabels } from '../../../mesh/placement/candidates.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
-import { NotFoundError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -191,7 +191,7 @@ export class ActorView {
       if (placed === undefined) throw error
       const seen = await this.#see(placed)
       // The look-up itself has failed, and that outage is what has to be explained.
-      if (!(error instanceof NotFoundError)) return seen
+      if (!hasCode(error, 'NOT_FOUND')) return seen
       const { calls, status } = seen
       if (!status.cause && !calls?.waiting && !calls?.running.length && !calls?.saving) throw error
       return { ...seen, isUncreated: true }

@@ -1,13 +1,14 @@
 // Which release of the app a peer runs, and whether the peers differ in that.
 
 import { MAX_RELEASE_LENGTH } from '../../../mesh/membership/types.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 
-/** Undefined for an empty name. Throws BadInputError. */
+/** Undefined for an empty name. Throws BAD_INPUT. */
 export function releaseOf(given: string | undefined): string | undefined {
   if (given && (given.length > MAX_RELEASE_LENGTH || /\p{C}/u.test(given)))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `the release (the option, or MESH_RELEASE) must be one line of at most ${MAX_RELEASE_LENGTH} characters, such as a version or a commit`,
     )
   return given || undefined

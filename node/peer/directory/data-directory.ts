@@ -35,7 +35,7 @@ export interface DirectoryOpening {
 
 const byAddress = record(text(), count)
 
-/** Opens the directory, and holds the store's lock from then on. Throws DataDirectoryError. */
+/** Opens the directory, and holds the store's lock from then on. Throws an error with a DATA_DIR_ code. */
 export async function openDataDirectory(
   path: string,
   { disk, isJoining, archive, warn, ...forStore }: DirectoryOpening,

@@ -5,13 +5,13 @@ import { mkdir } from 'node:fs/promises'
 import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
 import { DirectoryInUseError, reasonOf } from '../../../checkpoint/store/errors.ts'
 import { untilRoom } from '../../../checkpoint/store/room.ts'
-import { DataDirectoryError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
 import { makePrivate, otherOwnerOf, refuseOtherOwner } from './ownership.ts'
 
 export class HolderLock {
   /** Why the last `take` has not tried the lock, if the directory is another user's. */
-  refusal: DataDirectoryError | undefined
+  refusal: MeshError | undefined
   readonly #path: string
   #lock: Awaited<ReturnType<typeof lockDirectory>> | undefined
 
@@ -19,7 +19,7 @@ export class HolderLock {
     this.#path = dataDir
   }
 
-  /** Creates the directory if necessary. False if another process has the lock, or with a `refusal`. Rejects with DataDirectoryError. */
+  /** Creates the directory if necessary. False if another process has the lock, or with a `refusal`. Rejects with a DATA_DIR_ code. */
   async take(): Promise<boolean> {
     const path = this.#path
     this.refusal = await otherOwnerOf(path) // [only-owner-writes]
@@ -31,7 +31,7 @@ export class HolderLock {
       await makePrivate(path)
     } catch (cause) {
       if (meaningOf(cause, path) instanceof DirectoryInUseError) return false
-      throw new DataDirectoryError(
+      throw new MeshError(
         'DATA_DIR_UNREADABLE',
         `cannot use the data directory ${path}: ${reasonOf(cause)}. Let this user write there, by chown or in Kubernetes by fsGroup, or choose another with --data-dir.`,
         { cause },

@@ -20,7 +20,7 @@ import { renameWhenFree } from '../../../checkpoint/store/files.ts'
 import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { untilRoom } from '../../../checkpoint/store/room.ts'
-import { type DataDirectoryCode, DataDirectoryError } from '../../api/errors.ts'
+import { type ErrorCode, MeshError } from '../../api/errors.ts'
 import { writePrivateFile } from '../../net/transport/private-file.ts'
 import { realRandom } from '../../ports/real-world.ts'
 import { STRAYS } from './ownership.ts'
@@ -38,12 +38,12 @@ export interface StoreOpening {
   readonly warn: (text: string) => void
 }
 
-const CODES: Partial<Record<StoreErrorCode, DataDirectoryCode>> = {
+const CODES: Partial<Record<StoreErrorCode, Extract<ErrorCode, `DATA_DIR_${string}`>>> = {
   DIRECTORY_IN_USE: 'DATA_DIR_IN_USE',
   STORE_COPIED: 'DATA_DIR_COPIED',
 }
 
-/** Throws {@link DataDirectoryError}. */
+/** Throws an error with a DATA_DIR_ code. */
 export async function openOwnStore(
   dataDir: string,
   { hasOthers, warn, ...options }: StoreOpening,
@@ -59,7 +59,7 @@ export async function openOwnStore(
     })
   } catch (cause) {
     if (!(cause instanceof StoreError)) throw cause
-    throw new DataDirectoryError(CODES[cause.code] ?? 'DATA_DIR_UNREADABLE', cause.message, { cause })
+    throw new MeshError(CODES[cause.code] ?? 'DATA_DIR_UNREADABLE', cause.message, { cause })
   }
 }
 
@@ -114,10 +114,10 @@ export const withoutAnyStore = (archive: string | undefined): string =>
     : `put the store back, or restore the archive ${archive} into an empty data directory: by "mesh restore" with --take-over, or by a start with --archive-restore`
 
 /** [lost-store-never-founds] */
-export const storeIsGone = (dataDir: string, archive?: string): DataDirectoryError =>
+export const storeIsGone = (dataDir: string, archive?: string): MeshError =>
   unreadable(
     `${dataDir} is of a member of a mesh, but its store is gone, and it knows of no other member. If one runs, start this peer with an invite. Otherwise ${withoutAnyStore(archive)}`,
   )
 
-const unreadable = (text: string, cause?: unknown): DataDirectoryError =>
-  new DataDirectoryError('DATA_DIR_UNREADABLE', text, { cause })
+const unreadable = (text: string, cause?: unknown): MeshError =>
+  new MeshError('DATA_DIR_UNREADABLE', text, { cause })

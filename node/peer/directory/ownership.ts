@@ -11,7 +11,7 @@
 import type { Stats } from 'node:fs'
 import { appendFile, chmod, lstat, readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { DataDirectoryError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 
 /** Files that a file system, a desktop or a project puts into an empty directory. */
 export const STRAYS = new Set(['lost+found', '.DS_Store', '.gitkeep', '.gitignore'])
@@ -45,17 +45,17 @@ const isNobodys = ({ uid, mode }: Stats): boolean => uid === ROOT && (mode & 0o0
  * Says why this process must not write into the directory [only-owner-writes], or gives undefined.
  * `deep`: also looks below the top, for what an earlier command of another user has left.
  */
-export async function otherOwnerOf(dataDir: string, deep = false): Promise<DataDirectoryError | undefined> {
+export async function otherOwnerOf(dataDir: string, deep = false): Promise<MeshError | undefined> {
   const self = process.geteuid?.()
   const top = await stat(dataDir).catch(nothing)
   if (self === undefined || !top?.isDirectory()) return undefined
-  const refusal = (path: string, { uid }: Stats): DataDirectoryError => {
+  const refusal = (path: string, { uid }: Stats): MeshError => {
     const handOver = `sudo chown -R ${self} ${JSON.stringify(`${dataDir}/`)}`
     const advice =
       uid === ROOT || (top.uid === self && self !== ROOT)
         ? `Stop what that user runs on the directory, and take it over: ${handOver}. For a new volume in Kubernetes, set fsGroup`
         : `Run it as that user: sudo -u '#${uid}', or --user ${uid} in Docker, or runAsUser in Kubernetes. Or stop that user's server, and take the directory over: ${handOver}`
-    return new DataDirectoryError(
+    return new MeshError(
       'DATA_DIR_UNREADABLE',
       `${path} belongs to another user (${uid}) than this process (${self}), and a data directory has one owner. ${advice}`,
     )
@@ -75,7 +75,7 @@ export async function otherOwnerOf(dataDir: string, deep = false): Promise<DataD
   return undefined
 }
 
-/** Rejects with DataDirectoryError. */
+/** Rejects with a DATA_DIR_ code. */
 export async function refuseOtherOwner(dataDir: string, deep = false): Promise<void> {
   const refusal = await otherOwnerOf(dataDir, deep)
   if (refusal !== undefined) throw refusal

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { flag, list, object, optional, text } from '../../../checkpoint/shapes.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { PeerEntry, RegistryState } from '../../../mesh/registry/types.ts'
-import { DataDirectoryError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import {
   DAMAGED,
   readCheckedFile,
@@ -102,7 +102,7 @@ export async function identityIn(
     return loadIdentity(path)
   }
   if (own.equals(encodeIdentity(found))) return found
-  throw new DataDirectoryError(
+  throw new MeshError(
     'DATA_DIR_UNREADABLE',
     `${path} is the key of another peer (${peerIdOf(found)}) than the rest of the directory. Move it away: the peer then restores its own`,
   )

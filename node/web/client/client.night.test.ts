@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { build } from 'rolldown'
 import { describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
-import { MeshUnavailableError, PublicError } from '../../index.ts'
+import { MeshError, PublicError } from '../../index.ts'
 import { balance, listening } from './test-support/balancer.ts'
 import { clientOf, onSay, serve, until } from './test-support/served.ts'
 
@@ -91,7 +91,7 @@ describe.each(['websocket', 'http'] as const)('by %s', (transport) => {
   test('a call that is put off is not overtaken, but the 503 of a method is an answer', async () => {
     const { url, allow } = await serve()
     allow.mockImplementationOnce(() => {
-      throw new MeshUnavailableError('not now')
+      throw new MeshError('MESH_UNAVAILABLE', 'not now')
     })
     const room = roomOf({ url, transport })
     expect(await Promise.all([room.say('a'), room.say('b'), room.say('c')])).toEqual([1, 2, 3])

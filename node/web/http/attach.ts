@@ -5,7 +5,7 @@ import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } 
 import { Server as NetServer } from 'node:net'
 import { type Duplex, pipeline, Readable } from 'node:stream'
 import type { WebSocketServer } from 'ws'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { BYTES_OF } from './budget.ts'
 import { ServedClient } from './connection.ts'
@@ -47,11 +47,12 @@ async function socketServerOf(guard: GatewayGuard, isRaw: boolean): Promise<WebS
   })
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function attach(current: () => GatewayGuard, server: Server): void {
   // An app of Express emits events too, but no requests.
   if (!(server instanceof NetServer))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'attach needs a server of node:http or node:https. With Express, give the result of app.listen(), and with Hono that of serve(app)',
     )
   const serve = inTurns((incoming, response) => void respond(current(), incoming, response))

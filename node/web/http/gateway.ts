@@ -20,7 +20,7 @@ export interface Gateway<
 > extends HasApi<Apis<Actors>, Apis<Lists>> {
   /** Answers a call, or a watch with server-sent events. Never rejects. */
   readonly fetch: (request: Request) => Promise<Response>
-  /** Serves the same and WebSockets on a server of node:http or node:https. Its own handlers get all other paths. Throws BadInputError. */
+  /** Serves the same and WebSockets on a server of node:http or node:https. Its own handlers get all other paths. Throws BAD_INPUT. */
   attach(server: Server): void
   /**
    * Has all gateways of the mesh ask `user`, `allow` and `range` again: about the connections of the user with this ID, about
@@ -40,7 +40,7 @@ export interface Gateway<
   close(): Promise<void>
 }
 
-/** Makes a gateway (docs/guide/gateway.md). The node needs the exposed classes. Throws BadInputError. */
+/** Makes a gateway (docs/guide/gateway.md). The node needs the exposed classes. Throws BAD_INPUT. */
 export function createGateway<
   Actors extends ExposedActors,
   Lists extends ExposedLists = Record<never, never>,

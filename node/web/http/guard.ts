@@ -8,7 +8,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { REFERENT } from '../../../checkpoint/records/reference.ts'
 import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
-import { BadInputError, NotFoundError, TooLargeError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
@@ -122,7 +122,7 @@ export class GatewayGuard {
   /** Two generations, of which the older one is dropped as a whole. */
   #knownActors = { newer: new Set<string>(), older: new Set<string>() }
 
-  /** Throws BadInputError. */
+  /** Throws BAD_INPUT. */
   constructor(node: MeshNode, settings: GatewaySettings) {
     this.node = node
     this.settings = settings
@@ -174,11 +174,12 @@ export class GatewayGuard {
     const expiresAt = timeOf(loginExpiresAt)
     if (expiresAt <= Date.now()) throw expired()
     if (typeof user.id !== 'string' || user.id === '')
-      throw new BadInputError("the gateway's user has no id: return { id: 'a text' }, or undefined")
+      throw new MeshError('BAD_INPUT', "the gateway's user has no id: return { id: 'a text' }, or undefined")
     checkDefined(given, ['loginExpiresAt'], 'user()', 'for a login without an end')
     checkDefined(given, ['budgetGroup'], 'user()', 'for a user without a group')
     if (budgetGroup !== undefined && typeof budgetGroup !== 'string')
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         "the user's budgetGroup is no text: give one such as 'visitors', or leave it out",
       )
     const account = accountOf(user.id, budgetGroup)
@@ -274,7 +275,8 @@ export class GatewayGuard {
       return this.#rechecks.request(subjectOf(typeOfList(list), list))
     if (fields === 2 && info && typeof name === 'string')
       return this.#rechecks.request(subjectOf(info.name, name))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `recheck needs either { user: 'an ID' }, { list } with the name of a list, or { type, name } with one of the types ${[...this.#types.keys()].join(', ')}`,
     )
   }
@@ -340,7 +342,7 @@ export class GatewayGuard {
     const ref = this.node.actor(wish.type, wish.name).with(options)
     return {
       socket: ref.connect({ user: login.user, ...(resume && { resume }) }),
-      explain: (error) => (isUnpaid && error instanceof NotFoundError ? tooManyActors(budget) : error),
+      explain: (error) => (isUnpaid && hasCode(error, 'NOT_FOUND') ? tooManyActors(budget) : error),
     }
   }
 
@@ -520,7 +522,7 @@ export class GatewayGuard {
     try {
       return await this.node.call(wish.type, wish.name, wish.method, args, options)
     } catch (error) {
-      if (!isUnpaid || !(error instanceof NotFoundError)) throw error
+      if (!isUnpaid || !hasCode(error, 'NOT_FOUND')) throw error
       if (error.executed === 'no') visit.changedNothing()
       throw tooManyActors(budget)
     }
@@ -593,7 +595,7 @@ export class GatewayGuard {
     try {
       return this.node.actor(type, name).watch[method]!(...args)
     } catch (error) {
-      if (!(error instanceof TooLargeError)) throw error
+      if (!hasCode(error, 'TOO_LARGE')) throw error
       throw new RequestRefused('TOO_LARGE', 'The arguments of a watch may take 64 KiB.')
     }
   }
@@ -623,7 +625,10 @@ const expired = (): RequestRefused => new RequestRefused('UNAUTHENTICATED', 'The
 function timeOf(loginExpiresAt: unknown): number {
   if (loginExpiresAt === undefined) return Infinity
   if (types.isDate(loginExpiresAt) && !Number.isNaN(loginExpiresAt.getTime())) return loginExpiresAt.getTime()
-  throw new BadInputError("the user's loginExpiresAt is no valid Date: for a JWT, give new Date(exp * 1000)")
+  throw new MeshError(
+    'BAD_INPUT',
+    "the user's loginExpiresAt is no valid Date: for a JWT, give new Date(exp * 1000)",
+  )
 }
 
 export const onlyReads = (): RequestRefused =>
@@ -648,26 +653,29 @@ function invalid(at: number | undefined, issues: readonly StandardSchemaV1.Issue
 /** Finds at the start what TypeScript would have found. */
 function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
   if (typeof exposed?.type !== 'function' || typeof exposed.allow !== 'function' || !exposed.methods)
-    throw new BadInputError(`actors.${name} must be expose(${name}, { allow, methods })`)
+    throw new MeshError('BAD_INPUT', `actors.${name} must be expose(${name}, { allow, methods })`)
   checkNames(exposed, { type: true, allow: true, methods: true, connect: true }, `actors.${name}`)
   // A reference knows the name that the node has for the class.
   const { type } = Reflect.get(node.actor(exposed.type, 'any'), REFERENT)
   const info = describeType(exposed.type, type)
   for (const [method, schemas] of Object.entries(exposed.methods)) {
     if (!info.methods.has(method))
-      throw new BadInputError(`${name}.${method} cannot be exposed: list only public methods`)
+      throw new MeshError('BAD_INPUT', `${name}.${method} cannot be exposed: list only public methods`)
     if (!Array.isArray(schemas) || !schemas.every((schema) => schema === USER || isSchema(schema)))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${name}.${method} needs a list with USER or a Standard Schema for each argument`,
       )
   }
   if (exposed.connect === undefined) return info
   if (!isSchema(messageSchemaOf(exposed)))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `actors.${name}.connect needs a Standard Schema for the messages of clients, or { raw: schema } for text and bytes as they are`,
     )
   if (!takesConnections(info))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `${name} takes no connections: give it the method onConnect, onMessage or onDisconnect`,
     )
   return info

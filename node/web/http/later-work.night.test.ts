@@ -10,7 +10,9 @@ const HOUR = 3600_000
 const range = (length: number) => Array.from({ length }, (_, n) => n)
 
 class Shelf extends Actor {
-  static readonly options = { methods: { size: { read: true }, sizes: { read: true }, floodAtOnce: { transaction: true } } }
+  static readonly options = {
+    methods: { size: { read: true }, sizes: { read: true }, floodAtOnce: { transaction: true } },
+  }
   static readonly indexes = {
     all: index(({ rows, text }: Shelf['state']) => range(rows).map((key) => ({ key, value: text }))),
   }

@@ -4,7 +4,7 @@
 // - [app-chooses-range] A client gives only the arguments of `range`, and a position and a size within its result.
 
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { IndexQuery, IndexRef } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
@@ -27,21 +27,26 @@ export class ServedList {
   readonly #range: ExposedList['range']
   readonly #index: IndexRef
 
-  /** Throws BadInputError. */
+  /** Throws BAD_INPUT. */
   constructor(node: MeshNode, name: string, exposed: ExposedList) {
     const title = `lists.${name}`
     if (typeof exposed?.type !== 'function' || typeof exposed.range !== 'function')
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${title} must be exposeIndex(Ticket, 'mine', { range: (user) => ({ prefix: [user.id] }) })`,
       )
     checkNames(exposed, OPTIONS, title)
     const { type, index, range, args = [], maxLimit = DEFAULT_LIMIT } = exposed
     if (!Array.isArray(args) || !args.every(isSchema))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${title}.args needs a Standard Schema for each argument. Leave out USER: range gets the user first`,
       )
     if (!isLimit(maxLimit, MOST_ROWS))
-      throw new BadInputError(`${title}.maxLimit is ${maxLimit}: give a whole number from 1 to ${MOST_ROWS}`)
+      throw new MeshError(
+        'BAD_INPUT',
+        `${title}.maxLimit is ${maxLimit}: give a whole number from 1 to ${MOST_ROWS}`,
+      )
     this.methods = { page: [pagingUpTo(maxLimit), ...args], count: args }
     this.#title = title
     this.#range = range
@@ -55,7 +60,8 @@ export class ServedList {
     if (!chosen) throw forbidden()
     // A field that the user happens to lack must not open the whole index [undefined-opens-nothing].
     if (!Array.isArray(chosen.prefixes ?? chosen.prefix) || chosen.prefixes?.[0]?.length === 0)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `the range of ${this.#title} has no prefix. Return { prefix: [user.id] }, { prefix: [] } for all rows, or false`,
       )
     checkRange(chosen, `${this.#title}.range()`)

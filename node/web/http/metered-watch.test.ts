@@ -1,5 +1,5 @@
 import { beforeEach, expect, it, vi } from 'vitest'
-import { MeshUnavailableError, OverloadedError, TooLargeError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { Accounts, accountOf } from './accounts.ts'
 import { MeteredWatch } from './metered-watch.ts'
@@ -98,7 +98,7 @@ it('a rest goes on while the host is away, and ends with the permission', async 
   const { budget, states, allow, tell, rest, openings } = await watched()
   await rest()
   await vi.advanceTimersByTimeAsync(3000)
-  tell({ isOver: true, error: new MeshUnavailableError('away', { executed: 'no' }) })
+  tell({ isOver: true, error: new MeshError('MESH_UNAVAILABLE', 'away', { executed: 'no' }) })
   expect(states.at(-1)).toMatchObject({ value: 'costly', live: false })
   allow.mockRejectedValue(forbidden())
   await vi.advanceTimersByTimeAsync(1000)
@@ -137,14 +137,17 @@ it('a user who inflates many watches holds only those that fit, and can call', a
   budget.checkRoom('request')
 })
 
-it.each([TooLargeError, OverloadedError])('a watch rests while its host answers with %o', async (Refusal) => {
-  const { states, tell, run, report } = await watched()
-  for (const _ of [1, 2]) {
-    tell({ isOver: true, error: new Refusal('too much') })
-    await vi.advanceTimersByTimeAsync(1000)
-  }
-  expect(states.at(-1)).toMatchObject({ hasValue: false, live: false })
-  expect(report).toHaveBeenCalledOnce()
-  await run(1, 'small')
-  expect(states.at(-1)).toMatchObject({ value: 'small', live: true })
-})
+it.each(['TOO_LARGE', 'OVERLOADED'] as const)(
+  'a watch rests while its host answers with %s',
+  async (code) => {
+    const { states, tell, run, report } = await watched()
+    for (const _ of [1, 2]) {
+      tell({ isOver: true, error: new MeshError(code, 'too much') })
+      await vi.advanceTimersByTimeAsync(1000)
+    }
+    expect(states.at(-1)).toMatchObject({ hasValue: false, live: false })
+    expect(report).toHaveBeenCalledOnce()
+    await run(1, 'small')
+    expect(states.at(-1)).toMatchObject({ value: 'small', live: true })
+  },
+)

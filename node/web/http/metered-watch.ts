@@ -6,7 +6,7 @@
 //   the value on, drops it, and lets the watch rest. So the client gets whole values, one at a time, until they fit again.
 
 import { weigh } from '../../../checkpoint/records/pieces.ts'
-import { ActorDiedError, OverloadedError, TooLargeError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import { wasTakenBack } from '../../api/lineage.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { isObject } from '../../kernel/draft/diff.ts'
@@ -166,7 +166,7 @@ export class MeteredWatch {
   }
 
   #endedBy(error: unknown): void {
-    const isTooLarge = error instanceof TooLargeError || error instanceof OverloadedError
+    const isTooLarge = hasCode(error, 'TOO_LARGE') || hasCode(error, 'OVERLOADED')
     if (isTooLarge && this.#valueBytes !== undefined) {
       if (this.#state.hasValue) this.#init.report(error)
       this.dropValue()
@@ -260,5 +260,5 @@ function changeBetween(before: State, after: State): 'replaced' | 'went back' | 
   return isOlder ? 'went back' : undefined // [values-never-go-back]
 }
 
-const wasDeleted = (): ActorDiedError =>
-  new ActorDiedError('the actor was stopped or deleted while its watch rested', { executed: 'no' })
+const wasDeleted = (): MeshError<'ACTOR_DIED'> =>
+  new MeshError('ACTOR_DIED', 'the actor was stopped or deleted while its watch rested', { executed: 'no' })

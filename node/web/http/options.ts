@@ -1,6 +1,6 @@
 // What an app tells its gateway, and the limits on what clients can hold and send.
 
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
 import {
@@ -139,7 +139,7 @@ function numbersOf<Numbers extends object>(
   checkNames(numbers, defaults, option)
   for (const [name, limit] of Object.entries(numbers))
     if (!Number.isInteger(limit) || limit < 1 || limit > most)
-      throw new BadInputError(`${option}.${name} is ${limit}: give a whole number from 1 to ${most}`)
+      throw new MeshError('BAD_INPUT', `${option}.${name} is ${limit}: give a whole number from 1 to ${most}`)
   return numbers
 }
 
@@ -150,34 +150,43 @@ const RANGES = "a function such as (exposeIndex) => ({ myChats: exposeIndex(Chat
 
 function madeBy<Helper, Made>(make: (helper: Helper) => Made, helper: Helper, advice: string): Made {
   const made = typeof make === 'function' ? make(helper) : undefined
-  if (typeof made !== 'object' || made === null || made instanceof Promise) throw new BadInputError(advice)
+  if (typeof made !== 'object' || made === null || made instanceof Promise)
+    throw new MeshError('BAD_INPUT', advice)
   return made
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function settingsOf(options: GatewayOptions): GatewaySettings {
   if (typeof options?.user !== 'function')
-    throw new BadInputError('a gateway needs { user: (request) => ({ id }), actors: (expose) => ({ … }) }')
+    throw new MeshError(
+      'BAD_INPUT',
+      'a gateway needs { user: (request) => ({ id }), actors: (expose) => ({ … }) }',
+    )
   const { user, path = '/mesh', origins = [], onError = printError } = options
   const actors = madeBy(options.actors, expose, `actors must be ${ACTORS}`)
   const lists = madeBy(options.lists ?? (() => ({})), exposeIndex, `lists must be ${RANGES}`)
   if (Object.hasOwn(actors, LISTS))
-    throw new BadInputError(`actors.${LISTS} would have the URLs of the option "lists": give it another name`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `actors.${LISTS} would have the URLs of the option "lists": give it another name`,
+    )
   const limits = numbersOf('limits', LIMITS, options.limits, MAX_TIMER_MS)
   const budget = numbersOf('budget', BUDGET, options.budget, MAX_BUDGET)
   const { groupBudgets = {} } = options
   for (const [name, given] of Object.entries(groupBudgets)) {
     if (typeof given !== 'object')
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `groupBudgets.${name} is no budget: write { visitors: { requestsPerSecond: 1000 } }`,
       )
     numbersOf(`groupBudgets.${name}`, BUDGET, given, MAX_BUDGET)
   }
   if (URL.parse(path, 'http://host')?.pathname !== path)
-    throw new BadInputError(`path is "${path}": give the path of a URL, such as /mesh`)
+    throw new MeshError('BAD_INPUT', `path is "${path}": give the path of a URL, such as /mesh`)
   for (const origin of origins)
     if (!/^[a-z][\w+.-]*:\/\/[^\s/*]+$/.test(origin))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `origins has "${origin}": name each site without a path, such as https://example.com`,
       )
   const settings = {

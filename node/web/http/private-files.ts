@@ -14,7 +14,7 @@ import {
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { BACKUP_MARK } from '../../../checkpoint/archive/backup-file.ts'
-import { BadInputError } from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { foldersAbove, isFile, isInside, isInstalled } from '../../loader/paths.ts'
 
 const PRIVATE_NAME = /^(\.env(\..*|rc)?|\.npmrc|.*\.(env|key|secret))$/i
@@ -37,14 +37,15 @@ export function isPrivateFile(path: string): boolean {
   return real.endsWith('.pem') ? readFileSync(real).includes('PRIVATE KEY') : isBackup(real)
 }
 
-/** For a folder that a framework serves as it is. Throws BadInputError. */
+/** For a folder that a framework serves as it is. Throws BAD_INPUT. */
 export function checkPublicFolder(folder: string): void {
   if (!existsSync(folder)) return
   const found = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .map((name) => join(folder, name))
     .find(isPrivateFile)
   if (found !== undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `everybody could download ${found}, which holds a secret or data: move it out of ${folder}`,
     )
 }

@@ -6,14 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { actorKey } from '../../../mesh/ids.ts'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import {
-  ActorDiedError,
-  CallTimeoutError,
-  DiskFullError,
-  KeyReusedError,
-  MailboxFullError,
-  MeshUnavailableError,
-} from '../../api/errors.ts'
+import { MeshError } from '../../api/errors.ts'
 import { Actor } from '../../index.ts'
 import { about, passedOn } from '../../kernel/call/call-errors.ts'
 import { createGateway } from './index.ts'
@@ -81,12 +74,12 @@ test('a missing actor behind a method is a 404 that names no actor, over HTTP an
 })
 
 test.each([
-  [new ActorDiedError('secret'), 'ACTOR_DIED'],
-  [new MailboxFullError('secret'), 'DEPENDENCY_UNAVAILABLE'],
-  [new MeshUnavailableError('secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
-  [new CallTimeoutError('secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
-  [new DiskFullError('secret'), 'DISK_FULL'],
-  [new KeyReusedError('secret'), 'INTERNAL'],
+  [new MeshError('ACTOR_DIED', 'secret'), 'ACTOR_DIED'],
+  [new MeshError('MAILBOX_FULL', 'secret'), 'DEPENDENCY_UNAVAILABLE'],
+  [new MeshError('MESH_UNAVAILABLE', 'secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
+  [new MeshError('CALL_TIMEOUT', 'secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
+  [new MeshError('DISK_FULL', 'secret'), 'DISK_FULL'],
+  [new MeshError('KEY_REUSED', 'secret'), 'INTERNAL'],
 ])('a nested %s is %s, may have had effects, and is not repeated by clients', (inner, code) => {
   const lobby = actorKey('Lobby', 'a')
   const error = passedOn(about(actorKey('Game', 'secret'), inner), lobby, 'join')

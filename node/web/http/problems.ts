@@ -1,6 +1,13 @@
 // What clients learn of an error. The mesh's own messages name peers, addresses and private methods, so none is passed on.
 
-import { ActorError, type Executed, MeshError, PublicError, TakenError } from '../../api/errors.ts'
+import {
+  ActorError,
+  ERRORS,
+  type Executed,
+  type HttpAnswer,
+  MeshError,
+  PublicError,
+} from '../../api/errors.ts'
 import { STATUS_CODES } from '../../net/http/node-http.ts'
 import type { Problem } from './protocol.ts'
 
@@ -36,36 +43,16 @@ export const gatewayFull = (): RequestRefused =>
 
 export const forbidden = (): RequestRefused => new RequestRefused('FORBIDDEN', 'You may not do this.')
 
-type Shown = readonly [status: number, code: string, detail: string]
-
-const AWAY: Shown = [503, 'UNAVAILABLE', 'The actor cannot be reached now. Try again later.']
-const BUSY: Shown = [429, 'OVERLOADED', 'There are too many calls. Try again after a pause.']
-
-/** The errors of the mesh about which a client can do something. */
-const SHOWN: ReadonlyMap<string, Shown> = new Map([
-  ['NOT_FOUND', [404, 'NOT_FOUND', 'The actor does not exist.']],
-  ['CALL_EXPIRED', [409, 'CALL_EXPIRED', 'The result of this call is no longer known.']],
-  ['ACTOR_DIED', [410, 'ACTOR_DIED', 'The actor was stopped or deleted.']],
-  ['KEY_REUSED', [422, 'KEY_REUSED', 'This key was used for another call. Choose a new one.']],
-  ['TOO_MANY_KEYS', [429, 'TOO_MANY_KEYS', 'The actor takes no new keys now. Try again later.']],
-  ['MAILBOX_FULL', BUSY],
-  ['OVERLOADED', BUSY],
-  ['ACTOR_UNAVAILABLE', AWAY],
-  ['MESH_UNAVAILABLE', AWAY],
-  ['ARCHIVE_TAKEN_OVER', AWAY],
-  ['QUARANTINED', AWAY],
-  ['CALL_CANCELLED', AWAY],
-  ['INDEX_NOT_READY', [503, 'INDEX_NOT_READY', 'The list is being prepared. Try again later.']],
-  ['CALL_TIMEOUT', [504, 'CALL_TIMEOUT', 'The actor has not answered in time.']],
-  ['DISK_FULL', [507, 'DISK_FULL', 'There is no room for new data. You can still read and delete.']],
-])
-
 /** Not `UNAVAILABLE`, which clients repeat by themselves: the method has run, and its failure is the result of this call. */
-const DEPENDENCY_AWAY: Shown = [503, 'DEPENDENCY_UNAVAILABLE', 'Something that this needs is away or busy.']
+const DEPENDENCY_AWAY: HttpAnswer = [
+  503,
+  'DEPENDENCY_UNAVAILABLE',
+  'Something that this needs is away or busy.',
+]
 
 /** What clients learn if a method fails because its own call has. Other causes, such as a reused key, are faults of the app. */
-function shownOfNested({ code }: MeshError): Shown | undefined {
-  const [status = 500] = SHOWN.get(code) ?? []
+function shownOfNested({ code }: MeshError): HttpAnswer | undefined {
+  const [status = 500] = ERRORS[code].http ?? []
   if (status === 404 || status === 410) return [status, code, 'Something that this needs does not exist.']
   return isPassing(status) || status === 504 ? DEPENDENCY_AWAY : undefined
 }
@@ -75,7 +62,9 @@ export const INTERNAL = 'INTERNAL'
 /** All codes that do not come from the app, with their statuses. */
 export const CODES: ReadonlyMap<string, number> = new Map([
   ...Object.entries(STATUSES),
-  ...[...SHOWN.values(), DEPENDENCY_AWAY].map(([status, code]) => [code, status] as const),
+  ...[...Object.values(ERRORS).flatMap(({ http }) => (http ? [http] : [])), DEPENDENCY_AWAY].map(
+    ([status, code]) => [code, status] as const,
+  ),
   [INTERNAL, 500],
 ])
 
@@ -92,11 +81,12 @@ export function problemOf(error: unknown, executed: Executed, called?: string): 
     const data = Object.keys(error.data).length > 0 ? error.data : undefined
     return problem(error.status, error.code, error.message, executed, data)
   }
-  if (error instanceof TakenError)
-    return problem(409, error.code, 'This value is taken. Choose another.', executed, { index: error.index })
-  if (error instanceof MeshError && !(error instanceof ActorError)) {
-    const shown = SHOWN.get(error.code)
+  if (error instanceof MeshError) {
+    const shown = ERRORS[error.code].http
     const isRefusal = error.executed === 'no' && (error.actor ?? called) === called
+    // A value can be taken by a nested call, after others have had their effects.
+    if (shown !== undefined && error.code === 'TAKEN')
+      return problem(...shown, executed, { index: error.index })
     if (shown !== undefined) return problem(...shown, isRefusal ? 'no' : executed)
   }
   const cause = nestedFailureIn(error)
@@ -108,7 +98,7 @@ export function problemOf(error: unknown, executed: Executed, called?: string): 
 /** Undoes `passedOn` of kernel/call/call-errors.ts. An error that the app has wrapped in one of its own stays internal. */
 function nestedFailureIn(error: unknown): MeshError | undefined {
   const cause = error instanceof ActorError && error.className === 'ActorError' ? error.cause : undefined
-  return cause instanceof MeshError && !(cause instanceof ActorError) ? cause : undefined
+  return cause instanceof MeshError ? cause : undefined
 }
 
 function problem(status: number, code: string, detail: string, executed: Executed, data?: unknown): Problem {

@@ -4,7 +4,7 @@
 //   missed. A check that was running when a request arrived may have seen the old rights, so another one follows.
 
 import { hash } from 'node:crypto'
-import { MeshUnavailableError } from '../../api/errors.ts'
+import { hasCode } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { KEPT_RECHECKS, type RecentRechecks, RecheckLog } from '../../modules/rechecks/recheck-log.ts'
@@ -94,7 +94,7 @@ export class Rechecks {
     try {
       this.#watch = this.#log.watch.recent()
     } catch (error) {
-      if (error instanceof MeshUnavailableError) return // The node is closing, and its gateways with it.
+      if (hasCode(error, 'MESH_UNAVAILABLE')) return // The node is closing, and its gateways with it.
       throw error
     }
     this.#watch.subscribe(({ value, isOver, restarts }: WatchState<RecentRechecks>) => {

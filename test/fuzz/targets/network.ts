@@ -14,7 +14,7 @@ import { applyIssued } from '../../../mesh/registry/apply.ts'
 import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { IssuedCommand } from '../../../mesh/registry/types.ts'
-import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
+import { MeshError } from '../../../node/api/errors.ts'
 import { CULPRIT } from '../../../node/kernel/activation/culprits.ts'
 import { difference } from '../../../node/kernel/draft/diff.ts'
 import { MEMBER } from '../../../node/kernel/messages/member-requests.ts'
@@ -228,11 +228,11 @@ const edge = { actor, at: boot, id, token, from: actor, by: 'm' }
 const bare = <Thrown extends Error>(error: Thrown): Thrown => Object.assign(error, { stack: '' })
 const errors = [
   bare(
-    new AggregateError([bare(new ActorUnavailableError('m', 'why', 1)), 7], 'm', {
+    new AggregateError([bare(new MeshError('ACTOR_UNAVAILABLE', 'm', { why: 'why', since: 1 })), 7], 'm', {
       cause: bare(new Error('m')),
     }),
   ),
-  bare(new UnserialisableStateError('m', 'state.a')),
+  bare(new MeshError('UNSERIALISABLE_STATE', 'm', { path: 'state.a' })),
 ].map(toFrame)
 const callFrames = [
   call,

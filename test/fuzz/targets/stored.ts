@@ -51,7 +51,7 @@ import { SegmentFile } from '../../../checkpoint/store/segment-file.ts'
 import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
-import { BadInputError } from '../../../node/api/errors.ts'
+import { MeshError } from '../../../node/api/errors.ts'
 import { readSource } from '../../../node/modules/past/index.ts'
 import { storeHead, storeSteps, WORKFLOW_SECTION } from '../../../node/modules/workflows/index.ts'
 import * as samples from '../../../node/net/transport/test-support/samples.ts'
@@ -323,7 +323,7 @@ export const stored: Targets = {
   backups: target({
     seeds: [backup],
     share: 10,
-    refusal: BadInputError,
+    refusal: MeshError,
     read: (bytes) =>
       readSource(asFile(bytes), 'read', (objects) =>
         new PartStore(objects, '', undefined).getValue('value', (value) => value),

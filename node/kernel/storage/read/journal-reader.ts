@@ -15,7 +15,7 @@ import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../..
 import { must } from '../../../../mesh/invariant.ts'
 import { Reach } from '../../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
-import { MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import { type MeshHandle, type RequestType, SilentPeer } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Pace, sleep } from '../../../ports/timing.ts'
@@ -58,7 +58,11 @@ const SCAN_BYTES = 256 * 1024
 const SCAN_BLOCKS = 128
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
-export class SegmentUnreachable extends MeshUnavailableError {}
+export class SegmentUnreachable extends MeshError<'MESH_UNAVAILABLE'> {
+  constructor(message: string) {
+    super('MESH_UNAVAILABLE', message)
+  }
+}
 
 /** Whether only this peer's copy has failed, so that another replica may answer. */
 const isLocalFault = (error: unknown): error is Error =>

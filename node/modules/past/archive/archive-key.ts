@@ -7,17 +7,18 @@
 import { CIPHER_KEY_BYTES, Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { isBytes } from '../../../../checkpoint/realms.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
-import { BadInputError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import { checkDefined } from '../../../api/option-names.ts'
 
-/** Undefined if the options have no `key`. `where` names them. Throws BadInputError. */
+/** Undefined if the options have no `key`. `where` names them. Throws BAD_INPUT. */
 export function keyIn(options: { readonly key?: Uint8Array | string }, where: string): Cipher | undefined {
   checkDefined(options, ['key'], where, 'to do without encryption')
   const { key } = options
   if (key === undefined) return undefined
   const bytes = typeof key === 'string' ? parseKey(key.trim()) : key
   if (isBytes(bytes) && bytes.length === CIPHER_KEY_BYTES) return new Cipher(bytes)
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${where}.key must be ${CIPHER_KEY_BYTES} random bytes, as a Uint8Array, 64 hex digits or base64 ("openssl rand -hex 32" makes some)`,
   )
 }
@@ -28,11 +29,12 @@ function parseKey(text: string): Uint8Array | undefined {
   return /^([A-Za-z0-9_-]{43}|[A-Za-z0-9+/]{43})=?$/.test(text) ? Buffer.from(text, 'base64') : undefined
 }
 
-/** For a peer without a key [no-plain-copy-by-accident]. Throws BadInputError. */
+/** For a peer without a key [no-plain-copy-by-accident]. Throws BAD_INPUT. */
 export function checkNobodyHasKey(registry: RegistryState | undefined): void {
   const holder = registry?.peers.values().find(({ hasArchiveKey }) => hasArchiveKey)
   if (holder === undefined) return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${holder.name} has a key for its archive, and this peer has none. Give it the same archive and key (archive.key, --archive-key-file), or give a key for this one backup (key, --key-file)`,
   )
 }

@@ -24,7 +24,7 @@ import type { LogKey } from '../../../../mesh/ids.ts'
 import { stampAt, timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../../api/archive.ts'
-import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { checkInstalled, S3_CLIENT } from '../../../api/optional-packages.ts'
 import { keyIn } from './archive-key.ts'
@@ -49,9 +49,10 @@ export class Unrestorable extends Error {
 /** Turns `cause` into the error for an app: "… can't be `done`". Returns `cause` itself if it is not about the archive. */
 export function userErrorOf(address: string, done: string, cause: unknown): unknown {
   const failed = `${address} can't be ${done}: ${reasonOf(cause)}. Nothing was changed`
-  if (cause instanceof StoreUnavailable) return new MeshUnavailableError(failed, { executed: 'no', cause })
+  if (cause instanceof StoreUnavailable)
+    return new MeshError('MESH_UNAVAILABLE', failed, { executed: 'no', cause })
   const advice = adviceFor(cause)
-  return advice === undefined ? cause : new BadInputError(`${failed}. ${advice}.`, { cause })
+  return advice === undefined ? cause : new MeshError('BAD_INPUT', `${failed}. ${advice}.`, { cause })
 }
 
 function adviceFor(error: unknown): string | undefined {
@@ -76,14 +77,14 @@ async function openSource(source: string | ArchiveAddress): Promise<ObjectStore>
   )
 }
 
-/** The address in its normal form. Throws BadInputError, also for a bucket if the AWS SDK is not installed. */
+/** The address in its normal form. Throws BAD_INPUT, also for a bucket if the AWS SDK is not installed. */
 export function checkedAddress(address: ArchiveAddress): string {
   try {
     const url = checkAddress(address)
     if (url.startsWith('s3://')) checkInstalled(S3_CLIENT, 'an archive in a bucket')
     return url
   } catch (cause) {
-    throw new BadInputError(reasonOf(cause))
+    throw new MeshError('BAD_INPUT', reasonOf(cause))
   }
 }
 
@@ -105,11 +106,14 @@ export async function readSource<Result>(
   }
 }
 
-/** The option `at`, in wall-clock milliseconds. Throws BadInputError. */
+/** The option `at`, in wall-clock milliseconds. Throws BAD_INPUT. */
 export function timeOption(at: Date | number | undefined): number | undefined {
   const time = isDate(at) ? at.getTime() : at
   if (time === undefined || (typeof time === 'number' && Math.abs(time) <= MOST_TIME)) return time
-  throw new BadInputError(`at is ${String(at)}: give a Date, or milliseconds like those of Date.now()`)
+  throw new MeshError(
+    'BAD_INPUT',
+    `at is ${String(at)}: give a Date, or milliseconds like those of Date.now()`,
+  )
 }
 
 export const NOTHING_THERE = [

@@ -25,7 +25,7 @@ import {
   type Progress,
   retentionMsOf,
 } from '../../../api/archive.ts'
-import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import { outside } from '../../../api/running-call.ts'
 import { type MeshHandle, requestToEachHost, requestType } from '../../../driver/mesh-handle.ts'
 import { missingRegistryReplicas } from '../../../driver/presence.ts'
@@ -218,7 +218,7 @@ export class Archiver {
   }
 
   /**
-   * The key of this peer's archive, and the default for backups. Throws BadInputError if only other peers have one
+   * The key of this peer's archive, and the default for backups. Throws BAD_INPUT if only other peers have one
    * [no-plain-copy-by-accident].
    */
   key(): Cipher | undefined {
@@ -336,7 +336,8 @@ export class Archiver {
     const isOwn =
       last === undefined || (last.number === this.status?.timeline && last.meshId === mesh.registry?.meshId)
     const result = isOwn ? undefined : await mesh.command({ kind: 'succeed', timeline: idOf(last) })
-    if (result?.ok === false) throw new BadInputError(`the archive was not taken over: ${result.detail}`)
+    if (result?.ok === false)
+      throw new MeshError('BAD_INPUT', `the archive was not taken over: ${result.detail}`)
     await this.#ownership.renew().catch(() => {})
     await this.#askForRound({}, FLUSH_MS).catch(() => {})
     await pollUntil(clock, () => !mesh.quota.isSuperseded, 2 * RENEW_MS, closed)
@@ -353,11 +354,13 @@ export class Archiver {
     )
     const kept = this.status?.retentionDays
     if (failure !== undefined || kept === undefined)
-      throw new MeshUnavailableError(
+      throw new MeshError(
+        'MESH_UNAVAILABLE',
         `the archive may not have the new retention (${failure ?? 'nobody writes it yet'}). Try again when "mesh archive" shows no problem`,
       )
     if (kept !== retentionMs / DAY_MS)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `the archive keeps ${kept} days, because a running peer asks for that (retentionDays, --archive-days). Start the peers with ${days} or without that option, and try again`,
       )
   }
@@ -365,7 +368,10 @@ export class Archiver {
   #required(what: string): ArchiveInit {
     checkHost(this.#parts.mesh, what)
     if (this.#archive !== undefined) return this.#archive
-    throw new BadInputError(`${what} needs its address. Use a peer that has the option archive (--archive)`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${what} needs its address. Use a peer that has the option archive (--archive)`,
+    )
   }
 
   get #timelines(): Timelines {
@@ -452,7 +458,7 @@ export class Archiver {
       const isRefused = isForeign || error instanceof BadObject
       if (isRefused || error instanceof Overtaken) this.#writer = undefined
       if (isForeign) this.status = undefined
-      const isTransient = error instanceof Overtaken || error instanceof MeshUnavailableError
+      const isTransient = error instanceof Overtaken || hasCode(error, 'MESH_UNAVAILABLE')
       this.#report(isTransient ? ifLasting(reasonOf(error)) : problemOf(error))
       return isRefused ? 'refused' : isTransient ? 'again' : 'done'
     }

@@ -23,7 +23,7 @@ import {
 import { BadObject, PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { flag, list, object, text } from '../../../../checkpoint/shapes.ts'
-import { MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Signal, sleep } from '../../../ports/timing.ts'
 
@@ -170,8 +170,9 @@ export interface LeaseWaitOptions {
   readonly onWait?: () => void
 }
 
-const inUse = (address: string): MeshUnavailableError =>
-  new MeshUnavailableError(
+const inUse = (address: string): MeshError<'MESH_UNAVAILABLE'> =>
+  new MeshError(
+    'MESH_UNAVAILABLE',
     `the archive ${address} belongs to a mesh that is still running. Stop that mesh first, or join it. A platform has to stop the old server without waiting for the new one to be healthy. For a copy, run "mesh restore" without --take-over, and give it another archive or none`,
     { executed: 'no' },
   )

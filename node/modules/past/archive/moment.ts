@@ -17,7 +17,7 @@ import { timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { RegistryTable } from '../../../../mesh/registry/state.ts'
 import type { JournalEntry, RegistryState } from '../../../../mesh/registry/types.ts'
 import type { Lack } from '../../../api/archive.ts'
-import { MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { PastParts } from '../parts.ts'
 import { blocksOf, RegistryReplay, type RegistryTerm } from './terms.ts'
 import { copiesOf, liveReplicasOf, type MeshWatermark } from './watermark.ts'
@@ -143,7 +143,7 @@ export function pastOfMesh(parts: PastParts, { terms, lengths, lacking }: MeshWa
       if (retired.has(key)) break
     }
     if (retired.has(key)) return lengthOf(retired.get(key)!)
-    if (lengths.has(key)) throw new MeshUnavailableError('a journal has ended just now. Try again')
+    if (lengths.has(key)) throw new MeshError('MESH_UNAVAILABLE', 'a journal has ended just now. Try again')
     throw new MomentGone(`the end of journal ${key.slice(0, 8)} is not known any more`)
   }
 

@@ -13,7 +13,7 @@ import { applyIssued } from '../../../../mesh/registry/apply.ts'
 import { BlockReader } from '../../../../mesh/registry/blocks.ts'
 import type { RegistryTable } from '../../../../mesh/registry/state.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
-import { MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { PastParts } from '../parts.ts'
 
 const CATCH_UP_MS = 3000
@@ -52,7 +52,7 @@ export async function* blocksOf(
 
 const asUnavailable = (cause: unknown): Promise<never> =>
   Promise.reject(
-    cause instanceof StoreUnavailable ? new MeshUnavailableError(cause.message, { cause }) : cause,
+    cause instanceof StoreUnavailable ? new MeshError('MESH_UNAVAILABLE', cause.message, { cause }) : cause,
   )
 
 /** All terms of the mesh, as this peer knew them when the object was made. */
@@ -67,7 +67,8 @@ export class Terms {
   constructor(sources: Sources) {
     const { pointer, ancestors, registryBlocks } = sources.mesh
     const { length } = registryBlocks
-    if (pointer === undefined || length === 0) throw new MeshUnavailableError('the mesh is changing its head')
+    if (pointer === undefined || length === 0)
+      throw new MeshError('MESH_UNAVAILABLE', 'the mesh is changing its head')
     this.depth = pointer.lineage.depth
     this.generation = generationOf(pointer.term)
     this.#sources = sources

@@ -64,7 +64,7 @@ import { isBeforeErasure } from '../../../../mesh/registry/erasure.ts'
 import { stampAt } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import { type Lack, RETENTION_DAYS, retentionMsOf } from '../../../api/archive.ts'
-import { MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import { SegmentUnreachable } from '../../../kernel/storage/read/journal-reader.ts'
 import type { PastParts } from '../parts.ts'
 import { isShort } from './archive-reader.ts'
@@ -373,7 +373,7 @@ export class TimelineWriter {
         this.#gapUpTo = 'snapshot'
         this.#mayHaveStrays = true
       }
-      if (isNewest && !replay.table) throw new MeshUnavailableError('the mesh is changing its head')
+      if (isNewest && !replay.table) throw new MeshError('MESH_UNAVAILABLE', 'the mesh is changing its head')
       if (isNewest) return
       this.#depth++
       this.#replay = new RegistryReplay()
@@ -522,7 +522,7 @@ export class TimelineWriter {
   #endSpanFor({ key, unneededAt }: WantedLog): void {
     // The stamp of the retirement is not known yet. The next round's replay finds it.
     if (unneededAt === undefined && !this.#replayedLogs.has(key))
-      throw new MeshUnavailableError(`journal ${key.slice(0, 8)} was retired meanwhile`)
+      throw new MeshError('MESH_UNAVAILABLE', `journal ${key.slice(0, 8)} was retired meanwhile`)
     this.#beginSpan(unneededAt ?? this.#replay.table!.stamp)
   }
 

@@ -11,7 +11,7 @@ import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../../../m
 import { knownNames } from '../../../../mesh/peer-names.ts'
 import { majority } from '../../../../mesh/quorum.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
-import { MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import { type MeshHandle, requestToEachHost, requestType } from '../../../driver/mesh-handle.ts'
 import { bootsOn, live } from '../../../driver/presence.ts'
 import type { Watermark } from '../../../kernel/storage/write/journal-writer.ts'
@@ -128,7 +128,8 @@ export async function watermarkBeyond(
     const watermark = await takeWatermark(parts, maySkip)
     if (watermark.stamp !== undefined && watermark.stamp >= stamp) return watermark
     if (parts.clock.now() < until && !parts.closed()) continue
-    throw new MeshUnavailableError(
+    throw new MeshError(
+      'MESH_UNAVAILABLE',
       watermark.awaited === undefined
         ? 'a host cannot get its changes replicated. Try again when "mesh status" has no warnings'
         : `the actors of ${watermark.awaited} are not recovered yet. Start that peer again, or try again when "mesh status" has no warnings`,

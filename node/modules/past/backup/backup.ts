@@ -12,7 +12,7 @@ import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { snapshotBlocks } from '../../../../mesh/registry/blocks.ts'
 import { livingIn } from '../../../../mesh/registry/shard-table.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { BackupOptions, BackupOutcome } from '../../../api/node.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import type { RestoreActorsOptions, RestoredActors } from '../../../api/restoring.ts'
@@ -40,7 +40,7 @@ export class Backups {
     serveJournalLeases(init)
   }
 
-  /** The key for a backup with these options. Throws BadInputError. */
+  /** The key for a backup with these options. Throws BAD_INPUT. */
   #keyFor(options: BackupOptions): Cipher | undefined {
     checkNames(options, { key: true }, 'options')
     return keyIn(options, 'options') ?? this.#init.archiveKey()
@@ -75,9 +75,9 @@ export class Backups {
     const { at, registry: table, lacks } = moment
     const bytes = await this.#copy(file, key, moment, lease).catch((cause: unknown) => {
       const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
-      if (cause instanceof MeshUnavailableError)
-        throw new MeshUnavailableError(`${failed}. Try again`, { cause })
-      throw new BadInputError(failed, { cause })
+      if (hasCode(cause, 'MESH_UNAVAILABLE'))
+        throw new MeshError('MESH_UNAVAILABLE', `${failed}. Try again`, { cause })
+      throw new MeshError('BAD_INPUT', failed, { cause })
     })
     return {
       file,
@@ -120,7 +120,7 @@ export class Backups {
       yield blocks
     }
     if (length < lengthOf(journal))
-      throw new MeshUnavailableError(`journal ${journal.key.slice(0, 8)} was deleted meanwhile`)
+      throw new MeshError('MESH_UNAVAILABLE', `journal ${journal.key.slice(0, 8)} was deleted meanwhile`)
   }
 }
 

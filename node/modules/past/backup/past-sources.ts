@@ -5,7 +5,7 @@ import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import { stampAt } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
-import { BadInputError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
 import { type ArchiveReader, iso, reachOf, Unrestorable } from '../archive/archive-reader.ts'
 import { lengthOf, type Moment, MomentGone } from '../archive/moment.ts'
@@ -45,7 +45,10 @@ export class PastSources {
   /** The mesh at that time, for reading actors of that type. Rejects with an error for `userErrorOf`. */
   async at(type: string, time: number, present: Moment): Promise<PastActors> {
     if (time > present.at + AHEAD_MS)
-      throw new BadInputError(`${iso(time)} is in the future: the time of the mesh is ${iso(present.at)}`)
+      throw new MeshError(
+        'BAD_INPUT',
+        `${iso(time)} is in the future: the time of the mesh is ${iso(present.at)}`,
+      )
     const stamp = Math.min(present.stamp, stampAt(present.registry.clockSteps, Math.floor(time)))
     const onDisks = async (maySkip: boolean): Promise<Moment> => {
       const moment = await momentOnDisks(this.#parts, stamp, maySkip)
@@ -60,7 +63,8 @@ export class PastSources {
       throw error instanceof MomentGone ? await this.#gone(error.message, time) : error
     })
     // Otherwise all actors would count as created since, and `deleteCreated` would delete them.
-    if (moment.registry.stamp === 0) throw new BadInputError(`the mesh did not exist yet at ${iso(time)}`)
+    if (moment.registry.stamp === 0)
+      throw new MeshError('BAD_INPUT', `the mesh did not exist yet at ${iso(time)}`)
     return new PastActors(this.#parts, moment, (journal) => this.#find(journal, time))
   }
 

@@ -10,7 +10,7 @@ import { type PeerId, peerOfBoot, typeOfActor } from '../../../../mesh/ids.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import { lacksText } from '../../../api/archive.ts'
-import { MeshUnavailableError } from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import { requestType } from '../../../driver/mesh-handle.ts'
 import { DEAD_LETTERS } from '../../../kernel/task-queue/failed-work.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
@@ -53,7 +53,8 @@ export async function presentMoment(parts: PastParts, maySkip: boolean, type?: s
   const flush = (peer: PeerId) =>
     mesh.ask(peer, FLUSH, { type }, FLUSH_MS).catch((cause: unknown) => {
       if (skipped.some((boot) => peerOfBoot(boot) === peer)) return
-      throw new MeshUnavailableError(
+      throw new MeshError(
+        'MESH_UNAVAILABLE',
         `the last changes at ${knownNames(mesh)(peer)} may not be stored (${reasonOf(cause)}). Try again when "mesh status" has no warnings`,
         { cause },
       )
@@ -63,13 +64,15 @@ export async function presentMoment(parts: PastParts, maySkip: boolean, type?: s
   const stamp = mesh.stamps.pass()
   const moment = await momentOnDisks(parts, stamp, maySkip).catch((cause: unknown) => {
     throw cause instanceof MomentGone
-      ? new MeshUnavailableError(`${cause.message}. Try again`, { cause })
+      ? new MeshError('MESH_UNAVAILABLE', `${cause.message}. Try again`, { cause })
       : cause
   })
-  if (moment.stamp < stamp) throw new MeshUnavailableError('a host was recovered just now. Try again')
+  if (moment.stamp < stamp)
+    throw new MeshError('MESH_UNAVAILABLE', 'a host was recovered just now. Try again')
   const lacks = moment.lacks.filter((each) => (type === undefined ? !maySkip : each.type === type))
   if (lacks.length === 0) return moment
-  throw new MeshUnavailableError(
+  throw new MeshError(
+    'MESH_UNAVAILABLE',
     `the mesh lacks ${lacksText(lacks)}. Try again when "mesh status" has no warnings`,
   )
 }
@@ -91,7 +94,7 @@ export async function patiently<Found>(
     try {
       return await find(clock.now() >= skipAt)
     } catch (error) {
-      if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
+      if (!hasCode(error, 'MESH_UNAVAILABLE') || clock.now() >= until) throw error
     }
   }
 }

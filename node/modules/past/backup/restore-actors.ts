@@ -28,13 +28,7 @@ import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
 import { liveHostsOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
-import {
-  BadInputError,
-  MeshError,
-  MeshUnavailableError,
-  NotFoundError,
-  TakenError,
-} from '../../../api/errors.ts'
+import { CodedError, hasCode, MeshError } from '../../../api/errors.ts'
 import { checkDefined, checkNames } from '../../../api/option-names.ts'
 import type {
   RestoreActorsOptions,
@@ -120,18 +114,23 @@ export async function restoreActors(
     'to restore the actors without that restriction',
   )
   if (type === KV_TYPE)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'the key-value store cannot go back, because its versions never repeat. Restore the mesh into another directory, and copy the keys from there',
     )
   refuseReserved(type)
   const { source, record, name } = options
   const [at, span] = [timeOption(options.at), spanOfNames(type, options)]
   if ((at === undefined && source === undefined) === (record === undefined))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'say where to go back to: give a time as `at` or a backup as `source`, or else the number of a `record`',
     )
   if (record !== undefined && name === undefined)
-    throw new BadInputError('each actor numbers its own records: with `record`, give the `name` of one actor')
+    throw new MeshError(
+      'BAD_INPUT',
+      'each actor numbers its own records: with `record`, give the `name` of one actor',
+    )
   const sources = new PastSources(parts, parts.openArchive)
   const restore = (past: RestoreSource, present: PastActors): Promise<RestoredActors> =>
     new Restore({ parts, type, span, options, past, present }).run()
@@ -159,7 +158,7 @@ export async function restoreActors(
 function spanOfNames(type: string, { name, prefix, gt, gte, lt, lte }: RestoreActorsOptions): NameSpan {
   for (const [option, value] of Object.entries({ name, prefix, gt, gte, lt, lte }))
     if (value !== undefined && (typeof value !== 'string' || !value.isWellFormed()))
-      throw new BadInputError(`options.${option} must be a text, not ${inspect(value)}`)
+      throw new MeshError('BAD_INPUT', `options.${option} must be a text, not ${inspect(value)}`)
   const after = (text: string | undefined) => (text === undefined ? undefined : `${text}\0`)
   const sorted = (...texts: (string | undefined)[]) => texts.filter((text) => text !== undefined).sort()
   const end = (prefix ?? '').padEnd(MAX_NAME + 1, '\uffff')
@@ -219,8 +218,9 @@ class Restore {
   readonly #examples = new Map<string, readonly RestoredField[]>()
   readonly #sends: (SendEntry & SendBetween)[] = []
   readonly #failed = new Set<string>()
+  #firstError: unknown
   /** The writes that were refused because another actor holds one of their unique values. */
-  #conflicts = new Map<RestoreWrite, TakenError>()
+  #conflicts = new Map<RestoreWrite, MeshError<'TAKEN'>>()
   #unanswered = 0
   /** The newest version of the class at any host. */
   readonly #version: number
@@ -237,7 +237,8 @@ class Restore {
     const plan = await this.#compareAll()
     if (!options.dryRun)
       await this.#carryOut(plan).catch((cause: unknown) => {
-        throw new MeshUnavailableError(
+        throw new MeshError(
+          'MESH_UNAVAILABLE',
           `restoring ${type} was cut short: ${reasonOf(cause)}. Restore it to ${iso(at)} again, or undo that part with ${iso(undoAt)}`,
           { executed: 'unknown', cause },
         )
@@ -245,7 +246,7 @@ class Restore {
     // The restore of a single actor throws its failure, because such a caller would not search the report for it.
     const [failure] = this.#tallies.failed.first
     if (failure !== undefined && options.name !== undefined && !options.dryRun)
-      throw new MeshError(failure.code, `restoring ${type}/${failure.name} has failed: ${failure.why}`)
+      throw withMessage(this.#firstError, `restoring ${type}/${failure.name} has failed: ${failure.why}`)
     const tallies = Object.entries(this.#tallies).map(([kind, { count, first }]) => [kind, { count, first }])
     return { at, undoAt, ...Object.fromEntries(tallies), examples: [...this.#examples.values()].flat() }
   }
@@ -310,7 +311,7 @@ class Restore {
     now: PastActorLookup,
   ): Promise<RestoreStep | undefined> {
     if (then instanceof Error)
-      throw new BadInputError(`its state of that time cannot be read: ${then.message}`)
+      throw new MeshError('BAD_INPUT', `its state of that time cannot be read: ${then.message}`)
     if (!exists(then)) {
       const keepName = isKept(then)
       return now instanceof Error || exists(now) ? { kind: 'createdSince', name, keepName } : undefined
@@ -334,11 +335,12 @@ class Restore {
     return { kind: 'changed', name, sent }
   }
 
-  /** The old state as the owner will migrate it, as far as this peer can tell. Throws BadInputError if it will be refused. */
+  /** The old state as the owner will migrate it, as far as this peer can tell. Throws BAD_INPUT if it will be refused. */
   async #inPresentShape(then: PastActor): Promise<StateAndInit> {
     const { parts, type } = this.#init
     if (then.version > this.#version)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `its state of that time has version ${then.version}, but the hosts have version ${this.#version}. Choose a time before that release, or deploy it again`,
       )
     const info = parts.types.find(type)
@@ -428,11 +430,11 @@ class Restore {
       parts.checkOpen()
       await parts.mesh.background.spendAwaited('backup', 1, 'sent' in write ? write.sent.state.length : 0)
       const error = await this.#adminCall(write, { partners })
-      if (error instanceof TakenError) return void this.#conflicts.set(write, error)
+      if (hasCode(error, 'TAKEN')) return void this.#conflicts.set(write, error)
       this.#conflicts.delete(write)
       this.#count(error === undefined ? write : { kind: 'failed', name: write.name, error })
       this.#advance('written', 1)
-      this.#unanswered = error instanceof MeshError && UNANSWERED.has(error.code) ? this.#unanswered + 1 : 0
+      this.#unanswered = error instanceof CodedError && UNANSWERED.has(error.code) ? this.#unanswered + 1 : 0
       if (this.#unanswered >= MOST_UNANSWERED) throw error
     })
   }
@@ -446,7 +448,7 @@ class Restore {
       else await client.call(target, RESTORE, [{ ...write.sent, ...how }], { maxRetries: -1 }, 'system')
       return undefined
     } catch (error) {
-      return write.kind === 'createdSince' && error instanceof NotFoundError ? undefined : error
+      return write.kind === 'createdSince' && hasCode(error, 'NOT_FOUND') ? undefined : error
     }
   }
 
@@ -460,7 +462,7 @@ class Restore {
       const errors = await inParallel(group, AT_ONCE, (write) =>
         this.#adminCall(write, { partners, isTrial: true }),
       )
-      const fitting = group.filter((_, n) => errors[n] instanceof MeshError && errors[n].code === FITS)
+      const fitting = group.filter((_, n) => errors[n] instanceof CodedError && errors[n].code === FITS)
       if (fitting.length === group.length) return this.#writeAll(group, partners)
       group = fitting
     }
@@ -484,7 +486,8 @@ class Restore {
   }
 
   #fail(name: string, error: unknown, context = ''): void {
-    const code = error instanceof MeshError ? error.code : 'BAD_INPUT'
+    const code = error instanceof CodedError ? error.code : 'BAD_INPUT'
+    this.#firstError ??= error
     this.#failed.add(name)
     this.#tallies.failed.add({ name, code, why: context + reasonOf(error) })
   }
@@ -501,19 +504,23 @@ class Restore {
 
 const UNANSWERED: ReadonlySet<string> = new Set(['CALL_TIMEOUT', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'])
 
-/** Throws BadInputError if no host could take the admin calls. */
+/** Throws BAD_INPUT if no host could take the admin calls. */
 function versionOfHosts({ parts, type, options }: RestoreInit): number {
   const registry = parts.mesh.registry!
   const hosts = liveHostsOf(registry, type)
   if (hosts.length === 0)
-    throw new BadInputError(`no running host has the class ${type}. Check the name, or start one that has it`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `no running host has the class ${type}. Check the name, or start one that has it`,
+    )
   const version = Math.max(...hosts.map((host) => versionAt(host, type)))
   const shards = options.name
     ? [registry.shards.of(actorKey(type, options.name))]
     : shardsOfType(registry, type)
   const stored = shards.find((shard) => shard?.owner === null && (shard.version ?? 0) > version)?.version
   if (stored === undefined) return version
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `actors of ${type} were migrated to version ${stored}, and wait, because the hosts have version ${version}. Nothing was changed. Start a host whose class has version ${stored}, and restore them then: the earlier states go through its migrate`,
   )
 }
@@ -566,3 +573,7 @@ function fieldsOf(name: string, now: object, then: object): readonly RestoredFie
     .slice(0, EXAMPLES.fields)
     .map((field) => ({ name, field, before: shown(before.get(field)), after: shown(after.get(field)) }))
 }
+
+/** Keeps the class, the code and the details of a `CodedError`. Any other error was caused by the input. */
+const withMessage = (error: unknown, message: string): Error =>
+  error instanceof CodedError ? Object.assign(error, { message }) : new MeshError('BAD_INPUT', message)

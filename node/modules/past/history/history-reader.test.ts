@@ -6,7 +6,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../../../testnet/in-process/te
 import type { ActorRef } from '../../../api/actor.ts'
 import { Actor } from '../../../api/actor.ts'
 import type { ActorOptions } from '../../../api/actor-options.ts'
-import { BadInputError } from '../../../api/errors.ts'
+import { hasCode } from '../../../api/errors.ts'
 import { restoreOne } from '../backup/test-support/restore-one.ts'
 
 class Diary extends Actor<{ lines: string[] }> {
@@ -204,7 +204,9 @@ describe('history', () => {
     )
     await mesh.await(diary(mesh, 'a').write('one'))
     await expect(mesh.await(diary(mesh, 'a').history({ limit: 0 }))).rejects.toThrow('limit is 0')
-    await expect(mesh.await(diary(mesh, 'a').history({ before: 1.5 }))).rejects.toThrow(BadInputError)
+    await expect(mesh.await(diary(mesh, 'a').history({ before: 1.5 }))).rejects.toThrow(
+      expect.objectContaining({ name: 'MeshError', code: 'BAD_INPUT' }),
+    )
   })
 })
 
@@ -242,7 +244,7 @@ describe('a restore to a record', () => {
       const outcome = await mesh.await(restoring.then(String, (error: Error) => error))
       await mesh.await(diary(mesh, at!).write('next'))
       // If the journal was removed, the record may be gone. Then nothing was changed.
-      const before = outcome instanceof BadInputError ? ['one', 'two', 'three'] : ['one']
+      const before = hasCode(outcome, 'BAD_INPUT') ? ['one', 'two', 'three'] : ['one']
       expect(await mesh.await(diary(mesh, at!).all())).toEqual([...before, 'next'])
     }
   })

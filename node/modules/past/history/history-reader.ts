@@ -22,7 +22,7 @@ import { knownNames } from '../../../../mesh/peer-names.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
 import { timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../../api/history.ts'
 import { type MeshHandle, SilentPeer } from '../../../driver/mesh-handle.ts'
 import { textOf } from '../../../kernel/messages/remote-error.ts'
@@ -114,11 +114,13 @@ export class HistoryReader {
     if (state !== undefined) return state
     const reasons = [...behind, ...unreadable]
     if (reasons.length > 0)
-      throw new MeshUnavailableError(
+      throw new MeshError(
+        'MESH_UNAVAILABLE',
         `record ${record} of ${entry.key} was not found, and not all could be read: ${reasons.join('; ')}. Try again later`,
         { executed: 'no' },
       )
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `record ${record} of ${entry.key} is not kept, or has no state of its own. history() says which records are restorable`,
     )
   }
@@ -140,12 +142,17 @@ export class HistoryReader {
     const state = found[0] && (await this.#stateOf(entry, found[0], makeRef))
     if (state !== undefined) return { ...state, doubts }
     if (doubts.length === 0)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${entry.key} has no state in any log: it has never answered a call, or has ended`,
       )
-    throw new MeshUnavailableError(`no state of ${entry.key} can be read now: ${doubts.join('; ')}`, {
-      executed: 'no',
-    })
+    throw new MeshError(
+      'MESH_UNAVAILABLE',
+      `no state of ${entry.key} can be read now: ${doubts.join('; ')}`,
+      {
+        executed: 'no',
+      },
+    )
   }
 
   /**
@@ -190,7 +197,8 @@ export class HistoryReader {
       if (restored?.sequence !== record) return undefined
       return { ...restored, record, at: this.#timeOf(at) }
     } catch (cause) {
-      throw new MeshUnavailableError(
+      throw new MeshError(
+        'MESH_UNAVAILABLE',
         `record ${record} of ${entry.key} cannot be read now: ${reasonOf(cause)}. Try again later, or choose another record`,
         { executed: 'no', cause },
       )
@@ -415,7 +423,8 @@ const requestOf = (
 
 function wholeNumber(name: string, value: number, most: number): number {
   if (Number.isSafeInteger(value) && value >= 1 && value <= most) return value
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${name} is ${value}: a whole number from 1${most === NO_BOUND ? '' : ` to ${most}`}`,
   )
 }

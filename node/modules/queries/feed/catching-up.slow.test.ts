@@ -11,7 +11,10 @@ import { rankedHosts } from '../rows/index-hosts.ts'
 let runs = 0
 
 class Score extends Actor {
-  static readonly options: object = { idleMs: 100, methods: { give: { transaction: true }, count: { transaction: true }, annotate: { transaction: true } } }
+  static readonly options: object = {
+    idleMs: 100,
+    methods: { give: { transaction: true }, count: { transaction: true }, annotate: { transaction: true } },
+  }
   static readonly indexes = {
     points: index(({ points }: Score['state']) => {
       runs++

@@ -166,7 +166,7 @@ export class ChangeFeed {
     return this.cursor !== undefined && this.cursor.first === undefined
   }
 
-  /** Reads up to a new cut; one pass at a time. Throws CursorExpiredError, or another error after which the next pass resumes. */
+  /** Reads up to a new cut; one pass at a time. Throws CURSOR_EXPIRED, or another error after which the next pass resumes. */
   async *pass(how: PassOptions): AsyncGenerator<FeedBatch> {
     const { mesh } = this.#parts
     const isFirstPass = !this.hasAllStates

@@ -7,12 +7,7 @@
 
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
-import {
-  BadInputError,
-  CursorExpiredError,
-  MeshUnavailableError,
-  UnknownTypeError,
-} from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Change, ChangesOptions } from '../../../api/indexes.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { currentScope } from '../../../kernel/call/scope.ts'
@@ -72,7 +67,7 @@ export interface ChangeReader {
 /** To resume a finite pass at another peer, give its `end`, and the last cursor as `after` [finite-pass-keeps-cut]. */
 export type RelayedBatch = readonly [changes: readonly Change[], end: PassEnd | undefined]
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function changesOf(
   parts: QueryParts,
   followed: Followed,
@@ -158,7 +153,8 @@ export function readerOf(
 
   function changeOf({ actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>): SizedChange {
     if (own && content && content.version > own.version)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `the feed cannot go on with ${actor}: its state has version ${content.version} of ${type}, but the reader has version ${own.version}. Read it with the newer class`,
       )
     const { state, version, init, fields = [] } = content ? decodeState(parts, actor, content) : {}
@@ -225,18 +221,19 @@ export function readerOf(
   }
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function refuseInTransaction(): void {
   if (currentScope()?.transaction === undefined) return
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     'a transaction cannot read stored states or their feed, which have neither its changes nor its locks. Call a read-only method of each actor',
   )
 }
 
-/** Throws UnknownTypeError if no host has ever had the type. Catch up with the registry first. */
+/** Throws UNKNOWN_TYPE if no host has ever had the type. Catch up with the registry first. */
 export function checkKnown({ mesh }: Pick<QueryParts, 'mesh'>, type: string): void {
   if (!mesh.registry!.shards.types.has(type))
-    throw new UnknownTypeError(`no host has had a class ${type}. "mesh status" shows the types`)
+    throw new MeshError('UNKNOWN_TYPE', `no host has had a class ${type}. "mesh status" shows the types`)
 }
 
 /** Throws if this peer may not see states. `what` names the operation in the error. */
@@ -293,11 +290,11 @@ async function* wholePass(
       }
       return
     } catch (cause) {
-      if (cause instanceof CursorExpiredError) throw cause
+      if (hasCode(cause, 'CURSOR_EXPIRED')) throw cause
       failedAt ??= clock.now()
       if (clock.now() - failedAt < PATIENCE_MS) continue
       const text = `the changes of ${type} cannot be read at present: ${reasonOf(cause)}. "mesh status" says what is missing`
-      if (!follow) throw new MeshUnavailableError(text, { cause })
+      if (!follow) throw new MeshError('MESH_UNAVAILABLE', text, { cause })
       logger.warn({}, text)
       failedAt = Number.POSITIVE_INFINITY
     }

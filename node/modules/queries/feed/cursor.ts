@@ -9,7 +9,7 @@ import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import type { BlockPosition } from '../../../../checkpoint/records/records.ts'
 import { optional, text, tuple } from '../../../../checkpoint/shapes.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
-import { BadInputError, CursorExpiredError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import { cut, type JournalCut } from '../query-requests.ts'
 
 /** More entries than a block can have. */
@@ -54,7 +54,7 @@ export function eraOf({ meshId, lostOrdinals, shards }: RegistryState, type: str
   return hash('sha256', `${meshId} ${lostOrdinals.length} ${type} ${resets}`, 'base64url').slice(0, 8)
 }
 
-/** Throws CursorExpiredError if the cursor cannot be continued [cursor-expires]. `logs` is all that the mesh has written. */
+/** Throws CURSOR_EXPIRED if the cursor cannot be continued [cursor-expires]. `logs` is all that the mesh has written. */
 export function checkCursor(
   { era, known, read, first = known }: FeedCursor,
   registry: RegistryState,
@@ -64,13 +64,15 @@ export function checkCursor(
   const advice = 'Discard what was made of the feed, and begin anew without "after"'
   const isAhead = read[0] > logs[0] || logs[1].some(([ordinal, end]) => reachOf(read, ordinal) > end)
   if (era !== eraOf(registry, type) || isAhead)
-    throw new CursorExpiredError(
+    throw new MeshError(
+      'CURSOR_EXPIRED',
       `the cursor is from another type or mesh, or records of ${type} were lost or dropped since. ${advice}`,
     )
   if (
     registry.shards.types.get(type)?.forgotten?.some(([ordinal, block]) => !covers(first, [ordinal, block]))
   )
-    throw new CursorExpiredError(
+    throw new MeshError(
+      'CURSOR_EXPIRED',
       `the cursor is from before a deletion of ${type} that is more than a day old, and forgotten. ${advice}`,
     )
 }
@@ -93,7 +95,7 @@ export function textsOfCursors(cursor: FeedCursor, ordinal: number): (offset: nu
 const TEXT = /^([\w-]+)(?:\.(\d{1,15})\.(\d{1,15}))?$/
 const fields = tuple<[string, JournalCut, JournalCut, JournalCut?]>(text(), cut, cut, optional(cut))
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function cursorOf(given: string): FeedCursor {
   try {
     const [, encoded = '', ordinal, offset] = TEXT.exec(given) ?? []
@@ -103,7 +105,8 @@ export function cursorOf(given: string): FeedCursor {
     )
     return { era, known, read: [next, reaches], first }
   } catch {
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       '"after" is no cursor of a change. Pass one unchanged, or leave it out to get all states',
     )
   }

@@ -5,7 +5,7 @@
 //   a name again if its actor was changed, copied or migrated meanwhile. All that is beyond the cut, and left to the next pass.
 
 import { parseActorKey } from '../../../../mesh/ids.ts'
-import { CallCancelledError, MeshUnavailableError, StateError } from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Change, ChangesOptions } from '../../../api/indexes.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { outside } from '../../../api/running-call.ts'
@@ -21,7 +21,7 @@ type OpenFeed<Item> = (signal: AbortSignal) => ReadBatch<Item>
 
 const OVER = { done: true, value: undefined } as const
 
-/** Throws BadInputError. Each loop over the result is a reader of its own. */
+/** Throws BAD_INPUT. Each loop over the result is a reader of its own. */
 export function feedLoops<Item>(
   type: string,
   options: ChangesOptions,
@@ -50,7 +50,8 @@ function loop<Item>(type: string, options: ChangesOptions, open: OpenFeed<Item>)
   const scope = currentScope()
   const left = new AbortController()
   const signal = anySignal(anySignal(options.signal, scope?.signal), left.signal)!
-  const cancelled = (): Error => new CallCancelledError(`the feed of ${type} was cancelled by its signal`)
+  const cancelled = (): Error =>
+    new MeshError('CALL_CANCELLED', `the feed of ${type} was cancelled by its signal`)
   let read: ReadBatch<Item> | undefined
   /** The rest of the current batch. Undefined at the end of the feed. */
   let items: Item[] | undefined = []
@@ -74,7 +75,8 @@ function loop<Item>(type: string, options: ChangesOptions, open: OpenFeed<Item>)
     }
     const value = items?.shift()
     if (scope?.open === false)
-      throw new StateError(
+      throw new MeshError(
+        'BAD_STATE_CHANGE',
         `a feed of ${type} was still read when the method that began it had returned. Keep the cursor in the state, and read on from it with this.schedule.every`,
       )
     return value === undefined ? leave() : { done: false, value }
@@ -84,7 +86,7 @@ function loop<Item>(type: string, options: ChangesOptions, open: OpenFeed<Item>)
       next().catch((error: unknown) => {
         if (left.signal.aborted) return OVER
         leave()
-        throw error instanceof MeshUnavailableError ? about(parseActorKey(`${type}.changes`), error) : error
+        throw hasCode(error, 'MESH_UNAVAILABLE') ? about(parseActorKey(`${type}.changes`), error) : error
       }),
     // A generator's own `return` would wait for the next change.
     return: async () => leave(),

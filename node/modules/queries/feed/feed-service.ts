@@ -12,7 +12,7 @@ import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, isHashed, typeOfActor } from '../../../../mesh/ids.ts'
 import { downgradeTarget, liveHostsOf } from '../../../../mesh/registry/migrations.ts'
 import type { ShardEntry } from '../../../../mesh/registry/types.ts'
-import { TooLargeError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { Conversion } from '../../../kernel/activation/converter.ts'
 import { quarantineReason, START } from '../../../kernel/activation/poison-checks.ts'
 import { SKIPPED, SuspectedState, UnfitState } from '../../../kernel/execute/migration.ts'
@@ -70,7 +70,7 @@ const sizeOf = ({ state, rows }: Content): number =>
 export const isBulk = ({ isFirstPass, isBackground }: Omit<StatesRequest, 'actors'>): boolean =>
   isFirstPass === true && !isBackground
 
-/** `content` must have a state. Throws TooLargeError if the state was too large to be sent. */
+/** `content` must have a state. Throws TOO_LARGE if the state was too large to be sent. */
 export function decodeState(
   { makeRef, limits }: QueryParts,
   actor: ActorKey,
@@ -79,7 +79,8 @@ export function decodeState(
   const [state, fields, init] = content.state!
   if (state.length > 0)
     return { state: decodeUser(state, makeRef) as object, version: content.version, fields, init }
-  throw new TooLargeError(
+  throw new MeshError(
+    'TOO_LARGE',
     `the state of ${actor} has more than the ${limits.maxBytes} bytes that a feed can carry. Split it over several actors`,
   )
 }

@@ -38,12 +38,7 @@ import {
 import { quarantinedStarts, RELAPSED_LOST } from '../../../../mesh/registry/poison-checks.ts'
 import { livingIn } from '../../../../mesh/registry/shard-table.ts'
 import type { PeerEntry, RegistryState } from '../../../../mesh/registry/types.ts'
-import {
-  BadInputError,
-  CallCancelledError,
-  CursorExpiredError,
-  MeshUnavailableError,
-} from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { MigrateOptions } from '../../../api/migrations.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { checkHost } from '../../../driver/rights.ts'
@@ -133,17 +128,21 @@ export class Migrator {
     for (; ; await sleep(clock, POLL_MS)) {
       checkOpen()
       if (options.signal?.aborted)
-        throw new CallCancelledError(`the wait for the migration of ${type} was cancelled. It goes on`)
+        throw new MeshError(
+          'CALL_CANCELLED',
+          `the wait for the migration of ${type} was cancelled. It goes on`,
+        )
       const isSettled = await this.#goalOf(type).then(
         (goal) => goal === undefined || !this.#needsPass(type, goal),
         () => false,
       )
       if (liveHostsOf(mesh.registry!, type).length === 0)
-        throw new MeshUnavailableError(`no running host has the class ${type}. Start one`)
+        throw new MeshError('MESH_UNAVAILABLE', `no running host has the class ${type}. Start one`)
       const status = migrationOf(mesh.registry!, type)
       if (status === undefined) continue // The type's shards have no owner yet.
       if (options.to !== undefined && status.version > options.to && status.phase !== 'waiting')
-        throw new BadInputError(
+        throw new MeshError(
+          'BAD_INPUT',
           `the downgrade of ${type} was undone, and its states get version ${status.version}`,
         )
       if (isSettled && (status.phase === 'done' || status.phase === 'failed')) return status
@@ -157,16 +156,19 @@ export class Migrator {
     const newest = newestOf(possibleHostsOf(mesh.registry!, type)) // [crash-is-no-roll-forward]
     const stored = Math.max(0, ...shardsOfType(mesh.registry!, type).map(({ version = 0 }) => version))
     if (!Number.isSafeInteger(to) || to < 0 || to > newest)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${type} cannot get version ${to}: its class has version ${newest}. Give one from 0 to that`,
       )
     if (stored > newestOf(hosts))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `states of ${type} have version ${stored}, and only that class can take them back. Start one host with its release, and try again`,
       )
     const unable = hosts.find((host) => versionAt(host, type) > to && !capabilityAt(host, type)?.canDowngrade)
     if (unable !== undefined)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `the class ${type} on ${unable.name} has no static downgrade(state, toVersion). Deploy it with one, and try again`,
       )
     await mesh.command({ kind: 'downgrade', type, ...(to < newest && { to }) })
@@ -378,7 +380,7 @@ export class Migrator {
         savedAt = clock.now()
       }
     } catch (error) {
-      if (error instanceof CursorExpiredError) await save(fresh)
+      if (hasCode(error, 'CURSOR_EXPIRED')) await save(fresh)
       else if (at !== (start ?? '')) await save({ ...counts, cursor: at })
       throw error
     }

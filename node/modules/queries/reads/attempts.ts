@@ -1,7 +1,7 @@
 // A read of an index or of states is tried again and again, through failovers and moves, until its time is over.
 
 import { parseActorKey } from '../../../../mesh/ids.ts'
-import { CallCancelledError, MeshUnavailableError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { QueryOptions } from '../../../api/indexes.ts'
 import { outside } from '../../../api/running-call.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
@@ -42,7 +42,7 @@ async function attempts<Result extends object>(
   const scope = currentScope()
   const signal = anySignal(options.signal, scope?.signal)
   const cancelled = (): Error =>
-    new CallCancelledError(`the query of ${title} was cancelled`, { executed: 'no' })
+    new MeshError('CALL_CANCELLED', `the query of ${title} was cancelled`, { executed: 'no' })
   await scope?.pass() // The method's earlier calls are durable after this, so the read sees them.
   let last: Result | string = 'no peer has answered in time'
   for (const pause = new Backoff(...RETRY_MS); ; await sleep(clock, pause.next())) {
@@ -54,7 +54,8 @@ async function attempts<Result extends object>(
     const waitedMs = clock.now() - since
     if (typeof last !== 'string' && isFinal?.(last, waitedMs) !== false) return last
     if (typeof last === 'string' && waitedMs >= timeoutMs)
-      throw new MeshUnavailableError(
+      throw new MeshError(
+        'MESH_UNAVAILABLE',
         `${title} cannot be read at present: ${last}. "mesh status" says what is missing`,
         { executed: 'no' },
       )

@@ -5,7 +5,7 @@ import { VALUE } from '../../../../checkpoint/records/patches.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { capabilityAt } from '../../../../mesh/capabilities.ts'
 import { actorKey, type BootId, parseActorKey } from '../../../../mesh/ids.ts'
-import { CursorExpiredError, IndexNotReadyError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { IndexPage, IndexStatus, QueryOptions } from '../../../api/indexes.ts'
 import { outside } from '../../../api/running-call.ts'
 import type { Watch, WatchState } from '../../../api/watch.ts'
@@ -101,7 +101,8 @@ export class IndexClient implements InvokeIndex {
   /** Decodes the result. A page's cursor gets `orders` only here: within the result, a watch would take them for a change. */
   #resultOf({ result, orders = [], isReordered }: QueryAnswer): unknown {
     if (isReordered)
-      throw new CursorExpiredError(
+      throw new MeshError(
+        'CURSOR_EXPIRED',
         `a release may have changed keys of ${this.#title} since the page before. Begin again with the first page, without "after"`,
       )
     const found = decodeUser(result!, this.#parts.makeRef) as StoredPage | number
@@ -166,7 +167,7 @@ export class IndexClient implements InvokeIndex {
   }
 
   #notReady({ why }: QueryAnswer): Error {
-    return new IndexNotReadyError(`${this.#title} is not ready: ${why}`)
+    return new MeshError('INDEX_NOT_READY', `${this.#title} is not ready: ${why}`)
   }
 
   /** Rejects only if no later attempt can succeed. */

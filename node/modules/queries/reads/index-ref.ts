@@ -3,7 +3,7 @@
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { tuple } from '../../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../../api/actor.ts'
-import { BadInputError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type {
   CountsPage,
   IndexPage,
@@ -40,7 +40,7 @@ export interface IndexName {
   readonly info: TypeInfo | undefined
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function queriedType(types: ActorTypes, given: string | ActorClass): Omit<IndexName, 'index'> {
   const info = types.find(given)
   const type = info?.name ?? String(given)
@@ -49,7 +49,7 @@ export function queriedType(types: ActorTypes, given: string | ActorClass): Omit
   return { type, info }
 }
 
-/** Throws BadInputError. */
+/** Throws BAD_INPUT. */
 export function queriedIndex(types: ActorTypes, given: string | ActorClass, index: string): IndexName {
   const { type, info } = queriedType(types, given)
   const names = indexesOf(info).map(({ name }) => name)
@@ -59,22 +59,24 @@ export function queriedIndex(types: ActorTypes, given: string | ActorClass, inde
   throw noSuchIndex(type, index, names)
 }
 
-/** The names for a read of states. Throws BadInputError. */
+/** The names for a read of states. Throws BAD_INPUT. */
 export function namesIn(type: string, names: Iterable<string>): readonly string[] {
   if (typeof names !== 'object' || names === null || !(Symbol.iterator in names))
-    throw new BadInputError(`give the names as a list: states(${type}, ['ada', 'bob'])`)
+    throw new MeshError('BAD_INPUT', `give the names as a list: states(${type}, ['ada', 'bob'])`)
   const some = Iterator.from(names)
     .take(MOST_ROWS + 1)
     .toArray()
   if (some.length > MOST_ROWS)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `one read has at most ${MOST_ROWS} states. Read them in parts, or all with changes(${type}, { follow: false })`,
     )
   return some.map((name) => makeTarget(type, name, undefined, []).name)
 }
 
-export const noSuchIndex = (type: string, index: string, known: readonly string[]): BadInputError =>
-  new BadInputError(
+export const noSuchIndex = (type: string, index: string, known: readonly string[]): MeshError<'BAD_INPUT'> =>
+  new MeshError(
+    'BAD_INPUT',
     `${type} has no index ${JSON.stringify(index)}. ${known.length > 0 ? `It has ${known.join(', ')}` : 'Declare it in its static indexes'}`,
   )
 
@@ -91,7 +93,7 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
     page,
     get: async (key) => {
       const prefix = partsOf(key) as readonly KeyPart[]
-      if (prefix.length === 0) throw new BadInputError('get needs a key, and the list is empty')
+      if (prefix.length === 0) throw new MeshError('BAD_INPUT', 'get needs a key, and the list is empty')
       // Ask for two rows, so that the replica notices a unique value that is just changing hands.
       return (await page({ prefix, limit: 2 })).rows[0]
     },
@@ -100,7 +102,8 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
     watch: (query = {}) => {
       const selection = pageOf(query)
       if (!selection.states) return invoke.watch(selection, options) as Watch<IndexPage>
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         'an index is watched without states. To keep those fresh, too, read the page in a read-only method, and watch that',
       )
     },
@@ -116,20 +119,23 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
 
 type SelectionRange = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>
 
-/** Checks the range of a gateway's list. `where` names the list in the BadInputError. */
+/** Checks the range of a gateway's list. `where` names the list in the BAD_INPUT. */
 export const checkRange = (range: IndexRange, where: string): void =>
   void rangeOf(range, { ...RANGE, reverse: true }, where)
 
 function rangeOf(range: IndexRange, known: object, where = 'query'): SelectionRange {
   // A promise that the app forgot to await has no bounds, so it would select all rows.
   if (Object.prototype.toString.call(range) !== '[object Object]')
-    throw new BadInputError("a query is a plain object, such as { prefix: ['ada'] }")
+    throw new MeshError('BAD_INPUT', "a query is a plain object, such as { prefix: ['ada'] }")
   checkNames(range, known, where)
   checkDefined(range, RANGE_NAMES, where, 'to get the rows without that restriction')
   const { gt, gte, lt, lte } = range
   const bound = (key: unknown): string => {
     if (partsOf(key).length > 0) return sortable(key, 'a bound')
-    throw new BadInputError(`a bound of ${where} is an empty list, which bounds nothing. Give it a value`)
+    throw new MeshError(
+      'BAD_INPUT',
+      `a bound of ${where} is an empty list, which bounds nothing. Give it a value`,
+    )
   }
   let [from, to] = ['', BEYOND]
   if (gte !== undefined) from = bound(gte)
@@ -147,16 +153,19 @@ function rangeOf(range: IndexRange, known: object, where = 'query'): SelectionRa
 
 function prefixesIn({ prefix, prefixes }: IndexRange): readonly string[] {
   if (prefixes === undefined) return [sortable(prefix === undefined ? [] : prefix, 'the prefix')]
-  if (prefix !== undefined) throw new BadInputError('a query has either a prefix or prefixes. Leave one out')
+  if (prefix !== undefined)
+    throw new MeshError('BAD_INPUT', 'a query has either a prefix or prefixes. Leave one out')
   // An array with holes must fail, too.
   if (!Array.isArray(prefixes) || !Array.from(prefixes).every(Array.isArray))
-    throw new BadInputError("query.prefixes must be a list of lists, such as [['ada'], ['bob']]")
+    throw new MeshError('BAD_INPUT', "query.prefixes must be a list of lists, such as [['ada'], ['bob']]")
   if (prefixes.length > MOST_PREFIXES)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `a query has at most ${MOST_PREFIXES} prefixes, and this one has ${prefixes.length}. Make several queries`,
     )
   if (prefixes.some(({ length }) => length !== prefixes[0].length))
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'query.prefixes must all have the same number of parts, because rows are merged by the parts after them',
     )
   return prefixes.map((parts) => sortable(parts, 'a prefix'))
@@ -174,7 +183,8 @@ function typesOf(bounds: Readonly<Record<string, unknown>>): readonly PartType[]
     for (const [at, type] of (bound === undefined ? [] : partsOf(bound)).map(typeOfPart).entries()) {
       demands[at] ??= { type, by }
       if (demands[at].type !== type)
-        throw new BadInputError(
+        throw new MeshError(
+          'BAD_INPUT',
           `the bound ${demands[at].by} has a ${demands[at].type} where ${by} has a ${type}, so no row can match both. Give both the type of the key`,
         )
     }
@@ -192,7 +202,7 @@ const countOf = (range: IndexRange): Selection => ({
 function pageOf(query: IndexQuery & { readonly states?: boolean | undefined }): Selection {
   const range = withoutRepeats(rangeOf(query, { ...QUERY, states: true }))
   const { states = false } = query
-  if (typeof states !== 'boolean') throw new BadInputError('query.states must be true or false')
+  if (typeof states !== 'boolean') throw new MeshError('BAD_INPUT', 'query.states must be true or false')
   return { kind: 'page', ...range, ...pagingOf(query), ...(states && { states }) }
 }
 
@@ -200,7 +210,8 @@ function countsOf(query: IndexQuery): Selection {
   if (query?.prefixes !== undefined) return { kind: 'counts', ...rangeOf(query, RANGE), ...UNPAGED }
   const range = rangeOf(query, QUERY)
   if (range.types !== undefined)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       'the bounds of counts apply to the part by which it counts. Give each only one part',
     )
   return { kind: 'groups', ...range, ...pagingOf(query) }
@@ -209,14 +220,18 @@ function countsOf(query: IndexQuery): Selection {
 function pagingOf(query: IndexQuery): Pick<Selection, 'reverse' | 'limit' | 'after' | 'orders'> {
   const { reverse = false, limit = DEFAULT_ROWS } = query
   if (!Number.isInteger(limit) || limit < 1 || limit > MOST_ROWS)
-    throw new BadInputError(
+    throw new MeshError(
+      'BAD_INPUT',
       `query.limit must be a whole number from 1 to ${MOST_ROWS}. For more rows, read page after page`,
     )
-  if (typeof reverse !== 'boolean') throw new BadInputError('query.reverse must be true or false')
+  if (typeof reverse !== 'boolean') throw new MeshError('BAD_INPUT', 'query.reverse must be true or false')
   if (query.after === undefined || query.after === null) return { reverse, limit }
   const [after, orders] = lastRowOf(query.after) ?? []
   if (after === undefined)
-    throw new BadInputError('query.after must be the "next" of a page. Leave it out for the first page')
+    throw new MeshError(
+      'BAD_INPUT',
+      'query.after must be the "next" of a page. Leave it out for the first page',
+    )
   return { reverse, limit, after, orders }
 }
 

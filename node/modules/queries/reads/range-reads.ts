@@ -27,7 +27,7 @@ import { capabilityAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
 import { liveHostsOf } from '../../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
-import { IndexNotReadyError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import {
   compareAges,
   nameOfAttempt,
@@ -147,7 +147,7 @@ export class RangeReads implements RangeValidator {
 
   // At a host
 
-  /** The entries of `actor` in a transaction's tentative state, for the index that `table` names. Throws IndexNotReadyError. */
+  /** The entries of `actor` in a transaction's tentative state, for the index that `table` names. Throws INDEX_NOT_READY. */
   rowsOf(
     actor: ActorKey,
     table: Uint8Array,
@@ -160,7 +160,8 @@ export class RangeReads implements RangeValidator {
       (each) => each.name === index && each.definition === (definition ?? each.definition),
     )
     if (declared === undefined && isChanged)
-      throw new IndexNotReadyError(
+      throw new MeshError(
+        'INDEX_NOT_READY',
         `the transaction reads ${type}.indexes.${index}, and changes ${actor}, whose host lacks that index, or has another version of it. Try it again when the deployment has reached all hosts`,
       )
     const entries = declared && entriesIn(declared, state, nameOfActor(actor), attribution)

@@ -14,7 +14,10 @@ type State = { isOpen: boolean; at: number; coins: number }
 let starts = 0
 
 class Ticket extends Actor<State> {
-  static readonly options = { idleMs: 1000, methods: { give: { transaction: true }, peek: { transaction: true } } }
+  static readonly options = {
+    idleMs: 1000,
+    methods: { give: { transaction: true }, peek: { transaction: true } },
+  }
   static readonly indexes = { open: index((s: State) => s.isOpen && { key: s.at, value: s.coins }) }
   override state = { isOpen: true, at: 0, coins: 10 }
   protected override onActivate() {

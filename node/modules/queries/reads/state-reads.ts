@@ -8,7 +8,7 @@
 import { decodeUser } from '../../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { type ActorKey, actorKey } from '../../../../mesh/ids.ts'
-import { ActorUnavailableError, TooLargeError } from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { QueryOptions } from '../../../api/indexes.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
@@ -119,7 +119,7 @@ export async function attemptStates(
       return `${actor} has no host that could convert its state`
     }
   } catch (error) {
-    if (error instanceof TooLargeError) throw error
+    if (hasCode(error, 'TOO_LARGE')) throw error
     return reasonOf(error)
   }
   if (followed.info === undefined) checkKnown(parts, followed.type)
@@ -155,7 +155,8 @@ async function fetch(
     found.set(actor, latest)
     bytes += latest[2]?.state?.[0].length ?? 0
     if (bytes <= maxBytes && latest[2]?.state?.[0].length !== 0) return
-    throw new TooLargeError(
+    throw new MeshError(
+      'TOO_LARGE',
       `these states of ${type} have more than ${maxBytes} bytes together. Read fewer at a time`,
     )
   }
@@ -176,7 +177,11 @@ async function fetch(
 }
 
 const unusable = (actor: ActorKey, why: string): Error =>
-  new ActorUnavailableError(`the state of ${actor} ${why}`, `its state ${why}`, 0, { executed: 'no' })
+  new MeshError('ACTOR_UNAVAILABLE', `the state of ${actor} ${why}`, {
+    why: `its state ${why}`,
+    since: 0,
+    executed: 'no',
+  })
 
 /** Why `own` cannot use the state, if so. Throws for a newer state without a `downgrade`, because all others are alike. */
 function whyUnfit(actor: ActorKey, { version, unfit }: Content, own: TypeInfo): string | undefined {

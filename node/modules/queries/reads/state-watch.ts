@@ -4,7 +4,7 @@
 // other read of states, so the same rules hold for its version and for who may see it.
 
 import type { ActorKey } from '../../../../mesh/ids.ts'
-import { ActorUnavailableError } from '../../../api/errors.ts'
+import { hasCode } from '../../../api/errors.ts'
 import type { WatchState } from '../../../api/watch.ts'
 import { ON_COST } from '../../../kernel/call/internal-options.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
@@ -26,7 +26,7 @@ export interface WatchedState {
 
 /** A state of a newer version is unavailable only until the deployment has reached this host. An error would end the watch. */
 const whyToWait = (error: unknown): string | Promise<never> =>
-  error instanceof ActorUnavailableError ? error.message : Promise.reject(error)
+  hasCode(error, 'ACTOR_UNAVAILABLE') ? error.message : Promise.reject(error)
 
 /** Follows one stored state. The listener's values are `{ state, unfit }`. */
 export function followState(

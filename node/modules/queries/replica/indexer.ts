@@ -7,7 +7,7 @@
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { SharedRun } from '../../../../checkpoint/store/shared-run.ts'
 import { type ActorKey, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
-import { CursorExpiredError } from '../../../api/errors.ts'
+import { hasCode } from '../../../api/errors.ts'
 import { QUARANTINED } from '../../../kernel/execute/shapes.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
@@ -378,7 +378,7 @@ export class Indexer {
     } catch (error) {
       this.#mustFlush ||= flush // The query that has asked for the flush may be waiting for the next pass.
       this.#mustAskAllWriters ||= asksAllWriters
-      if (error instanceof CursorExpiredError)
+      if (hasCode(error, 'CURSOR_EXPIRED'))
         this.#giveUp(this.#replicas, 'it may have missed deletions, or have records that were lost')
       throw error
     }

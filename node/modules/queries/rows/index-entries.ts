@@ -13,7 +13,7 @@ import type { Footprint } from '../../../kernel/draft/footprint.ts'
 import type { Shapes } from '../../../kernel/execute/shapes.ts'
 import { type Entries, entriesOf, type IndexInfo } from './indexes.ts'
 
-/** Runs an index function, and notes what it `reads`. Returns copied entries, or the BadInputError that says why it failed. */
+/** Runs an index function, and notes what it `reads`. Returns copied entries, or the BAD_INPUT that says why it failed. */
 export function entriesIn(
   index: IndexInfo,
   state: object,

@@ -2,7 +2,7 @@
 // a prefix of another, so the keys with some first parts are one range.
 
 import { inspect, types } from 'node:util'
-import { BadInputError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { KeyPart } from '../../../api/indexes.ts'
 
 /** Sorts before every part, and ends texts and keys. */
@@ -13,13 +13,14 @@ const MOST_CHARACTERS = 1000
 
 export const partsOf = (key: unknown): readonly unknown[] => (Array.isArray(key) ? key : [key])
 
-/** `what` names the key in the BadInputError. */
+/** `what` names the key in the BAD_INPUT. */
 export function sortable(key: unknown, what: string): string {
   let text = ''
   for (const part of partsOf(key)) {
     text += sortablePart(part, what)
     if (text.length > MOST_CHARACTERS)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${what} has more than ${MOST_CHARACTERS} characters. Cut long texts with slice`,
       )
   }
@@ -90,7 +91,8 @@ function sortablePart(part: unknown, what: string): string {
   if (types.isDate(part) && !Number.isNaN(part.getTime())) return `e${sortableNumber(part.getTime())}`
   if (typeof part === 'string')
     return `f${part.toWellFormed().replaceAll('\x01', '\x01\x02').replaceAll(END, '\x01\x01')}${END}`
-  throw new BadInputError(
+  throw new MeshError(
+    'BAD_INPUT',
     `${what} has ${inspect(part, { depth: -1 })}, which cannot be ordered. Use texts, numbers, dates, booleans and null, or a flat list of them`,
   )
 }

@@ -4,7 +4,7 @@ import { inspect, types } from 'node:util'
 import { checkUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { ActorClass } from '../../../api/actor.ts'
-import { BadInputError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { Index, IndexEntry, IndexKey } from '../../../api/indexes.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { snapshot } from '../../../api/snapshot.ts'
@@ -29,7 +29,7 @@ export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
 
 const known = new WeakMap<TypeInfo, readonly IndexInfo[]>()
 
-/** Always the same objects for one `info`. Throws BadInputError. */
+/** Always the same objects for one `info`. Throws BAD_INPUT. */
 export function indexesOf(info: TypeInfo | undefined): readonly IndexInfo[] {
   if (info === undefined) return []
   const cached = known.get(info)
@@ -49,14 +49,16 @@ function readIndexes(type: string, { indexes = {} }: ActorClass): readonly Index
   return Object.entries(indexes).map(([name, declared]) => {
     const title = `${type}.indexes.${name}`
     if (typeof declared?.of !== 'function' || !/^[A-Za-z][\w-]{0,99}$/.test(name))
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `${title} is no index. Write static indexes = { byDate: index((state) => ({ key: state.date })) }, with names of letters and digits`,
       )
     const { of, isUnique, options } = declared
     checkNames(options, { version: true }, title)
     const { version = 0 } = options
     if (!Number.isSafeInteger(version) || version < 0)
-      throw new BadInputError(
+      throw new MeshError(
+        'BAD_INPUT',
         `the version of ${title} is ${version}, but must be a whole number of at least 0`,
       )
     return { name, title, of, isUnique, definition: isUnique ? `${version} unique` : `${version}` }
@@ -74,7 +76,7 @@ export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknow
   readonly bytes?: number
 }
 
-/** Runs the app's function. The entries share nothing with the state. Throws BadInputError. */
+/** Runs the app's function. The entries share nothing with the state. Throws BAD_INPUT. */
 export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, name: string): Entries {
   const entries = new Map<string, readonly [IndexKey, unknown]>()
   let bytes = 0
@@ -96,7 +98,9 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
       if (bytes > ENTRIES_BYTES) throw tooMany(`${ENTRIES_BYTES} bytes`, SMALLER_VALUES)
     }
   } catch (cause) {
-    throw new BadInputError(`${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, { cause })
+    throw new MeshError('BAD_INPUT', `${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, {
+      cause,
+    })
   }
   return Object.assign(entries, { bytes })
 }

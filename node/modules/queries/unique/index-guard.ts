@@ -25,7 +25,7 @@ export interface AddedKeys {
 /** See `UniqueValues.claim`. */
 type ClaimKeys = (actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant) => Promise<EndClaim>
 
-/** The guard for a type with these indexes. Its `check` throws BadInputError if an index function fails. */
+/** The guard for a type with these indexes. Its `check` throws BAD_INPUT if an index function fails. */
 export const indexGuard = (indexes: readonly IndexInfo[], claim: ClaimKeys): ChangeGuard => ({
   check(change) {
     const { actor, before, next } = change

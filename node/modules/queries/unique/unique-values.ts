@@ -9,7 +9,7 @@
 //     hears of Bob, a higher name: keeps her intent      hears of Ada, a lower name: withdraws his intent
 //     asks again, hears of nobody: `claim` resolves      asks again, hears of Ada, and waits
 //     her record is acknowledged, so her intent ends
-//                                                        asks again, hears of her row: TakenError, and his change is dropped
+//                                                        asks again, hears of her row: TAKEN, and his change is dropped
 //
 // Each notes before it asks, so at least one of them sees the other. Had Ada's host died before it wrote her record, her intent
 // would have gone with it. After the recovery Bob's owner would hear of nobody, note his intent again, ask once more, and get
@@ -27,7 +27,7 @@ import { type ActorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts
 import type { Ballot } from '../../../../mesh/log-types.ts'
 import { compareBallots } from '../../../../mesh/logs/ballot.ts'
 import { liveHostsOf } from '../../../../mesh/registry/migrations.ts'
-import { IndexNotReadyError, MeshUnavailableError, OverloadedError, TakenError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { Claimant, EndClaim } from '../../../kernel/activation/guards.ts'
 import { Backoff, sleep, within } from '../../../ports/timing.ts'
 import { BUILDING_MS, QUERY_MS, type QueryParts, RETRY_MS } from '../parts.ts'
@@ -63,7 +63,8 @@ interface Claims {
 }
 
 const notInTime = (actor: ActorKey, last: ClaimObstacle | undefined): Error =>
-  new MeshUnavailableError(
+  new MeshError(
+    'MESH_UNAVAILABLE',
     `${actor} could not find out in time whether a unique value is free${last ? `, because ${last.why}` : ''}. Nothing was changed: try it again`,
     { executed: 'no' },
   )
@@ -75,7 +76,8 @@ const bytesOf = (added: readonly AddedKeys[]): number =>
   added.flatMap(({ keys }) => keys).reduce((sum, key) => sum + KEY_BYTES + 2 * key.length, 0)
 
 const tooManyClaims = (actor: ActorKey): Error =>
-  new OverloadedError(
+  new MeshError(
+    'OVERLOADED',
     `${actor} takes many unique values, and its host is checking too many others. Nothing was changed: make fewer such changes at a time`,
   )
 
@@ -90,7 +92,7 @@ export class UniqueValues {
     parts.mesh.answer(INTENTS, (asked) => this.#intents(asked))
   }
 
-  /** Takes the keys. Rejects with TakenError, IndexNotReadyError, OverloadedError, or MeshUnavailableError once unwanted. */
+  /** Takes the keys. Rejects with TAKEN, INDEX_NOT_READY, OVERLOADED, or MESH_UNAVAILABLE once unwanted. */
   async claim(actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant): Promise<EndClaim> {
     const { clock, logger, limits } = this.#parts
     const since = clock.now()
@@ -122,7 +124,7 @@ export class UniqueValues {
         withdraw = undefined
         if (obstacle.kind !== 'not ready' || hasWarned || clock.now() - since < BUILDING_MS) continue
         const text = `${actor} cannot take a unique value yet, because ${obstacle.why}`
-        if (!claimant.isPatient) throw new IndexNotReadyError(text)
+        if (!claimant.isPatient) throw new MeshError('INDEX_NOT_READY', text)
         logger.warn({ actor }, text)
         hasWarned = true
       }
@@ -181,7 +183,7 @@ export class UniqueValues {
     }
   }
 
-  /** Undefined if the keys were free at some moment after this call. Rejects with TakenError. */
+  /** Undefined if the keys were free at some moment after this call. Rejects with TAKEN. */
   async #findObstacle(
     actor: ActorKey,
     added: AddedKeys,
@@ -201,9 +203,10 @@ export class UniqueValues {
         .flatMap((ruling) => ruling[among].flatMap(([, names]) => names))
         .filter((other) => other !== name && !claimant.partners?.includes(other))
     if (others('holders').length > 0)
-      throw new TakenError(
+      throw new MeshError(
+        'TAKEN',
         `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,
-        index.name,
+        { index: index.name },
       )
     if (this.#hasLaterHost(actor)) {
       claimant.awaitMove?.()

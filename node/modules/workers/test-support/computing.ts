@@ -160,7 +160,10 @@ export class Streamer extends Actor<{ left: unknown[] }> {
 
 /** Keeps its state in its own fields. */
 export class FieldsTrainer extends Actor implements OwnState<{ step: number }> {
-  static readonly options: ActorOptions = { isolation, methods: { step: { read: true }, refuse: { read: true } } }
+  static readonly options: ActorOptions = {
+    isolation,
+    methods: { step: { read: true }, refuse: { read: true } },
+  }
   #step = 0
 
   getState(): { step: number } {

@@ -255,7 +255,10 @@ export class FieldsHere extends Fields {
 
 /** Its steps stream through buffers, two at a time. */
 export class Streaming extends Actor<{ texts: string[]; most: number }> {
-  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, methods: { look: { read: true } } }
+  static readonly options: ActorOptions = {
+    isolation: { worker: import.meta.url },
+    methods: { look: { read: true } },
+  }
   override state = { texts: ['', '', ''], most: 0 }
   begin(races: boolean): void {
     this.workflows.start('work', this._work, races)
@@ -285,7 +288,10 @@ export class Streaming extends Actor<{ texts: string[]; most: number }> {
 
 /** Its workflow is cancelled from the start, and then has a step that ends its thread once. */
 export class Working extends Actor<{ notes: string[] }> {
-  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, methods: { notes: { read: true } } }
+  static readonly options: ActorOptions = {
+    isolation: { worker: import.meta.url },
+    methods: { notes: { read: true } },
+  }
   override state = { notes: [] as string[] }
   begin(): void {
     this.workflows.start('work', this._work)

@@ -9,7 +9,7 @@ import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/
 import { CLOSE } from '../../../api/close.ts'
 import type { ConsumerStatus } from '../../../api/consumers.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
-import { CallCancelledError } from '../../../api/errors.ts'
+import { MeshError } from '../../../api/errors.ts'
 import type { ActorHistory } from '../../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../../api/inspection.ts'
 import type { KeyValueStore } from '../../../api/kv.ts'
@@ -285,7 +285,7 @@ export class FakeNode implements MeshNode {
       const status = this.currentMigrations.find((each) => each.type === type)
       if (status?.phase === 'done' || status?.phase === 'failed') return status
     }
-    throw new CallCancelledError('the wait was cancelled')
+    throw new MeshError('CALL_CANCELLED', 'the wait was cancelled')
   }
   async deleteType(type: string): Promise<void> {
     this.asked.push(`delete all ${type}`)

@@ -18,7 +18,9 @@ type User = { id: string }
 export const onSay = vi.fn((_text: string): unknown => undefined)
 
 class Room extends Actor<{ said: { from: string; text: string }[] }> {
-  static readonly options = { methods: { last: { read: true }, echo: { read: true }, rich: { read: true }, now: { read: true } } }
+  static readonly options = {
+    methods: { last: { read: true }, echo: { read: true }, rich: { read: true }, now: { read: true } },
+  }
   override state = { said: [] as { from: string; text: string }[] }
   async say(user: User, text: string) {
     await onSay(text)

@@ -19,7 +19,15 @@ import {
 } from '../protocol.ts'
 
 export class Room extends Actor<{ lines: string[] }> {
-  static readonly options = { methods: { view: { read: true }, echo: { read: true }, banner: { read: true }, wall: { read: true }, count: { read: true } } }
+  static readonly options = {
+    methods: {
+      view: { read: true },
+      echo: { read: true },
+      banner: { read: true },
+      wall: { read: true },
+      count: { read: true },
+    },
+  }
   override state = { lines: [] as string[] }
   say(from: GatewayUser, text: string) {
     if (text === 'rude')

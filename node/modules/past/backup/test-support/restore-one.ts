@@ -1,6 +1,6 @@
 // `restoreActors` resolves although a name had no actor. A test of one actor wants to hear of that.
 
-import { BadInputError } from '../../../../api/errors.ts'
+import { MeshError } from '../../../../api/errors.ts'
 import type { RestoreActorsOptions, RestoredActors } from '../../../../api/restoring.ts'
 
 /** A node, or the `backups` of a runtime. */
@@ -17,5 +17,5 @@ export async function restoreOne(
 ): Promise<void> {
   const { changed, broughtBack, unchanged } = await restorer.restoreActors(type, { name, ...from })
   if (changed.count + broughtBack.count + unchanged.count === 0)
-    throw new BadInputError(`there was no actor ${type}/${name}`)
+    throw new MeshError('BAD_INPUT', `there was no actor ${type}/${name}`)
 }
