@@ -48,12 +48,12 @@ async function start(checkout: string, index: number): Promise<Subject> {
   const host = (name: string, more: object) =>
     createNode({ dataDir: join(dataDir, name), name, actors: { Cell, Echo }, keep: true, ...more })
   const first = await host('a', {})
-  const invite = await first.invite({ uses: 3 })
+  const invite = await first.admin.members.invite({ uses: 3 })
   await host('b', { invite })
   await host('c', { invite })
   const caller = await host('caller', { invite, host: false, keep: false })
   const isSettled = (): boolean => {
-    const { admitted, members, registryReplicas, head } = caller.status()
+    const { admitted, members, registryReplicas, head } = caller.admin.status()
     return admitted && members === 4 && registryReplicas >= 3 && head !== null
   }
   while (!isSettled()) await new Promise((resume) => setTimeout(resume, 50))

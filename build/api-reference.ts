@@ -11,7 +11,8 @@ export const API_PATH = 'docs/reference/api.md'
 /** Modules in the order of the document, with the headings for readers. */
 const GROUPS: readonly (readonly [title: string, modules: RegExp])[] = [
   ['Node', /^node\/(on-demand|api\/(node|logger))$/],
-  ['Actors', /^node\/api\/(?!errors$|node$|logger$)/],
+  ['Actors', /^node\/api\/(?!errors$|node$|logger$|admin$)/],
+  ['Admin', /^node\/api\/admin$/],
   ['Gateway', /^node\/web\/http\//],
   ['Client', /^node\/web\/(client|react)\//],
   ['Errors', /^node\/api\/errors$/],
@@ -109,7 +110,7 @@ export function apiText({ exported, parts }: Api): string {
     [`### ${name}`, ...(docstring === '' ? [] : [docstring]), `\`\`\`ts\n${code}\n\`\`\``].join('\n\n')
   return `${[
     '# API',
-    'Everything that `actor-mesh` and its entries `/http`, `/client`, `/react`, `/server` and `/test` export, from their docstrings.\nWritten by `npm run build`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
+    'Everything that `actor-mesh` and its entries `/admin`, `/http`, `/client`, `/react`, `/server` and `/test` export, from their docstrings.\nWritten by `npm run build`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
     ...groups.map(({ title, all }) =>
       wrap(
         all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · '),

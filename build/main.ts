@@ -32,6 +32,7 @@ writeFileSync(
   apiText(
     readApi(dist, [
       'node',
+      'node/admin',
       'node/web/http',
       'node/web/client',
       'node/web/react',

@@ -46,7 +46,7 @@ async function start(options: Partial<NodeOptions>) {
 async function addArchived(node: MeshNode): Promise<number> {
   await node.actor(Counter, 'a').add()
   const time = Date.now()
-  await vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), PATIENCE_MS)
+  await vi.waitFor(() => expect(node.admin.status().archive?.newest).toBeGreaterThan(time), PATIENCE_MS)
   return time
 }
 
@@ -62,7 +62,7 @@ const unwrapped = (text: string): string => text.replace(/\s+/g, ' ')
 test('every peer shows the newest moment, and a verification names a missing object', async () => {
   const archive = tempDir()
   const first = await start({ archive, metrics: '0' })
-  const second = await start({ archive, metrics: '0', invite: await first.node.invite() })
+  const second = await start({ archive, metrics: '0', invite: await first.node.admin.members.invite() })
   for (const { node, mesh, get } of [first, second]) {
     await addArchived(node)
     expect((await mesh('status')).out).toMatch(
@@ -88,7 +88,7 @@ test('every peer shows the newest moment, and a verification names a missing obj
 test('a restore says which moment it got, and its advice for taking the archive over works', async () => {
   const archive = tempDir()
   const origin = await start({ archive })
-  await vi.waitFor(() => expect(origin.node.status().archive?.oldest).toBeDefined(), PATIENCE_MS)
+  await vi.waitFor(() => expect(origin.node.admin.status().archive?.oldest).toBeDefined(), PATIENCE_MS)
   const between = await addArchived(origin.node)
   await sleep(5)
   await addArchived(origin.node)
@@ -117,7 +117,7 @@ test('a restore says which moment it got, and its advice for taking the archive 
   const { node, mesh } = await start({ archive, dataDir })
   expect(await node.actor(Counter, 'a').add()).toBe(2)
   await vi.waitFor(
-    () => expect(node.status().warnings.join()).toContain('mesh archive take-over'),
+    () => expect(node.admin.status().warnings.join()).toContain('mesh archive take-over'),
     PATIENCE_MS,
   )
   expect(await mesh('archive', 'take-over')).toMatchObject({ code: 2, err: expect.stringContaining('--yes') })
@@ -150,7 +150,7 @@ test('an encrypted backup file is read only with its key, also without a mesh', 
   // Whoever has the key in the environment does not take a plain file for the encrypted one.
   const env = { MESH_ARCHIVE_KEY_FILE: keyFile }
   expect((await cli(['archive', 'verify', 'a.backup'], { cwd, env })).code).toBe(0)
-  await node.backup(join(cwd, 'plain.backup'))
+  await node.admin.backup(join(cwd, 'plain.backup'))
   for (const command of [
     ['archive', 'verify', 'plain.backup'],
     ['restore', 'plain.backup', '--data-dir', 'new'],
@@ -202,7 +202,7 @@ test('a store that refuses is reported, the peer stays ready, and no credential 
     log(),
     await mesh('status', '--json'),
     await mesh('archive'),
-    await node.verifyArchive().catch((error: unknown) => error),
+    await node.admin.archive.verify().catch((error: unknown) => error),
     await cli(['restore', inAddress, '--verbose', '--data-dir', tempDir()]),
     await cli(['node', '--archive', inAddress, '--verbose', '--data-dir', tempDir()], { createNode }),
   ]

@@ -51,7 +51,7 @@ async function stage(options: Partial<NodeOptions> = {}) {
   await node.actor(Account, 'ada', 'gold').set('ada@example.com', 36)
   await node.actor(Account, 'bob').set('Bob@example.com', 17)
   await node.actor(Account, 'bob2').set('bob@example.com', 52)
-  await node.migrate(Account)
+  await node.admin.actors.migrate(Account)
   const mesh = (source: string, ...flags: string[]) =>
     cli(['check', moduleWith(source), '--data-dir', dataDir, ...flags])
   const check = async (source: string, ...flags: string[]): Promise<CheckReport> => {
@@ -77,7 +77,7 @@ test('a good release passes while states change, and neither a hook, a method no
   await node.actor(Account, 'gone').set('gone@example.com', -1)
   await node.deleteActor(Account, 'gone')
   await node.kv.put('key', 1)
-  const before = await node.actorState(Account, 'ada')
+  const before = await node.admin.actors.state(Account, 'ada')
   let isOver = false
   const load = (async () => {
     for (let n = 1; !isOver; n++) await node.actor(Account, 'bob').set(`bob-${n}@example.com`, n)
@@ -97,7 +97,10 @@ test('a good release passes while states change, and neither a hook, a method no
     'Account.indexes.email unchanged 0 0',
     'Account.indexes.byAge unchanged 0 0',
   ])
-  expect(await node.actorState(Account, 'ada')).toMatchObject({ state: before.state, record: before.record })
+  expect(await node.admin.actors.state(Account, 'ada')).toMatchObject({
+    state: before.state,
+    record: before.record,
+  })
   expect((await node.kv.get('key'))?.value).toBe(1)
 })
 
@@ -189,7 +192,7 @@ test('it finds stored work, jobs and types that have lost their code, and a layo
   }
   const { node, check } = await stage({ actors: { Account, Order, Mailer, Printer } })
   await node.actor(Order, 'o').place()
-  await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(1), 30_000)
+  await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).toHaveLength(1), 30_000)
   const release = `
     class Order extends Actor { static options = { resources: { gpu: 1 } }; _kept() {} }
     class Mailer extends Actor { _bounce() {} }
@@ -263,7 +266,7 @@ test('the dead letter of a change needs its consumer', async () => {
   }
   const search = { actor: 'Account', handle, reset: () => {}, retry: { attempts: 1 } }
   const { node, check } = await stage({ consumers: { search } })
-  await vi.waitFor(async () => expect(await node.deadLetters()).not.toEqual([]), 30_000)
+  await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).not.toEqual([]), 30_000)
   const withSearch = (actor: string): string => `${account()}
     const search = { actor: '${actor}', handle() {}, reset() {} }
     export const app = defineMesh({ actors: { Account }, consumers: { search } })`
@@ -308,7 +311,7 @@ test('a constructor that needs the services gets them, and they are closed', asy
 test('a backup needs no node, is compared with --old, and shows a migration that had not ended', async () => {
   const { node, check, mesh } = await stage()
   const file = join(tempDir(), 'monday.mesh')
-  await node.backup(file)
+  await node.admin.backup(file)
   await node[CLOSE]()
   const next = account('static version = 1; static migrate = (state) => ({ ...state, age: state.age + 1 })')
   expect(statusesOf(await check(next, '--backup', file))[1]).toBe('Account.indexes.byAge unknown 0 0')
@@ -348,7 +351,7 @@ test('it is too early for a higher version while the last one is rolled out', as
     dataDir: tempDir(),
     actors: { Account: Next },
     keep: true,
-    invite: await node.invite(),
+    invite: await node.admin.members.invite(),
   })
   onTestFinished(() => next[CLOSE]())
   await next.call('Account', 'ada', 'greet', [])
@@ -365,7 +368,7 @@ test('a peer without the class does not pass its indexes off as new', async () =
     actors: {},
     control: true,
     keep: true,
-    invite: await node.invite(),
+    invite: await node.admin.members.invite(),
   })
   onTestFinished(() => other[CLOSE]())
   const argv = ['check', moduleWith(account()), '--data-dir', dataDir]
@@ -382,7 +385,7 @@ test('the real command checks a mesh whose archive has a key, bounds its report,
     static migrate(state) { console.log('migrating'); if (state.age < 10) throw new Error('too young'); return state }`)
   const [backup, keyFile, TMPDIR] = [join(tempDir(), 'backup'), join(tempDir(), 'key'), tempDir()]
   writeFileSync(keyFile, key, { mode: 0o600 })
-  await node.backup(backup)
+  await node.admin.backup(backup)
   const ofBackup = ['check', moduleWith(release), '--backup', backup]
   expect(await cli(ofBackup)).toMatchObject({ code: 2, err: expect.stringContaining('--key-file') })
   expect((await cli([...ofBackup, '--key-file', keyFile])).code).toBe(15)

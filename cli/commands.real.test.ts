@@ -16,7 +16,7 @@ test('status for people and for programs', async () => {
   expect(people.out).toContain('up         1 min 1 s\n')
   expect(people.out).toContain('resources  gpu 1/2 used\n')
   expect(people.out).toContain('warning: two peers: no majority without both\n')
-  expect(JSON.parse((await cli(['status', '--json'], { node })).out)).toEqual(node.status())
+  expect(JSON.parse((await cli(['status', '--json'], { node })).out)).toEqual(node.admin.status())
 })
 
 test('status has a note about a risk that is intended', async () => {
@@ -29,7 +29,7 @@ test('status has a note about a risk that is intended', async () => {
 
 test('status has the warnings of other peers, each once', async () => {
   const node = await fakeNode()
-  const [own] = node.status().warnings
+  const [own] = node.admin.status().warnings
   const stuck = 'Cart.ship has been running on Cart/ada for 14 s'
   const of = (peerId: string, ...warnings: string[]) =>
     ({ peer: { peerId, name: peerId }, warnings }) as unknown as PeerMetrics
@@ -54,8 +54,8 @@ test('members as a table', async () => {
 test('peers have unique names, and whole IDs only with --verbose', async () => {
   const node = await fakeNode()
   const [one, two] = ['aaaaAAAA', 'bbbbBBBB'].map((end) => `12D3KooW${end.padStart(44, 'x')}`)
-  const [first, second] = node.members()
-  node.members = () => [
+  const [first, second] = node.admin.members.list()
+  node.admin.members.list = () => [
     { ...first!, peerId: one!, name: 'shop' },
     { ...second!, peerId: two!, name: 'shop' },
   ]
@@ -108,7 +108,7 @@ test('actors: all pages are one list, and names are found by their beginning', a
 
 test('actors: a list that may lack some says why, and exits with 10', async () => {
   const node = await fakeNode()
-  node.actors = async () => ({
+  node.admin.actors.list = async () => ({
     actors: node.currentActors,
     next: undefined,
     unreadable: ['no replica answers'],
@@ -247,8 +247,9 @@ test('history, a restore to a record, and terminate', async () => {
 
 test('a peer that is invited to another machine listens, so that the mesh does not depend on the first one', async () => {
   const node = await fakeNode()
-  const members = node.members()
-  node.members = () => members.map((member) => ({ ...member, addresses: ['/ip4/192.0.2.7/tcp/4001'] }))
+  const members = node.admin.members.list()
+  node.admin.members.list = () =>
+    members.map((member) => ({ ...member, addresses: ['/ip4/192.0.2.7/tcp/4001'] }))
   expect((await cli(['members', 'invite'], { node })).out).toBe(
     'MESH_INVITE=mesh2-fake-invite mesh node --listen 0.0.0.0:4001\n',
   )
@@ -272,7 +273,7 @@ test('create, leave, invite and reports', async () => {
     ' --actors /shop/actors.ts\n',
   )
   expect((await cli(['reports'], { node })).out).toBe('nothing to report: no peer was lost\n')
-  node.reports = () => [
+  node.admin.reports = () => [
     {
       id: 1,
       at: 0,

@@ -4,7 +4,7 @@
 import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { defaultMeshSettings } from '../mesh/settings.ts'
-import type { NodeStatus } from '../node/api/node.ts'
+import type { NodeStatus } from '../node/api/admin.ts'
 import { refuseOtherFormat } from '../node/driver/other-format.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
 import type { ControlError } from '../node/ops/control/wire.ts'

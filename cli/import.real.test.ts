@@ -132,7 +132,8 @@ test.each([
 
 test('an import stops when the mesh is unavailable, and says how to go on', async () => {
   const node = await fakeNode()
-  node.importActor = () => Promise.reject(Object.assign(new Error('no head'), { code: 'MESH_UNAVAILABLE' }))
+  node.admin.actors.import = () =>
+    Promise.reject(Object.assign(new Error('no head'), { code: 'MESH_UNAVAILABLE' }))
   expect(await cli(['import', 'Account'], { node, input: lineOf('a', '') })).toMatchObject({
     code: 10,
     err: expect.stringContaining('line 1, and goes on if you run it again'),

@@ -158,7 +158,7 @@ function lineOf(encoded: Buffer, n: number): ImportLine | undefined {
   const bytes = Buffer.byteLength(JSON.stringify(json)) + 1
   if (bytes > BATCH_BYTES)
     throw new Error(
-      `it has more than the ${BATCH_BYTES} bytes that a command can send. Use node.importActor for it`,
+      `it has more than the ${BATCH_BYTES} bytes that a command can send. Use node.admin.actors.import for it`,
     )
   return { n, name, isDeletion: state === undefined, json, bytes }
 }

@@ -100,9 +100,9 @@ test('the processes share a port, a killed holder is replaced, and a signal for 
 test('an invite with one use is enough, also on standard input, and a removal ends the command', async () => {
   const founder = await createNode({ dataDir: tempDir(), control: true })
   onTestFinished(async () => void (await founder.leave()))
-  const run = start(['--invite-file', '-', '--name', 'b'], await founder.invite({ uses: 1 }))
+  const run = start(['--invite-file', '-', '--name', 'b'], await founder.admin.members.invite({ uses: 1 }))
   await run.up()
-  expect(founder.members()).toHaveLength(2)
+  expect(founder.admin.members.list()).toHaveLength(2)
   expect(await cli(['members', 'remove', 'b', '--yes', '--data-dir', founder.dataDir])).toMatchObject({
     code: 0,
   })

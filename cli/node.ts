@@ -322,9 +322,9 @@ function reportStart(
   archive: ArchiveOptions | undefined,
   log: NodeLog,
 ): void {
-  const status = node.status()
+  const status = node.admin.status()
   if (options.json) {
-    const addresses = node.members().find((member) => member.self)?.addresses ?? []
+    const addresses = node.admin.members.list().find((member) => member.self)?.addresses ?? []
     log.command.info(
       {
         peerId: node.peerId,

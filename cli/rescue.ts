@@ -1,7 +1,7 @@
 // `mesh rescue`: continues although most replicas of the registry, or of a lost peer's actors, are gone for good.
 
 import { withNames } from '../mesh/peer-names.ts'
-import type { ActorsRescue, RegistryRescue } from '../node/api/node.ts'
+import type { ActorsRescue, RegistryRescue } from '../node/api/admin.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, wrap } from './helpers/output.ts'

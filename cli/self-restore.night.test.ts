@@ -88,7 +88,7 @@ test('whoever is killed during the restore or just after it, there is one mesh, 
     keep: false,
   })
   onTestFinished(() => caller[CLOSE]())
-  expect(meshes).toEqual(PEERS.map(() => caller.status().meshId))
+  expect(meshes).toEqual(PEERS.map(() => caller.admin.status().meshId))
   expect(await caller.kv.get('greeting')).toMatchObject({ value: 'hello' })
   await eventually(() => expect(readdirSync(join(archive, 'timelines'))).toEqual(['1', '2']))
 }, 180_000)

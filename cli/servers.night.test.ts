@@ -38,14 +38,14 @@ const readinessOf = ({ peerId }: MeshNode) =>
   [...measuredNodes].find(({ peer }) => peer === peerId)!.readiness
 const add = (node: MeshNode) => node.actor(Counter, 'visits').increment()
 const withDuties = (node: MeshNode) =>
-  node
-    .members()
+  node.admin.members
+    .list()
     .flatMap(({ name, host, keep }) => (host || keep ? name : []))
     .sort()
 
 test('[replicas-are-declared]: a single server outlives its scripts, which take nothing from it when it stops', async () => {
   let server = await start({ name: 'a' })
-  const invite = await server.invite({ uses: 3, role: 'admin' })
+  const invite = await server.admin.members.invite({ uses: 3, role: 'admin' })
   const scripts = [await start({ invite }), await start({ invite }), await start({ invite, host: false })]
   for (const script of scripts) await add(script)
   expect(await server.leave()).toMatchObject({ handedOver: true })
@@ -58,7 +58,7 @@ test('[replicas-are-declared]: a single server outlives its scripts, which take 
   await Promise.all([scripts[0][CLOSE](), scripts[1]![CLOSE](), scripts[2]!.leave()])
   expect(await add(server)).toBe(7)
   await soon(() =>
-    expect(server.status()).toMatchObject({
+    expect(server.admin.status()).toMatchObject({
       members: 1,
       registryReplicas: 1,
       warnings: [],
@@ -80,7 +80,7 @@ test('[replicas-are-declared]: scripts with the settings of three servers neithe
   await succeeds(a!, 'wait --for members=4,replicas-ok')
   await c!.leave()
   for (const script of scripts) await add(script)
-  expect([withDuties(a!), a!.status().registryReplicas]).toEqual([['a', 'b', 'c'], 3])
+  expect([withDuties(a!), a!.admin.status().registryReplicas]).toEqual([['a', 'b', 'c'], 3])
   await Promise.all(scripts.map((script) => script[CLOSE]()))
   expect(await add(b!)).toBe(4)
 })
@@ -90,12 +90,12 @@ test('[only-copy-stays]: a new container beside the only server is told what to 
   await add(old)
   const lines: string[] = []
   const logger = pino({ level: 'warn' }, { write: (line) => void lines.push(line) })
-  const visitor = await start({ invite: await old.invite({ role: 'admin' }), logger })
+  const visitor = await start({ invite: await old.admin.members.invite({ role: 'admin' }), logger })
   expect(lines.join()).toMatch(ADVICE)
   expect(await readinessOf(visitor).whyNotReady()).toMatch(ADVICE)
   expect(await readinessOf(visitor).whyNotServing()).toMatch(ADVICE)
   for (const node of [old, visitor]) {
-    await soon(() => expect(node.status().warnings.join()).toMatch(ADVICE))
+    await soon(() => expect(node.admin.status().warnings.join()).toMatch(ADVICE))
     for (const condition of ['members=2', 'replicas-ok'])
       expect((await mesh(node, `wait --for ${condition} --timeout 1ms`)).err).toMatch(ADVICE)
   }
@@ -129,17 +129,17 @@ test('one machine grows to three, survives a loss, and becomes one again', async
   await a[CLOSE]()
   a = await start({ dataDir: a.dataDir })
   expect(await add(a)).toBe(3)
-  await soon(() => expect(a.status()).toMatchObject({ registryReplicas: 1, warnings: [] }))
+  await soon(() => expect(a.admin.status()).toMatchObject({ registryReplicas: 1, warnings: [] }))
 })
 
 test('the role "keep" and an earlier start declare a replica, and the role "call" needs no warning', async () => {
   const a = await start({ name: 'a' })
-  const b = await start({ invite: await a.invite(), keep: true })
+  const b = await start({ invite: await a.admin.members.invite(), keep: true })
   await b.leave()
   await add(await start({ name: 'b', dataDir: b.dataDir }))
-  await start({ name: 'c', invite: await a.invite({ role: 'keep' }) })
-  await start({ invite: await a.invite({ role: 'call' }) })
-  await soon(() => expect(a.status()).toMatchObject({ members: 4, registryReplicas: 3, warnings: [] }))
+  await start({ name: 'c', invite: await a.admin.members.invite({ role: 'keep' }) })
+  await start({ invite: await a.admin.members.invite({ role: 'call' }) })
+  await soon(() => expect(a.admin.status()).toMatchObject({ members: 4, registryReplicas: 3, warnings: [] }))
   expect(withDuties(a)).toEqual(['a', 'b', 'c'])
 })
 

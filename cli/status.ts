@@ -2,8 +2,8 @@
 
 import { machineOf, peerId } from '../mesh/ids.ts'
 import { withNames } from '../mesh/peer-names.ts'
+import type { NodeStatus } from '../node/api/admin.ts'
 import type { ConsumerStatus } from '../node/api/consumers.ts'
-import type { NodeStatus } from '../node/api/node.ts'
 import { archiveFacts } from './helpers/archive-text.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { consumerLine } from './helpers/consumer-line.ts'

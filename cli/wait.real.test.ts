@@ -45,8 +45,8 @@ test('unfulfilled conditions are explained, and the exit code is 10', async () =
 
 test('a large shard counts with all its members, and an empty one not at all', async () => {
   const node = await healthy()
-  const bare = { ...node.groups()[0]!, replicas: [] }
-  node.groups = () => [
+  const bare = { ...node.admin.actors.groups()[0]!, replicas: [] }
+  node.admin.actors.groups = () => [
     { ...bare, shard: { number: 7, of: 128 }, count: 5000 },
     { ...bare, shard: { number: 8, of: 128 }, count: 0, names: [] },
   ]

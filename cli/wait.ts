@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { shardKey } from '../mesh/ids.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
-import type { MemberStatus, NodeStatus } from '../node/api/node.ts'
+import type { MemberStatus, NodeStatus } from '../node/api/admin.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
 import { ControlError } from '../node/ops/control/wire.ts'

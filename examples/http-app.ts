@@ -39,7 +39,7 @@ export function createApp(node: MeshNode): Server {
       return answer(403, { error: 'this server is only for localhost' })
     try {
       const [, kind, id] = (request.url ?? '').split('/')
-      if (kind === 'health') return answer(node.status().admitted ? 200 : 503, node.status())
+      if (kind === 'health') return answer(node.admin.status().admitted ? 200 : 503, node.admin.status())
       if (kind !== 'carts' || !id) return answer(404, { error: 'there are only /carts/<id> and /health' })
       const cart = node.actor(Cart, decodeURIComponent(id))
       if (request.method !== 'POST') return answer(200, await cart.items())

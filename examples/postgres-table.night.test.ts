@@ -72,7 +72,7 @@ async function underFaults(tools: Tools): Promise<void> {
 
   for (let kills = 0; kills < 2; kills++) {
     await grown()
-    await expect.poll(() => node.status().risks, PATIENCE).toEqual([])
+    await expect.poll(() => node.admin.status().risks, PATIENCE).toEqual([])
     const [consumer] = await node.consumers()
     const host = (await net.views()).findIndex(({ peerId }) => peerId === consumer!.peer!.peerId)
     await net.kill(host)

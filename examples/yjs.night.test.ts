@@ -8,6 +8,7 @@ import * as sync from 'y-protocols/sync'
 import { WebsocketProvider } from 'y-websocket'
 import * as Y from 'yjs'
 import type { createNode } from '../node/index.ts'
+import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { CHROMIUM } from '../node/test-support/chromium.ts'
 import { isWhole } from '../testnet/index.ts'
 import { buildProjects, startProject } from './test-support/project.ts'
@@ -199,10 +200,10 @@ test('a keystroke is a small record, and deleted text leaves the state', async (
   const page = 'x'.repeat(100_000)
   doc.getText().insert(0, page)
   await hasStored(page)
-  const [last] = (await ref.history({ limit: 1 })).records
+  const [last] = (await historyOfRef(ref, { limit: 1 })).records
   for (let n = 0; n < 20; n++) doc.getText().insert(0, 'k')
   await hasStored(textOf(doc))
-  const records = (await ref.history()).records.filter(({ record }) => record > last!.record)
+  const records = (await historyOfRef(ref)).records.filter(({ record }) => record > last!.record)
   expect(records.reduce((sum, { bytes }) => sum + bytes, 0)).toBeLessThan(20_000)
 
   for (let n = 0; n < 30; n++) {
@@ -248,7 +249,7 @@ test('a gap is asked for once, a new object synchronises in both directions, and
   send(Y.encodeStateAsUpdate(doc), sync.messageYjsSyncStep2)
   await hasStored('cbalost')
 
-  await node.restartActor('Document', 'gaps', { force: true })
+  await node.admin.actors.restart('Document', 'gaps', { force: true })
   const { messageYjsSyncStep1: asks, messageYjsSyncStep2: tells } = sync
   await eventually(() => expect(steps()).toEqual([asks, asks, tells, asks]))
   const count = heard.length

@@ -4,6 +4,7 @@ import { IN_A_BUNDLE } from './peer/platform/system.ts'
 
 /** What an app imports as `actor-mesh/<name>`. */
 export const SUBPATHS = {
+  admin: 'node/admin/index.ts',
   http: 'node/web/http/index.ts',
   client: 'node/web/client/index.ts',
   react: 'node/web/react/index.ts',

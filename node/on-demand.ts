@@ -2,9 +2,10 @@
 // actors is imported at once.
 
 import type { ActorClasses } from './api/actor.ts'
+import type { RestoreOptions, RestoreOutcome, VerifyOptions } from './api/admin.ts'
 import type { ArchiveAddress, ArchiveVerified } from './api/archive.ts'
 import type { WithCheckedClasses } from './api/class-checks.ts'
-import type { MeshNode, NodeOptions, RestoreOptions, RestoreOutcome, VerifyOptions } from './api/node.ts'
+import type { MeshNode, NodeOptions } from './api/node.ts'
 import { importNative } from './peer/platform/native.ts'
 
 /**

@@ -3,13 +3,14 @@
 import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { ActorHistory } from '../node/api/history.ts'
+import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 
 const ref = (at: ActorMesh, from: PeerId, name: string) => at.runtimes.get(from)!.ref('Ledger', name)
 const history = (at: ActorMesh, from: PeerId, name = 'a'): Promise<ActorHistory> =>
-  at.mesh.await(ref(at, from, name).history())
+  at.mesh.await(historyOfRef(ref(at, from, name)))
 const numbers = ({ records }: ActorHistory): readonly number[] => records.map(({ record }) => record)
 
 test('[read-only-committed]: an unacknowledged record is in no history, and its number goes to another record', async () => {
@@ -109,7 +110,7 @@ test('a history is not empty because the records went to another journal while i
     isAsked = true
     return false
   }
-  const listed = ref(at, reader, 'a').history()
+  const listed = historyOfRef(ref(at, reader, 'a'))
   await at.mesh.until('the reader has asked', () => isAsked)
   at.onRestore = () => true
   at.mesh.kill(host)

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import { meshOf } from './actor-stage.ts'
 import { WideLedger } from './ledger.ts'
@@ -94,7 +95,7 @@ test('a field that a method has deleted or emptied stays so after a start and a 
   await at.call(from, 'a', 'set', 'title', undefined)
   await at.call(from, 'a', 'unset', 'likes')
   const ref = runtime.ref('Ledger', 'a')
-  const { record } = (await at.mesh.await(ref.history())).records[0]!
+  const { record } = (await at.mesh.await(historyOfRef(ref))).records[0]!
   await at.mesh.await(runtime.restart('Ledger', 'a', { force: true }))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
   await at.mesh.await(restoreOne(runtime.past.backups, 'Ledger', 'a', { record }))

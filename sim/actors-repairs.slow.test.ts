@@ -4,6 +4,7 @@ import { beforeEach, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
@@ -75,7 +76,7 @@ test('an actor whose start throws can be looked at and restored, and then answer
   await kill()
   const waiting = at.send(from, 'a', 'all')
   await at.mesh.clock.run(20_000) // its pauses are long by now
-  expect((await at.mesh.await(ref.history())).records.map(({ record }) => record)).toContain(2)
+  expect((await at.mesh.await(historyOfRef(ref))).records.map(({ record }) => record)).toContain(2)
   const seen = await at.mesh.await(runtime.past.stateOf(at.key('a'), undefined))
   expect(seen.state).toEqual({ tokens: ['good', 'throw'] })
   await at.mesh.await(restore(2))
@@ -218,7 +219,7 @@ test('[admin-call-is-a-record] a restore takes effect once, although its answer 
   await at.mesh.clock.run(4000)
   at.onFrame = () => true
   await at.mesh.await(restoring)
-  const { records } = await at.mesh.await(ref.history())
+  const { records } = await at.mesh.await(historyOfRef(ref))
   expect(records.filter(({ kind }) => kind === 'restore')).toHaveLength(1)
 })
 

@@ -9,6 +9,7 @@ import { PATIENCE_MS } from '../checkpoint/archive/requests.ts'
 import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
 import type { PeerId } from '../mesh/ids.ts'
+import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ArchiveInit } from '../node/modules/past/index.ts'
 import {
@@ -219,9 +220,9 @@ test('a history reaches into the archive on any peer, and does without it while 
   for (const { driver } of at.live) await at.mesh.await(driver.retained.free(Number.MAX_SAFE_INTEGER))
   const ledgerAt = (id: PeerId) => at.runtimes.get(id)!.ref('Ledger', 'a')
   for (const id of at.ids)
-    expect(await at.mesh.await(ledgerAt(id).history({ limit: 1000 }))).toMatchObject({ missing: [] })
+    expect(await at.mesh.await(historyOfRef(ledgerAt(id), { limit: 1000 }))).toMatchObject({ missing: [] })
   objects.isAway = true
-  const { missing, unreadable } = await at.mesh.await(ledgerAt(at.ids[1]!).history({ limit: 1000 }))
+  const { missing, unreadable } = await at.mesh.await(historyOfRef(ledgerAt(at.ids[1]!), { limit: 1000 }))
   expect([missing.length, unreadable]).toEqual([1, [expect.stringContaining('may be in the archive')]])
   objects.isAway = false
   await at.mesh.await(restoreOne(at.runtimes.get(at.ids[1]!)!.past.backups, 'Ledger', 'a', { record: 3 }))

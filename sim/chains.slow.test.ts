@@ -6,6 +6,7 @@ import type { LogKey } from '../mesh/ids.ts'
 import { giveUp, settleRecovery } from '../mesh/registry/recover.ts'
 import type { RegistryTable } from '../mesh/registry/state.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
@@ -217,7 +218,7 @@ describe.each([
     await restartOwner(at)
     for (const token of ['y', 'z']) await say(token)
     const ref = runtimeOf(at).ref('Ledger', 'a')
-    const { records } = await at.mesh.await(ref.history())
+    const { records } = await at.mesh.await(historyOfRef(ref))
     const [z, y] = records.filter(({ method, restorable }) => method === 'add' && restorable)
     for (const [n, { record }] of [y!, z!].entries()) {
       await at.mesh.await(restoreOne(runtimeOf(at).past.backups, 'Ledger', 'a', { record }))
@@ -253,7 +254,7 @@ test('a history does not offer a delta whose base is gone', async () => {
   at.mesh.retainedBytes = 0
   await say('x')
   const offered = async () => {
-    const { records } = await at.mesh.await(runtimeOf(at).ref('Ledger', 'a').history({ limit: 2 }))
+    const { records } = await at.mesh.await(historyOfRef(runtimeOf(at).ref('Ledger', 'a'), { limit: 2 }))
     return records.filter(({ foldedInto }) => !foldedInto).map(({ restorable }) => restorable)
   }
   await say('y')

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import { type InternalOptions, SESSION } from '../node/kernel/call/internal-options.ts'
+import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -413,7 +414,7 @@ describe('a key', () => {
     const ref = at.runtimes.get(other)!.ref('Ledger', 'a')
     await call(gateway, KEY, 'put', 'x')
     await call(gateway, inSession(1), 'put', 'y')
-    const [{ record } = { record: 0 }] = (await at.mesh.await(ref.history())).records
+    const [{ record } = { record: 0 }] = (await at.mesh.await(historyOfRef(ref))).records
     for (const happen of [
       () => at.mesh.await(Promise.all(Array.from({ length: 50 }, () => ref.add!('filler')))),
       () => at.mesh.clock.run(5000),

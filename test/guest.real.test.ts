@@ -49,7 +49,7 @@ test('globals and listeners are as before when the last node has closed, also af
   const program = `
     const listen = ['/ip4/127.0.0.1/tcp/0']
     const one = await createNode({ dataDir: dataDir('one'), actors, listen, control: true })
-    const two = await createNode({ dataDir: dataDir('two'), actors, listen, invite: await one.invite(), keep: true })
+    const two = await createNode({ dataDir: dataDir('two'), actors, listen, invite: await one.admin.members.invite(), keep: true })
     await createNode({ dataDir: dataDir('three'), actors, listen: ['nowhere'] }).then(() => process.exit(3), () => {})
     const attached = await createNode({ dataDir: dataDir('two'), actors, listen })
     await attached.actor(Clock, 'x').now()

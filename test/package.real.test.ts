@@ -90,8 +90,7 @@ test('all entries share their classes, and a node finds its web page', async () 
   const printed = await printedBy(`import { createRequire } from 'node:module'
     import { Actor, ActorError, createNode } from 'actor-mesh'
     import { instrument } from 'actor-mesh/otel'
-    import { DEMO_ACTORS } from 'actor-mesh/testnet'
-    const { Counter } = await import(DEMO_ACTORS)
+    const { Counter } = await import(new URL('demo/actors.js', import.meta.resolve('actor-mesh/testnet')))
     const node = await createNode({ dataDir: 'data', actors: { Counter }, dashboard: true })
     instrument()()
     const error = await node.actor(Counter, 'a').fail('no').catch((error) => error)

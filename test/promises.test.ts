@@ -146,8 +146,8 @@ describe('the promises', () => {
     await ada.sendTo('bob', -1)
     await mesh.crash(mesh.hostOf(ada))
     await mesh.advance('1 day')
-    expect(mesh.node.reports()).toMatchObject([{ kind: 'lost' }])
-    expect(await mesh.node.deadLetters()).toMatchObject([{ name: 'bob', method: 'add' }])
+    expect(mesh.node.admin.reports()).toMatchObject([{ kind: 'lost' }])
+    expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ name: 'bob', method: 'add' }])
   })
 
   test.each([0, 1, 2])(

@@ -24,7 +24,7 @@ test('a peer that was written from the documentation joins, reads the registry, 
     rmSync(dataDir, { recursive: true, force: true })
   })
   await node.actor(Counter, 'visits').add(5)
-  const peer = await SecondPeer.join(await node.invite())
+  const peer = await SecondPeer.join(await node.admin.members.invite())
   onTestFinished(peer.stop)
 
   const { pointer } = (await peer.next('pointer')) as { pointer: { key: string } }

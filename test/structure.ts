@@ -40,6 +40,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     limits: [],
     ports: ['limits'],
     api: ['ports'],
+    admin: ['api'],
     scheduling: ['api'],
     driver: ['scheduling'],
     net: ['driver'],

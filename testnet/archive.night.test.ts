@@ -186,7 +186,7 @@ test.skipIf(!hasSeaweed)(
       await old.leave()
       await Promise.all(clients)
       node = await starting
-      expect(node.status().paused).toBe(false)
+      expect(node.admin.status().paused).toBe(false)
       for (const [n, name] of NAMES.entries())
         expect(await node.actor(Orders, name).place()).toBe(++answered[n]!)
     }

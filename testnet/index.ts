@@ -12,7 +12,6 @@ export type { LinkChange, PacketCounts, TestnetLinks } from './links/links.ts'
 export { canLosePackets } from './packets/available.ts'
 export {
   createTestnet,
-  DEMO_ACTORS,
   type Testnet,
   type TestnetOptions,
   type TestnetRef,

@@ -2,8 +2,9 @@
 // survive). Requests carry an ID and get one answer. Events and load reports need no request.
 
 import type { Report } from '../mesh/registry/types.ts'
+import type { MemberStatus, NodeStatus } from '../node/api/admin.ts'
 import { type Executed, MeshError } from '../node/api/errors.ts'
-import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
+import type { NodeEvents, NodeOptions } from '../node/api/node.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { WireError } from '../node/ops/control/wire.ts'
 import type { OperationEvent } from './chaos/workload.ts'

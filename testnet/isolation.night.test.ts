@@ -45,6 +45,7 @@ test.each(['loop', 'exit', 'memory'] as const)(
     const host = await net.hostOf('FragileLedger', 'x')
     const neighbours = await neighboursOf(net, host)
     const before = (await ask('where')) as Where
+    const { boot } = (await net.status(host)).status
     let over = false
     const failing = ask('fail', [how, 'second']).finally(() => {
       over = true
@@ -54,7 +55,8 @@ test.each(['loop', 'exit', 'memory'] as const)(
     expect(await failing).toBe(2)
     expect(await ask('tokens')).toEqual(['first', 'second'])
     const after = (await ask('where')) as Where
-    expect(after).toMatchObject({ peer: before.peer, boot: before.boot, restored: true })
+    expect(after).toMatchObject({ peer: before.peer, restored: true })
+    expect((await net.status(host)).status.boot).toBe(boot)
     expect([before.thread, after.thread]).not.toContain(0)
     expect(after.thread).not.toBe(before.thread)
   },

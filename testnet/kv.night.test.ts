@@ -28,7 +28,7 @@ test('the host of a watched key is killed: the watcher, which runs no actors, ge
     }
   })()
   watching.catch(() => {}) // awaited at the end
-  const [shard] = (await node.actors({ type: 'mesh:kv' })).actors
+  const [shard] = (await node.admin.actors.list({ type: 'mesh:kv' })).actors
   const host = await net.hostOf('mesh:kv', shard!.name)
   expect(shard!.peer!.peerId).not.toBe(node.peerId)
   for (let n = 1; n <= 40; n++) {

@@ -83,7 +83,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   started.resolve(node)
   for (const event of EVENTS) {
     node.on(event, (detail) => {
-      if (EVENTS_OF_MESH.includes(event) && running().status().attached) return
+      if (EVENTS_OF_MESH.includes(event) && running().admin.status().attached) return
       void send({ kind: 'event', event: { event, detail, at: Date.now() } as PeerEvent })
     })
   }
@@ -105,7 +105,12 @@ async function serve(actors: string): Promise<number> {
 
 function snapshot(): PeerSnapshot {
   const it = running()
-  return { status: it.status(), members: it.members(), groups: it.groups(), reports: it.reports() }
+  return {
+    status: it.admin.status(),
+    members: it.admin.members.list(),
+    groups: it.admin.actors.groups(),
+    reports: it.admin.reports(),
+  }
 }
 
 const unload = async (): Promise<undefined> => {
@@ -121,9 +126,9 @@ const handlers = {
   snapshot,
   /** Serves the gateway that the module of the actors describes. Answers with its port. */
   serve,
-  invite: () => running().invite(),
-  rotate: async () => void (await running().rotateSecret()),
-  expel: async (peer: string) => void (await running().expel(peer, { force: true })),
+  invite: () => running().admin.members.invite(),
+  rotate: async () => void (await running().admin.members.rotateSecret()),
+  expel: async (peer: string) => void (await running().admin.members.expel(peer, { force: true })),
   call: (call: Parameters<MeshNode['call']>) => running().call(...call),
   createActor: async (args: Parameters<MeshNode['createActor']>) =>
     void (await running().createActor(...args)),

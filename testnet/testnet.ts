@@ -79,7 +79,7 @@ export interface TestnetOptions {
   readonly teardown?: (end: () => Promise<void>) => void
   /** Where the peers' disks and logs are; made if missing. Default: a new temporary directory. Both are removed at the end. */
   readonly dir?: string
-  /** URL of the module with the actors. Default {@link DEMO_ACTORS}. */
+  /** URL of the module with the actors. Default: those of the demo. */
   readonly actors?: string
   /** How many processes each peer has on its data directory. Default 1. */
   readonly processes?: number

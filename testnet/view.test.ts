@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { MemberStatus } from '../node/api/node.ts'
+import type { MemberStatus } from '../node/api/admin.ts'
 import {
   FAKE_ACTORS,
   FAKE_MEMBERS,

@@ -84,7 +84,7 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
       await node.deleteActor(...addressOf(n))
       digests[n] = ''
     }
-    const erasure = await cost(() => node.erase())
+    const erasure = await cost(() => node.admin.actors.erase())
     report(
       metric(`erasing ${ERASED} actors`, 'duration', 's', erasure.seconds),
       metric(`erasing ${ERASED} actors`, 'to each disk', 'MB', erasure.written / 1e6),

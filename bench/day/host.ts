@@ -1,13 +1,7 @@
 // The jobs of a process that hosts the actors of the day, with default settings.
 
-import {
-  Actor,
-  type ActorClass,
-  type ArchiveAddress,
-  createNode,
-  type MeshNode,
-  type NodeOptions,
-} from '../../node/index.ts'
+import type { ArchiveAddress } from '../../checkpoint/archive/address.ts'
+import { Actor, type ActorClass, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
 import { measuredNodes } from '../../node/ops/metrics/offer.ts'
 
 export class User extends Actor {
@@ -33,13 +27,13 @@ let node: MeshNode
 export async function start(options: HostOptions, more: Record<string, ActorClass> = {}): Promise<void> {
   node = await createNode({ keep: true, ...options, actors: { User, ...more } })
 }
-export const invite = () => node.invite({ uses: 3, role: 'admin' })
+export const invite = () => node.admin.members.invite({ uses: 3, role: 'admin' })
 export const leave = () => node.leave()
-export const migrate = (type: string) => node.migrate(type)
-export const archivedUpTo = (): number => node.status().archive?.newest ?? 0
+export const migrate = (type: string) => node.admin.actors.migrate(type)
+export const archivedUpTo = (): number => node.admin.status().archive?.newest ?? 0
 export const restoreOne = ({ type, ...options }: { type: string; name: string; source: ArchiveAddress }) =>
-  node.restoreActors(type, options)
-export const backup = (file: string) => node.backup(file)
+  node.admin.actors.restore(type, options)
+export const backup = (file: string) => node.admin.backup(file)
 
 export async function sample() {
   const [measured] = measuredNodes

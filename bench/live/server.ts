@@ -71,4 +71,4 @@ export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Pr
   return (server.address() as AddressInfo).port
 }
 
-export const invite = (): Promise<string> => node.invite()
+export const invite = (): Promise<string> => node.admin.members.invite()

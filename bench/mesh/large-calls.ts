@@ -34,7 +34,7 @@ async function start(dataDir: string): Promise<readonly MeshNode[]> {
   const nodes: MeshNode[] = []
   for (const name of ['a', 'b', 'c', 'client']) {
     const role = name === 'client' ? { host: false, keep: false } : { keep: true }
-    const invite = nodes[0] === undefined ? {} : { invite: await nodes[0].invite() }
+    const invite = nodes[0] === undefined ? {} : { invite: await nodes[0].admin.members.invite() }
     nodes.push(await createNode({ dataDir: join(dataDir, name), name, actors: { Echo }, ...role, ...invite }))
   }
   return nodes

@@ -1,8 +1,9 @@
 // The jobs of a process that is one peer of a mesh and calls its actors.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { BlockAppended } from '../../node/api/channels.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
-import { type BlockAppended, createNode } from '../../node/index.ts'
+import { createNode } from '../../node/index.ts'
 import { makeInstruments } from '../../node/ops/metrics/instruments.ts'
 import { measuredNodes } from '../../node/ops/metrics/offer.ts'
 import { PrometheusMeter } from '../../node/ops/metrics/prometheus.ts'
@@ -98,7 +99,7 @@ export function heldBytes(): number {
   return heapUsed + external
 }
 
-export const invite = (): Promise<string> => running().invite({ uses: 1000 })
+export const invite = (): Promise<string> => running().admin.members.invite({ uses: 1000 })
 export const leave = (): Promise<unknown> => running().leave()
 
 /** Waits until the mesh has this many peers, this one is admitted, and enough of them keep the registry. */
@@ -110,9 +111,9 @@ export const settled = ({
   readonly replicas: number
 }): Promise<void> =>
   until(`${peers} peers, ${replicas} of them with the registry`, () => {
-    const { admitted, members, registryReplicas, head } = running().status()
+    const { admitted, members, registryReplicas, head } = running().admin.status()
     const alive = running()
-      .members()
+      .admin.members.list()
       .filter(({ liveness }) => liveness === 'alive')
     return (
       admitted && head !== null && members === peers && alive.length === peers && registryReplicas >= replicas
@@ -138,7 +139,7 @@ export async function cellsOn(wanted: {
   const names: string[] = []
   for (let n = 0; names.length < wanted.count; n++) {
     const name = `${wanted.prefix}-${n}`
-    const host = running().actor('Cell', name).status()?.peer?.name
+    const host = running().admin.actors.status('Cell', name)?.peer?.name
     if (host === wanted.host) names.push(name)
     if (host !== undefined) continue
     // A shard gets its owner at its first use.
@@ -153,7 +154,7 @@ export const balanced = (hosts: number): Promise<void> =>
   until(
     'an even load',
     () => {
-      const groups = running().groups()
+      const groups = running().admin.actors.groups()
       const loads = Array.from(
         { length: hosts },
         (_, n) => groups.filter(({ peer }) => peer?.name === `host-${n}`).length,
@@ -176,7 +177,7 @@ export async function remove({ type, names }: Pick<Target, 'type' | 'names'>): P
 export async function head(): Promise<string> {
   let name = ''
   await until('a head', () => {
-    name = running().status().head?.name ?? ''
+    name = running().admin.status().head?.name ?? ''
     return name !== ''
   })
   return name
@@ -246,12 +247,12 @@ export async function kept({
     async () => {
       const alive = new Set(
         running()
-          .members()
+          .admin.members.list()
           .filter(({ liveness }) => liveness === 'alive')
           .map(({ name }) => name),
       )
       return running()
-        .groups()
+        .admin.actors.groups()
         .filter((group) => group.type === type && group.count > 0)
         .every((group) => group.replicas.filter(({ name }) => alive.has(name)).length >= replicas)
     },
@@ -297,7 +298,7 @@ export function appended(): number {
 export const noticed = (name: string): Promise<void> =>
   until(`${name} is gone`, () =>
     running()
-      .members()
+      .admin.members.list()
       .every((member) => member.name !== name || member.liveness !== 'alive'),
   )
 
@@ -309,7 +310,7 @@ export const usage = (): {
   readonly received: number
 } => {
   const { user, system } = process.cpuUsage()
-  const messages = node?.status().messages ?? { sent: 0, received: 0 }
+  const messages = node?.admin.status().messages ?? { sent: 0, received: 0 }
   return { cpuUs: user + system, rss: process.memoryUsage().rss, ...messages }
 }
 

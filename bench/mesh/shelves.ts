@@ -47,8 +47,8 @@ class Views extends Actor {
 export async function start(options: NodeOptions): Promise<void> {
   node = await createNode({ keep: true, ...options, actors: { Author, Article, Views } })
 }
-export const invite = () => node.invite({ uses: 3 })
-export const hasThreeCopies = (): boolean => node.status().registryReplicas >= 3
+export const invite = () => node.admin.members.invite({ uses: 3 })
+export const hasThreeCopies = (): boolean => node.admin.status().registryReplicas >= 3
 /** How often a list has run on this peer. */
 export const runsSoFar = (): number => runs
 

@@ -57,16 +57,16 @@ export async function start({ isIndexed, ...options }: NodeOptions & { isIndexed
   const Many = class extends (isIndexed ? Few : Plain) {}
   node = await createNode({ keep: true, ...options, actors: { Plain, Twice, Few, Many } })
 }
-export const invite = () => node.invite({ uses: 3 })
+export const invite = () => node.admin.members.invite({ uses: 3 })
 export const close = () => node[CLOSE]()
 export const residentMiB = (): number => process.memoryUsage.rss() / 2 ** 20
 export const status = (type: Tickets['type']) => node.index(type, 'mine').with(PATIENT).status()
 export const rows = (type: Tickets['type']) => node.index(type, 'mine').with(PATIENT).count()
-export const hasThreeCopies = (): boolean => node.status().registryReplicas >= 3
+export const hasThreeCopies = (): boolean => node.admin.status().registryReplicas >= 3
 
 /** The name of the owner of each shard. */
 export function owners(type: Tickets['type']): readonly string[] {
-  const groups = node.groups().filter((group) => group.type === type && group.shard)
+  const groups = node.admin.actors.groups().filter((group) => group.type === type && group.shard)
   const ownerOf = (n: number) => groups.find(({ shard }) => shard!.number === n)?.peer?.name ?? 'host-0'
   return Array.from({ length: groups[0]!.shard!.of }, (_, n) => ownerOf(n))
 }

@@ -168,7 +168,7 @@ export class Stories {
   }
 
   async #checkDeleted(): Promise<void> {
-    const { actors } = await this.#node.actors({ type: Tally, prefix: 'guest-', limit: 1000 })
+    const { actors } = await this.#node.admin.actors.list({ type: Tally, prefix: 'guest-', limit: 1000 })
     for (const { name } of actors)
       if (this.#deleted.has(name)) this.#plan.wrong(`${name} is listed after its deletion`)
   }

@@ -2,6 +2,7 @@
 // runs on another copy of it.
 
 import { Actor, createNode, index, type MeshNode, type NodeOptions, unique } from 'actor-mesh'
+import { statusOfRef } from '../../node/kernel/test-support/refs.ts'
 import { checksum, emailOf, type MeshApp, newAccount, PAGE, type Account as State, serve } from './app.ts'
 import { type Counts, countNativeWork } from './counts.ts'
 
@@ -46,14 +47,14 @@ export async function start(options: NodeOptions): Promise<number> {
   return (await serve(app)).port
 }
 
-export const invite = (): Promise<string> => node.invite()
+export const invite = (): Promise<string> => node.admin.members.invite()
 
 export function isSettled(peers: number): boolean {
-  const { admitted, members, registrySafe, missingLinks } = node.status()
+  const { admitted, members, registrySafe, missingLinks } = node.admin.status()
   return admitted && members === peers && registrySafe && missingLinks.length === 0
 }
 
-export const counts = (): Counts => ({ ...nativeWork, messages: node.status().messages.sent })
+export const counts = (): Counts => ({ ...nativeWork, messages: node.admin.status().messages.sent })
 
 /** An older copy of the package has no pages with states. */
 export const hasStates = (): boolean => 'states' in node
@@ -85,5 +86,5 @@ const app: MeshApp = {
   },
   credit: (id) => account(id).credit(),
   claim: (id, address) => account(id).claim(emailOf(address)),
-  hostOf: async (id) => Number(account(id).status()?.peer?.name),
+  hostOf: async (id) => Number(statusOfRef(account(id))?.peer?.name),
 }

@@ -1,6 +1,7 @@
 // The jobs of a process in the crowd trial: a peer with one actor for each of many users, and the loops that call them.
 
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import { statusOfRef } from '../../node/kernel/test-support/refs.ts'
 import { drive, each } from '../harness/drive.ts'
 import { sleep } from './trial.ts'
 
@@ -48,7 +49,7 @@ export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void>
 
 export const peerId = (): string => node.peerId
 
-export const invite = (): Promise<string> => node.invite({ role: 'admin', uses: 100 })
+export const invite = (): Promise<string> => node.admin.members.invite({ role: 'admin', uses: 100 })
 
 export const leave = () => node.leave()
 
@@ -56,7 +57,7 @@ export const leave = () => node.leave()
 export const peakMb = (): number => process.resourceUsage().maxRSS / 1024
 
 export function sample() {
-  const { isHead, actorsTotal, memory } = node.status()
+  const { isHead, actorsTotal, memory } = node.admin.status()
   const { user: own, system } = process.cpuUsage()
   return { rssMb: memory.rss / 2 ** 20, cpuUs: own + system, isHead, actorsTotal, losses, wrong }
 }
@@ -64,11 +65,11 @@ export function sample() {
 /** Resolves when the registry and all actors have three copies, and three hosts share the actors. */
 export async function settled(): Promise<void> {
   for (; ; await sleep(250)) {
-    const hosts = node.members().filter(({ liveness, host }) => host && liveness === 'alive')
+    const hosts = node.admin.members.list().filter(({ liveness, host }) => host && liveness === 'alive')
     const alive = new Set(hosts.map(({ peerId }) => peerId))
-    const { registryReplicas, actorsTotal } = node.status()
+    const { registryReplicas, actorsTotal } = node.admin.status()
     const isSafe = (n: number): boolean => {
-      const status = user(n).status()
+      const status = statusOfRef(user(n))
       return (
         !status ||
         (status.status === 'running' &&
@@ -138,6 +139,6 @@ export const remind = ({ at, ...users }: Users & { at: number }) =>
 export const search = (users: number) =>
   each(60, 1, async (n) => {
     const prefix = `user-${String(Math.floor(Math.random() * users)).slice(0, 1 + (n % 6))}`
-    const { actors } = await node.actors({ type: User, prefix })
+    const { actors } = await node.admin.actors.list({ type: User, prefix })
     if (actors[0]?.name !== prefix || actors.some(({ name }) => !name.startsWith(prefix))) wrong++
   })

@@ -11,7 +11,8 @@ import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePorts, npm, settingsFor } from '../../examples/test-support/tracker.ts'
-import { createNode, type NodeStatus } from '../../node/index.ts'
+import type { NodeStatus } from '../../node/api/admin.ts'
+import { createNode } from '../../node/index.ts'
 import { Load, prepare, type Stage, until } from './tracker-load.ts'
 import { type Outcome, round, sleep, spread, type Trial } from './trial.ts'
 
@@ -64,7 +65,8 @@ export async function pm2(trial: Trial): Promise<Outcome> {
     await phase(`kill -9 of ${whom}`, async () => {
       const killed = (await site.processes()).filter(({ release }) => release)[place]!.pid
       process.kill(killed, 'SIGKILL')
-      const workers = () => probe.status().processes?.filter(({ pid, release }) => release && pid !== killed)
+      const workers = () =>
+        probe.admin.status().processes?.filter(({ pid, release }) => release && pid !== killed)
       await until('a new worker', () => workers()?.length === WORKERS)
     })
   await phase('scripts', () => Promise.all(SCRIPTS.map(site.runScript)))

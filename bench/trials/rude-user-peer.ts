@@ -112,7 +112,7 @@ export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void>
   }, 100)
 }
 
-export const invite = (): Promise<string> => node.invite()
+export const invite = (): Promise<string> => node.admin.members.invite()
 
 /** Without a password, whose hash would take most of the trial's time. */
 export async function signUp(): Promise<Account> {
@@ -127,7 +127,7 @@ export async function signUp(): Promise<Account> {
 
 /** Resolves with the gateway's URL. The attacker begins with a full room and a full budget. */
 export async function serve(): Promise<string> {
-  while (node.status().registryReplicas < 3) await sleep(50)
+  while (node.admin.status().registryReplicas < 3) await sleep(50)
   for (let n = 0; n < 200; n++) await node.actor(Room, 'full').say({ id: 'rude' }, `${n}`.padEnd(2000, '<'))
   const server = createServer()
   served = createGateway(node, gateway)

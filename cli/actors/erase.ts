@@ -1,6 +1,6 @@
 // `mesh actors erase`: removes the data of deleted actors from the files of all peers now.
 
-import type { EraseOptions, EraseOutcome } from '../../node/api/node.ts'
+import type { EraseOptions, EraseOutcome } from '../../node/api/admin.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 import type { CommandSpec, CommonOptions } from '../helpers/command.ts'
 import { EXIT } from '../helpers/exit-codes.ts'

@@ -95,8 +95,8 @@ test('explain: a workflow is a time line, with errors and what is due', async ()
     { name: 'yes', kind: 'until', status: 'waiting', attempts: 0, startedAt: 2000, dueAt: 9000, errors: [] },
   ] as const
   const workflows = [{ id: 'answer', method: '_answer', status: 'running', startedAt: 0, steps }] as const
-  const explained = await node.explainActor('Cart', 'ada')
-  node.explainActor = async () => ({ ...explained, advice: [], workflows })
+  const explained = await node.admin.actors.explain('Cart', 'ada')
+  node.admin.actors.explain = async () => ({ ...explained, advice: [], workflows })
   vi.setSystemTime(5000)
   onTestFinished(() => void vi.useRealTimers())
   expect((await cli(['explain', 'Cart/ada'], { node })).out).toBe(`Cart/ada answers calls.

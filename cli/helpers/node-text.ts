@@ -4,8 +4,9 @@ import { checkAddress } from '../../checkpoint/archive/address.ts'
 import { shortId } from '../../mesh/peer-names.ts'
 import { actorsIn } from '../../mesh/registry/reports.ts'
 import { HOSTS, isAmong } from '../../mesh/registry/roles.ts'
+import type { MemberStatus } from '../../node/api/admin.ts'
 import type { ArchiveOptions } from '../../node/api/archive.ts'
-import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
+import type { ActorRecovered, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { quote } from '../../node/peer/shell-quote.ts'
 import { count, facts, shortAddress } from './output.ts'
@@ -51,7 +52,7 @@ export const startingText = ({ dataDir, invite, join }: NodeOptions): string =>
   `starting a peer in ${dataDir}${invite === undefined && join === undefined ? '' : ', to join a mesh'}\n`
 
 export interface StartText {
-  readonly node: Pick<MeshNode, 'name' | 'peerId' | 'dataDir' | 'status' | 'members'>
+  readonly node: Pick<MeshNode, 'name' | 'peerId' | 'dataDir' | 'admin'>
   readonly types: readonly string[]
   readonly env: EnvVariables
   /** Shows the whole peer ID. */
@@ -63,13 +64,13 @@ const archiveText = (archive: ArchiveOptions): string =>
   `${checkAddress(archive)}${archive.retentionDays ? `, for ${count(archive.retentionDays, 'day')} at least` : ''}`
 
 export function startText({ node, types, env, isVerbose, archive }: StartText): string {
-  const status = node.status()
+  const status = node.admin.status()
   if (status.attached)
     return `Process ${status.processes?.[0]?.pid} runs the peer in ${node.dataDir} already. This one is attached to it, as one more process of that peer.\nFor a second peer, use another --data-dir and an invite.\n`
-  const addresses = node.members().find((member) => member.self)?.addresses ?? []
-  const next = nextDataDir(node.members(), node.dataDir)
+  const addresses = node.admin.members.list().find((member) => member.self)?.addresses ?? []
+  const next = nextDataDir(node.admin.members.list(), node.dataDir)
   const others = status.members - 1
-  const role = node.members().find((member) => member.self)?.role ?? 'admin'
+  const role = node.admin.members.list().find((member) => member.self)?.role ?? 'admin'
   const none = isAmong(role, HOSTS)
     ? 'none; this peer only keeps copies. To run actors, add --actors ./actors.js'
     : `none; this peer has the role ${role}`

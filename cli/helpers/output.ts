@@ -1,6 +1,6 @@
 // Formats text for people: aligned columns, short IDs, durations.
 
-import type { ResourceStatus } from '../../node/api/node.ts'
+import type { ResourceStatus } from '../../node/api/admin.ts'
 import type { CopyStatus } from '../../node/api/status.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 

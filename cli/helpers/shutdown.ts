@@ -12,7 +12,7 @@ import { count } from './output.ts'
 /** `timeout` sends its signal to the process and then to the process group. That counts as one signal, not two. */
 const SAME_SIGNAL_MS = 500
 
-type Stopping = Pick<MeshNode, 'status' | 'members' | 'leave' | typeof CLOSE | 'closed' | 'on'>
+type Stopping = Pick<MeshNode, 'admin' | 'leave' | typeof CLOSE | 'closed' | 'on'>
 
 /** Calls `stop` at the first signal, and ends the process at the second. Returns the function that stops listening. */
 export function onStop(io: Io, stop: () => void): () => void {
@@ -50,8 +50,8 @@ export async function untilStopped(node: Stopping, io: Io, log: Logger): Promise
 }
 
 async function stop(node: Stopping, log: Logger, failed: () => void): Promise<void> {
-  const { actorsHere, attached } = node.status()
-  const others = node.members().filter((member) => !member.self && member.liveness === 'alive')
+  const { actorsHere, attached } = node.admin.status()
+  const others = node.admin.members.list().filter((member) => !member.self && member.liveness === 'alive')
   log.info(
     others.length === 0 || attached
       ? 'stopping; everything is kept in the data directory'

@@ -65,8 +65,8 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
 
 test('a dead peer is removed by an admin, a running one by itself, and the last one serves', async () => {
   const a = await start({ name: 'a', control: true })
-  const b = await start({ name: 'b', control: true, invite: await a.invite() })
-  const c = await start({ name: 'c', invite: await a.invite() })
+  const b = await start({ name: 'b', control: true, invite: await a.admin.members.invite() })
+  const c = await start({ name: 'c', invite: await a.admin.members.invite() })
   await isWhole([a, b, c])
   await a.actor(Counter, 'n').increment()
   const remove = ({ dataDir }: typeof a, ...peer: string[]) =>

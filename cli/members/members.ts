@@ -2,7 +2,7 @@
 
 import { shortId } from '../../mesh/peer-names.ts'
 import { HOSTS, isAmong, KEEPERS, type Roles } from '../../mesh/registry/roles.ts'
-import type { MemberStatus, ProcessStatus } from '../../node/api/node.ts'
+import type { MemberStatus, ProcessStatus } from '../../node/api/admin.ts'
 import type { CommandSpec } from '../helpers/command.ts'
 import { type Column, duration, shortAddress, table, usage, wrap } from '../helpers/output.ts'
 import { expelCommand } from './expel.ts'

@@ -98,7 +98,7 @@ async function teamOf(mesh: TestMesh, owner: User, ...members: User[]) {
 }
 
 const namesOf = async (mesh: TestMesh, type: string) =>
-  (await mesh.node.actors({ type, limit: 1000 })).actors.map(({ name }) => name)
+  (await mesh.node.admin.actors.list({ type, limit: 1000 })).actors.map(({ name }) => name)
 
 /** Waits for calls that race. Each may fail only with one of these codes. */
 const race = (codes: string[], calls: Promise<unknown>[]) =>
@@ -325,7 +325,7 @@ test('a webhook is retried with one ID, and given up without a dead letter', asy
     attempts.map((same) => `${same.length} × ${same[0].event.type}`),
     ['8 × ticket.opened', '3 × ticket.closed'],
   )
-  assert.deepEqual(await mesh.node.deadLetters(), [])
+  assert.deepEqual(await mesh.node.admin.deadLetters.list(), [])
 })
 
 test('a webhook is signed, and reaches a private address only if that is allowed', async () => {
@@ -398,7 +398,7 @@ function withCrashes(name: string, scenario: (mesh: TestMesh) => Promise<void>) 
       serve(mesh)
       await mesh.settle()
       await scenario(mesh)
-      assert.deepEqual(await mesh.node.deadLetters(), [])
+      assert.deepEqual(await mesh.node.admin.deadLetters.list(), [])
     })
     t.diagnostic(`${crashes.length} crashes`)
   })

@@ -7,7 +7,7 @@ export const DEFAULT_PAGE = 100
 /** A page is made in one go, and this many take a few milliseconds. */
 export const LARGEST_PAGE = 1000
 
-/** Which actors `node.actors` lists. */
+/** Which actors `node.admin.actors.list` lists. */
 export interface ActorQuery {
   /** Only actors of this class, or of the type with this name. */
   readonly type?: ActorClass | string | undefined

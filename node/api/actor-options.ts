@@ -83,7 +83,7 @@ export interface ActorOptions {
   readonly durability?: Durability
   /**
    * How many starts in a row may fail before the actor is halted: it keeps its state, and its calls reject with
-   * `ACTOR_UNAVAILABLE` until `restartActor`. The loss of the host, a kill, and an error in `onActivate` count;
+   * `ACTOR_UNAVAILABLE` until `admin.actors.restart`. The loss of the host, a kill, and an error in `onActivate` count;
    * planned stops and moves do not. Five seconds without a failure reset the count. Default -1: no limit.
    */
   readonly maxRestarts?: number
@@ -142,7 +142,7 @@ export interface CreateOptions {
   readonly init?: readonly unknown[]
 }
 
-/** Options of `restartActor`. */
+/** Options of `admin.actors.restart`. */
 export interface RestartOptions {
   /**
    * Kills the actor instead of waiting for its running calls. `onDeactivate` does not run, and a method that had not

@@ -2,7 +2,6 @@ import { describe, expectTypeOf, test } from 'vitest'
 import type { ActorRef, DeactivateReason } from './actor.ts'
 import { Actor } from './actor.ts'
 import type { MeshNode } from './node.ts'
-import type { ActorStatus } from './status.ts'
 
 class Account extends Actor<{ cents: number }> {
   override state = { cents: 0 }
@@ -26,12 +25,9 @@ class Account extends Actor<{ cents: number }> {
 describe('references', () => {
   test('have the public methods, as promises, and nothing else', () => {
     type Ref = ActorRef<Account>
-    expectTypeOf<keyof Ref>().toEqualTypeOf<
-      'deposit' | 'entries' | 'watch' | 'with' | 'connect' | 'status' | 'history' | 'send'
-    >()
+    expectTypeOf<keyof Ref>().toEqualTypeOf<'deposit' | 'entries' | 'watch' | 'with' | 'connect' | 'send'>()
     expectTypeOf<Ref['deposit']>().toEqualTypeOf<(cents: number, note?: string) => Promise<number>>()
     expectTypeOf<Ref['entries']>().toEqualTypeOf<() => Promise<readonly string[]>>()
-    expectTypeOf<ReturnType<Ref['status']>>().toEqualTypeOf<ActorStatus | undefined>()
     expectTypeOf<ReturnType<Ref['with']>>().toEqualTypeOf<ActorRef<Account>>()
   })
 
@@ -135,7 +131,7 @@ describe('this.schedule', () => {
       }
     }
     expectTypeOf<keyof ActorRef<Timed>>().toEqualTypeOf<
-      'deposit' | 'entries' | 'arm' | 'watch' | 'with' | 'connect' | 'status' | 'history' | 'send'
+      'deposit' | 'entries' | 'arm' | 'watch' | 'with' | 'connect' | 'send'
     >()
   })
 })

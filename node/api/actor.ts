@@ -17,7 +17,6 @@ import {
   type ConnectionTypes,
 } from './connections.ts'
 import { MeshError } from './errors.ts'
-import type { ActorHistory, HistoryOptions } from './history.ts'
 import type { Change, ChangesOptions, Indexes, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
 import type { StoredWork } from './migrations.ts'
@@ -25,7 +24,6 @@ import { callOfActor } from './running-call.ts'
 import { scheduleOf, workflowsOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { Services } from './services.ts'
-import type { ActorStatus } from './status.ts'
 import type { Watch } from './watch.ts'
 import type { Watcher } from './watcher.ts'
 import type { Workflows } from './workflow-types.ts'
@@ -162,7 +160,6 @@ export interface ActorContext {
   readonly name: string
   /** The peer it runs on. */
   readonly peer: string
-  readonly boot: string
   /** Recoveries so far, including those of its shard. */
   readonly restarts: number
   /** True if the state came from a log, false at the very first start. */
@@ -404,13 +401,6 @@ export interface RefMembers<Ref, Types extends ConnectionTypes = ConnectionTypes
    * closes it, `timeoutMs` limits the wait for `opened`, and `mustExist` holds. Throws BAD_INPUT inside a method.
    */
   connect(...options: ConnectArguments<Types['user']>): ActorSocket<Types>
-  /**
-   * Where the actor lives or would live, at once from this peer's copy of the registry; undefined if its name has no
-   * place yet. `hasActor` says whether it exists.
-   */
-  readonly status: () => ActorStatus | undefined
-  /** Lists the actor's durable records that still exist, newest first. Rejects with NOT_FOUND if the actor does not exist. */
-  readonly history: (options?: HistoryOptions) => Promise<ActorHistory>
 }
 
 /** The second type parameter of an actor's class. */

@@ -20,7 +20,7 @@ export function retentionMsOf(days: number): number {
 export interface ArchiveOptions extends ArchiveAddress {
   /**
    * How far back the mesh can be restored, at least; fractions are allowed. The archive remembers the longest that any peer has
-   * had, and only `setArchiveRetention` shortens it. The newest state is always kept. Default: that of the archive, or 7 for a new one.
+   * had, and only `admin.archive.setRetention` shortens it. The newest state is always kept. Default: that of the archive, or 7 for a new one.
    */
   readonly retentionDays?: number
   /**

@@ -3,6 +3,7 @@
 import { expect, expectTypeOf, test } from 'vitest'
 import { createTestMesh } from '../../testnet/in-process/index.ts'
 import { createNode, defineMesh, type MeshNode } from '../index.ts'
+import { statusOfRef } from '../kernel/test-support/refs.ts'
 import { Actor, type ActorClass, type ActorRef } from './actor.ts'
 import type { ActorOptions } from './actor-options.ts'
 import type { CheckedClass, RESERVED_METHODS } from './class-checks.ts'
@@ -119,7 +120,7 @@ test('only reads can be watched', () => {
 })
 
 test('actors that call themselves and each other need no return types', () => {
-  const nameOf = (ref: ActorRef<Ping>): string | undefined => ref.status()?.name
+  const nameOf = (ref: ActorRef<Ping>): string | undefined => statusOfRef(ref)?.name
   class Ping extends Actor<{ friend?: ActorRef<Pong> }> {
     static readonly options = { methods: { count: { read: true } } } as const
     count() {
@@ -153,8 +154,8 @@ test('actors that call themselves and each other need no return types', () => {
 
 test('actorState has the state of the class', () => {
   const read = async (node: MeshNode) => {
-    expectTypeOf((await node.actorState(Room, 'a')).state).toEqualTypeOf<{ lines: string[] }>()
-    expectTypeOf((await node.actorState('Room', 'a')).state).toEqualTypeOf<object>()
+    expectTypeOf((await node.admin.actors.state(Room, 'a')).state).toEqualTypeOf<{ lines: string[] }>()
+    expectTypeOf((await node.admin.actors.state('Room', 'a')).state).toEqualTypeOf<object>()
   }
   expectTypeOf(read).toBeFunction()
 })

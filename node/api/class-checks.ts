@@ -8,15 +8,7 @@ import type { ActorOptions, MethodOptions } from './actor-options.ts'
  * References have their own members with these names, or JavaScript looks them up to await or print an object. `send`
  * and `watch` are free, because `ref.send(…)` differs from `ref.send.method(…)`.
  */
-export const RESERVED_METHODS = [
-  'with',
-  'connect',
-  'status',
-  'history',
-  'then',
-  'toJSON',
-  'toString',
-] as const
+export const RESERVED_METHODS = ['with', 'connect', 'then', 'toJSON', 'toString'] as const
 
 /** The actor classes as they are, but with a sentence in the place of each one that has a mistake. */
 export type CheckedClasses<Classes> = Classes extends EachChecked<Classes> ? Classes : EachChecked<Classes>

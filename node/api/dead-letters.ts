@@ -4,7 +4,7 @@ import type { ActorName } from './status.ts'
 
 /** Work that has failed for good. `type` and `name` are those of the actor whose method should have run. */
 export interface DeadLetter extends ActorName {
-  /** For `retryDeadLetters` and `dropDeadLetters`. */
+  /** For `admin.deadLetters.retry` and `admin.deadLetters.drop`. */
   readonly id: number
   /**
    * `call`: a call with a key, or made under a step, that was interrupted after calling others and could not be finished.
@@ -40,7 +40,7 @@ export interface DeadLetterGroup {
   /** What their causes have in common, with `…` for the rest. */
   readonly cause: string
   readonly code: string | undefined
-  /** Of all its letters, the oldest first: for `retryDeadLetters`, `dropDeadLetters` and `deadLetters`. */
+  /** Of all its letters, the oldest first: for `admin.deadLetters.retry`, `admin.deadLetters.drop` and `deadLetters`. */
   readonly ids: readonly number[]
   /** When the first and the last of them became dead letters, in milliseconds since 1970. */
   readonly firstAt: number
@@ -57,7 +57,7 @@ export interface DeadLetterQuery {
   readonly limit?: number
 }
 
-/** Options of `retryDeadLetters`. */
+/** Options of `admin.deadLetters.retry`. */
 export interface DeadLetterRetryOptions {
   /** An actor's send runs although later ones to its target have taken effect, or that actor was deleted. Default false. */
   readonly force?: boolean | undefined

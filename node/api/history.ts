@@ -1,6 +1,6 @@
 // The public types of an actor's history.
 
-/** Options of `history()`. */
+/** Options of `admin.actors.history`. */
 export interface HistoryOptions {
   /** At most this many records (1 to 1000), and the changes that one of them contains. Default 50. */
   readonly limit?: number
@@ -11,7 +11,7 @@ export interface HistoryOptions {
 /**
  * The cause of a record: a call, the error of a call with a key or a session, a nested call without effect
  * that was followed by one with an effect (`tried`), a method's checkpoint, an alarm, a workflow, a hook, a step in the commit of a transaction,
- * the actor's task queue, `createActor`, `restartActor`, `deleteActor`, `restoreActors` or `importActor`. A
+ * the actor's task queue, `createActor`, `admin.actors.restart`, `deleteActor`, `admin.actors.restore` or `admin.actors.import`. A
  * snapshot or hand-over is written for the log, for a new class or for the next host.
  */
 export type HistoryKind =
@@ -48,7 +48,7 @@ export interface HistoryRecord {
   readonly epoch: number
   /** It contains the whole state. */
   readonly whole: boolean
-  /** `restoreActors` can give the actor the state of this record. */
+  /** `admin.actors.restore` can give the actor the state of this record. */
   readonly restorable: boolean
   /** The record that contains this change, which has no record of its own. */
   readonly foldedInto: number | undefined

@@ -293,7 +293,7 @@ export interface Change<State = unknown> {
   readonly version: number | undefined
   /** The arguments of the actor's constructor. */
   readonly args: readonly unknown[]
-  /** Only for `importActor`: which initial values the state has been given. */
+  /** Only for `admin.actors.import`: which initial values the state has been given. */
   readonly fields: readonly string[]
   /** Store it together with what was made of the change. It has some tens of characters, and nothing of any actor. */
   readonly cursor: string

@@ -4,7 +4,7 @@ import type { ActorName, ActorStatus } from './status.ts'
 import type { WorkflowTimeline } from './workflow-types.ts'
 
 export interface StateOptions {
-  /** Default: the newest one. `history()` lists them. */
+  /** Default: the newest one. `admin.actors.history` lists them. */
   readonly record?: number
 }
 
@@ -18,7 +18,7 @@ export interface ActorState<State = object> {
   readonly version: number
   /** The arguments of its constructor. */
   readonly args: readonly unknown[]
-  /** Only for `importActor`: which initial values the state has been given. */
+  /** Only for `admin.actors.import`: which initial values the state has been given. */
   readonly fields: readonly string[]
   /** Sentences: its alarms, the next one first, and its sends that are not delivered yet. Long lists are shortened. */
   readonly taskQueue: readonly string[]
@@ -26,7 +26,7 @@ export interface ActorState<State = object> {
   readonly notes: readonly string[]
 }
 
-/** An actor for `importActor`. Each `Change` of a feed is one. */
+/** An actor for `admin.actors.import`. Each `Change` of a feed is one. */
 export interface ImportedActor {
   readonly name: string
   /** Undefined stands for a deleted actor. */

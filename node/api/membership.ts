@@ -3,7 +3,7 @@
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { PeerRef } from './status.ts'
 
-/** Options of `node.invite`. */
+/** Options of `node.admin.members.invite`. */
 export interface InviteOptions {
   /** What peers that join with it may do. Default `host`: everything except changing the membership. */
   readonly role?: Role
@@ -44,7 +44,7 @@ export interface RotateOutcome {
   readonly admins: readonly PeerRef[]
 }
 
-/** The result of `node.setRole`. */
+/** The result of `node.admin.members.setRole`. */
 export interface RoleOutcome extends RotateOutcome {
   readonly peer: PeerRef
   /** While no admin runs: how many more hosts have to ask for the same. 0: the peer has the role. */
@@ -70,14 +70,14 @@ export interface Audit {
   readonly text: string
 }
 
-/** The result of `node.removePeer`. */
+/** The result of `node.admin.members.remove`. */
 export interface RemoveOutcome {
   readonly peer: PeerRef
   /** The number of replicas of the registry from now on: 1, 3 or 5. */
   readonly copies: number
 }
 
-/** Options of `node.expel`. */
+/** Options of `node.admin.members.expel`. */
 export interface ExpelOptions {
   /** Expels the peer even if some log then lacks a majority of its replicas. Default false. */
   readonly force?: boolean

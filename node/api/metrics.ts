@@ -86,7 +86,7 @@ export interface MethodMetrics {
   readonly times: {
     readonly sumMs: number
     readonly maxMs: number
-    /** Runs up to each of {@link TIME_BOUNDS_MS}, but above the one before; and those that took longer. */
+    /** Runs by their duration: up to 0.1, 0.25, 0.5, 1, 2.5 ms, and so on up to 10 s, then up to 30 s, and longer. */
     readonly buckets: readonly number[]
   }
 }

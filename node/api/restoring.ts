@@ -1,4 +1,4 @@
-// The public types of `restoreActors`, which takes actors of a running mesh back to an earlier state (docs/guide/history.md).
+// The public types of `admin.actors.restore`, which takes actors of a running mesh back to an earlier state (docs/guide/history.md).
 
 import type { ArchiveAddress } from './archive.ts'
 
@@ -6,7 +6,7 @@ import type { ArchiveAddress } from './archive.ts'
 export interface RestoreActorsOptions {
   /** A Date, or wall-clock milliseconds. With a `source` it may be left out, and is then the newest moment of that. */
   readonly at?: Date | number | undefined
-  /** In place of `at`: the number of a record in the `history()` of the actor `name`. Unlike a time, it tells apart changes of one millisecond. */
+  /** In place of `at`: the number of a record in the `admin.actors.history` of the actor `name`. Unlike a time, it tells apart changes of one millisecond. */
   readonly record?: number | undefined
   readonly name?: string
   readonly prefix?: string
@@ -62,7 +62,7 @@ export interface RestoredField {
   readonly after: string
 }
 
-/** What `restoreActors` has done, or would do. The lists have the names of actors. Times are wall-clock milliseconds. */
+/** What `admin.actors.restore` has done, or would do. The lists have the names of actors. Times are wall-clock milliseconds. */
 export interface RestoredActors {
   /** The moment that it has got: the wanted time, the last one before it that the source has, or the time of the record. */
   readonly at: number

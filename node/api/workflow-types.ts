@@ -176,7 +176,7 @@ export interface StepStatus {
   readonly errors: readonly { readonly at: number; readonly text: string }[]
 }
 
-/** Which workflows `node.workflows` lists. */
+/** Which workflows `node.admin.workflows.list` lists. */
 export interface WorkflowQuery {
   /** Only those of the type with this name. */
   readonly type?: string | undefined

@@ -24,6 +24,7 @@ import {
   type RefOf,
 } from '../index.ts'
 import { type InternalOptions, ON_COST, SESSION } from '../kernel/call/internal-options.ts'
+import { historyOfRef, statusOfRef } from '../kernel/test-support/refs.ts'
 import { restoreOne } from '../modules/past/backup/test-support/restore-one.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
 import { Runtime } from '../runtime.ts'
@@ -34,7 +35,7 @@ import type { ReloadableNode } from './process-node.ts'
 import { Lobby, Purse } from './test-support/app.ts'
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000 })
-const holds = (node: MeshNode): boolean => node.status().attached === undefined
+const holds = (node: MeshNode): boolean => node.admin.status().attached === undefined
 const meshOf = (node: MeshNode): MeshHandle => Reflect.get(node, MESH)
 
 /** Collects the codes of warnings from now on, without BLOCKED, which any stall of a shared machine causes. */
@@ -71,7 +72,7 @@ async function machine(shared: Partial<NodeOptions> = {}) {
 test('an attached node has the API of its holder, and is no member of its own', async () => {
   const { start, dataDir } = await machine()
   const [holder, node] = [await start(), await start()]
-  expect(node.status()).toMatchObject({
+  expect(node.admin.status()).toMatchObject({
     attached: true,
     peerId: holder.peerId,
     members: 1,
@@ -92,14 +93,16 @@ test('an attached node has the API of its holder, and is no member of its own', 
     rows: [{ name: 'ada', state: { coins: 42 } }],
   })
   expect(await node.states(Purse, ['ada'])).toEqual(await holder.states(Purse, ['ada']))
-  expect(await purse.history()).toEqual(await holder.actor(Purse, 'ada').history())
+  expect(await historyOfRef(purse)).toEqual(await holder.admin.actors.history(Purse, 'ada'))
   await node.kv.put('key', new Date(1))
   expect((await holder.kv.get('key'))?.value).toEqual(new Date(1))
-  await soon(() => purse.status()).toMatchObject({ name: 'ada', status: 'running' })
-  expect((await node.actors({ type: Purse })).actors).toContainEqual(expect.objectContaining({ name: 'ada' }))
-  await node.invite()
-  expect(node.invites()).toHaveLength(1)
-  const { file } = await node.backup(join(dataDir, 'backup'))
+  await soon(() => statusOfRef(purse)).toMatchObject({ name: 'ada', status: 'running' })
+  expect((await node.admin.actors.list({ type: Purse })).actors).toContainEqual(
+    expect.objectContaining({ name: 'ada' }),
+  )
+  await node.admin.members.invite()
+  expect(node.admin.members.invites()).toHaveLength(1)
+  const { file } = await node.admin.backup(join(dataDir, 'backup'))
   await node.deleteActor(Purse, 'ada')
   expect(await node.hasActor(Purse, 'ada')).toBe(false)
   await restoreOne(node, 'Purse', 'ada', { source: file })
@@ -188,7 +191,7 @@ test.each([1, 3])(
     let holder = await spawn()
     const script = await start({ host: false })
     for (let n = 1; n < machines; n++)
-      await (await machine()).start({ invite: await script.invite(), keep: true })
+      await (await machine()).start({ invite: await script.admin.members.invite(), keep: true })
     const checks = [load(script)]
     for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
       const next = await spawn()
@@ -201,7 +204,7 @@ test.each([1, 3])(
     await holder.end()
     await soon(() => holds(worker)).toBe(true)
     for (const check of checks) await check()
-    expect([holds(script), worker.members().length]).toEqual([false, machines])
+    expect([holds(script), worker.admin.members.list().length]).toEqual([false, machines])
   },
 )
 
@@ -229,7 +232,7 @@ test('all servers run actors, a script only calls, and a kill moves only the act
     await soon(folders).toBe(left)
   }
   await check()
-  expect([holds(script), script.members().length]).toEqual([false, 1])
+  expect([holds(script), script.admin.members.list().length]).toEqual([false, 1])
 
   await script.leave()
   await Promise.all(servers.map(({ end }) => end('SIGTERM')))
@@ -242,7 +245,7 @@ test('[sole-process-has-one-peer]: after a reload, the new server hands its acto
   const [old, next] = [await start(), await start()]
   const check = load(next)
   expect(await old.leave()).toEqual({ handedOver: true })
-  await next.invite() // Waits for the take-over.
+  await next.admin.members.invite() // Waits for the take-over.
   await check()
   await soon(() => readdir(join(dataDir, 'processes'))).toEqual([])
   expect([meshOf(next).self, await next.leave()]).toEqual([next.peerId, { handedOver: true }])
@@ -287,8 +290,10 @@ test('a script without classes reads the past and large results, and leaves quie
   const script = await start({ actors: {}, host: false })
   const warnings = warningsOf([script])
   await script.transaction((tx) => tx.actor('Purse', 'ada').add!(2))
-  expect(await script.actor('Purse', 'ada').history()).toEqual(await holder.actor(Purse, 'ada').history())
-  expect([await script.jobs(), await script.consumers()]).toEqual([[], []])
+  expect(await script.admin.actors.history('Purse', 'ada')).toEqual(
+    await holder.admin.actors.history(Purse, 'ada'),
+  )
+  expect([await script.admin.jobs.list(), await script.consumers()]).toEqual([[], []])
   const bytes = randomBytes(20 * 2 ** 20)
   expect(bytes.equals((await script.call('Purse', 'ada', 'echo', [bytes])) as Uint8Array)).toBe(true)
   await holder[CLOSE]()
@@ -317,7 +322,7 @@ test.each(['leave', 'mesh leave'])(
     const warnings = warningsOf(nodes)
     await placesOf(first)
     await first.leave()
-    await nodes[0]!.invite() // Waits for the take-over.
+    await nodes[0]!.admin.members.invite() // Waits for the take-over.
     await Promise.all(Array.from({ length: 24 }, (_, n) => nodes[0]!.actor(Purse, `p${n}`).add()))
     if (how === 'mesh leave') {
       await new ControlSocket(dataDir, { what: 'the node', notRunning: 'no node' }).send(
@@ -504,7 +509,7 @@ test('a busy attached node loses no call to an edit, and leaves without one in d
   await node.reload(options, options)
   await check()
   expect(await long).toBe(1)
-  expect(await holder.deadLetters()).toEqual([]) // A send that is repeated has not failed.
+  expect(await holder.admin.deadLetters.list()).toEqual([]) // A send that is repeated has not failed.
 
   let coins = 0
   const busy = (async () => {
@@ -598,7 +603,7 @@ test('a process that differs in having a key for the archive, or has the invite 
   await start({ archive })
   await expect(start()).rejects.toThrow('only one has a key')
   const plain = await machine()
-  const invite = await (await plain.start()).invite()
+  const invite = await (await plain.start()).admin.members.invite()
   await expect(plain.start({ archive })).rejects.toThrow('only one has a key')
   await expect(start({ archive, invite })).rejects.toMatchObject({ code: 'DATA_DIR_OTHER_MESH' })
 })

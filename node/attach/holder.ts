@@ -12,7 +12,7 @@ import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
 import type { LocalProcess } from '../ops/observe/node-status.ts'
-import { OPERATIONS } from '../ops/operations.ts'
+import { callOperation, OPERATIONS } from '../ops/operations.ts'
 import type { CheckedOptions } from '../peer/checked-options.ts'
 import { sweepProcessFolders } from '../peer/directory/process-folders.ts'
 import type { Node } from '../peer/node.ts'
@@ -197,7 +197,7 @@ export class DirectoryHolder {
     const last = options && { ...options, ...(signal && { signal }), ...(hasProgress && { onProgress }) }
     this.unrepeatable += count
     try {
-      return await Reflect.apply(peer[name], peer, last ? [...args, last] : args)
+      return await callOperation(peer, name, last ? [...args, last] : args)
     } catch (error) {
       if (peer.isClosing) await channel.closed // The process then decides as after a crash of this holder.
       throw error
@@ -237,7 +237,7 @@ export class DirectoryHolder {
   }
 
   #view(peer: Node): HolderView {
-    return { status: peer.status(), dashboard: this.dashboard }
+    return { status: peer.admin.status(), dashboard: this.dashboard }
   }
 
   #showAll(peer: Node): void {

@@ -37,7 +37,16 @@ import { feedLoops, onceEach } from '../modules/queries/feed/feed-loops.ts'
 import { makeIndexRef, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
 import { WatchReader, type WatchRelay } from '../modules/watches/reader.ts'
 import { serveMetrics, unavailablePage } from '../ops/metrics/server.ts'
-import { isView, OPERATION_NAMES, OPERATIONS, type OperationName, type ViewName } from '../ops/operations.ts'
+import {
+  callOperation,
+  isView,
+  OPERATION_NAMES,
+  OPERATIONS,
+  type OperationName,
+  type Operations,
+  setOperation,
+  type ViewName,
+} from '../ops/operations.ts'
 import { checkOptions } from '../peer/checked-options.ts'
 import { HolderLock } from '../peer/directory/holder-lock.ts'
 import { guardedListener } from '../peer/node-events.ts'
@@ -121,13 +130,13 @@ class ProcessNode {
       await node.#finish()
       throw error
     }
-    const methods = OPERATION_NAMES.map((name) => [
-      name,
-      isView(name)
-        ? () => node.#viewed(name)
-        : (...args: unknown[]) => asNode(() => node.#method(name, args)),
-    ])
-    return Object.assign(node, Object.fromEntries(methods) as Pick<MeshNode, OperationName>)
+    for (const name of OPERATION_NAMES) {
+      const method = isView(name)
+        ? (...args: unknown[]) => node.#viewed(name, args)
+        : (...args: unknown[]) => asNode(() => node.#method(name, args))
+      setOperation(node, name, method)
+    }
+    return node as ProcessNode & Operations
   }
 
   private constructor(options: NodeOptions) {
@@ -306,8 +315,8 @@ class ProcessNode {
       send: (method, args, options) => this.#send(target, method, args, options),
       watch: (method, args, options) => this.#watch(target, method, args, options),
       connect: (given, options) => this.#sockets.connect(target, given, options),
-      status: () => this.#newest.runtime.invokeOn(target).status(),
-      history: (given) => this.#withPeer((peer) => peer.runtime.invokeOn(target).history(given)),
+      status: () => this.#newest.runtime.invokeOn(target).status?.(),
+      history: (given) => this.#withPeer((peer) => peer.runtime.invokeOn(target).history!(given)),
     })
   }
 
@@ -445,14 +454,14 @@ class ProcessNode {
   }
 
   /** The status is that of the machine, so only its holder knows it. */
-  #viewed(name: ViewName): unknown {
+  #viewed(name: ViewName, args: readonly unknown[]): unknown {
     const { holding, view } = this.#shown
-    if (name !== 'status') return this.#newest[name]()
-    return holding?.status() ?? { ...view!.status, attached: true }
+    if (name !== 'admin.status') return callOperation(this.#newest, name, args)
+    return holding?.admin.status() ?? { ...view!.status, attached: true }
   }
 
   async #method(name: OperationName, args: readonly unknown[]): Promise<unknown> {
-    const run = (peer: RealNode) => Reflect.apply(peer[name], peer, args)
+    const run = (peer: RealNode) => callOperation(peer, name, args) as Promise<unknown>
     if (OPERATIONS[name].kind === 'local') return this.#withPeer(run)
     const isHolding = (): boolean => {
       const [{ ready }, { holding, serving }] = [this.#current, this.#tenancy]

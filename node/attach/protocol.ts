@@ -1,6 +1,6 @@
 // What the holder of a data directory and its attached processes ask each other, beside the packets of the mesh (ADR 0078).
 
-import type { NodeStatus } from '../api/node.ts'
+import type { NodeStatus } from '../api/admin.ts'
 import type { OperationName } from '../ops/operations.ts'
 import type { MachineIdentity } from '../peer/attached-node.ts'
 import type { SuccessionCandidate } from './succession.ts'

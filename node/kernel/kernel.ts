@@ -89,7 +89,7 @@ export interface KernelInit {
   readonly harness?: KernelHarness
   /** Makes stored and received references usable. Default: references that stop working when this kernel closes. */
   readonly makeRef?: MakeRef
-  /** Answers `ref.status()`. Default: always undefined. */
+  /** Answers `admin.actors.status`. Default: always undefined. */
   readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
 }
 

@@ -1,6 +1,6 @@
-// The operations of a node, each declared once. A new method of `MeshNode` needs one entry here:
+// The operations of a node, each declared once. A new method of `MeshNode` needs one entry here, under its path:
 //
-//     runJob: {
+//     'admin.jobs.run': {
 //       kind: 'once',                                              where it runs for an attached process
 //       run: ({ runtime }, name) => runtime.jobs.run(name),        the method itself
 //       route: ['POST /v1/jobs/run', field('name', filled)],       optional: offers it on the control socket
@@ -38,24 +38,24 @@ import {
   type StatusParts,
 } from './observe/node-status.ts'
 
-/** The other methods take functions or return live objects, so each kind of node has its own code for them. */
-export type OperationName = Exclude<
-  keyof MeshNode & string,
-  | 'peerId'
-  | 'name'
-  | 'dataDir'
-  | 'dashboard'
-  | 'closed'
-  | 'services'
-  | 'actor'
-  | 'call'
-  | 'transaction'
-  | 'kv'
-  | 'index'
-  | 'states'
-  | 'changes'
-  | 'on'
-  | 'leave'
+/** The paths of all methods below an object, such as `jobs.run`. */
+type PathsIn<T> = {
+  [Key in keyof T & string]: T[Key] extends (...args: never[]) => unknown ? Key : `${Key}.${PathsIn<T[Key]>}`
+}[keyof T & string]
+
+type MemberAt<T, Path> = Path extends `${infer Key extends keyof T & string}.${infer Rest}`
+  ? MemberAt<T[Key], Rest>
+  : T[Path & keyof T]
+
+/** The other members of a node take functions or return live objects, so each kind of node has its own code for them. */
+export type Operations = Pick<
+  MeshNode,
+  'hasActor' | 'createActor' | 'deleteActor' | 'admin' | 'consumers' | 'resetConsumer'
+>
+export type OperationName = PathsIn<Operations>
+export type MethodOf<Name extends OperationName> = Extract<
+  MemberAt<Operations, Name>,
+  (...args: never) => unknown
 >
 
 /**
@@ -82,8 +82,8 @@ type ArgumentReaders<Args extends unknown[]> = { [At in keyof Args]: (body: unkn
 type OperationTable<Parts> = {
   readonly [Name in OperationName]: NodeOperation<
     Parts,
-    Parameters<MeshNode[Name]>,
-    ReturnType<MeshNode[Name]>
+    Parameters<MethodOf<Name>>,
+    ReturnType<MethodOf<Name>>
   >
 }
 
@@ -108,36 +108,53 @@ const page = { after: optional(filled), limit: optional(positive) }
 
 /** These need neither files nor sockets, so a test mesh has them too. */
 export const OF_ANY_PEER = {
-  status: {
+  'admin.status': {
     kind: 'view',
     run: (parts) => nodeStatus(parts, parts.copyProgress.status),
     route: ['GET /v1/status'],
   },
-  members: { kind: 'view', run: ({ driver }) => memberStatuses(driver), route: ['GET /v1/members'] },
-  groups: {
+  'admin.members.list': {
+    kind: 'view',
+    run: ({ driver }) => memberStatuses(driver),
+    route: ['GET /v1/members'],
+  },
+  'admin.actors.groups': {
     kind: 'view',
     run: ({ driver, runtime }) => groupStatuses(driver, runtime),
     route: ['GET /v1/groups'],
   },
-  reports: { kind: 'view', run: ({ driver }) => driver.registry?.reports ?? [], route: ['GET /v1/reports'] },
-  invites: { kind: 'view', run: inviteStatuses, route: ['GET /v1/invites'] },
-  migrations: {
+  'admin.reports': {
+    kind: 'view',
+    run: ({ driver }) => driver.registry?.reports ?? [],
+    route: ['GET /v1/reports'],
+  },
+  'admin.members.invites': { kind: 'view', run: inviteStatuses, route: ['GET /v1/invites'] },
+  'admin.actors.migrations': {
     kind: 'view',
     run: ({ driver: { registry } }) => (registry ? migrationsIn(registry) : []),
     route: ['GET /v1/migrations'],
   },
 
-  actors: {
+  'admin.actors.list': {
     kind: 'local',
     run: ({ driver, runtime }, query = {}) => actorPage(driver, runtime, query),
   },
+  'admin.actors.status': {
+    kind: 'view',
+    run: ({ runtime }, type, name) => runtime.invokeOn(runtime.appTarget(type, name)).status!(),
+  },
+  'admin.actors.history': {
+    kind: 'local',
+    run: ({ runtime }, type, name, options = {}) =>
+      runtime.invokeOn(runtime.appTarget(type, name)).history!(options),
+  },
   hasActor: { kind: 'local', run: ({ runtime }, type, name) => runtime.has(type, name) },
-  actorState: {
+  'admin.actors.state': {
     kind: 'local',
     run: ({ actorView, runtime }, type, name, options) =>
       actorView.state(runtime.nameOf(type), name, options),
   },
-  explainActor: {
+  'admin.actors.explain': {
     kind: 'local',
     run: (parts, type, name) =>
       parts.actorView.explain(parts.runtime.nameOf(type), name, isDevelopment(parts)),
@@ -148,11 +165,11 @@ export const OF_ANY_PEER = {
     run: ({ runtime }, type, name, options) => runtime.create(type, name, options),
     route: ['POST /v1/create', type, name, fields({ init: list(anything) })],
   },
-  importActor: {
+  'admin.actors.import': {
     kind: 'local',
     run: ({ runtime }, type, actor, options = {}) => runtime.import(type, actor, options),
   },
-  restartActor: {
+  'admin.actors.restart': {
     kind: 'local',
     run: ({ runtime }, type, name, options = {}) => {
       checkNames(options, { force: true }, 'options')
@@ -165,49 +182,49 @@ export const OF_ANY_PEER = {
     run: ({ runtime }, type, name, options) => runtime.deleteActor(type, name, options),
     route: ['POST /v1/delete', type, name, fields({ force: optional(flag), keepName: optional(flag) })],
   },
-  deleteType: {
+  'admin.actors.deleteAll': {
     kind: 'once',
     run: (parts, type) => deleteType(parts.driver, parts.runtime.deadLetters, appTypeName(parts, type)),
     route: ['POST /v1/delete-type', type],
   },
-  restoreActors: {
+  'admin.actors.restore': {
     kind: 'once',
     run: ({ runtime }, type, options) => runtime.past.backups.restoreActors(runtime.typeName(type), options),
     forHolder: ([type, options]) => [type, options && withAbsoluteSource(options)],
   },
-  migrate: {
+  'admin.actors.migrate': {
     kind: 'repeatable',
     run: (parts, type, options = {}) =>
       parts.runtime.queries.migrator.finish(appTypeName(parts, type), options),
   },
-  erase: {
+  'admin.actors.erase': {
     kind: 'repeatable',
     run: ({ runtime }, options) => runtime.eraser.erase(options),
     route: ['POST /v1/erase', fields({ check: optional(flag), all: optional(flag) })],
   },
 
-  deadLetters: { kind: 'local', run: ({ runtime }, query) => runtime.deadLetters.list(query) },
-  deadLetterGroups: {
+  'admin.deadLetters.list': { kind: 'local', run: ({ runtime }, query) => runtime.deadLetters.list(query) },
+  'admin.deadLetters.groups': {
     kind: 'local',
     run: ({ runtime }, query) => runtime.deadLetters.groups(query),
     route: ['POST /v1/dead-letters/groups', fields({ actor: optional(filled) })],
   },
-  retryDeadLetters: {
+  'admin.deadLetters.retry': {
     kind: 'once',
     run: ({ runtime }, ids, options) => runtime.deadLetters.end('retry', ids, options),
     route: ['POST /v1/dead-letters/retry', ids, force],
   },
-  dropDeadLetters: {
+  'admin.deadLetters.drop': {
     kind: 'once',
     run: ({ runtime }, ids) => runtime.deadLetters.end('drop', ids),
     route: ['POST /v1/dead-letters/drop', ids],
   },
-  workflows: {
+  'admin.workflows.list': {
     kind: 'local',
     run: ({ runtime }, query) => runtime.workflows.open.page(query),
     route: ['POST /v1/workflows', fields({ type: optional(filled), method: optional(filled), ...page })],
   },
-  terminateWorkflow: {
+  'admin.workflows.terminate': {
     kind: 'local',
     run: ({ runtime }, type, name, id) => runtime.workflows.terminate(type, name, id),
     route: ['POST /v1/terminate', type, name, id],
@@ -218,56 +235,60 @@ export const OF_ANY_PEER = {
     run: ({ runtime }, name) => runtime.consumers.reset(name),
     route: ['POST /v1/consumers/reset', name],
   },
-  jobs: { kind: 'local', run: ({ runtime }) => runtime.jobs.list(), route: ['POST /v1/jobs'] },
-  runJob: {
+  'admin.jobs.list': { kind: 'local', run: ({ runtime }) => runtime.jobs.list(), route: ['POST /v1/jobs'] },
+  'admin.jobs.run': {
     kind: 'once',
     run: ({ runtime }, name) => runtime.jobs.run(name),
     route: ['POST /v1/jobs/run', name],
   },
-  resume: { kind: 'repeatable', run: ({ driver }) => resumeMesh(driver), route: ['POST /v1/resume'] },
+  'admin.resume': { kind: 'repeatable', run: ({ driver }) => resumeMesh(driver), route: ['POST /v1/resume'] },
 } as const satisfies Partial<OperationTable<AnyPeerParts>>
 
 /** A test mesh rejects these. */
 export const OF_REAL_PEER = {
-  metrics: { kind: 'repeatable', run: ({ metrics }) => metrics.all(), route: ['GET /v1/metrics'] },
+  'admin.metrics': { kind: 'repeatable', run: ({ metrics }) => metrics.all(), route: ['GET /v1/metrics'] },
 
-  invite: { kind: 'repeatable', run: makeInvite },
-  withdrawInvite: { kind: 'once', run: withdrawInvite, route: ['POST /v1/withdraw', id] },
-  rotateSecret: { kind: 'once', run: rotateSecret, route: ['POST /v1/rotate'] },
-  setRole: { kind: 'once', run: changeRole, route: ['POST /v1/role', peer, field('role', role)] },
-  removePeer: {
+  'admin.members.invite': { kind: 'repeatable', run: makeInvite },
+  'admin.members.withdraw': { kind: 'once', run: withdrawInvite, route: ['POST /v1/withdraw', id] },
+  'admin.members.rotateSecret': { kind: 'once', run: rotateSecret, route: ['POST /v1/rotate'] },
+  'admin.members.setRole': {
+    kind: 'once',
+    run: changeRole,
+    route: ['POST /v1/role', peer, field('role', role)],
+  },
+  'admin.members.remove': {
     kind: 'once',
     run: (parts, peer) => removePeer(parts, peer, parts.isEnding),
     route: ['POST /v1/remove', peer],
   },
-  expel: { kind: 'once', run: expelPeer, route: ['POST /v1/expel', peer, force] },
-  rescueRegistry: {
+  'admin.members.expel': { kind: 'once', run: expelPeer, route: ['POST /v1/expel', peer, force] },
+  'admin.rescue.registry': {
     kind: 'once',
     run: ({ driver }, { acceptLoss }) => rescueMesh(driver, acceptLoss),
     route: ['POST /v1/rescue-registry', acceptLoss],
   },
-  rescueActors: {
+  'admin.rescue.actors': {
     kind: 'once',
     run: ({ driver }, target, { acceptLoss }) => recoverBoot(driver, target, acceptLoss),
     route: ['POST /v1/rescue-actors', field('target', filled), acceptLoss],
   },
 
-  backup: {
+  'admin.backup': {
     kind: 'once',
     run: ({ runtime }, file, options) => runtime.past.backups.write(resolve(file), options),
     route: ['POST /v1/backup', field('file', filled), fields({ key: optional(filled) })],
     forHolder: ([file, ...options]) => [resolve(file), ...options],
   },
-  verifyArchive: {
+  'admin.archive.verify': {
     kind: 'repeatable',
     run: ({ runtime }, options = {}) => runtime.past.archiver.verify(options.onProgress),
   },
-  takeOverArchive: {
+  'admin.archive.takeOver': {
     kind: 'once',
     run: ({ runtime }) => runtime.past.archiver.takeOver(),
     route: ['POST /v1/archive/take-over'],
   },
-  setArchiveRetention: {
+  'admin.archive.setRetention': {
     kind: 'once',
     run: ({ runtime }, days) => runtime.past.archiver.setRetention(days),
     route: ['POST /v1/archive/retention', field('days', number)],
@@ -301,8 +322,25 @@ export function addOperations<Parts>(
 ): void {
   for (const [name, { kind, run }] of Object.entries(table)) {
     const method = (...args: never[]): unknown => run(parts, ...args)
-    Reflect.set(node, name, kind === 'view' ? method : async (...args: never[]) => method(...args))
+    setOperation(node, name, kind === 'view' ? method : async (...args: never[]) => method(...args))
   }
+}
+
+/** Puts a method at its path below `node`, and makes the objects on the way. */
+export function setOperation(node: object, path: string, method: (...args: never[]) => unknown): void {
+  const keys = path.split('.')
+  const last = keys.pop()!
+  let parent = node as Record<string, unknown>
+  for (const key of keys) {
+    parent[key] ??= {}
+    parent = parent[key] as Record<string, unknown>
+  }
+  parent[last] = method
+}
+
+export function callOperation(node: Operations, name: OperationName, args: readonly unknown[]): unknown {
+  const method = name.split('.').reduce<unknown>((parent, key) => Reflect.get(parent as object, key), node)
+  return Reflect.apply(method as () => unknown, node, args)
 }
 
 /** Throws BAD_INPUT for the mesh's own types. */

@@ -5,7 +5,7 @@ import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
 import type { Change, ChangesOptions, IndexOf, StatesOf } from '../api/indexes.ts'
 import type { KeyValueStore } from '../api/kv.ts'
-import type { LeaveOutcome, MeshNode, NodeEvents } from '../api/node.ts'
+import type { LeaveOutcome, NodeEvents } from '../api/node.ts'
 import { needed, type Services } from '../api/services.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
@@ -13,7 +13,7 @@ import { CULPRITS, type Culprits } from '../kernel/activation/culprits.ts'
 import { OF_NODE } from '../kernel/call/scope.ts'
 import { indexThrough, kvThrough } from '../kernel/call/through.ts'
 import { CopyProgress } from '../ops/observe/copy-progress.ts'
-import { type AnyPeerParts, addOperations, OF_ANY_PEER, type OperationName } from '../ops/operations.ts'
+import { type AnyPeerParts, addOperations, OF_ANY_PEER, type Operations } from '../ops/operations.ts'
 import { leave } from './leave.ts'
 import type { NodeEventSource } from './node-events.ts'
 
@@ -23,7 +23,7 @@ export interface BaseParts extends Omit<AnyPeerParts, 'copyProgress'> {
   readonly beforeLeave?: (() => Promise<void> | undefined) | undefined
 }
 
-export interface BaseNode extends Pick<MeshNode, OperationName> {}
+export interface BaseNode extends Operations {}
 
 /** A subclass adds the operations of `OF_REAL_PEER`. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the constructors add the operations

@@ -11,6 +11,7 @@ import { CLOSE } from '../api/close.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import { Actor, createNode, MeshError } from '../index.ts'
 import { JournalReader } from '../kernel/storage/read/journal-reader.ts'
+import { statusOfRef } from '../kernel/test-support/refs.ts'
 import { decodeInvite } from '../net/transport/index.ts'
 import { LibP2pNetwork } from '../net/transport/network.ts'
 import { SPREAD_MS } from './joining.ts'
@@ -55,27 +56,28 @@ const fails = async (options: Partial<NodeOptions>): Promise<MeshError> => {
 }
 
 const addressesOf = (node: MeshNode): readonly string[] =>
-  node.members().find((member) => member.self)?.addresses ?? []
+  node.admin.members.list().find((member) => member.self)?.addresses ?? []
 const secretOf = (node: MeshNode): string => readFileSync(join(node.dataDir, 'mesh.secret'), 'utf8')
 const seesAll = (nodes: readonly MeshNode[]): Promise<void> =>
   vi.waitFor(
     () => {
-      for (const node of nodes) expect(node.status()).toMatchObject({ admitted: true, members: nodes.length })
+      for (const node of nodes)
+        expect(node.admin.status()).toMatchObject({ admitted: true, members: nodes.length })
     },
     { timeout: 20_000 },
   )
 
 test('a founder serves at once; others join by invite, and call the same actors', async () => {
   const a = await start({ name: 'a' })
-  expect(a.status()).toMatchObject({ isHead: true, members: 1, admitted: true })
+  expect(a.admin.status()).toMatchObject({ isHead: true, members: 1, admitted: true })
   expect(await a.actor(Counter, 'x').increment(2)).toBe(2)
-  const invite = await a.invite({ uses: 2 })
+  const invite = await a.admin.members.invite({ uses: 2 })
   const b = await start({ name: 'b', invite })
   const c = await start({ name: 'c', invite })
   await seesAll([a, b, c])
   expect(await b.actor(Counter, 'x').increment(3)).toBe(5)
   expect(await c.call('Counter', 'x', 'increment', [])).toBe(6)
-  expect(c.status().meshId).toBe(a.status().meshId)
+  expect(c.admin.status().meshId).toBe(a.admin.status().meshId)
 })
 
 test.each<[string, object]>([
@@ -121,10 +123,10 @@ test('the founder may end as soon as a third peer has started: its actors have t
   const incrementAll = (node: MeshNode) =>
     Promise.all(names.map((name) => node.actor(Counter, name).increment()))
   await incrementAll(founder)
-  const invite = await founder.invite({ uses: 2 })
+  const invite = await founder.admin.members.invite({ uses: 2 })
   await start({ invite })
   // A term that is this old ends at once, so the registry has its copies before the actors do.
-  await vi.waitFor(() => expect(founder.status().uptimeMs).toBeGreaterThan(500))
+  await vi.waitFor(() => expect(founder.admin.status().uptimeMs).toBeGreaterThan(500))
   const since = performance.now()
   const third = await start({ invite })
   skip(performance.now() - since >= SPREAD_MS, 'this machine needs longer for the copies than a joiner waits')
@@ -149,14 +151,14 @@ test('a wrong secret is refused within seconds, and both sides are told', async 
   expect(error.message).toContain('invite')
   expect(performance.now() - since).toBeLessThan(5000)
   await vi.waitFor(() => expect(warnings).toContain('WRONG_SECRET'))
-  expect(a.status().members).toBe(1)
+  expect(a.admin.status().members).toBe(1)
 })
 
 test('the announced address is in the invites, and a restarted peer keeps its port', async () => {
   const dataDir = tempDir()
   const a = await start({ dataDir, announce: ['box.example:14001'] })
   expect(addressesOf(a)).toEqual([`/dns/box.example/tcp/14001/p2p/${a.peerId}`])
-  expect(decodeInvite(await a.invite()).addresses).toEqual(addressesOf(a))
+  expect(decodeInvite(await a.admin.members.invite()).addresses).toEqual(addressesOf(a))
   await a[CLOSE]()
   const ports = () => JSON.parse(readFileSync(join(dataDir, 'listen.info'), 'utf8'))
   const before = ports()
@@ -168,7 +170,7 @@ test('the announced address is in the invites, and a restarted peer keeps its po
 
 test('when the addresses of a machine change, the other peers learn the new ones', async () => {
   const a = await start()
-  const b = await start({ invite: await a.invite({ role: 'admin' }) })
+  const b = await start({ invite: await a.admin.members.invite({ role: 'admin' }) })
   await seesAll([a, b])
   const real = LibP2pNetwork.prototype.addresses
   const moved = [`/ip4/192.0.2.7/tcp/4001/p2p/${a.peerId}`]
@@ -178,10 +180,10 @@ test('when the addresses of a machine change, the other peers learn the new ones
     return this.self === a.peerId ? moved : real.call(this)
   })
   onTestFinished(() => spy.mockRestore())
-  const told = () => b.members().find(({ peerId }) => peerId === a.peerId)?.addresses
+  const told = () => b.admin.members.list().find(({ peerId }) => peerId === a.peerId)?.addresses
   await vi.waitFor(() => expect(told()).toEqual(moved), 20_000)
   // The network, which names the addresses for an invite, hears of them after the membership.
-  const invited = async () => decodeInvite(await b.invite()).addresses
+  const invited = async () => decodeInvite(await b.admin.members.invite()).addresses
   await expect.poll(invited, { interval: 250, timeout: 5000 }).toEqual([...addressesOf(b), ...moved])
 })
 
@@ -217,7 +219,7 @@ test('nobody to join at that address: JOIN_FAILED, and no mesh is founded instea
 
 test('a peer that joins before the others are up says what it waits for, and is admitted when they are', async () => {
   const a = await start()
-  const invite = await a.invite()
+  const invite = await a.admin.members.invite()
   await a[CLOSE]()
   const { logger, told } = listening()
   const joining = start({ invite, logger })
@@ -240,7 +242,7 @@ test('peers that all join each other are told that one of them has to found the 
 
 test('all peers return at other addresses, and each knows the new address of only one', async () => {
   const a = await start()
-  const invite = await a.invite({ uses: 2 })
+  const invite = await a.admin.members.invite({ uses: 2 })
   const before = [a, await start({ invite }), await start({ invite })]
   await seesAll(before)
   await a.actor(Counter, 'x').increment(7)
@@ -278,7 +280,7 @@ test('a port that is taken: PORT_IN_USE with the port', async () => {
 test('a data directory stays with its mesh: neither invite nor secret of another one is taken', async () => {
   const a = await start()
   const b = await start()
-  const invite = await b.invite()
+  const invite = await b.admin.members.invite()
   const secret = secretOf(b)
   const before = secretOf(a)
   await a[CLOSE]()
@@ -322,7 +324,7 @@ test('started again on its disk it has its identity, its port and its actors; ke
     expect(statSync(join(a.dataDir, file)).mode & 0o777, file).toBe(0o600)
   const again = await start({ dataDir: a.dataDir })
   expect([again.peerId, addressesOf(again)]).toEqual([a.peerId, addresses])
-  expect(again.status().boot).not.toBe(a.status().boot)
+  expect(again.admin.status().boot).not.toBe(a.admin.status().boot)
   expect(await again.actor(Counter, 'x').value()).toBe(7)
 })
 
@@ -336,7 +338,7 @@ test('the last peer that leaves keeps everything for its next start', async () =
 
 test('peers are removed from a mesh of three one after the other, each quickly, and the actors move', async () => {
   const a = await start()
-  const invite = await a.invite({ uses: 2 })
+  const invite = await a.admin.members.invite({ uses: 2 })
   const nodes = [a, await start({ invite }), await start({ invite })]
   await seesAll(nodes)
   const names = ['u', 'v', 'w', 'x', 'y', 'z']
@@ -344,17 +346,17 @@ test('peers are removed from a mesh of three one after the other, each quickly, 
   for (const left of [2, 1]) {
     const leaving = nodes.pop() as MeshNode
     const since = performance.now()
-    await a.removePeer(leaving.peerId)
+    await a.admin.members.remove(leaving.peerId)
     await leaving.closed
     expect(performance.now() - since, `${left} left`).toBeLessThan(8000)
     for (const name of names) expect(await a.actor(Counter, name).value()).toBe(3)
   }
-  expect((await a.actors()).actors.map(({ restarts }) => restarts)).toEqual(names.map(() => 0))
+  expect((await a.admin.actors.list()).actors.map(({ restarts }) => restarts)).toEqual(names.map(() => 0))
 })
 
 test('close is idempotent, also during a leave, and ends calls with MESH_UNAVAILABLE', async () => {
   const a = await start()
-  const b = await start({ invite: await a.invite() })
+  const b = await start({ invite: await a.admin.members.invite() })
   await seesAll([a, b])
   await b.actor(Counter, 'x').increment()
   const leaving = b.leave()
@@ -368,7 +370,7 @@ test('a closed node leaves no timer and no socket behind', async () => {
     process.getActiveResourcesInfo().filter((kind) => /TCP|Timeout|Pipe|Immediate/.test(kind))
   const before = handles()
   const a = await start({ control: true })
-  const b = await start({ invite: await a.invite() })
+  const b = await start({ invite: await a.admin.members.invite() })
   await b.actor(Counter, 'x').increment()
   await Promise.all([a[CLOSE](), b[CLOSE]()])
   await vi.waitFor(() => expect(handles().length).toBeLessThanOrEqual(before.length), { timeout: 5000 })
@@ -385,20 +387,25 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
       told.push([event, name, ...Object.values(detail).slice(2)].join(' ')),
     )
   const ref = node.actor(Napper, 'x')
-  expect(ref.status()).toBeUndefined()
+  expect(statusOfRef(ref)).toBeUndefined()
   expect(await ref.increment(2)).toBe(2)
-  expect(ref.status()).toMatchObject({ type: 'Napper', name: 'x', status: 'running', peer: { name: 'a' } })
+  expect(statusOfRef(ref)).toMatchObject({
+    type: 'Napper',
+    name: 'x',
+    status: 'running',
+    peer: { name: 'a' },
+  })
   await vi.waitFor(() => expect(told).toContain('actor:passivated x'))
   expect(await ref.increment(3)).toBe(5)
-  await node.restartActor('Napper', 'x', { force: true })
+  await node.admin.actors.restart('Napper', 'x', { force: true })
   expect(await ref.value()).toBe(5)
-  expect(ref.status()).toMatchObject({ epoch: 1, restarts: 0 })
+  expect(statusOfRef(ref)).toMatchObject({ epoch: 1, restarts: 0 })
   await node.deleteActor('Napper', 'x', { force: true, keepName: true })
-  expect(ref.status()).toMatchObject({ status: 'stopped', peer: null })
+  expect(statusOfRef(ref)).toMatchObject({ status: 'stopped', peer: null })
   await vi.waitFor(() => expect(told).toContain('actor:left x stopped'))
   await node.deleteActor('Napper', 'x')
   expect(await node.hasActor(Napper, 'x')).toBe(false)
-  expect((await node.actors()).actors).toEqual([])
+  expect((await node.admin.actors.list()).actors).toEqual([])
   expect(await ref.increment(1)).toBe(1)
   expect(told[0]).toBe('actor:activated x false')
   expect(told.filter((line) => line.startsWith('actor:left'))).toEqual(['actor:left x stopped'])
@@ -446,14 +453,14 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
   const why = 'needs gpu=1: atlas has 0 of 1 left'
   const error = await node.actor(Trainer, 'b').with({ timeoutMs: 1000 }).increment().catch(String)
   expect(error).toContain(`Trainer/b is unavailable: it has no owner: ${why}`)
-  expect(node.actor(Trainer, 'b').status()).toMatchObject({
+  expect(node.admin.actors.status(Trainer, 'b')).toMatchObject({
     status: 'waiting',
     cause: why,
   })
   const cpu = { offered: availableParallelism(), used: 0 }
   const resources = { cpu, gpu: { offered: 1, used: 1 }, slots: { offered: 10, used: 0 } }
-  expect(node.status()).toMatchObject({ resources, warnings: [`Trainer/b waits for an owner: ${why}`] })
-  expect(node.members()).toMatchObject([{ resources }])
+  expect(node.admin.status()).toMatchObject({ resources, warnings: [`Trainer/b waits for an owner: ${why}`] })
+  expect(node.admin.members.list()).toMatchObject([{ resources }])
   await node.deleteActor('Trainer', 'a', { keepName: true })
   expect(await node.actor(Trainer, 'b').increment()).toBe(1)
   expect((await fails({ resources: { gpu: -1 } })).code).toBe('BAD_INPUT')
@@ -469,7 +476,7 @@ test('a class that does not fit its shards fails a restart, and the advice works
   await first[CLOSE]()
   expect((await fails(changed)).message).toContain('mesh actors delete --all Counter')
   const bare = await start({ ...changed, actors: {} })
-  await vi.waitFor(() => bare.deleteType('Counter'), 10_000)
+  await vi.waitFor(() => bare.admin.actors.deleteAll('Counter'), 10_000)
   await bare[CLOSE]()
   expect(await (await start(changed)).actor(Dedicated, 'x').increment(1)).toBe(1)
 })

@@ -38,7 +38,7 @@ test('a founder that no other peer could read does not start', async () => {
 test('the longest name works on every peer, and large first arguments stop none', async () => {
   const first = await start()
   const name = 'n'.repeat(512)
-  for (const node of [first, await start({ invite: await first.invite() })]) {
+  for (const node of [first, await start({ invite: await first.admin.members.invite() })]) {
     await node.createActor(Dedicated, node.peerId, { init: [new Uint8Array(15e6)] })
     expect(await node.actor(Counter, name).add()).toBe(1)
     await node.deleteActor('Counter', name)
@@ -47,12 +47,12 @@ test('the longest name works on every peer, and large first arguments stop none'
 
 test('a peer without its store rejoins, whatever another one has called its address', async () => {
   const first = await start()
-  const second = await start({ invite: await first.invite() })
+  const second = await start({ invite: await first.admin.members.invite() })
   const { dataDir } = second
   await second[CLOSE]()
   const file = join(dataDir, 'peer.info')
   const { identity, mesh } = JSON.parse(readFileSync(file, 'utf8'))
   await writeCheckedFile(file, { identity, mesh: { ...mesh, addresses: ['/no/address', ...mesh.addresses] } })
   rmSync(join(dataDir, 'store'), { recursive: true })
-  expect((await start({ dataDir })).status().meshId).toBe(mesh.id)
+  expect((await start({ dataDir })).admin.status().meshId).toBe(mesh.id)
 })

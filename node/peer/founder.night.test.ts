@@ -62,7 +62,7 @@ const failure = (options: Partial<NodeOptions>) => start(options).catch((error) 
 const notes = (node: MeshNode) => node.actor(Notes, 'ada')
 const restoring = (url: string, keyed = {}) => ({ archive: { url, restore: true, ...keyed } })
 const archived = (node: MeshNode, time = Date.now()) =>
-  vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), 20_000)
+  vi.waitFor(() => expect(node.admin.status().archive?.newest).toBeGreaterThan(time), 20_000)
 const filesIn = (directory: string): readonly string[] =>
   (readdirSync(directory, { recursive: true }) as string[])
     .map((name) => join(directory, name))
@@ -117,7 +117,11 @@ test('a founder has to see the archive, but a peer that joins or returns does no
   writeFileSync(mount, '')
   const returned = await start({ archive, dataDir })
   await notes(returned).add('served')
-  const joined = await start({ ...restoring(archive), invite: await returned.invite(), keep: true })
+  const joined = await start({
+    ...restoring(archive),
+    invite: await returned.admin.members.invite(),
+    keep: true,
+  })
   expect(await notes(joined).list()).toEqual(['served'])
 })
 
@@ -143,7 +147,7 @@ test('[restored-peer-awaits-moment]: a single peer loses its disk again and agai
   const all: string[] = []
   for (const note of [undefined, 'a', undefined, 'b', 'c']) {
     const node = await start({ ...restoring(archive, { key }), services })
-    const { paused, archive: status } = node.status()
+    const { paused, archive: status } = node.admin.status()
     const isRestored = services.mock.calls.length > 1
     expect(paused).toBe(false)
     if (isRestored) expect(status?.newest).toBeDefined()
@@ -225,13 +229,13 @@ test('three identical peers found a mesh, restore it once, get three copies agai
 
   const nodes = await Promise.all([0, 1, 2].map((index) => peer(index, options)))
   for (const node of nodes) expect(await notes(node).list()).toEqual(['old'])
-  expect(nodes[0]!.status().paused).toBe(true)
-  await vi.waitFor(() => expect(nodes[0]!.status().risks).toEqual([]), 30_000)
-  const head = await vi.waitUntil(() => nodes[0]!.status().head, 30_000)
+  expect(nodes[0]!.admin.status().paused).toBe(true)
+  await vi.waitFor(() => expect(nodes[0]!.admin.status().risks).toEqual([]), 30_000)
+  const head = await vi.waitUntil(() => nodes[0]!.admin.status().head, 30_000)
   const restorer = nodes.findIndex(({ peerId }) => peerId === head.peerId)
   await nodes[restorer]![CLOSE]()
   const successor = await peer(restorer, options)
-  expect(successor.status().meshId).toBe(nodes[(restorer + 1) % 3]!.status().meshId)
+  expect(successor.admin.status().meshId).toBe(nodes[(restorer + 1) % 3]!.admin.status().meshId)
   expect(await notes(successor).list()).toEqual(['old'])
   expect(logged.filter((line) => line.includes('so it restores'))).toHaveLength(1)
 })
@@ -251,7 +255,7 @@ test('[founder-holds-lease]: of two new containers, one succeeds the old one whe
   await notes(old).addLater('alarm', 1500)
   await old.leave()
   const next = await Promise.race(starts)
-  expect(next.status().paused).toBe(false)
+  expect(next.admin.status().paused).toBe(false)
   await vi.waitFor(async () => expect(await notes(next).list()).toEqual(['last', 'alarm']), 20_000)
   await notes(next).add('next')
   await next.leave()
@@ -267,12 +271,12 @@ test('a server that returns with its volume after a successor takes no write, an
   const refused = async (): Promise<MeshNode> => {
     const node = await start({ archive, dataDir })
     await expect(notes(node).add('refused')).rejects.toMatchObject({ code: 'ARCHIVE_TAKEN_OVER' })
-    expect(node.status().archive?.problem).toContain('mesh archive take-over')
+    expect(node.admin.status().archive?.problem).toContain('mesh archive take-over')
     return node
   }
   const first = await refused()
-  await first.backup(join(tempDir(), 'backup'))
-  await expect(first.takeOverArchive()).rejects.toThrow('still running')
+  await first.admin.backup(join(tempDir(), 'backup'))
+  await expect(first.admin.archive.takeOver()).rejects.toThrow('still running')
   await first.leave()
   await successor.leave()
   const alone = await start({ dataDir })
@@ -281,7 +285,7 @@ test('a server that returns with its volume after a successor takes no write, an
   // The timeline of the first mesh has expired.
   for (const name of ['1', 'timelines/1']) rmSync(join(archive, name), { recursive: true })
   const second = await refused()
-  await second.takeOverArchive()
+  await second.admin.archive.takeOver()
   await notes(second).add('again')
   await second.leave()
   expect(await notes(await start(restoring(archive))).list()).toEqual(['old', 'alone', 'again'])

@@ -41,7 +41,7 @@ async function group(size: number) {
 test('three found a mesh; three more wait while it is down, and then join it', async () => {
   const { start, ports } = await group(6)
   const first = await Promise.all([0, 1, 2].map((index) => start(index, 3)))
-  const { meshId } = first[0]!.status()
+  const { meshId } = first[0]!.admin.status()
   await first[1]!.kv.put('greeting', 'hello')
   await Promise.all(first.map((node) => node[CLOSE]()))
 
@@ -49,7 +49,7 @@ test('three found a mesh; three more wait while it is down, and then join it', a
   for (const failure of await Promise.all(early)) expect(failure).toContain(`127.0.0.1:${ports[0]}`)
 
   const all = await Promise.all(ports.map((_, index) => start(index, 6)))
-  expect(all.map((node) => node.status().meshId)).toEqual(all.map(() => meshId))
+  expect(all.map((node) => node.admin.status().meshId)).toEqual(all.map(() => meshId))
   expect(await all[5]!.kv.get('greeting')).toMatchObject({ value: 'hello' })
 })
 

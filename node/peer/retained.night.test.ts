@@ -8,6 +8,7 @@ import { Actor } from '../api/actor.ts'
 import { CLOSE } from '../api/close.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
+import { historyOfRef } from '../kernel/test-support/refs.ts'
 import { restoreOne } from '../modules/past/backup/test-support/restore-one.ts'
 import { createNode } from '../on-demand.ts'
 
@@ -44,7 +45,7 @@ test('they last through a restart and a copy of the directory, until the option 
   const first = await start(dataDir)
   await first.payAndRetire(500)
   await first.account.pay(-499)
-  const { bytes, since } = first.node.status().retained!
+  const { bytes, since } = first.node.admin.status().retained!
   expect([bytes > 0, Date.now() - since < 60_000]).toEqual([true, true])
   await first.node.leave()
   await cp(dataDir, copy, { recursive: true })
@@ -67,7 +68,7 @@ test('[purge-covers-retained]: an erasure leaves no file of them, not even a dra
   await writeFile(join(dataDir, 'retained', '.unfinished-1'), 'a secret')
   const { node, payAndRetire } = await start(dataDir)
   await payAndRetire(500)
-  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
   expect(await filesIn(dataDir)).toEqual([])
 })
 
@@ -78,7 +79,7 @@ test('[retention-never-harms]: a peer serves although the folder is deleted, and
   node.on('warning', ({ code }) => codes.push(code))
   await payAndRetire(1)
   await rm(join(dataDir, 'retained'), { recursive: true })
-  expect((await account.history()).unreadable).toEqual([expect.stringContaining('is missing')])
+  expect((await historyOfRef(account)).unreadable).toEqual([expect.stringContaining('is missing')])
   await writeFile(join(dataDir, 'retained'), '')
   await payAndRetire(2)
   expect(codes).toContain('RETENTION_FAILED')

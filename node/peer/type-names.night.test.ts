@@ -70,6 +70,6 @@ test('a renamed class: a warning about its actors appears even without a logger'
   const { stdout, stderr } = await run(writeApp(cwd, '{ Visits: Counter }'), cwd)
   expect(stdout).toBe('true 1\n')
   expect(stderr.split('\n')).toContain(
-    'actor-mesh: no peer has the class of some actors any more: Counter (1). Their states are kept until a peer has it; if Visits is that class under a new name, give it the old one: createNode({ actors: { Counter: Visits } }). "mesh actors delete --all Counter" or node.deleteType discards them',
+    'actor-mesh: no peer has the class of some actors any more: Counter (1). Their states are kept until a peer has it; if Visits is that class under a new name, give it the old one: createNode({ actors: { Counter: Visits } }). "mesh actors delete --all Counter" or node.admin.actors.deleteAll discards them',
   )
 })

@@ -25,5 +25,5 @@ export function typesWithoutClass(
     fresh.length === 0
       ? 'start a peer that has the class'
       : `if ${fresh.join(' or ')} is that class under a new name, give it the old one: createNode({ actors: { ${first[0]}: ${fresh[0]} } })`
-  return `no peer has the class of some actors any more: ${said}. Their states are kept until a peer has it; ${renamed}. "mesh actors delete --all ${first[0]}" or node.deleteType discards them`
+  return `no peer has the class of some actors any more: ${said}. Their states are kept until a peer has it; ${renamed}. "mesh actors delete --all ${first[0]}" or node.admin.actors.deleteAll discards them`
 }

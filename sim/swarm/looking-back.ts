@@ -4,6 +4,7 @@
 import type { ActorKey } from '../../mesh/ids.ts'
 import { CodedError } from '../../node/api/errors.ts'
 import type { ActorHistory } from '../../node/api/history.ts'
+import { historyOfRef } from '../../node/kernel/test-support/refs.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import type { LedgerHistory } from '../history.ts'
 
@@ -24,7 +25,7 @@ export class LookingBack {
   async list({ runtime, alive }: Looker, { type, name, key }: Named): Promise<void> {
     const before = (await quietly(runtime.directory.entryOf(key)))?.incarnation
     const limit = 1 + (this.#listed.size % 20)
-    const page = await quietly(runtime.ref(type, name).history({ limit }))
+    const page = await quietly(historyOfRef(runtime.ref(type, name), { limit }))
     if (page === undefined || !alive()) return
     for (const problem of gaps(page)) this.#history.wrong.push(`${key}: ${problem}`)
     if (before === undefined || before !== this.#history.lives.highestIncarnation(key)) return

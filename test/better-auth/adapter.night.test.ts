@@ -162,7 +162,7 @@ test('names and keys show no address and no token, and any text can be looked up
   const pages = ['AuthUser', 'AuthRecord'].flatMap((type) =>
     ['fields', 'references', 'parents', 'unique'].map((name) => mesh.node.index(type, name).page()),
   )
-  const shown = JSON.stringify(await Promise.all([mesh.node.actors(), ...pages]))
+  const shown = JSON.stringify(await Promise.all([mesh.node.admin.actors.list(), ...pages]))
   expect([id, token, 'example.com', data.id].filter((text) => shown.includes(text))).toEqual([id])
   for (const value of [
     '',

@@ -48,7 +48,8 @@ const altered = (node: MeshNode, methods: object): MeshNode =>
     ...methods,
   }) as MeshNode
 
-const actorsOf = async (node: MeshNode, type: string) => (await node.actors({ type })).actors.length
+const actorsOf = async (node: MeshNode, type: string) =>
+  (await node.admin.actors.list({ type })).actors.length
 
 async function start(peers = 1) {
   const mesh = await createTestMesh({ peers, actors: authActors })
@@ -129,7 +130,10 @@ test.each(['lives', 'dies with its peer'])(
     expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1, token: 2 })
     const spared = { userId: bob.id, issuerId: null, sessionId: null }
     expect(await adapter.findMany({ model: 'token' })).toMatchObject([spared, spared])
-    expect([await actorsOf(mesh.node, 'AuthSweep'), await mesh.node.deadLetters()]).toEqual([0, []])
+    expect([await actorsOf(mesh.node, 'AuthSweep'), await mesh.node.admin.deadLetters.list()]).toEqual([
+      0,
+      [],
+    ])
   },
 )
 
@@ -178,7 +182,7 @@ async function interrupted(node: MeshNode, between: (count: number) => Promise<u
 
 async function expectNoLeftovers(node: MeshNode, records: Record<string, number>): Promise<void> {
   expect(await census(node)).toEqual({ user: 1, account: 1, session: 1, ...records })
-  expect([await actorsOf(node, 'AuthSweep'), await node.deadLetters()]).toEqual([0, []])
+  expect([await actorsOf(node, 'AuthSweep'), await node.admin.deadLetters.list()]).toEqual([0, []])
 }
 
 test('a transaction creates many records, and another gives each a parent of its own', async () => {

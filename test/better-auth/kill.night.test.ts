@@ -33,7 +33,7 @@ test('kill -9 of a server amid sign-ups leaves each of them whole, or its addres
 
   const node = await createNode({ ...app, dataDir: net.peer(0).dir })
   onTestFinished(() => node[CLOSE]())
-  expect(node.status().attached).toBe(true)
+  expect(node.admin.status().attached).toBe(true)
   const auth = authOn(node)
   const status = async (name: string) =>
     (await auth.api.signUpEmail({ body: person(name), asResponse: true })).status

@@ -1,7 +1,7 @@
 // Large transfers between real processes.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { defaultMeshSettings } from '../../node/index.ts'
+import { defaultMeshSettings } from '../../mesh/settings.ts'
 import { createTestnet } from '../../testnet/testnet.ts'
 import { answering, isAtRest } from '../../testnet/view.ts'
 

@@ -61,7 +61,7 @@ export async function exercise(node: MeshNode, name: string): Promise<void> {
   await assert.rejects(node.call('Box', name, 'fail', []), { name: 'RangeError', message: 'too much' })
   assert.deepEqual(await node.call('Box', name, 'get', []), VALUE)
   // A peer without the journal has to ask its replicas.
-  const { records, unreadable } = await node.actor('Box', name).history()
+  const { records, unreadable } = await node.admin.actors.history('Box', name)
   assert.ok(records.length > 0, `${name} has no history: ${unreadable}`)
   await node.kv.put(name, VALUE)
   assert.deepEqual((await node.kv.get(name))?.value, VALUE)

@@ -101,7 +101,7 @@ test.each(['at its next start', 'while it runs'])(
   async (when) => {
     const archive = join(tempDir(), 'archive')
     let node = await start({ archive })
-    await vi.waitFor(() => expect(node.status().archive?.newest).toBeDefined(), 20_000)
+    await vi.waitFor(() => expect(node.admin.status().archive?.newest).toBeDefined(), 20_000)
     if (when === 'at its next start') await node[CLOSE]()
     const old = unpacked('archive')
     renameSync(archive, `${archive}.own`)
@@ -109,9 +109,9 @@ test.each(['at its next start', 'while it runs'])(
     await leavesAlone(archive, async () => {
       if (when === 'at its next start') node = await start({ dataDir: node.dataDir, archive })
       await node.kv.put('key', 1)
-      await vi.waitFor(() => expect(node.status().archive?.problem).toMatch(RESTORE_FIRST), 20_000)
-      await refuses(node.takeOverArchive(), 'BAD_INPUT', RESTORE_FIRST)
-      await refuses(node.verifyArchive(), 'BAD_INPUT', RESTORE_FIRST)
+      await vi.waitFor(() => expect(node.admin.status().archive?.problem).toMatch(RESTORE_FIRST), 20_000)
+      await refuses(node.admin.archive.takeOver(), 'BAD_INPUT', RESTORE_FIRST)
+      await refuses(node.admin.archive.verify(), 'BAD_INPUT', RESTORE_FIRST)
       await node[CLOSE]()
     })
   },

@@ -46,11 +46,11 @@ async function keepCalling(ledger: string): Promise<void> {
 }
 
 const peer = {
-  actors: () => node.actors(),
+  actors: () => node.admin.actors.list(),
   see: () => ({
-    groups: node.groups(),
-    status: node.status(),
-    members: node.members(),
+    groups: node.admin.actors.groups(),
+    status: node.admin.status(),
+    members: node.admin.members.list(),
     warnings,
   }),
   startCalls(ledgers: readonly string[]): void {
@@ -64,7 +64,7 @@ const peer = {
   },
   call: (type: string, name: string, method: string) => node.call(type, name, method, []),
   exercise: (name: string) => exercise(node, name),
-  backup: (file: string) => node.backup(file),
+  backup: (file: string) => node.admin.backup(file),
   leave: () => node.leave(),
 }
 export type Peer = typeof peer

@@ -63,7 +63,11 @@ const whole = (nodes: readonly MeshNode[]): Promise<void> =>
   vi.waitFor(
     () => {
       for (const node of nodes) {
-        const seen = { status: node.status(), members: node.members(), groups: node.groups() }
+        const seen = {
+          status: node.admin.status(),
+          members: node.admin.members.list(),
+          groups: node.admin.actors.groups(),
+        }
         expect(seen.status).toMatchObject({ admitted: true, members: nodes.length })
         expect(isWhole(seen)).toBe(true)
       }
@@ -75,7 +79,7 @@ const whole = (nodes: readonly MeshNode[]): Promise<void> =>
 async function meshOf(size: number, options: Partial<NodeOptions> = {}): Promise<[MeshNode, ...MeshNode[]]> {
   const nodes: [MeshNode, ...MeshNode[]] = [await start(options)]
   while (nodes.length < size)
-    nodes.push(await start({ ...options, invite: await nodes[0].invite({ role: 'admin' }) }))
+    nodes.push(await start({ ...options, invite: await nodes[0].admin.members.invite({ role: 'admin' }) }))
   await add(nodes[0])
   await whole(nodes)
   return nodes
@@ -159,7 +163,7 @@ describe('small files', () => {
     await expect(start({ dataDir })).rejects.toMatchObject(refusal('move it away'))
     damageFile(file, 'delete')
     const node = await start({ dataDir })
-    expect(await add(await start({ invite: await node.invite() }))).toBe(2)
+    expect(await add(await start({ invite: await node.admin.members.invite() }))).toBe(2)
   })
 })
 
@@ -206,9 +210,9 @@ describe('the inventory of sleeping actors', () => {
       const again = await start({ ...options, dataDir })
       await whole([again, ...others])
       await addToAll(again, 2)
-      const { actors } = await again.actors({ type: Sleeper, limit: 1000 })
+      const { actors } = await again.admin.actors.list({ type: Sleeper, limit: 1000 })
       expect(actors.map(({ name }) => name)).toEqual(names.toSorted())
-      await expect.poll(() => again.status().actorsTotal, { timeout: 30_000 }).toBe(names.length + 1)
+      await expect.poll(() => again.admin.status().actorsTotal, { timeout: 30_000 }).toBe(names.length + 1)
     },
   )
 })
@@ -335,7 +339,7 @@ describe('the store', () => {
     const nowhere = { dataDir, join: ['127.0.0.1:1'], joinTimeoutMs: 100 }
     await expect(start(nowhere)).rejects.toMatchObject({ code: 'JOIN_FAILED' })
     await expect(start({ dataDir })).rejects.toMatchObject(refusal('with an invite'))
-    const again = await start({ dataDir, invite: await b!.invite() })
+    const again = await start({ dataDir, invite: await b!.admin.members.invite() })
     expect([again.peerId, await add(again)]).toEqual([peerId, 2])
   })
 

@@ -46,7 +46,7 @@ test('a watch creates no actor, and goes on when it is created', async () => {
   }
   await mesh.advance('1s')
   expect([shown(), watch.live]).toEqual(['none', true])
-  expect((await mesh.node.actors()).actors).toEqual([])
+  expect((await mesh.node.admin.actors.list()).actors).toEqual([])
 
   await mesh.peer(0).actor(Room, 'x').setTopic('tea')
   await watch.fresh()
@@ -68,5 +68,5 @@ test('a watch creates no actor with a dedicated shard either', async () => {
   const mesh = await createTestMesh({ actors: { Hall }, peers: 3 })
   onTestFinished(() => mesh.close())
   await expect(mesh.actor(Hall, 'x').watch.view().fresh()).rejects.toMatchObject({ code: 'NOT_FOUND' })
-  expect((await mesh.node.actors()).actors).toEqual([])
+  expect((await mesh.node.admin.actors.list()).actors).toEqual([])
 })

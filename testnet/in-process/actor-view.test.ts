@@ -65,13 +65,13 @@ async function behindShipping(mesh: TestMesh, call: () => Promise<void>): Promis
 test('changes that a relaxed policy has deferred are in the state', async () => {
   const { node } = await start()
   for (const count of [1, 2, 3]) expect(await node.actor(Lazy, 'x').increment()).toBe(count)
-  expect(await node.actorState('Lazy', 'x')).toMatchObject({ state: { count: 3 }, notes: [] })
+  expect(await node.admin.actors.state('Lazy', 'x')).toMatchObject({ state: { count: 3 }, notes: [] })
 })
 
 test('a state comes with the next alarms, and the sends that are not delivered yet', async () => {
   const { node } = await start()
   await node.actor(Cart, 'bob').plan()
-  const { taskQueue } = await node.actorState('Cart', 'bob')
+  const { taskQueue } = await node.admin.actors.state('Cart', 'bob')
   expect(taskQueue[0]).toBe('The alarm "1" runs add at 2031-01-01T00:00:00.000Z.')
   expect(taskQueue.slice(20)).toEqual([
     'It has 2 later alarms.',
@@ -83,7 +83,7 @@ test('explains what a busy actor waits for, and names the call to end', async ()
   const mesh = await start()
   await mesh.node.createActor(Cart, 'bob')
   await behindShipping(mesh, () => mesh.actor(Cart, 'bob').ask('ada'))
-  const { answers, sentences, advice, calls } = await mesh.node.explainActor('Cart', 'bob')
+  const { answers, sentences, advice, calls } = await mesh.node.admin.actors.explain('Cart', 'bob')
   expect(answers).toBe(false)
   expect(calls?.running[0]).toMatchObject({ method: 'ask', by: 'test', waitsFor: ['Cart/ada'] })
   expect(sentences[0]).toMatch(
@@ -94,7 +94,7 @@ test('explains what a busy actor waits for, and names the call to end', async ()
 
   await mesh.node.deleteActor('Cart', 'ada', { force: true, keepName: true })
   await mesh.settle()
-  const after = await mesh.node.explainActor('Cart', 'bob')
+  const after = await mesh.node.admin.actors.explain('Cart', 'bob')
   expect([after.answers, after.sentences[0]]).toEqual([true, 'Cart/bob answers calls.'])
 })
 
@@ -110,7 +110,7 @@ test('explains which transaction holds an actor', async () => {
   for (const work of [hanging, mesh.actor(Cart, 'ada').merge('bob', 'cid')]) work.catch(() => {})
   await mesh.advance('2s')
   const about = async (name: string) =>
-    (await mesh.node.explainActor('Cart', name)).sentences.map((each) =>
+    (await mesh.node.admin.actors.explain('Cart', name)).sentences.map((each) =>
       each.replace(/[\d.]+ s\b/, 'some time'),
     )
   expect((await about('ada')).slice(0, 2)).toEqual([
@@ -123,13 +123,15 @@ test('explains which transaction holds an actor', async () => {
   expect((await about('eve'))[0]).toBe(
     'Cart/eve has been locked for some time by a transaction of the app on test.',
   )
-  expect((await mesh.node.actorState('Cart', 'bob')).notes[0]).toContain('A transaction has held its lock')
+  expect((await mesh.node.admin.actors.state('Cart', 'bob')).notes[0]).toContain(
+    'A transaction has held its lock',
+  )
 })
 
 test('an actor that waits for another one in onActivate names it', async () => {
   const mesh = await start()
   await behindShipping(mesh, () => mesh.actor(Curious, 'x').ping())
-  const { sentences } = await mesh.node.explainActor('Curious', 'x')
+  const { sentences } = await mesh.node.admin.actors.explain('Curious', 'x')
   expect(sentences[0]).toContain('onActivate has been running')
   expect(sentences[1]).toContain('Cart/ada is busy: ship')
   expect(sentences).toContain('It does not exist until a first call has succeeded.')
@@ -138,5 +140,5 @@ test('an actor that waits for another one in onActivate names it', async () => {
 test('the advice for a first call that hangs works', async () => {
   const mesh = await start()
   await behindShipping(mesh, () => mesh.actor(Cart, 'bob').ask('ada'))
-  await expect(mesh.node.restartActor(Cart, 'bob', { force: true })).resolves.toBeUndefined()
+  await expect(mesh.node.admin.actors.restart(Cart, 'bob', { force: true })).resolves.toBeUndefined()
 })

@@ -5,7 +5,6 @@
 import type { ActorClasses } from '../../node/api/actor.ts'
 import type { MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import type { Services, ServicesOption } from '../../node/api/services.ts'
-import type { ActorStatus } from '../../node/api/status.ts'
 
 /** Options of one peer of a test mesh, as in `createNode`. */
 export interface TestMeshPeerOptions
@@ -62,7 +61,7 @@ export interface TestMesh extends AsyncDisposable {
   /** The node of a running peer, with the limits of `node`. It ends with the peer; a restart makes another one. */
   peer(peer: number): MeshNode
   /** The peer on which an actor lives, as far as the node of the reference knows. Throws BAD_INPUT if it has none, with the reason. */
-  hostOf(actor: { status(): ActorStatus | undefined }): number
+  hostOf(actor: { readonly with: unknown }): number
   /** Subscribes to an event of all peers, also of those that restart later. Returns the function that ends that. */
   on<E extends keyof NodeEvents>(
     event: E,

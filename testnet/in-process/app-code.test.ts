@@ -119,7 +119,7 @@ test('all code of the app has an origin, and its uncaught errors are reported', 
     await mesh.actor(OwnFields, 'a').touch()
     await mesh.advance('3 seconds')
   }
-  await mesh.node.migrate(Everything, { to: 0 })
+  await mesh.node.admin.actors.migrate(Everything, { to: 0 })
   expect([...unnamed]).toEqual([])
   expect([...reached].sort().join(' ')).toBe(
     'abort alarm constructor downgrade getState handle index job loadState method migrate onActivate onDeactivate reset schema step turn watch workflow',

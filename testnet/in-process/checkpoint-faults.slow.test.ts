@@ -9,6 +9,7 @@ import {
   unique,
   type Workflow,
 } from '../../node/index.ts'
+import { statusOfRef } from '../../node/kernel/test-support/refs.ts'
 import { createTestMesh } from './index.ts'
 
 /** Run before and after each checkpoint. */
@@ -237,9 +238,9 @@ test.each(STARTS.slice(0, -1).flatMap((how) => ['1 minute', '30 days'].map((time
     await start(how)
     await mesh.advance(time)
     expect(await job.mark()).toBe(2)
-    const letters = await mesh.node.deadLetters()
+    const letters = await mesh.node.admin.deadLetters.list()
     expect(letters).toMatchObject([{ method: 'run' }])
-    await mesh.node.retryDeadLetters([letters[0]!.id])
+    await mesh.node.admin.deadLetters.retry([letters[0]!.id])
     await expectDone()
   },
 )
@@ -262,7 +263,7 @@ test.each(STARTS.slice(0, -1))(
     await held.reached
     await crash(Lacking)
     await mesh.advance('1 hour')
-    const letters = await mesh.node.deadLetters()
+    const letters = await mesh.node.admin.deadLetters.list()
     expect(letters).toMatchObject([{ method: 'run' }])
     await mesh.deploy({ actors: { Job, Tally } }) // which retries it
     await expectDone()
@@ -314,10 +315,10 @@ test.each([
   throwTimes(how === 'throws' ? 1 : 0)
   await crash(how === 'throws' ? Job : Lacking)
   await mesh.advance('1 hour')
-  const letters = await mesh.node.deadLetters()
+  const letters = await mesh.node.admin.deadLetters.list()
   expect(letters).toMatchObject([{ method: 'run' }])
   await mesh.deploy({ actors: { Job, Tally } })
-  await mesh.node.retryDeadLetters([letters[0]!.id])
+  await mesh.node.admin.deadLetters.retry([letters[0]!.id])
   await expectDone()
 })
 
@@ -352,7 +353,7 @@ test.each(['at its next checkpoint', 'while it hangs'])(
     const held = holdAt(2)
     const running = job.run(4).catch(({ code }) => code)
     await held.reached
-    const restoring = mesh.node.restoreActors(Job, { at })
+    const restoring = mesh.node.admin.actors.restore(Job, { at })
     await mesh.advance(when === 'while it hangs' ? '1 minute' : '1 second')
     held.goOn()
     expect([(await restoring).changed.count, await running]).toEqual([1, 'ACTOR_DIED'])
@@ -464,20 +465,23 @@ test('[progress-clears-blame]: a method that gets further on each host is never 
   }
   held.goOn()
   expect(await running).toHaveLength(12)
-  expect(await mesh.node.deadLetters()).toEqual([])
+  expect(await mesh.node.admin.deadLetters.list()).toEqual([])
 })
 
 test('one that does not is quarantined, and goes on from its checkpoint after a restart of the actor', async () => {
   const { mesh, job, start, crash, expectDone } = await stage()
   before = ({ state }) => state.step === 3 && new Promise(() => {})
   await start('alarm')
-  for (let crashes = 0; crashes < 5 && !job.status()?.cause?.includes('quarantined'); crashes++) {
+  for (let crashes = 0; crashes < 5 && !statusOfRef(job)?.cause?.includes('quarantined'); crashes++) {
     await mesh.advance('2 seconds')
     await crash()
   }
-  expect([job.status()?.cause, (await job.all()).step]).toEqual([expect.stringContaining('quarantined'), 2])
+  expect([statusOfRef(job)?.cause, (await job.all()).step]).toEqual([
+    expect.stringContaining('quarantined'),
+    2,
+  ])
   before = () => {}
-  await mesh.node.restartActor(Job, 'a')
+  await mesh.node.admin.actors.restart(Job, 'a')
   await mesh.advance('10 minutes')
   await expectDone()
 })

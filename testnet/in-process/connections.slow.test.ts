@@ -265,11 +265,11 @@ test('a restart keeps connections, and a deletion or a restore ends them', async
   await mesh.advance('1s')
   const at = new Date(mesh.now)
   await mesh.advance('1s')
-  await mesh.node.restartActor(Room, 'x', { force: true })
+  await mesh.node.admin.actors.restart(Room, 'x', { force: true })
   const bo = room.connect({ user: 'bo' })
   await bo.opened
   expect([ada.live, ada.resumes]).toEqual([true, 1])
-  await mesh.node.restoreActors(Room, { at })
+  await mesh.node.admin.actors.restore(Room, { at })
   expect([(await ada.ended).code, (await bo.ended).code]).toEqual([1012, 1012])
   expect(await room.events()).toEqual(['+ada', '-ada 1 1012'])
 

@@ -72,7 +72,7 @@ async function stage(options: Partial<Table> = {}, ofMesh: TestMeshOptions = {})
   const write = (name: string, text: string) => mesh.actor(Note, name).write(text)
   const status = async () => (await mesh.node.consumers())[0]!
   const host = async () => Number((await status()).peer!.name.at(-1))
-  const letters = async () => (await mesh.node.deadLetters()).map(({ name }) => name).sort()
+  const letters = async () => (await mesh.node.admin.deadLetters.list()).map(({ name }) => name).sort()
   return { mesh, outside, app, log, write, status, host, letters }
 }
 
@@ -314,9 +314,9 @@ test('a quiet consumer writes nothing, and does not begin anew when its last del
 
 /** Lets the tombstones expire, and has them dropped. */
 async function forget(mesh: TestMesh): Promise<void> {
-  await mesh.node.erase()
+  await mesh.node.admin.actors.erase()
   await mesh.advance('3 days')
-  await mesh.node.erase()
+  await mesh.node.admin.actors.erase()
   const { registry } = (mesh.peer(0) as PeerNode).peer.driver
   expect(registry!.shards.types.get('Note')!.forgotten).toBeDefined()
 }
@@ -334,7 +334,7 @@ describe('a handler that throws', () => {
         .filter((name) => name.endsWith('7'))
         .sort(),
     )
-    expect((await mesh.node.deadLetters())[0]).toMatchObject({
+    expect((await mesh.node.admin.deadLetters.list())[0]).toMatchObject({
       kind: 'change',
       consumer: 'table',
       attempts: 5,
@@ -356,7 +356,7 @@ describe('a handler that throws', () => {
     expect(
       mesh
         .peer(await host())
-        .status()
+        .admin.status()
         .warnings.join(),
     ).toContain('the consumer table fails')
     outside.isDown = false
@@ -387,7 +387,7 @@ describe('a handler that throws', () => {
     await mesh.advance('15 m')
     expect(await letters()).toHaveLength(1000)
     outside.isStrict = false
-    await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+    await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
     await mesh.advance('5 m')
     expect([outside.rows.size, await letters()]).toEqual([1006, []])
   })
@@ -399,7 +399,9 @@ describe('a handler that throws', () => {
     await staged.mesh.advance(5000)
     expect(await staged.letters()).toEqual(['a'])
     const retry = async () => {
-      await staged.mesh.node.retryDeadLetters((await staged.mesh.node.deadLetters()).map(({ id }) => id))
+      await staged.mesh.node.admin.deadLetters.retry(
+        (await staged.mesh.node.admin.deadLetters.list()).map(({ id }) => id),
+      )
     }
     return { ...staged, retry }
   }

@@ -5,6 +5,7 @@ import { afterEach, expect, expectTypeOf, test, vi } from 'vitest'
 import { Actor, type ActorRef, type DeactivateReason } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { MeshNode } from '../../node/api/node.ts'
+import { historyOfRef } from '../../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { createTestMesh, type TestMeshOptions } from './index.ts'
 
@@ -94,7 +95,7 @@ test('without a majority a call rejects with the error of a real mesh, and a mon
   const host = mesh.hostOf(counter)
   await mesh.crash(host, (host + 1) % 3)
   await expect(counter.add()).rejects.toMatchObject({ code: 'ACTOR_UNAVAILABLE' })
-  expect(mesh.node.status().warnings.join()).toContain("of the registry's 3 replicas are here")
+  expect(mesh.node.admin.status().warnings.join()).toContain("of the registry's 3 replicas are here")
   await mesh.advance('30 days')
   await mesh.restart(host)
   await mesh.settle()
@@ -107,8 +108,8 @@ test('a call whose host has lost the other copies points to an explanation that 
   await counter.add()
   const others = mesh.peers.filter((peer) => peer !== mesh.hostOf(counter))
   await mesh.crash(...others)
-  await expect(counter.add()).rejects.toThrow('node.explainActor says which')
-  const explained = (await mesh.node.explainActor('Counter', 'a')).sentences.join()
+  await expect(counter.add()).rejects.toThrow('node.admin.actors.explain says which')
+  const explained = (await mesh.node.admin.actors.explain('Counter', 'a')).sentences.join()
   for (const words of ['a majority of its 3 replicas', ...others.map((peer) => `peer-${peer}`)])
     expect(explained).toContain(words)
 })
@@ -139,13 +140,13 @@ test('settle waits for sends, also to new actors; returned references, history a
   await mesh.actor(Counter, 'sent').send.add()
   await mesh.settle()
   for (const name of [...names, 'sent'])
-    expect((await mesh.node.actorState('Counter', name)).state).toEqual({ count: 1 })
+    expect((await mesh.node.admin.actors.state('Counter', name)).state).toEqual({ count: 1 })
   const friend = await counter.friend('b')
   expectTypeOf(friend.add).toEqualTypeOf<(by?: number) => Promise<number>>()
   await friend.add(2)
   await mesh.settle()
   await friend.add(5)
-  const { records } = await friend.history()
+  const { records } = await historyOfRef(friend)
   await restoreOne(mesh.node, 'Counter', 'b', { record: records[1]!.record })
   expect(await friend.add(0)).toBe(2)
 })
@@ -155,20 +156,20 @@ test('code that takes a MeshNode works with the node of the test; what needs rea
   const node: MeshNode = mesh.node
   await node.createActor(Counter, 'a')
   expect(await node.call('Counter', 'a', 'add', [2])).toBe(2)
-  await node.restartActor('Counter', 'a', { force: true })
+  await node.admin.actors.restart('Counter', 'a', { force: true })
   expect(await node.actor('Counter', 'a')['add']!()).toBe(3)
-  expect((await node.explainActor('Counter', 'a')).sentences.join()).toContain('peer-')
+  expect((await node.admin.actors.explain('Counter', 'a')).sentences.join()).toContain('peer-')
   await node.deleteActor('Counter', 'a', { keepName: true })
   expect(() => mesh.hostOf(node.actor(Counter, 'a'))).toThrow('Counter/a] has no host: it is stopped')
   await node.deleteActor('Counter', 'a')
   expect(await node.actor(Counter, 'a').add()).toBe(1)
   expect(
-    node
-      .members()
+    node.admin.members
+      .list()
       .map(({ name }) => name)
       .sort(),
   ).toEqual(['peer-0', 'peer-1', 'peer-2', 'test'])
-  await expect(node.backup('file')).rejects.toThrow('backup needs real peers')
+  await expect(node.admin.backup('file')).rejects.toThrow('backup needs real peers')
 
   const peer = mesh.peer(1)
   await peer.leave()
@@ -221,7 +222,7 @@ test('close ends everything that still waits, and later calls say that it is clo
   const others = Promise.allSettled([
     mesh.restart(0),
     mesh.advance('1 day'),
-    mesh.actor(Counter, 'b').history(),
+    mesh.node.admin.actors.history(Counter, 'b'),
   ])
   await Promise.all([mesh.close(), mesh.close(), others])
   const closed = { code: 'MESH_UNAVAILABLE' }
@@ -276,7 +277,7 @@ test('mistakes in a test say what to do, and change nothing', async () => {
     ping() {}
   }
   await expect(mesh.actor(Forgotten, 'a').ping()).rejects.toThrow('Forgotten')
-  expect(mesh.peer(0).status().members).toBe(4)
+  expect(mesh.peer(0).admin.status().members).toBe(4)
 })
 
 test.each([0, 2])('large first arguments keep their place among the calls, at peer %i', async (peer) => {

@@ -1,6 +1,7 @@
 // A test mesh: its peers, and the faults that a test can make.
 
 import { EventEmitter } from 'node:events'
+import { Reference } from '../../checkpoint/records/reference.ts'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
 import type { ActorClass, ActorClasses } from '../../node/api/actor.ts'
 import type { WithCheckedClasses } from '../../node/api/class-checks.ts'
@@ -8,7 +9,7 @@ import { MeshError } from '../../node/api/errors.ts'
 import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
 import { outside } from '../../node/api/running-call.ts'
 import { type OpenServices, openServices } from '../../node/api/services.ts'
-import type { ActorStatus } from '../../node/api/status.ts'
+import { invokeOf } from '../../node/kernel/call/ref.ts'
 import { watchStrayErrors } from '../../node/kernel/execute/stray-errors.ts'
 import { namesOf } from '../../node/kernel/type/type-names.ts'
 import { type LogLine, logText } from '../../node/ops/observe/printable.ts'
@@ -181,13 +182,13 @@ class InProcessMesh implements TestMesh {
     return this.#nodeOf(peer).forApp
   }
 
-  hostOf(actor: { status(): ActorStatus | undefined }): number {
-    if (typeof actor?.status !== 'function')
+  hostOf(actor: object): number {
+    if (!(actor instanceof Reference))
       throw new MeshError(
         'BAD_INPUT',
         `hostOf got ${shown(actor)}: give a reference, as in hostOf(mesh.actor(Cart, 'a'))`,
       )
-    const status = actor.status()
+    const status = invokeOf(actor).status?.()
     if (status === undefined)
       throw new MeshError('BAD_INPUT', `${actor} does not exist yet. Its first call creates it`)
     if (status.peer === null)

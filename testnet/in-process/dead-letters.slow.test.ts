@@ -63,7 +63,7 @@ async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Ma
     mesh.peers.map((peer) =>
       mesh
         .peer(peer)
-        .status()
+        .admin.status()
         .warnings.filter((text) => text.includes('dead letter'))
         .join(),
     )
@@ -73,7 +73,7 @@ async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Ma
 
 test('[failed-send-is-dead-letter]: a send that fails for good is a dead letter, which all peers show, through sleep, moves and crashes', async () => {
   const { mesh, node, order, sent, warnings } = await stage()
-  expect(await node.deadLetters()).toEqual([])
+  expect(await node.admin.deadLetters.list()).toEqual([])
   outside.failures = 5
   await order.tell('main', 'ada', 'bob')
   await mesh.advance('1 hour')
@@ -84,15 +84,17 @@ test('[failed-send-is-dead-letter]: a send that fails for good is a dead letter,
   await mesh.advance('1 hour')
   for (const text of warnings())
     expect(text).toMatch(/^1 dead letter: a send to Mailer\/main .* mail \(Error: 503\)/)
-  const letters = await node.deadLetters()
+  const letters = await node.admin.deadLetters.list()
   const from = { type: 'Order', name: 'one' }
   expect(letters).toMatchObject([
     { kind: 'send', type: 'Mailer', method: 'mail', args: ['ada'], from, attempts: 5 },
   ])
-  expect((await node.explainActor('Order', 'one')).sentences.join()).toMatch(/Dead letter 1: .*Error: 503/)
+  expect((await node.admin.actors.explain('Order', 'one')).sentences.join()).toMatch(
+    /Dead letter 1: .*Error: 503/,
+  )
 
-  await node.retryDeadLetters([1], { force: true })
-  await expect(node.retryDeadLetters([1])).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await node.admin.deadLetters.retry([1], { force: true })
+  await expect(node.admin.deadLetters.retry([1])).rejects.toMatchObject({ code: 'BAD_INPUT' })
   await mesh.advance('5 seconds')
   expect(await sent()).toEqual(['bob', 'ada'])
   expect(warnings()).toEqual(['', '', ''])
@@ -101,10 +103,12 @@ test('[failed-send-is-dead-letter]: a send that fails for good is a dead letter,
 test('[retry-keeps-order]: a retry runs only if no later send of its sender has taken effect', async () => {
   const { mesh, order, sent } = await stage()
   const retry = async (...wanted: string[]) => {
-    const letters = (await mesh.node.deadLetters()).filter(({ args }) => wanted.includes(args[0] as string))
-    await mesh.node.retryDeadLetters(letters.map(({ id }) => id))
+    const letters = (await mesh.node.admin.deadLetters.list()).filter(({ args }) =>
+      wanted.includes(args[0] as string),
+    )
+    await mesh.node.admin.deadLetters.retry(letters.map(({ id }) => id))
     await mesh.advance('5 minutes')
-    return (await mesh.node.deadLetters())
+    return (await mesh.node.admin.deadLetters.list())
       .filter(({ code }) => code === 'OVERTAKEN')
       .map(({ args }) => args[0])
   }
@@ -124,9 +128,9 @@ test('[retry-keeps-order]: a retry runs only if no later send of its sender has 
   expect(await retry('e')).toEqual(['c', 'e'])
   await mesh.node.deleteActor('Order', 'one')
   await mesh.advance('10 minutes')
-  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
   await mesh.settle()
-  expect(await mesh.node.deadLetters()).toMatchObject(Array(3).fill({ code: 'ERASED' }))
+  expect(await mesh.node.admin.deadLetters.list()).toMatchObject(Array(3).fill({ code: 'ERASED' }))
   expect(await sent()).toEqual(['y', 'a', 'b', 'd', 'f'])
 })
 
@@ -134,13 +138,15 @@ test('a letter that fails again returns with its sender, and a dropped one is go
   const { mesh, node, order, warnings } = await stage()
   await order.tell('main', 'nobody')
   await mesh.advance('5 minutes')
-  await node.retryDeadLetters([1])
+  await node.admin.deadLetters.retry([1])
   await mesh.advance('5 minutes')
-  expect(await node.deadLetters({ actor: 'Order/one' })).toMatchObject([{ id: 2, args: ['nobody'] }])
-  await expect(node.dropDeadLetters([2, 7])).rejects.toThrow('there is no dead letter 7')
-  await node.dropDeadLetters([2])
+  expect(await node.admin.deadLetters.list({ actor: 'Order/one' })).toMatchObject([
+    { id: 2, args: ['nobody'] },
+  ])
+  await expect(node.admin.deadLetters.drop([2, 7])).rejects.toThrow('there is no dead letter 7')
+  await node.admin.deadLetters.drop([2])
   await mesh.advance('5 seconds')
-  expect([await node.deadLetters(), warnings()]).toEqual([[], ['', '', '']])
+  expect([await node.admin.deadLetters.list(), warnings()]).toEqual([[], ['', '', '']])
 })
 
 test('[failed-send-is-dead-letter]: a letter arrives after one with a higher number', async () => {
@@ -150,7 +156,7 @@ test('[failed-send-is-dead-letter]: a letter arrives after one with a higher num
   await order.tell('main', 'nobody')
   await order.tell('gone', 'ada')
   await mesh.advance('5 minutes')
-  expect((await node.deadLetters()).map(({ name, attempts }) => [name, attempts])).toEqual([
+  expect((await node.admin.deadLetters.list()).map(({ name, attempts }) => [name, attempts])).toEqual([
     ['gone', 1],
     ['main', 5],
   ])
@@ -167,7 +173,7 @@ test('[send-retry-keeps-number], [alarm-retry-is-new-call]: a retry is a new att
     await begin()
     await mesh.advance('1 minute')
   }
-  expect([await sent(), outside.runs, await node.deadLetters()]).toEqual([['a', 'b', 'c'], 9, []])
+  expect([await sent(), outside.runs, await node.admin.deadLetters.list()]).toEqual([['a', 'b', 'c'], 9, []])
 })
 
 test('a type sets its retries, and a failover keeps their count', async () => {
@@ -178,9 +184,9 @@ test('a type sets its retries, and a failover keeps their count', async () => {
   await order.tell('main', 'nobody')
   await mesh.advance('15 minutes')
   await mesh.crash(mesh.hostOf(order))
-  expect([outside.runs, await node.deadLetters()]).toEqual([2, []])
+  expect([outside.runs, await node.admin.deadLetters.list()]).toEqual([2, []])
   await mesh.advance('15 minutes')
-  expect([outside.runs, await node.deadLetters()]).toMatchObject([3, [{ attempts: 3 }]])
+  expect([outside.runs, await node.admin.deadLetters.list()]).toMatchObject([3, [{ attempts: 3 }]])
 })
 
 test.each([{ attempts: 0 }, { delayMs: Number.NaN }, { tries: 3 }, 3])(
@@ -202,14 +208,16 @@ test('a send of the app is retried by the mesh, and then kept, also if its peer 
   await mesh.crash(0)
   await mesh.advance('5 minutes')
   expect(await sent()).toEqual(['ada'])
-  expect(await node.deadLetters()).toMatchObject([{ from: undefined, args: ['nobody'], attempts: 5 }])
+  expect(await node.admin.deadLetters.list()).toMatchObject([
+    { from: undefined, args: ['nobody'], attempts: 5 },
+  ])
 })
 
 test('failed sends of the app do not wait for each other', async () => {
   const { mesh, node } = await stage()
   for (let n = 0; n < 20; n++) await mesh.actor(Mailer, 'main').send.mail('nobody')
   await mesh.advance('3 minutes')
-  expect(await node.deadLetters()).toHaveLength(20)
+  expect(await node.admin.deadLetters.list()).toHaveLength(20)
 })
 
 test('a node that closes says which sends of its app are lost', async () => {
@@ -240,7 +248,7 @@ test('a send of the app that fails late in a leave is kept', async () => {
   }
   await left
   await mesh.advance('5 minutes')
-  expect(await mesh.peer(0).deadLetters()).toMatchObject([{ args: ['late'] }])
+  expect(await mesh.peer(0).admin.deadLetters.list()).toMatchObject([{ args: ['late'] }])
 })
 
 test('a letter for which there is no room waits with its sender', async () => {
@@ -254,9 +262,11 @@ test('a letter for which there is no room waits with its sender', async () => {
     await mesh.advance('10 seconds')
   }
   expect(lines.join()).toContain('the mesh keeps at most')
-  await node.dropDeadLetters([1])
+  await node.admin.deadLetters.drop([1])
   await mesh.advance('2 minutes')
-  expect((await node.deadLetters()).map(({ id, args: [to] }) => [id, (to as string)[0]])).toEqual([[2, 'b']])
+  expect((await node.admin.deadLetters.list()).map(({ id, args: [to] }) => [id, (to as string)[0]])).toEqual([
+    [2, 'b'],
+  ])
 }, 60_000)
 
 test('[alarm-retry-is-new-call]: an alarm that fails for good is a dead letter, which can be retried until its actor is deleted', async () => {
@@ -266,15 +276,15 @@ test('[alarm-retry-is-new-call]: an alarm that fails for good is a dead letter, 
   await mesh.advance('5 minutes')
   await mesh.actor(Order, 'two').remind(10, 'bob')
   await mesh.advance('5 minutes')
-  expect(await node.deadLetters()).toMatchObject([
+  expect(await node.admin.deadLetters.list()).toMatchObject([
     { kind: 'alarm', name: 'one', method: '_remind' },
     { name: 'two' },
   ])
   await node.deleteActor('Order', 'two')
-  await node.retryDeadLetters([1])
+  await node.admin.deadLetters.retry([1])
   await mesh.advance('5 seconds')
   expect(await sent()).toEqual(['ada'])
-  expect(await node.deadLetters()).toEqual([])
+  expect(await node.admin.deadLetters.list()).toEqual([])
 })
 
 test('an interval is retried until its next time, keeps its rhythm, and has one letter for all failed runs', async () => {
@@ -282,7 +292,7 @@ test('an interval is retried until its next time, keeps its rhythm, and has one 
   outside.failures = 9
   await order.nag(10_000)
   await mesh.advance('39 seconds')
-  expect(await node.deadLetters()).toMatchObject([{ attempts: 3, runs: 3 }])
+  expect(await node.admin.deadLetters.list()).toMatchObject([{ attempts: 3, runs: 3 }])
   await mesh.advance('2 seconds')
   expect(await sent()).toEqual(['ada'])
 })
@@ -292,9 +302,12 @@ test("the letter of an interval begins anew after it was dropped, and is no othe
   outside.failures = Infinity
   await Promise.all([order.nag(10_000), mesh.actor(Order, 'other').nag(10_000)])
   await mesh.advance('19 seconds')
-  await node.dropDeadLetters([1])
+  await node.admin.deadLetters.drop([1])
   await mesh.advance('20 seconds')
-  expect((await node.deadLetters()).map(({ id, runs }) => `${id}: ${runs}`).sort()).toEqual(['2: 3', '3: 2'])
+  expect((await node.admin.deadLetters.list()).map(({ id, runs }) => `${id}: ${runs}`).sort()).toEqual([
+    '2: 3',
+    '3: 2',
+  ])
 })
 
 test('work whose method a release has renamed is a dead letter, and runs when the method is back', async () => {
@@ -303,10 +316,12 @@ test('work whose method a release has renamed is a dead letter, and runs when th
   await order.remind(3_600_000, 'ada')
   await mesh.deploy({ actors: { Mailer, Order: Renamed } })
   await mesh.advance('2 hours')
-  expect(await node.deadLetters()).toMatchObject([{ method: '_remind', code: 'UNKNOWN_METHOD', attempts: 1 }])
+  expect(await node.admin.deadLetters.list()).toMatchObject([
+    { method: '_remind', code: 'UNKNOWN_METHOD', attempts: 1 },
+  ])
   await mesh.restart(1, { actors: { Mailer, Order } })
   await mesh.advance('1 minute')
-  expect([await sent(), await node.deadLetters()]).toEqual([['ada'], []])
+  expect([await sent(), await node.admin.deadLetters.list()]).toEqual([['ada'], []])
 })
 
 test.each([false, true])(
@@ -320,8 +335,8 @@ test.each([false, true])(
     outside.isDown = false
     outside.failures = 3
     await mesh.advance('1 minute')
-    expect([await sent('down'), await node.deadLetters()]).toEqual([['first', 'last'], []])
-    expect((await node.actors({ type: 'Order' })).actors).toEqual([])
+    expect([await sent('down'), await node.admin.deadLetters.list()]).toEqual([['first', 'last'], []])
+    expect((await node.admin.actors.list({ type: 'Order' })).actors).toEqual([])
   },
 )
 

@@ -99,7 +99,7 @@ async function withChores(poll: (chores: Actor) => unknown, options: ActorOption
     jobs: { poll: job('* * * * *', 'poll'), report: job('10 12 * * *', 'report') },
   }
   const { mesh } = await start({ ...app, now: new Date('2030-01-01T12:00:10Z'), log() {} })
-  const status = async () => (await mesh.node.jobs())[0]!
+  const status = async () => (await mesh.node.admin.jobs.list())[0]!
   const pass = async (minutes: number) => {
     for (let n = 0; n < minutes; n++) await mesh.advance('1 minute')
   }
@@ -116,10 +116,10 @@ test('failing runs leave no backlog and one dead letter, and hold up no other jo
   await mesh.advance('30 seconds')
   expect(reports).toEqual([10])
   expect((await status()).last?.cause).toContain('the supplier is down')
-  const letters = await mesh.node.deadLetters()
+  const letters = await mesh.node.admin.deadLetters.list()
   expect(letters).toMatchObject([{ kind: 'job', job: 'poll', type: 'Chores', method: 'poll', runs: 15 }])
   isDown = false
-  await mesh.node.retryDeadLetters([letters[0]!.id])
+  await mesh.node.admin.deadLetters.retry([letters[0]!.id])
   await mesh.settle()
   expect(await status()).toMatchObject({ running: undefined, last: { cause: undefined } })
   await pass(2)
@@ -144,7 +144,7 @@ test('[one-run-at-a-time]: the times that pass during a slow run make one run, a
     await mesh.restart(peer)
   }
   expect(minuteOf((await status()).running!.dueAt)).toBe(1)
-  await expect(mesh.node.runJob('poll')).rejects.toThrow('is still under way')
+  await expect(mesh.node.admin.jobs.run('poll')).rejects.toThrow('is still under way')
   slow.resolve()
   await mesh.settle()
   // The method has also run to its end on the lost peers.
@@ -166,11 +166,11 @@ test('a job whose actor was stopped has no backlog when that exists again', asyn
 
 test('a job whose actor is halted has no backlog after its restart, and can be moved to another actor meanwhile', async () => {
   const { mesh, app, polls, pass } = await withChores(() => {}, { maxRestarts: 0 })
-  const halt = () => mesh.node.restartActor('Chores', 'main', { force: true })
+  const halt = () => mesh.node.admin.actors.restart('Chores', 'main', { force: true })
   await pass(1)
   await halt()
   await pass(5)
-  await mesh.node.restartActor('Chores', 'main')
+  await mesh.node.admin.actors.restart('Chores', 'main')
   await mesh.advance('40 seconds')
   await pass(1)
   expect(polls).toEqual([1, 2, 3, 7])
@@ -183,14 +183,14 @@ test('a job whose actor is halted has no backlog after its restart, and can be m
 
 test('jobs are listed as long as a host declares them, and one can be run by hand', async () => {
   const { mesh, reports } = await start(release({}))
-  expect(await mesh.node.jobs()).toEqual([])
-  await expect(mesh.node.runJob('nightly')).rejects.toThrow('Add it to the jobs')
+  expect(await mesh.node.admin.jobs.list()).toEqual([])
+  await expect(mesh.node.admin.jobs.run('nightly')).rejects.toThrow('Add it to the jobs')
   await mesh.deploy(release({ nightly: at(3) }))
-  await expect(mesh.node.runJob('daily')).rejects.toThrow('They declare nightly')
-  await mesh.node.runJob('nightly')
+  await expect(mesh.node.admin.jobs.run('daily')).rejects.toThrow('They declare nightly')
+  await mesh.node.admin.jobs.run('nightly')
   await mesh.advance('1 day')
   expect(await reports.made()).toEqual(['01T12', '02T03'])
-  expect(await mesh.node.jobs()).toMatchObject([
+  expect(await mesh.node.admin.jobs.list()).toMatchObject([
     {
       name: 'nightly',
       actor: { type: 'Reports', name: 'nightly' },
@@ -200,7 +200,7 @@ test('jobs are listed as long as a host declares them, and one can be run by han
     },
   ])
   await mesh.deploy(release({ weekly: at(5) }))
-  expect(await mesh.node.jobs()).toMatchObject([{ name: 'weekly', last: undefined }])
+  expect(await mesh.node.admin.jobs.list()).toMatchObject([{ name: 'weekly', last: undefined }])
 })
 
 /** Peers whose clocks the test sets. `runs` counts the days from the first run to each one. */
@@ -270,7 +270,7 @@ test('a job whose method does not create its actor is refused, unless it names o
   )
   const { mesh } = await start(withCreates('constructor', { ...at(3), name: 'main' }))
   await mesh.advance('1 day')
-  expect(await mesh.node.jobs()).toMatchObject([
+  expect(await mesh.node.admin.jobs.list()).toMatchObject([
     { last: { cause: expect.stringContaining('Create it first') } },
   ])
   await mesh.node.createActor('Reports', 'main')

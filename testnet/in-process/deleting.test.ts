@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { actorKey } from '../../mesh/ids.ts'
 import { shardNumberOf } from '../../mesh/registry/shard-table.ts'
 import { Actor, type ActorOptions } from '../../node/index.ts'
+import { historyOfRef } from '../../node/kernel/test-support/refs.ts'
 import { createTestMesh } from './index.ts'
 
 class User extends Actor<{ ends: string[] }> {
@@ -53,7 +54,7 @@ test('a send to a deleted actor is only reported, and every other NOT_FOUND leav
   await mesh.advance('5 seconds')
   const kept = ['never', 'never', 'refused', 'refused', 'sender']
   expect(failed.sort()).toEqual(['deleted', 'deleted', ...kept])
-  expect((await node.deadLetters()).map(({ name }) => name).sort()).toEqual(kept)
+  expect((await node.admin.deadLetters.list()).map(({ name }) => name).sort()).toEqual(kept)
 })
 
 test.each(['deleted', 'unused'])(
@@ -63,11 +64,11 @@ test.each(['deleted', 'unused'])(
     await node.deleteActor(User, 'deleted')
     for (const use of [
       () => node.deleteActor(User, name),
-      () => node.restartActor(User, name),
-      () => node.actorState('User', name),
-      () => node.explainActor('User', name),
-      () => user(name).history(),
-      () => node.restoreActors(User, { name, record: 1 }),
+      () => node.admin.actors.restart(User, name),
+      () => node.admin.actors.state('User', name),
+      () => node.admin.actors.explain('User', name),
+      () => historyOfRef(user(name)),
+      () => node.admin.actors.restore(User, { name, record: 1 }),
       () => user(name).with({ mustExist: true }).open(),
     ])
       await expect(use()).rejects.toMatchObject({ code: 'NOT_FOUND' })
@@ -78,7 +79,7 @@ test('a restart has its own reason, and only an actor that existed leaves, once'
   const { mesh, node, user } = await stage('a')
   const left: string[] = []
   mesh.on('actor:left', ({ name }) => left.push(name))
-  await node.restartActor(User, 'a')
+  await node.admin.actors.restart(User, 'a')
   expect(await user('a').ends()).toEqual(['restarting'])
   await expect(user('b').open(true)).rejects.toThrow('refused')
   await node.deleteActor(User, 'a', { keepName: true })
@@ -91,10 +92,10 @@ test('an emptied type without a class is reported, and the advice lets an erasur
   await node.deleteActor(User, 'a')
   for (const peer of mesh.peers) await mesh.restart(peer, { actors: {} })
   await mesh.advance('1 minute')
-  expect(node.status().warnings).toEqual([expect.stringContaining('mesh actors delete --all User')])
-  await node.deleteType('User')
-  expect(node.status()).toMatchObject({ countsComplete: true, warnings: [] })
-  expect(await node.erase()).toMatchObject({ done: true })
+  expect(node.admin.status().warnings).toEqual([expect.stringContaining('mesh actors delete --all User')])
+  await node.admin.actors.deleteAll('User')
+  expect(node.admin.status()).toMatchObject({ countsComplete: true, warnings: [] })
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
 })
 
 test('a list shows all halted actors of a shard, though the registry names only a few', async () => {
@@ -104,14 +105,14 @@ test('a list shows all halted actors of a shard, though the registry names only 
   const { mesh, node, user } = await stage(...names)
   const [first = '', second = ''] = names
   const running = async () =>
-    (await node.actors({ type: User })).actors.flatMap(({ name, status }) =>
+    (await node.admin.actors.list({ type: User })).actors.flatMap(({ name, status }) =>
       status === 'waiting' ? [] : name,
     )
-  for (const name of names) await node.restartActor(User, name, { force: true })
+  for (const name of names) await node.admin.actors.restart(User, name, { force: true })
   expect(await running()).toEqual([])
-  expect((await node.explainActor('User', second)).status.cause).toContain('halted')
+  expect((await node.admin.actors.explain('User', second)).status.cause).toContain('halted')
   await mesh.restart(mesh.hostOf(user(first)))
   await mesh.advance('5 minutes')
-  await node.restartActor(User, first)
+  await node.admin.actors.restart(User, first)
   expect(await running()).toEqual([first])
 })

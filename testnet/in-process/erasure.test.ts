@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
-import type { EraseOutcome } from '../../node/api/node.ts'
+import type { EraseOutcome } from '../../node/api/admin.ts'
 import type { TransactionWork } from '../../node/api/transactions.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
 import { createTestMesh } from './index.ts'
@@ -77,15 +77,15 @@ test('an erasure takes state, history, answers and notices out of all logs, and 
   await move()
   await ada.send.refuse(ADDRESS)
   await mesh.advance('5 seconds')
-  await node.erase() // carries the history
+  await node.admin.actors.erase() // carries the history
   await node.deleteActor(Customer, 'ada')
   expect(await move()).toBe(ADDRESS)
   expect(await isInLogs(ADDRESS)).toBe(true)
-  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
   expect(await isInLogs(ADDRESS)).toBe(false)
   await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
   expect(await node.hasActor(Customer, 'ada')).toBe(false)
-  expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
+  expect((await node.admin.actors.state(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
 })
 
 test.each(['at once', 'after a deployment'])(
@@ -115,7 +115,7 @@ test.each(['at once', 'after a deployment'])(
     expect(await move()).toBe(ADDRESS)
     await mesh.advance('10 seconds') // The receipts fall asleep, and store their answers.
     const before = runs
-    expect(await mesh.peer(0).erase()).toMatchObject({ done: true })
+    expect(await mesh.peer(0).admin.actors.erase()).toMatchObject({ done: true })
     expect(await isInLogs(ADDRESS)).toBe(false)
     await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
     expect([await count(), runs, await node.hasActor(Customer, 'ada')]).toEqual([17, before, false])
@@ -126,7 +126,7 @@ test('an erasure removes the name of a deleted key', async () => {
   const { node, isInLogs } = await stage()
   await node.kv.put(ADDRESS, 1)
   await node.kv.delete(ADDRESS)
-  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
   expect(await isInLogs(ADDRESS)).toBe(false)
 })
 
@@ -137,7 +137,7 @@ test('an actor that gets no more calls loses the result of an expired key with i
   await bob.note('Baker Street')
   await mesh.deploy()
   await mesh.advance('25 hours')
-  expect(await node.erase({ all: true })).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase({ all: true })).toMatchObject({ done: true })
   expect(await isInLogs(ADDRESS)).toBe(false)
 })
 
@@ -146,26 +146,30 @@ test.each([0, 1, 2])('peer %i is named while it is away, and erases when it retu
   const node = mesh.peer((away + 1) % 3)
   await ada.note(ADDRESS)
   await mesh.crash(away)
-  expect((await node.actorState(Customer, 'ada')).state).toEqual({ address: ADDRESS })
+  expect((await node.admin.actors.state(Customer, 'ada')).state).toEqual({ address: ADDRESS })
   await node.deleteActor(Customer, 'ada')
   await node.actor(Customer, 'ada').move('the next of the name')
-  expect(await node.erase()).toMatchObject({ done: false, pending: [{ name: `peer-${away}` }], shards: [] })
+  expect(await node.admin.actors.erase()).toMatchObject({
+    done: false,
+    pending: [{ name: `peer-${away}` }],
+    shards: [],
+  })
   await mesh.restart(away)
-  expect(await node.erase({ check: true })).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase({ check: true })).toMatchObject({ done: true })
   expect(await isInLogs(ADDRESS)).toBe(false)
 })
 
 test('an idle mesh erases by itself: first the state, and after their time the answers and the name', async () => {
   const { mesh, node, ada, move, isInLogs, peerOf } = await stage()
   const nextErasure = async (): Promise<void> => {
-    const { at } = await node.erase({ check: true })
+    const { at } = await node.admin.actors.erase({ check: true })
     // `advance` moves only the clock of the actors.
     for (const { clock, driver } of mesh.peers.map(peerOf)) {
       const ahead = clock.wall() - clock.now() + driver.settings.eraseEveryMs
       vi.spyOn(clock, 'wall').mockImplementation(() => clock.now() + ahead)
     }
     const isOver = (outcome: EraseOutcome) => outcome.at !== at && outcome.done
-    while (!isOver(await node.erase({ check: true }))) await mesh.advance('1 second')
+    while (!isOver(await node.admin.actors.erase({ check: true }))) await mesh.advance('1 second')
   }
   await move()
   await ada.move('Elm Street')
@@ -186,13 +190,13 @@ test('an erasure needs no class, and keeps states and alarms for its return', as
   await node.deleteActor(Customer, 'ada')
   await mesh.deploy({ actors: {} })
   expect(await isInLogs(ADDRESS)).toBe(true)
-  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
   expect(await isInLogs(ADDRESS)).toBe(false)
   await mesh.deploy({ actors: { Customer } })
-  expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
+  expect((await node.admin.actors.state(Customer, 'bob')).state).toEqual({ address: 'Baker Street' })
   await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
   await mesh.advance('2 hours')
-  expect((await node.actorState(Customer, 'bob')).state).toEqual({ address: 'Abbey Road' })
+  expect((await node.admin.actors.state(Customer, 'bob')).state).toEqual({ address: 'Abbey Road' })
 })
 
 test('a deletion removes the letters for its actor, but not those that failed to create another', async () => {
@@ -203,7 +207,7 @@ test('a deletion removes the letters for its actor, but not those that failed to
   await mesh.advance('1 minute')
   await node.deleteActor(Customer, 'ada')
   await mesh.advance('1 minute')
-  expect((await node.deadLetters()).flatMap(({ args }) => args)).toEqual(['first'])
+  expect((await node.admin.deadLetters.list()).flatMap(({ args }) => args)).toEqual(['first'])
 })
 
 test.each(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'crashes', 'its type'])(
@@ -213,28 +217,28 @@ test.each(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'cra
     await mesh.actor(Mailer, 'main').open()
     await ada.failAtAll(ADDRESS)
     await mesh.advance('1 minute')
-    const letters = await node.deadLetters()
+    const letters = await node.admin.deadLetters.list()
     expect(letters.map(({ args }) => args)).toEqual([[ADDRESS], [ADDRESS], [ADDRESS]])
-    if (how === 'a retry under way') await node.retryDeadLetters(letters.map(({ id }) => id))
+    if (how === 'a retry under way') await node.admin.deadLetters.retry(letters.map(({ id }) => id))
     const hasLastSend = ['itself', 'an alarm', 'crashes'].includes(how)
     if (hasLastSend) await (how === 'an alarm' ? ada.expire(ADDRESS) : ada.leave(ADDRESS))
     else if (how !== 'its type') await node.deleteActor(Customer, 'ada', { force: how === 'force' })
     else {
       await mesh.deploy({ actors: { Mailer } })
-      await node.deleteType('Customer')
+      await node.admin.actors.deleteAll('Customer')
     }
     for (const peer of how === 'crashes' ? mesh.peers : []) {
       await mesh.crash(peer)
       await mesh.restart(peer)
     }
     await mesh.advance('1 minute')
-    expect(await node.erase()).toMatchObject({ done: true })
+    expect(await node.admin.actors.erase()).toMatchObject({ done: true })
     expect(await isInLogs(ADDRESS)).toBe(false)
-    const stubs = await node.deadLetters()
+    const stubs = await node.admin.deadLetters.list()
     const stub = { type: 'Mailer', method: 'mail', code: 'ERASED', args: [], from: undefined }
     expect(stubs).toMatchObject(hasLastSend ? [stub, stub] : [stub])
-    await node.retryDeadLetters([stubs[0]!.id], { force: true })
-    expect(await node.deadLetters()).toEqual(stubs)
+    await node.admin.deadLetters.retry([stubs[0]!.id], { force: true })
+    expect(await node.admin.deadLetters.list()).toEqual(stubs)
   },
 )
 
@@ -246,9 +250,9 @@ test.each([0, 5000])(
     await mesh.advance(ms)
     for (let n = 0; n < 100; n++) await mesh.actor(Customer, `${n}`).move('Baker Street')
     for (const peer of mesh.peers) {
-      await mesh.peer(peer).actorState(Customer, 'ada') // makes the inventory
+      await mesh.peer(peer).admin.actors.state(Customer, 'ada') // makes the inventory
       const read = vi.spyOn(peerOf(peer).store, 'read')
-      expect(await mesh.peer(peer).actorState(Customer, 'ada')).toMatchObject({
+      expect(await mesh.peer(peer).admin.actors.state(Customer, 'ada')).toMatchObject({
         state: { address: ADDRESS },
         notes: [],
       })

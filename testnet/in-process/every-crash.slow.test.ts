@@ -30,7 +30,7 @@ test.each([1, 3])(
     const restarts: unknown[] = []
     const crashes = await everyCrash({ actors: { Till }, peers }, async (mesh, crash) => {
       await selling(() => new Set(charges).size)(mesh, crash)
-      restarts.push(mesh.actor(Till, 'a').status()?.restarts)
+      restarts.push(mesh.node.admin.actors.status(Till, 'a')?.restarts)
     })
     expect(restarts.slice(0, 5)).toEqual([0, 1, 1, 1, 1])
     expect(crashes).toHaveLength(14)

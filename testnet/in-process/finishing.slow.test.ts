@@ -130,7 +130,7 @@ test('nor can a send overtake it', async () => {
 test('it is finished after a termination and a deployment, without a call that wakes its actor', async () => {
   const { mesh, crashIn, runs } = await hangingIn('ada', 3)
   for (const run of [1, 2, 3]) await crashIn(run)
-  await mesh.node.terminateWorkflow(Account, 'ada', 'order')
+  await mesh.node.admin.workflows.terminate(Account, 'ada', 'order')
   await mesh.deploy()
   expect(runs()).toBe(3)
   await mesh.advance('2 minutes')
@@ -143,15 +143,15 @@ test('the next attempt gets the error of a call that has ended without it', asyn
   await everyCrash(options, async (mesh) => {
     await mesh.actor(Account, 'ada').begin(5)
     expect(await books(mesh)).toEqual(['', 'paid', 'paid'])
-    expect(await mesh.node.deadLetters()).toEqual([])
+    expect(await mesh.node.admin.deadLetters.list()).toEqual([])
   })
 })
 
 async function retryLetter(mesh: Mesh, expected: object): Promise<void> {
-  const letters = await mesh.node.deadLetters()
+  const letters = await mesh.node.admin.deadLetters.list()
   expect(letters).toMatchObject([{ name: 'ada', method: 'pay', ...expected }])
   halfway = () => {}
-  await mesh.node.retryDeadLetters([letters[0]!.id], { force: true })
+  await mesh.node.admin.deadLetters.retry([letters[0]!.id], { force: true })
 }
 
 test.each([
@@ -167,7 +167,7 @@ test.each([
   await mesh.advance('10 minutes') // In a leap, its limit of five minutes may end half as much later.
   await retryLetter(mesh, { kind: 'call' })
   expect(await books(mesh)).toEqual(['undone,paid', others, others])
-  expect(await mesh.node.deadLetters()).toEqual([])
+  expect(await mesh.node.admin.deadLetters.list()).toEqual([])
 })
 
 test('the repeat of a call with a key withdraws its letter', async () => {
@@ -175,7 +175,7 @@ test('the repeat of a call with a key withdraws its letter', async () => {
   await everyCrash(options, async (mesh) => {
     await mesh.actor(Account, 'ada').begin(5, true)
     await mesh.advance('2 minutes')
-    expect(await mesh.node.deadLetters()).toEqual([])
+    expect(await mesh.node.admin.deadLetters.list()).toEqual([])
   })
 })
 
@@ -211,7 +211,7 @@ test.each([false, true])(
     const before = await books(mesh)
     await retryLetter(mesh, { method: '_payOrFail', code: 'STEP_TIMEOUT' })
     expect(await books(mesh)).toEqual(before)
-    expect(await mesh.node.deadLetters()).toMatchObject(
+    expect(await mesh.node.admin.deadLetters.list()).toMatchObject(
       areGone ? [{ cause: expect.stringContaining('another retry repeats it') }] : [],
     )
   },

@@ -33,7 +33,9 @@ async function stage(actors: ActorClasses = { Wallet }) {
   onTestFinished(() => mesh.close())
   const add = (cents: number) => mesh.node.call('Wallet', 'ada', 'add', [cents])
   const put = (cents: number, more = {}, replace = false, peer = 0) =>
-    mesh.peer(peer).importActor('Wallet', { name: 'ada', version: 0, state: { cents }, ...more }, { replace })
+    mesh
+      .peer(peer)
+      .admin.actors.import('Wallet', { name: 'ada', version: 0, state: { cents }, ...more }, { replace })
   return { mesh, add, put }
 }
 
@@ -42,7 +44,7 @@ test('of imports that race for a name, one creates the actor, which gets the fie
   const done = await Promise.all([0, 1, 2].map((peer) => put(peer, {}, false, peer)))
   expect(done.filter(Boolean)).toHaveLength(1)
   expect(await add(10)).toBe(`${10 + done.indexOf(true)} EUR`)
-  expect((await mesh.node.actorState('Wallet', 'ada')).state).toMatchObject({ notes: [] })
+  expect((await mesh.node.admin.actors.state('Wallet', 'ada')).state).toMatchObject({ notes: [] })
 })
 
 test('a running actor gets the state and the migrated arguments, and keeps its alarms, also after a crash', async () => {
@@ -50,7 +52,7 @@ test('a running actor gets the state and the migrated arguments, and keeps its a
   await mesh.node.call('Wallet', 'ada', 'addLater', [5])
   expect(await put(100, { args: ['francs'] }, true)).toBe(true)
   expect(await add(1)).toBe('101 CHF')
-  const { fields } = await mesh.node.actorState('Wallet', 'ada')
+  const { fields } = await mesh.node.admin.actors.state('Wallet', 'ada')
   expect(await put(200, { version: 1, args: ['USD'], fields }, true)).toBe(true)
   await mesh.crash(...mesh.peers)
   await mesh.deploy()
@@ -84,7 +86,10 @@ test('an actor whose constructor throws for its stored arguments gets others', a
   await mesh.actor(Wallet, 'ada', 'francs').add(3)
   await mesh.deploy({ actors: { Wallet: Strict } })
   await expect(add(1)).rejects.toThrow('no such currency')
-  expect(await mesh.node.actorState('Wallet', 'ada')).toMatchObject({ args: ['francs'], state: { cents: 3 } })
+  expect(await mesh.node.admin.actors.state('Wallet', 'ada')).toMatchObject({
+    args: ['francs'],
+    state: { cents: 3 },
+  })
   await put(3, { args: ['CHF'] }, true)
   expect(await add(1)).toBe('4 CHF')
 })
@@ -94,7 +99,7 @@ test('the changes of a feed can be imported elsewhere, also those of actors that
   await from.mesh.actor(Wallet, 'ada', 'francs').add(3)
   await from.mesh.deploy({ actors: { Wallet: Next } })
   for await (const change of from.mesh.node.changes('Wallet', { follow: false }))
-    await to.mesh.node.importActor('Wallet', change, { replace: true })
+    await to.mesh.node.admin.actors.import('Wallet', change, { replace: true })
   expect(await to.add(1)).toBe('4 CHF')
 })
 
@@ -103,5 +108,8 @@ test('a state that is newer than every class can be read', async () => {
   await add(3)
   await mesh.crash(...mesh.peers)
   await mesh.deploy({ actors: { Wallet } })
-  expect(await mesh.node.actorState('Wallet', 'ada')).toMatchObject({ version: 1, state: { cents: 3 } })
+  expect(await mesh.node.admin.actors.state('Wallet', 'ada')).toMatchObject({
+    version: 1,
+    state: { cents: 3 },
+  })
 })

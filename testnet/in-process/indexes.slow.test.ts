@@ -196,7 +196,7 @@ describe('an index', () => {
   test('[query-catches-up]: follows calls, restores and deletions at once, also of large states', async () => {
     const { node, set, mine } = await stage(2)
     const tags = node.index('Ticket', 'tags')
-    const { record } = await node.actorState('Ticket', 't0')
+    const { record } = await node.admin.actors.state('Ticket', 't0')
     await set('t0', { tags: ['b', 'a', 'a'], text: 'x'.repeat(50_000) })
     expect((await tags.page()).rows.map(({ key }) => key)).toEqual(['a', 'b'])
     expect((await mine.get('ada'))?.value).toEqual({ size: 50_000 })
@@ -352,7 +352,7 @@ describe('the change feed', () => {
     await node.deleteActor('Ticket', 't2')
     await expect(node.call('Ticket', 'never', 'refuse', [])).rejects.toThrow()
     await mesh.deploy()
-    await node.erase()
+    await node.admin.actors.erase()
     expect(brief(await changes(mesh, cursor))).toEqual(['t1 11', 't2 undefined'])
   })
 
@@ -364,9 +364,9 @@ describe('the change feed', () => {
     expect(await changes(mesh, cursor)).toEqual([])
     await mesh.crash(away)
     await node.deleteActor('Ticket', 't0')
-    await node.erase()
+    await node.admin.actors.erase()
     await mesh.advance('3 days')
-    await node.erase()
+    await node.admin.actors.erase()
     await expect(changes(mesh, cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
     await mesh.restart(away)
     await mesh.advance(2000)
@@ -391,10 +391,10 @@ describe('the change feed', () => {
       await node.deleteActor('Ticket', name)
       cursor = (await changes(mesh, cursor)).at(-1)!.cursor
       await mesh.deploy() // The tombstone moves, and is copied.
-      await node.erase()
+      await node.admin.actors.erase()
       const { cursor: later } = (await changes(mesh)).at(-1)!
       await mesh.advance('3 days')
-      await node.erase()
+      await node.admin.actors.erase()
       expect(forgotten()).not.toEqual(before)
       expect([await changes(mesh, cursor), await changes(mesh, later)]).toEqual([[], []])
       await expect(changes(mesh, stale)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
@@ -407,7 +407,7 @@ describe('the change feed', () => {
     const { cursor } = (await changes(mesh)).at(-1)!
     await mesh.deploy({ actors: {} })
     expect(await changes(mesh)).toHaveLength(2)
-    await node.deleteType('Ticket')
+    await node.admin.actors.deleteAll('Ticket')
     await expect(changes(mesh, cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
   })
 

@@ -39,8 +39,8 @@ test('after each end of an object, only its successor is alive', async () => {
   for (const end of [
     () => mesh.advance(120_000),
     () => lamp.use(true).catch(() => {}),
-    () => mesh.node.restartActor(Lamp, 'a'),
-    () => mesh.node.restartActor(Lamp, 'a', { force: true }),
+    () => mesh.node.admin.actors.restart(Lamp, 'a'),
+    () => mesh.node.admin.actors.restart(Lamp, 'a', { force: true }),
     () => mesh.node.deleteActor(Lamp, 'a'),
     async (host: number) => {
       await mesh.crash(host)

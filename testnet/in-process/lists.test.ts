@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { actorsIn } from '../../mesh/registry/reports.ts'
-import { Actor, type ActorPage, type ActorQuery } from '../../node/index.ts'
+import type { ActorPage, ActorQuery } from '../../node/api/actor-list.ts'
+import { Actor } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Room extends Actor {
@@ -19,11 +20,11 @@ const namesIn = ({ actors }: ActorPage): readonly string[] => actors.map(({ name
 test('a list has the actors of one type and prefix in order, and its last page says so', async () => {
   const { node } = await stage('b', 'a/2', 'a', 'a/1', 'B', 'a/é')
   await node.actor(RoomKey, 'a/0').open()
-  expect(namesIn(await node.actors())).toEqual(['B', 'a', 'a/1', 'a/2', 'a/é', 'b', 'a/0'])
-  expect(namesIn(await node.actors({ type: 'RoomKey' }))).toEqual(['a/0'])
-  const exact = await node.actors({ type: Room, prefix: 'a/', limit: 3 })
+  expect(namesIn(await node.admin.actors.list())).toEqual(['B', 'a', 'a/1', 'a/2', 'a/é', 'b', 'a/0'])
+  expect(namesIn(await node.admin.actors.list({ type: 'RoomKey' }))).toEqual(['a/0'])
+  const exact = await node.admin.actors.list({ type: Room, prefix: 'a/', limit: 3 })
   expect([namesIn(exact), exact.next]).toEqual([['a/1', 'a/2', 'a/é'], undefined])
-  expect(await node.actors({ type: 'Unknown' })).toEqual({ actors: [], next: undefined })
+  expect(await node.admin.actors.list({ type: 'Unknown' })).toEqual({ actors: [], next: undefined })
 })
 
 test("the mesh's own actors are not counted, and are listed only by their type", async () => {
@@ -35,23 +36,23 @@ test("the mesh's own actors are not counted, and are listed only by their type",
     node.transaction((tx) => tx.kv.put(`${n}`, n), { idempotencyKey: `${n}`, name: 'keep', args: [n] })
   for (let n = 0; n < 120; n++) await keep(n)
   await mesh.advance('2 seconds')
-  const first = await node.actors({ limit: 1 })
-  const second = await node.actors({ limit: 1, after: first.next })
+  const first = await node.admin.actors.list({ limit: 1 })
+  const second = await node.admin.actors.list({ limit: 1, after: first.next })
   expect([namesIn(first), namesIn(second), second.next]).toEqual([['a'], ['b'], undefined])
-  expect((await node.actors({ type: 'mesh:receipts' })).actors).toHaveLength(100)
-  expect(node.status().actorsTotal).toBe(2)
+  expect((await node.admin.actors.list({ type: 'mesh:receipts' })).actors).toHaveLength(100)
+  expect(node.admin.status().actorsTotal).toBe(2)
 })
 
 test('pages skip and repeat nothing while actors come and go, and peers are lost', async () => {
   const { mesh, node } = await stage('b', 'd', 'f', 'h')
-  const first = await node.actors({ limit: 2 })
+  const first = await node.admin.actors.list({ limit: 2 })
   expect(namesIn(first)).toEqual(['b', 'd'])
   await node.deleteActor('Room', 'd')
   for (const name of ['a', 'e']) await node.actor(Room, name).open()
-  expect(namesIn(await node.actors({ after: first.next }))).toEqual(['e', 'f', 'h'])
+  expect(namesIn(await node.admin.actors.list({ after: first.next }))).toEqual(['e', 'f', 'h'])
   await mesh.crash(0)
   await node.actor(Room, 'g').open()
-  expect(namesIn(await node.actors({ after: first.next }))).toEqual(['e', 'f', 'g', 'h'])
+  expect(namesIn(await node.admin.actors.list({ after: first.next }))).toEqual(['e', 'f', 'g', 'h'])
 })
 
 test('a list that may lack actors fails, and a count says so, also right after a start', async () => {
@@ -59,23 +60,23 @@ test('a list that may lack actors fails, and a count says so, also right after a
   await mesh.crash(0, 1, 2)
   await mesh.advance('10 seconds')
   // No journal has to be read for this type, but a newer registry might have it.
-  await expect(node.actors({ type: RoomKey })).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
-  const partial = await node.actors({ type: RoomKey, allowPartial: true })
+  await expect(node.admin.actors.list({ type: RoomKey })).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
+  const partial = await node.admin.actors.list({ type: RoomKey, allowPartial: true })
   expect(partial.unreadable).toEqual([expect.stringContaining('the head')])
-  expect(node.status().countsComplete).toBe(false)
+  expect(node.admin.status().countsComplete).toBe(false)
   for (const peer of [0, 1, 2]) await mesh.restart(peer)
-  expect(namesIn(await node.actors())).toEqual(['a', 'b', 'c'])
+  expect(namesIn(await node.admin.actors.list())).toEqual(['a', 'b', 'c'])
   await mesh.advance('30 seconds')
-  expect(await node.actors()).not.toHaveProperty('unreadable')
-  expect(node.status()).toMatchObject({ actorsTotal: 3, countsComplete: true })
+  expect(await node.admin.actors.list()).not.toHaveProperty('unreadable')
+  expect(node.admin.status()).toMatchObject({ actorsTotal: 3, countsComplete: true })
 })
 
 test('groups count the actors of hashed shards, and name one that is stopped', async () => {
   const { mesh, node } = await stage('a', 'b', 'c')
   await node.deleteActor(Room, 'c', { keepName: true })
   await mesh.advance('2 seconds')
-  expect(actorsIn(node.groups().filter(({ shard }) => shard))).toBe(2)
-  expect(node.groups().filter(({ name }) => name)).toMatchObject([
+  expect(actorsIn(node.admin.actors.groups().filter(({ shard }) => shard))).toBe(2)
+  expect(node.admin.actors.groups().filter(({ name }) => name)).toMatchObject([
     { name: 'c', status: 'stopped', peer: null },
   ])
 })
@@ -93,7 +94,7 @@ test.each<[unknown, string]>([
   [{ type: 'Room', after: 'RoomKey/a' }, 'give the "next" of a page'],
 ])('a list refuses %j', async (query, advice) => {
   const { node } = await stage()
-  await expect(node.actors(query as ActorQuery)).rejects.toMatchObject({
+  await expect(node.admin.actors.list(query as ActorQuery)).rejects.toMatchObject({
     code: 'BAD_INPUT',
     message: expect.stringContaining(advice),
   })

@@ -311,7 +311,7 @@ describe('through faults', () => {
     await mesh.crash(mesh.hostOf(worker))
     await mesh.advance('3 minutes')
     await finish(mesh, 'long')
-    expect([call, await mesh.node.deadLetters()]).toEqual([{ outcome: 1 }, []])
+    expect([call, await mesh.node.admin.deadLetters.list()]).toEqual([{ outcome: 1 }, []])
   })
 
   test('[lease-needs-a-waiter] a cancelled workflow stops the computation below its step', async () => {

@@ -97,17 +97,17 @@ test('[kept-entries-fit-state]: the rows are those of the state, however that ha
       const name = `a${runs++}`
       const article = node.actor(Article, name)
       await article.like(names(50))
-      const { record } = await node.actorState('Article', name)
+      const { record } = await node.admin.actors.state('Article', name)
       for (const [kind, user] of steps) {
         if (kind === 'like') await article.like([user])
         else if (kind === 'refused')
           await expect(article.alias(['taken'], 'eve')).rejects.toMatchObject({ code: 'TAKEN' })
         else if (kind === 'transaction') await node.transaction((tx) => tx.actor(Article, name).unlike(user))
         else if (kind === 'restore') await restoreOne(node, 'Article', name, { record })
-        else if (kind === 'restart') await node.restartActor(Article, name)
+        else if (kind === 'restart') await node.admin.actors.restart(Article, name)
         else if (kind === 'import') {
           const state = { ...(await article.read()), fans: new Set(names(50, user)) }
-          await node.importActor(Article, { name, version: 0, state }, { replace: true })
+          await node.admin.actors.import(Article, { name, version: 0, state }, { replace: true })
         } else await article[kind](user)
         const { rows } = await fans.page()
         const expected = fanEntries(await article.read()).map((entry) => ({ name, ...entry }))

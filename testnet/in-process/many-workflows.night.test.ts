@@ -36,7 +36,7 @@ test('a rolling upgrade adds one step and removes another, and 1,000 open workfl
   await mesh.deploy({ actors })
   await mesh.advance('8 days')
   expect(ways(done)).toEqual([1000, 'pay,fax,check,ship'])
-  expect(await mesh.node.deadLetters()).toEqual([])
+  expect(await mesh.node.admin.deadLetters.list()).toEqual([])
 })
 
 test('10,000 workflows that sleep for a week are not in memory, and finish', {

@@ -84,7 +84,7 @@ describe.each([1, 3])('on %i peers', (peers) => {
     const started = vi.fn()
     const Second = second(started)
     await deploy(Second)
-    expect(await mesh.node.migrate('Account')).toMatchObject({
+    expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({
       version: 1,
       phase: 'done',
       failed: 0,
@@ -118,11 +118,11 @@ describe.each([1, 3])('on %i peers', (peers) => {
     const { mesh, deploy } = await stage(peers, 20, Plain)
     await deploy(Longer)
     for (let n = 0; n < 20; n++)
-      expect((await mesh.node.actorState('Account', `${n}`)).state).toMatchObject({ euros: 7 })
-    const before = await mesh.node.migrate('Account')
+      expect((await mesh.node.admin.actors.state('Account', `${n}`)).state).toMatchObject({ euros: 7 })
+    const before = await mesh.node.admin.actors.migrate('Account')
     made.mockClear()
     await deploy(Longer)
-    expect(await mesh.node.migrate('Account')).toEqual(before)
+    expect(await mesh.node.admin.actors.migrate('Account')).toEqual(before)
     expect(made.mock.calls.length).toBeLessThanOrEqual(2 * peers)
   })
 
@@ -132,7 +132,7 @@ describe.each([1, 3])('on %i peers', (peers) => {
     await mesh.advance('1 minute')
     const Second = second()
     await deploy(Second)
-    const { phase, unfit } = await mesh.node.migrate('Account')
+    const { phase, unfit } = await mesh.node.admin.actors.migrate('Account')
     expect([phase, unfit.map(({ actor }) => actor).sort()]).toEqual([
       'failed',
       ['Account/odd', 'Account/other'],
@@ -152,12 +152,12 @@ describe.each([1, 3])('on %i peers', (peers) => {
     ])
 
     await mesh.node.deleteActor('Account', 'other')
-    expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
+    expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
     const Repaired = Object.assign(second(), {
       migrate: ({ email }: First['state']) => ({ email, cents: 1000 }),
     })
     await deploy(Repaired)
-    expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done', failed: 0 })
+    expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ phase: 'done', failed: 0 })
     expect((await fed(mesh, Repaired, cursor)).states.get('odd')).toMatchObject({ cents: 1000 })
     expect(await emails().status()).not.toHaveProperty('failed')
   })
@@ -166,7 +166,10 @@ describe.each([1, 3])('on %i peers', (peers) => {
     const { mesh, call, deploy, emails } = await stage(peers, 20)
     await deploy(second())
     await call(5, 'pay', 100)
-    const [status] = await Promise.all([mesh.node.migrate('Account', { to: 0 }), call(6, 'pay', 100)])
+    const [status] = await Promise.all([
+      mesh.node.admin.actors.migrate('Account', { to: 0 }),
+      call(6, 'pay', 100),
+    ])
     expect(status).toMatchObject({ isDowngrade: true, phase: 'failed', unfit: [{ actor: 'Account/13' }] })
     await expect(call(7, 'pay', 1)).rejects.toThrow('mesh actors migrate Account --to 1')
     expect(await emails().get('5@x')).toMatchObject({ name: '5' })
@@ -177,7 +180,7 @@ describe.each([1, 3])('on %i peers', (peers) => {
         expect(await call(n, 'all')).toEqual({ email: `${n}@x`, euros: n === 5 || n === 6 ? 100 + n : n })
     expect(await codeOf(call('new', 'open', '13@x', 1))).toBe('TAKEN')
     await deploy(second())
-    expect(await mesh.node.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
+    expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
     expect([await call(5, 'all'), await call(13, 'all')]).toMatchObject([{ cents: 10_500 }, { cents: 1300 }])
   })
 })
@@ -185,11 +188,13 @@ describe.each([1, 3])('on %i peers', (peers) => {
 test('a downgrade needs its function, and can be undone', async () => {
   const { mesh, call, deploy } = await stage(1, 3)
   await deploy(Object.assign(second(), { downgrade: undefined }))
-  await expect(mesh.node.migrate('Account', { to: 0 })).rejects.toThrow('has no static downgrade')
-  await expect(mesh.node.migrate('Account', { to: 2 })).rejects.toThrow('Give one from 0')
+  await expect(mesh.node.admin.actors.migrate('Account', { to: 0 })).rejects.toThrow(
+    'has no static downgrade',
+  )
+  await expect(mesh.node.admin.actors.migrate('Account', { to: 2 })).rejects.toThrow('Give one from 0')
   await deploy(second())
-  await mesh.node.migrate('Account', { to: 0 })
-  expect(await mesh.node.migrate('Account', { to: 1 })).toMatchObject({
+  await mesh.node.admin.actors.migrate('Account', { to: 0 })
+  expect(await mesh.node.admin.actors.migrate('Account', { to: 1 })).toMatchObject({
     version: 1,
     phase: 'done',
     converted: 3,
@@ -225,12 +230,12 @@ test('a schema judges each result, and migrate can change the arguments of the c
   const { mesh, call, deploy } = await stage(1, 0, ById)
   for (const name of ['ada', 'x']) await mesh.actor(ById, name, name).touch()
   await deploy(ByUser)
-  expect((await mesh.node.migrate('Account')).unfit).toMatchObject([
+  expect((await mesh.node.admin.actors.migrate('Account')).unfit).toMatchObject([
     { why: expect.stringContaining('refuses state.owner') },
   ])
   await deploy(Object.assign(ByUser, { migrate: (state: object) => state }))
   expect(await call('ada', 'owner')).toBe('ada')
-  expect((await mesh.node.actorState('Account', 'ada')).args).toEqual([{ ids: ['ada'] }])
+  expect((await mesh.node.admin.actors.state('Account', 'ada')).args).toEqual([{ ids: ['ada'] }])
   await expect(call('x', 'owner')).rejects.toThrow('It has got the stored arguments')
 })
 
@@ -298,7 +303,7 @@ test('[skipped-state-returns]: a state that a feed has passed over comes after a
   const { states, cursor } = await fed(mesh, Second)
   expect([...states.keys()]).toEqual(['even'])
   const { cursor: after } = await fed(mesh, Second, cursor)
-  await mesh.node.migrate('Account', { to: 0 })
+  await mesh.node.admin.actors.migrate('Account', { to: 0 })
   await deploy(First)
   expect((await fed(mesh, First, after)).states.get('odd')).toEqual({ email: 'odd@x', euros: 'ten' })
 })
@@ -330,7 +335,7 @@ test('a migration ends for a type whose first actor has come long after its shar
   await call('ada', 'open', true)
   await mesh.advance('1 second')
   const stop = new AbortController()
-  const ended = codeOf(mesh.node.migrate('Account', { signal: stop.signal }))
+  const ended = codeOf(mesh.node.admin.actors.migrate('Account', { signal: stop.signal }))
   await mesh.advance('5 seconds')
   stop.abort()
   expect(await ended).toBe('ok')
@@ -373,7 +378,7 @@ test('[feed-fits-class]: a consumer with the newer class waits during a downgrad
   await mesh.deploy({ actors: { Account: second() }, consumers })
   await mesh.settle()
   expect(copy.get('2')).toMatchObject({ cents: 200 })
-  await mesh.node.migrate('Account', { to: 0 })
+  await mesh.node.admin.actors.migrate('Account', { to: 0 })
   await mesh.advance('10 seconds')
   expect(copy.get('2')).toMatchObject({ cents: 200 })
   await deploy(First)
@@ -385,7 +390,7 @@ test('[crash-is-no-roll-forward]: the last newer host crashes during a rollback,
   const { mesh, call } = await stage(3, 6)
   const Second = second()
   await mesh.restart(0, { actors: { Account: Second } })
-  await mesh.node.migrate('Account', { to: 0 })
+  await mesh.node.admin.actors.migrate('Account', { to: 0 })
   await mesh.crash(0)
   await mesh.advance('10 seconds')
   await mesh.restart(0)
@@ -396,7 +401,7 @@ test('[crash-is-no-roll-forward]: the last newer host crashes during a rollback,
   )
   await mesh.restart(0, { actors: { Account: First } })
   await mesh.deploy({ actors: { Account: Second } })
-  expect(await mesh.node.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
+  expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
 })
 
 describe('[reordered-cursor-is-refused]', () => {

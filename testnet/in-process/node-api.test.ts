@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type CreateOptions, type MeshNode } from '../../node/index.ts'
+import { statusOfRef } from '../../node/kernel/test-support/refs.ts'
 import { createTestMesh, type TestMeshPeerOptions } from './index.ts'
 
 class Counter extends Actor<{ count: number; odd?: unknown }> {
@@ -114,7 +115,7 @@ test('[options-follow-class] new options reach an actor that is in a call during
   await mesh.advance('1 minute')
   for (const ref of [idle!, ...busy]) {
     expect(await ref.value()).toBe(ref === idle ? 1 : 6)
-    expect(ref.status()).toMatchObject({ replicasWanted: 5, replicas: { length: 5 } })
+    expect(statusOfRef(ref)).toMatchObject({ replicasWanted: 5, replicas: { length: 5 } })
   }
 })
 
@@ -123,14 +124,14 @@ test('the actors of a type can be deleted together once its class is gone, and d
   const { node } = mesh
   node.on('actor:recovered', () => {})
   for (const name of 'abcd') await mesh.actor(Counter, name).increment(5)
-  await expect(node.deleteType('Counter')).rejects.toThrow('is still on peer-')
+  await expect(node.admin.actors.deleteAll('Counter')).rejects.toThrow('is still on peer-')
   await mesh.deploy({ actors: {} })
   await mesh.advance('1 minute')
-  expect(node.status().warnings).toEqual([expect.stringMatching(/^4 Counter actors wait for/)])
+  expect(node.admin.status().warnings).toEqual([expect.stringMatching(/^4 Counter actors wait for/)])
   await expect(node.deleteActor('Counter', 'a')).rejects.toThrow('mesh actors delete --all Counter')
-  await node.deleteType('Counter')
-  expect(node.status()).toMatchObject({ actorsTotal: 0, warnings: [] })
+  await node.admin.actors.deleteAll('Counter')
+  expect(node.admin.status()).toMatchObject({ actorsTotal: 0, warnings: [] })
   await mesh.restart(0, { actors: { Counter } })
   expect(await mesh.actor(Counter, 'a').increment()).toBe(1)
-  expect((await node.actors()).actors).toMatchObject([{ name: 'a' }])
+  expect((await node.admin.actors.list()).actors).toMatchObject([{ name: 'a' }])
 })

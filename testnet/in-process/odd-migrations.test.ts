@@ -48,12 +48,12 @@ test.each([
   const made = vi.fn()
   await deploy(Object.assign(picky(made), { options: { idleMs: 1000, ...options } }))
   const failed = { phase: 'failed', unfit: [{ actor: 'Account/odd' }] }
-  expect(await mesh.node.migrate('Account')).toMatchObject(failed)
+  expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject(failed)
   made.mockClear()
   await expect(call('odd', 'touch')).rejects.toThrow()
   await mesh.advance('1 minute')
   expect(made).not.toHaveBeenCalledWith('ada')
-  expect(await mesh.node.migrate('Account')).toMatchObject(failed)
+  expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject(failed)
 })
 
 test('each host that finds a state unfit logs why', async () => {
@@ -74,7 +74,10 @@ test('every peer sees the end of a migration whose first states were all unfit',
   await mesh.advance(1000)
   for (let n = 0; n < 12; n++) await call(`new ${n}`, 'touch')
   for (const peer of mesh.peers)
-    expect(await mesh.peer(peer).migrate('Account')).toMatchObject({ phase: 'failed', failed: 4 })
+    expect(await mesh.peer(peer).admin.actors.migrate('Account')).toMatchObject({
+      phase: 'failed',
+      failed: 4,
+    })
 })
 
 test('an old state without a host stops no index and no feed, and is converted when there is room for it', async () => {
@@ -95,7 +98,7 @@ test('an old state without a host stops no index and no feed, and is converted w
   for (const name of 'abc') await call(name, 'open', `${name}@x`)
   await mesh.advance('1 minute')
   await mesh.restart(0, { actors: { Account: New }, resources: { gpu: 2 } })
-  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
+  expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
   await mesh.advance(5000)
   expect(await mesh.node.index(New, 'email').count()).toBe(3)
   const names = await fed(mesh, New)
@@ -103,7 +106,7 @@ test('an old state without a host stops no index and no feed, and is converted w
 
   await mesh.node.deleteActor('Account', names[0]!)
   await mesh.advance(5000)
-  expect(await mesh.node.migrate('Account')).toMatchObject({ phase: 'done' })
+  expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ phase: 'done' })
   expect(migrate).toHaveBeenCalledTimes(3)
   expect(await mesh.node.index(New, 'email').status()).not.toHaveProperty('failed')
 })
@@ -128,7 +131,7 @@ describe.each(['migrate', 'downgrade'])('a %s', (deadly) => {
         downgrade: converting('downgrade'),
       }),
     ).catch(() => {})
-    if (deadly === 'downgrade') mesh.node.migrate('Account', { to: 0 }).catch(() => {})
+    if (deadly === 'downgrade') mesh.node.admin.actors.migrate('Account', { to: 0 }).catch(() => {})
     await mesh.advance(5000)
     while (crashed !== undefined) {
       expect(++crashes).toBeLessThan(5)
@@ -137,7 +140,7 @@ describe.each(['migrate', 'downgrade'])('a %s', (deadly) => {
       await mesh.restart(0).catch(() => {})
       for (let n = 0; n < 30 && crashed === undefined; n++) await mesh.advance(1000)
     }
-    return (await mesh.node.migrate('Account')).unfit
+    return (await mesh.node.admin.actors.migrate('Account')).unfit
   }
 
   test('that ends its host costs one actor', async () => {
@@ -230,7 +233,7 @@ test('a sleeper keeps its alarm and its idempotency keys through a migration and
   for (const bytes of [1, 500_000]) await set(bytes)
   await mesh.advance('1 minute')
   for (const type of [Longer, New]) await deploy(type)
-  await mesh.node.migrate('Account', { to: 0 })
+  await mesh.node.admin.actors.migrate('Account', { to: 0 })
   await deploy(Longer)
   await mesh.advance('1 hour')
   expect(rung.mock.calls.flat().sort()).toEqual(['1', '500000'])
@@ -247,11 +250,12 @@ test('[older-owner-voids-pass]: actors that an old host creates after the pass a
   await call('first', 'touch')
   await mesh.restart(0, { actors: { Account: New } })
   await mesh.peer(0).call('Account', 'first', 'newer', [])
-  expect(await mesh.node.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
+  expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ version: 1, phase: 'done' })
   const names = ['a', 'b', 'c', 'd']
   for (const name of names) await call(name, 'touch')
   await mesh.advance('1 minute')
   for (const peer of [1, 2]) await mesh.restart(peer, { actors: { Account: New } })
-  await mesh.node.migrate('Account')
-  for (const name of names) expect(await mesh.node.actorState('Account', name)).toMatchObject({ version: 1 })
+  await mesh.node.admin.actors.migrate('Account')
+  for (const name of names)
+    expect(await mesh.node.admin.actors.state('Account', name)).toMatchObject({ version: 1 })
 })

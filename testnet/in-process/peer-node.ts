@@ -19,7 +19,13 @@ import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
 import { classWarnings } from '../../node/ops/observe/migration-warnings.ts'
 import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
 import type { LogLine } from '../../node/ops/observe/printable.ts'
-import { OF_REAL_PEER } from '../../node/ops/operations.ts'
+import {
+  callOperation,
+  OF_REAL_PEER,
+  OPERATION_NAMES,
+  type Operations,
+  setOperation,
+} from '../../node/ops/operations.ts'
 import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
 import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
@@ -59,15 +65,27 @@ const missing = (method: string) => (): Promise<never> =>
   )
 
 /** As at a real node [node-is-never-undone]. `transaction` has to see the method that calls it, to refuse that. */
-const besideTransactions = (node: PeerNode): PeerNode =>
+const besideTransactions = (node: PeerNode, admin: MeshNode['admin']): PeerNode =>
   new Proxy(node, {
     get(target, name) {
+      if (name === 'admin') return admin
       const member: unknown = Reflect.get(target, name)
       if (typeof member !== 'function' || name === 'constructor') return member
       if (name === 'transaction') return member.bind(target)
       return (...args: unknown[]) => asNode(() => member.apply(target, args))
     },
   })
+
+/** `driven` and `besideTransactions` reach only the node's own methods, and not those below `admin`. */
+function drivenAdmin(wait: RunUntilDone, node: PeerNode): MeshNode['admin'] {
+  const { run } = driven(wait, {
+    run: (...call: Parameters<typeof callOperation>) => asNode(() => callOperation(...call)),
+  })
+  const operations = {}
+  for (const name of OPERATION_NAMES)
+    setOperation(operations, name, (...args: unknown[]) => run(node, name, args))
+  return (operations as Operations).admin
+}
 
 export class PeerNode extends BaseNode implements MeshNode {
   readonly dataDir = ''
@@ -161,14 +179,14 @@ export class PeerNode extends BaseNode implements MeshNode {
       },
       actorView: new ActorView({ driver, runtime, clock: time.clock }),
     })
-    for (const name of Object.keys(OF_REAL_PEER)) Reflect.set(this, name, missing(name))
+    for (const name of Object.keys(OF_REAL_PEER)) setOperation(this, name, missing(name))
     this.peer = peer
     this.runtime = runtime
     this.events = events
     this.#kv = driven(wait, super.kv, 'call', 'watch')
     this.#wait = wait
     this.#wrap = wrap
-    this.forApp = driven(wait, besideTransactions(this), 'call', 'watch')
+    this.forApp = driven(wait, besideTransactions(this, drivenAdmin(wait, this)), 'call', 'watch')
     this.#kill = () => {
       kill()
       // In a later turn, so that the runtime's own errors come first: they say whether a call may have run.

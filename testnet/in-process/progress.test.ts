@@ -209,14 +209,14 @@ test.each([
 test('a restart ends a send at its next checkpoint, and its dead letter goes on from there', async () => {
   const { mesh, job, reach, expectDone } = await stage()
   const [goOn] = await Promise.all([reach(2), job.later('send', 6)])
-  const restarted = mesh.node.restartActor(Job, 'one')
+  const restarted = mesh.node.admin.actors.restart(Job, 'one')
   await job.progress()
   goOn()
   await restarted
   await expectDone(3)
-  const letters = await mesh.node.deadLetters()
+  const letters = await mesh.node.admin.deadLetters.list()
   expect(letters).toMatchObject([{ code: 'ACTOR_DIED' }])
-  await mesh.node.retryDeadLetters(letters.map(({ id }) => id))
+  await mesh.node.admin.deadLetters.retry(letters.map(({ id }) => id))
   await expectDone(6)
 })
 

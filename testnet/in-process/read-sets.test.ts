@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/index.ts'
+import { historyOfRef } from '../../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { createTestMesh } from './index.ts'
 
@@ -46,7 +47,7 @@ test('[unread-change-runs-nothing]: only the watches run that have read what has
   onTestFinished(() => mesh.close())
   const board = mesh.actor(Board, 'a')
   await board.click()
-  const { record } = (await board.history()).records[0]!
+  const { record } = (await historyOfRef(board)).records[0]!
   const owners = [0, 1, 2, 3]
   const shown = new Map<number, unknown>()
   for (const owner of owners) board.watch.mine(owner).subscribe(({ value }) => shown.set(owner, value))

@@ -26,7 +26,7 @@ export function isRecovered(side: readonly PeerNode[]): boolean {
 
 /** Actors that wait are left out: they have no owner that fits them, or do not start, and time does not change that. */
 function hasPlacedAll(node: PeerNode): boolean {
-  const members = node.members()
+  const members = node.admin.members.list()
   const able = members.filter(({ keep, liveness }) => keep && liveness === 'alive').length
   const { driver } = node.peer
   return [...(driver.registry?.shards.values() ?? [])].every((shard) => {

@@ -41,7 +41,8 @@ async function stage() {
   onTestFinished(() => mesh.close())
   const { node } = mesh
   const of = (from: string, to: string) => node.actor(Favourite, pair(from, to))
-  const left = async (type = 'Favourite') => (await node.actors({ type })).actors.map(({ name }) => name)
+  const left = async (type = 'Favourite') =>
+    (await node.admin.actors.list({ type })).actors.map(({ name }) => name)
   return {
     mesh,
     node,

@@ -92,7 +92,7 @@ test.each(['alarm', 'send', 'app'])('all attempts and the dead letter share a ke
   const begin = () => (by === 'app' ? order.send.work() : order.begin(by))
   await begin()
   await mesh.advance('2 minutes')
-  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
   expect(await balances(mesh)).toEqual([-30, 30])
   expect(keys).toEqual(Array(6).fill(keys[0]))
   await begin()

@@ -121,7 +121,7 @@ async function start(by: string, code: typeof work, limits: StepOptions = {}, pe
   }
   const end = async (wait: '2 minutes' | '10s' = '2 minutes') => {
     await mesh.advance(wait)
-    const errors = [...(await failure), ...(await mesh.node.deadLetters()).map(({ code }) => code)]
+    const errors = [...(await failure), ...(await mesh.node.admin.deadLetters.list()).map(({ code }) => code)]
     const [shop, lock] = await Promise.all(['shop', 'lock'].map((name) => mesh.actor(Book, name).lines()))
     return { shop: shop!.join(), lock: lock!.join(), errors }
   }
@@ -256,7 +256,7 @@ test('the retry of an ambiguous step makes all its calls anew', async () => {
     { timeoutMs: 2000 },
   )
   expect(await end('10s')).toMatchObject({ shop: 'run 1', errors: ['AMBIGUOUS_RERUN'] })
-  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
   expect(await end('10s')).toMatchObject({ shop: 'run 1,run 3', errors: [] })
 })
 
@@ -277,7 +277,7 @@ test.each(TASKS)('[outage-uses-no-attempt]: a %s waits for an actor that is away
   })
   await mesh.actor(Fragile, 'one').add('first')
   isBroken = true
-  await mesh.node.restartActor(Fragile, 'one')
+  await mesh.node.admin.actors.restart(Fragile, 'one')
   isReady = true
   await mesh.advance('1 minute')
   expect(runs).toBeGreaterThan(6)
@@ -423,7 +423,7 @@ describe('a time limit', () => {
       { attempts: 1 },
     )
     await mesh.advance('10 minutes')
-    expect(await mesh.node.deadLetters()).toContainEqual(
+    expect(await mesh.node.admin.deadLetters.list()).toContainEqual(
       expect.objectContaining({ kind: 'call', method: 'askSlow' }),
     )
   })

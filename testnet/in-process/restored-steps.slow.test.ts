@@ -68,11 +68,12 @@ async function stage(
     return {
       cents: await mesh.actor(Account, 'ada').cents(),
       paid: await mesh.actor(Order, 'one').paid(),
-      errors: (await mesh.node.deadLetters()).map(({ code }) => code),
+      errors: (await mesh.node.admin.deadLetters.list()).map(({ code }) => code),
     }
   }
-  const restore = (type: 'Order' | 'Account') => mesh.node.restoreActors(type, { at })
-  const retry = async () => mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  const restore = (type: 'Order' | 'Account') => mesh.node.admin.actors.restore(type, { at })
+  const retry = async () =>
+    mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
   return { mesh, outcome, restore, retry }
 }
 

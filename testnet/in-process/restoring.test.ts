@@ -1,7 +1,8 @@
 // Actors go back to a time, as an app sees it. sim/restoring.slow.test.ts has the archive, and moments in the middle of transfers.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Actor, type ActorClass, type RestoreActorsOptions, unique } from '../../node/index.ts'
+import type { RestoreActorsOptions } from '../../node/api/restoring.ts'
+import { Actor, type ActorClass, unique } from '../../node/index.ts'
 import { createTestMesh, type TestMeshOptions } from './index.ts'
 
 const started = vi.fn()
@@ -46,7 +47,7 @@ async function stage(options: Partial<TestMeshOptions> = {}, type: ActorClass = 
     account,
     pay: (names: string, cents: number) => Promise.all([...names].map((name) => account(name).pay(cents))),
     deploy: (Account: ActorClass) => mesh.deploy({ actors: { Account, Visits } }),
-    restore: (options: RestoreActorsOptions) => mesh.node.restoreActors('Account', options),
+    restore: (options: RestoreActorsOptions) => mesh.node.admin.actors.restore('Account', options),
     states: (names: string) => mesh.node.states('Account', [...names]) as Promise<Account['state'][]>,
     async cents(names: string) {
       return (await this.states(names)).map((state) => state?.cents)
@@ -192,7 +193,7 @@ test('a watch sees that its actor goes back', async () => {
   await ref.add()
   const counts = ref.watch.count()[Symbol.asyncIterator]()
   expect((await counts.next()).value).toBe(1)
-  expect(await mesh.node.restoreActors(Meter, { at })).toMatchObject({
+  expect(await mesh.node.admin.actors.restore(Meter, { at })).toMatchObject({
     changed: { count: 1 },
     unchanged: { count: 2 },
   })
@@ -233,10 +234,10 @@ test('an earlier version is migrated, and a later one is refused with advice tha
   await it.deploy(second(10))
   await it.restore({ at })
   expect(await it.cents('a')).toEqual([50])
-  expect((await it.mesh.peer(0).restoreActors('Account', { at })).unchanged.count).toBe(1)
+  expect((await it.mesh.peer(0).admin.actors.restore('Account', { at })).unchanged.count).toBe(1)
 
   const later = await it.mark()
-  await it.mesh.node.migrate('Account', { to: 0 })
+  await it.mesh.node.admin.actors.migrate('Account', { to: 0 })
   await it.deploy(Account)
   expect((await it.restore({ at: later, dryRun: true })).failed.first).toMatchObject([
     { name: 'a', why: expect.stringContaining('has version 1, but the hosts have version 0') },
@@ -248,7 +249,7 @@ test('[missing-log-is-no-absence]: a time whose logs are gone is refused, and no
   await it.pay('ab', 5)
   const at = await it.mark()
   await it.pay('a', 1)
-  await it.mesh.node.erase({ all: true })
+  await it.mesh.node.admin.actors.erase({ all: true })
   await expect(it.restore({ at, deleteCreated: true })).rejects.toMatchObject({
     code: 'BAD_INPUT',
     message: expect.stringMatching(/is gone.*Nothing was changed.*retains/),
@@ -263,6 +264,10 @@ test('bad input is refused', async () => {
   await expect(restore({ at: at + 3600_000 })).rejects.toThrow('in the future')
   await expect(restore({ at: at - 3600_000 })).rejects.toThrow('did not exist yet')
   await expect(restore({ at, names: ['a'] } as never)).rejects.toThrow('options.names does not exist')
-  await expect(mesh.node.restoreActors('Acount', { at })).rejects.toThrow('no running host has the class')
-  await expect(mesh.node.restoreActors('mesh:kv', { at })).rejects.toThrow('key-value store cannot go back')
+  await expect(mesh.node.admin.actors.restore('Acount', { at })).rejects.toThrow(
+    'no running host has the class',
+  )
+  await expect(mesh.node.admin.actors.restore('mesh:kv', { at })).rejects.toThrow(
+    'key-value store cannot go back',
+  )
 })

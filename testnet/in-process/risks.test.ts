@@ -27,10 +27,11 @@ async function start(options: TestMeshOptions, types = ['Counter']): Promise<Tes
 
 /** The risks, which must be the same on these peers and on the test's own node, and be warnings unless intended. */
 function risksAt(mesh: TestMesh, peers = mesh.peers): readonly string[] {
-  const { risks } = mesh.node.status()
+  const { risks } = mesh.node.admin.status()
   for (const node of [mesh.node, ...peers.map((peer): MeshNode => mesh.peer(peer))]) {
-    expect(node.status().risks).toEqual(risks)
-    for (const { text, intended } of risks) expect(node.status().warnings.includes(text)).toBe(!intended)
+    expect(node.admin.status().risks).toEqual(risks)
+    for (const { text, intended } of risks)
+      expect(node.admin.status().warnings.includes(text)).toBe(!intended)
   }
   return risks.map(({ text, intended }) => (intended ? `intended: ${text}` : text))
 }
@@ -78,7 +79,7 @@ test.each([
 test('a single peer is told so, and gets no warning', async () => {
   const mesh = await start({ peers: 1 })
   expect(risksAt(mesh)).toEqual([expect.stringMatching(/^intended: only peer-0 keeps copies/)])
-  expect(mesh.peer(0).status().warnings).toEqual([])
+  expect(mesh.peer(0).admin.status().warnings).toEqual([])
 })
 
 test('the last peer of three that have left is no single peer', async () => {
@@ -164,7 +165,7 @@ test('[no-zone-has-majority]: it is a risk while a zone is away, and after its r
     await mesh.crash(zone, zone + 3)
     await mesh.advance('1 minute')
     await addToAll()
-    expect(mesh.node.status().risks.map(({ text }) => text)).toContainEqual(
+    expect(mesh.node.admin.status().risks.map(({ text }) => text)).toContainEqual(
       expect.stringMatching(
         `^the loss of zone (.) would stop Counter actors.*: the majority of their copies is in zone \\1. Start peer-${zone} and peer-${zone + 3} again, or add a peer in another zone$`,
       ),

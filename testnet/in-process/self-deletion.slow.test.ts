@@ -95,7 +95,7 @@ test('a send after the answer reaches a new actor', async () => {
     await mesh.advance('10 seconds')
     expect(await mesh.actor(Cart, name).add('tea')).toBe(2)
   }
-  expect(await mesh.node.deadLetters()).toEqual([])
+  expect(await mesh.node.admin.deadLetters.list()).toEqual([])
 })
 
 test('watchers get the last change before the end', async () => {
@@ -138,7 +138,7 @@ test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
       for (const _ of ['its time', 'a recovery']) await mesh.advance('2 minutes')
       expect(await mesh.actor(Shop, 'main').orders()).toEqual([['tea']])
       expect(await mesh.node.hasActor(Cart, 'ada')).toBe(false)
-      expect(await mesh.node.deadLetters()).toEqual([])
+      expect(await mesh.node.admin.deadLetters.list()).toEqual([])
     })
   },
 )

@@ -1,7 +1,8 @@
 // Steps of many actors under one limit.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { Actor, type StepLimit, type StepOptions, type Workflow } from '../../node/index.ts'
+import type { StepLimit } from '../../node/api/workflow-types.ts'
+import { Actor, type StepOptions, type Workflow } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 interface Start {
@@ -143,5 +144,5 @@ test.each([
   { name: 'a', perSecond: -1 },
 ])('the limit %j is refused with an example', async (limit) => {
   const { mesh } = await begin(1, { limit: limit as StepLimit })
-  expect(JSON.stringify(await mesh.peer(0).deadLetters())).toContain("as in { name: 'mail'")
+  expect(JSON.stringify(await mesh.peer(0).admin.deadLetters.list())).toContain("as in { name: 'mail'")
 })

@@ -122,19 +122,19 @@ describe.each([1, 3])('on %d peers', (peers) => {
     bank.isOpen = true
     await mesh.advance('70 minutes')
     for (const way of existing) {
-      const { answers, sentences, status } = await mesh.node.explainActor('Account', way)
+      const { answers, sentences, status } = await mesh.node.admin.actors.explain('Account', way)
       expect([answers, status.status]).toEqual([true, 'running'])
       expect(sentences[0]).toMatch(
         /has work that waits: .* of version 0, .*migrateWork = \{ 0: 'unchanged' \}/,
       )
     }
-    expect(mesh.node.actor('Account', 'constructor').status()?.cause).toContain('Account.constructor')
-    expect(mesh.node.status().warnings.join()).toContain('has work that waits')
+    expect(mesh.node.admin.actors.status('Account', 'constructor')?.cause).toContain('Account.constructor')
+    expect(mesh.node.admin.status().warnings.join()).toContain('has work that waits')
     expect((await charged(existing)).flat()).toEqual([])
-    expect(await mesh.node.deadLetters()).toEqual([])
+    expect(await mesh.node.admin.deadLetters.list()).toEqual([])
     await deploy(100, raised({ 0: times(100) }))
     await mesh.advance('1 minute')
-    expect(mesh.node.status().warnings.join()).not.toContain('has work that waits')
+    expect(mesh.node.admin.status().warnings.join()).not.toContain('has work that waits')
     expect(await charged()).toEqual(each(2000))
   })
 })
@@ -146,7 +146,7 @@ test('an entry that throws, or is left over from the last release, converts noth
   const cause = async (migrateWork: object) => {
     await deploy(100, raised(migrateWork, 2))
     await mesh.advance('2 hours')
-    return mesh.node.actor('Account', 'alarm').status()?.cause
+    return mesh.node.admin.actors.status('Account', 'alarm')?.cause
   }
   expect(await cause({ 0: 'unchanged' })).toContain("{ 1: 'unchanged' }")
   expect(await cause({ 1: () => {} })).toContain('migrateWork[1] failed for them: it must return the work')
@@ -162,7 +162,7 @@ test('waiting work lets its actor sleep, and can be cancelled', async () => {
   await mesh.advance('1 day')
   for (const way of ['alarm', 'workflow']) {
     await call(way, 'charged')
-    expect(mesh.node.actor('Account', way).status()?.cause).toContain('migrateWork')
+    expect(mesh.node.admin.actors.status('Account', way)?.cause).toContain('migrateWork')
   }
   expect(lines.filter((line) => line.includes('waits for another release'))).toHaveLength(2)
   expect([await call('alarm', 'cancel'), await call('workflow', 'cancel')]).toEqual([
@@ -182,7 +182,7 @@ test('later sends stay behind one that waits', async () => {
   bank.isOpen = true
   await call('shop', 'order', 'send', 30)
   await mesh.advance('70 minutes')
-  expect(mesh.node.actor('Account', 'send').status()?.cause).toContain('migrateWork')
+  expect(mesh.node.admin.actors.status('Account', 'send')?.cause).toContain('migrateWork')
   await deploy(100, raised({ 0: times(100) }))
   await mesh.advance('1 minute')
   expect(await call('send', 'charged')).toEqual([2000, 3000])
@@ -194,7 +194,7 @@ test('a dead letter keeps its version', async () => {
   await mesh.advance('5 hours')
   await deploy(100, raised({ 0: times(100) }))
   bank.isOpen = true
-  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
   await mesh.advance('1 minute')
   expect(await charged()).toEqual(each(2000))
 })
@@ -232,7 +232,7 @@ test('after a rollback, unchanged work runs, and changed work needs the way back
   ] as const) {
     const { mesh, bank, orderAll, deploy, charged } = await stage(1, unit, raised({ 0: entry }))
     await orderAll()
-    await mesh.node.migrate('Account', { to: 0 })
+    await mesh.node.admin.actors.migrate('Account', { to: 0 })
     await deploy(1, {})
     bank.isOpen = true
     await mesh.advance('70 minutes')
@@ -279,7 +279,7 @@ test('a deleted actor that is restored gets its work converted', async () => {
   await mesh.advance('1 minute')
   for (const way of ways) await mesh.node.deleteActor('Account', way)
   await deploy(100, raised({ 0: times(100) }))
-  await mesh.node.restoreActors('Account', { at })
+  await mesh.node.admin.actors.restore('Account', { at })
   bank.isOpen = true
   await mesh.advance('2 hours')
   expect(await charged(ways)).toEqual([[2000], [2000], [2000]])

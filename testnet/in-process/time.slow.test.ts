@@ -130,7 +130,7 @@ test('[only-actor-clock-leaps]: years pass without a failover, and with few mess
     mesh.on(event, () => events.push(event))
   const diary = mesh.actor(Diary, 'a')
   await diary.at(mesh.now + 3000 * DAY, 'at last')
-  const sent = () => mesh.peer(0).status().messages.sent
+  const sent = () => mesh.peer(0).admin.status().messages.sent
   const before = sent()
   await mesh.advance('8 years')
   await mesh.advance('79 days')
@@ -185,7 +185,7 @@ test('explanations count by the time of the mesh', async () => {
   await diary.note('first')
   await mesh.crash(mesh.hostOf(diary))
   await mesh.advance('5 minutes')
-  expect((await mesh.node.explainActor('Diary', 'a')).sentences.join()).toMatch(/5 ?m\w* ago/)
+  expect((await mesh.node.admin.actors.explain('Diary', 'a')).sentences.join()).toMatch(/5 ?m\w* ago/)
 })
 
 test.each(['before', 'after'])(
@@ -427,7 +427,7 @@ test.each([
     await mesh.advance(HOUR)
     await mesh.crash(mesh.peers[0]!)
     await mesh.advance(HOUR)
-    expect((await mesh.node.actors()).actors).toHaveLength(hours.length)
+    expect((await mesh.node.admin.actors.list()).actors).toHaveLength(hours.length)
     for (const hour of hours) expect(await mesh.node.hasActor(Sleeper, `${hour}`)).toBe(true)
     await mesh.advance(4 * DAY)
     expect(rung).toEqual(hours)

@@ -83,7 +83,7 @@ test('random names and values are harmless, and a lost call is not half done', a
   const crashes = await everyCrash({ ...options, only }, async (mesh) => {
     await mesh.actor(Account, 'ada').openChild()
     await mesh.advance('1 minute')
-    expect((await mesh.node.actors({ type: Account })).actors).toHaveLength(3)
+    expect((await mesh.node.admin.actors.list({ type: Account })).actors).toHaveLength(3)
   })
   expect(crashes.join()).not.toContain('rerun')
 })

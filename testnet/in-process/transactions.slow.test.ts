@@ -589,7 +589,7 @@ test('the actor that keeps the key of a function is not counted', async () => {
     args: [],
   })
   await mesh.advance('1 minute')
-  expect(mesh.node.status().actorsTotal).toBe(1)
+  expect(mesh.node.admin.status().actorsTotal).toBe(1)
 })
 
 test('if the process of a function dies, its locks end without a change', async () => {

@@ -60,7 +60,7 @@ test('unfit states can be repaired one by one, and one without a value holds up 
   for (const name of ['ada', 'bob']) {
     expect(await open('eve', 'eve@x')).toMatch(/^INDEX_NOT_READY/)
     const state = { email: `${name}@x`, name }
-    await mesh.node.importActor('Account', { name, state, version: 1 }, { replace: true })
+    await mesh.node.admin.actors.import('Account', { name, state, version: 1 }, { replace: true })
   }
   expect([await open('eve', 'Bob@x'), await open('eve', 'eve@x')]).toEqual([
     expect.stringMatching(/^TAKEN/),

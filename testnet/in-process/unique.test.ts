@@ -12,6 +12,7 @@ import {
   unique,
   type Workflow,
 } from '../../node/index.ts'
+import { historyOfRef } from '../../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
 import { problemOf } from '../../node/web/http/problems.ts'
 import { createTestMesh } from './index.ts'
@@ -171,7 +172,7 @@ test.each([
   await user('bob').setInFlow('turn', { email })
   await user('bob').setInFlow('update', { email })
   await mesh.advance('1 minute')
-  expect((await mesh.node.deadLetters()).map((letter) => letter.code)).toEqual(Array(4).fill(code))
+  expect((await mesh.node.admin.deadLetters.list()).map((letter) => letter.code)).toEqual(Array(4).fill(code))
   expect((await user('bob').get()).email).toBe('')
   expect(await mesh.node.index('User', 'rank').count()).toBe(3)
 })
@@ -182,11 +183,11 @@ test('workflows, hooks and restores take free values only, and leave no claim be
   await ada.setInFlow('turn', { email: 'a' })
   await ada.setInFlow('update', { nick: 'a' })
   await mesh.advance('1 second')
-  const { record } = (await ada.history({ limit: 1 })).records[0]!
+  const { record } = (await historyOfRef(ada, { limit: 1 })).records[0]!
   await ada.set({ nick: '', last: 'z' })
-  await mesh.node.restartActor('User', 'ada')
+  await mesh.node.admin.actors.restart('User', 'ada')
   await bob.set({ email: 'a', nick: 'a', last: 'z' })
-  await mesh.node.restartActor('User', 'bob')
+  await mesh.node.admin.actors.restart('User', 'bob')
   expect(lines.join()).toMatch(/onDeactivate failed/)
   expect([(await ada.get()).email, (await bob.get()).email]).toEqual(['z', 'a'])
   expect(await codeOf(restoreOne(mesh.node, 'User', 'ada', { record }))).toBe('TAKEN')

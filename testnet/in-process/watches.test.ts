@@ -2,7 +2,8 @@
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
-import { Actor, type MethodRan, type Watch } from '../../node/index.ts'
+import type { MethodRan } from '../../node/api/channels.ts'
+import { Actor, type Watch } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Counter extends Actor<{ count: number }> {

@@ -43,7 +43,7 @@ async function begin(first: Code, given?: TestMesh) {
   const after = (time: `${number}${'m' | 'h'}`) => mesh.advance(time).then(() => desk.look())
   const retry = async (corrected = code) => {
     ;[code, isDown] = [corrected, false]
-    await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+    await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
     return after('1m')
   }
   return { mesh, desk, after, retry }

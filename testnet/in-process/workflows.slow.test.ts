@@ -2,6 +2,7 @@
 
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorOptions, type MeshError, PublicError, type Workflow } from '../../node/index.ts'
+import { historyOfRef, statusOfRef } from '../../node/kernel/test-support/refs.ts'
 import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
 
 const DAY = 86_400_000
@@ -91,7 +92,7 @@ const hangs = ({ signal }: { signal: AbortSignal }): Promise<never> =>
   )
 const codeOf = (error: unknown): string => (error as MeshError).code
 const retryAll = async (mesh: TestMesh): Promise<void> => {
-  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
   await mesh.settle()
 }
 
@@ -150,7 +151,7 @@ describe('at every crash', () => {
   test('[turn-is-atomic]: a workflow ends in the record of its last turn', async () => {
     await everyCrash({ actors: { Job } }, async (mesh) => {
       const job = await started(mesh, (flow, job) => flow.turn('end', () => job.note('end')))
-      const { records } = await job.history()
+      const { records } = await historyOfRef(job)
       expect(await job.view()).toBe('end ')
       expect(records.filter(({ kind }) => kind === 'workflow').length).toBeLessThanOrEqual(1)
     })
@@ -244,7 +245,7 @@ test('updates are in order, share records, come before the result, and end with 
     await flow.turn('end', () => job.note('end'))
   })
   expect(await job.notes()).toEqual([...Array.from({ length: 100 }, (_, n) => `${n}`), 'end'])
-  expect((await job.history()).records.length).toBeLessThan(8)
+  expect((await historyOfRef(job)).records.length).toBeLessThan(8)
 })
 
 test.each<[string, Code]>([
@@ -349,7 +350,7 @@ describe('[cancellation-keeps-results]', () => {
     await mesh.crash(mesh.hostOf(job))
     expect(await job.view()).toBe('half cancelled')
     await mesh.advance('1h')
-    expect([await job.view(), await mesh.node.deadLetters()]).toEqual(['half,end ', []])
+    expect([await job.view(), await mesh.node.admin.deadLetters.list()]).toEqual(['half,end ', []])
   })
 
   test('each branch undoes its work, although the first one ends the method', async () => {
@@ -409,7 +410,7 @@ test('a leave waits for a running step, and begins no other', async () => {
   paid.resolve()
   await left
   await mesh.settle()
-  expect(await job.notes()).toEqual([job.status()!.peer!.peerId])
+  expect(await job.notes()).toEqual([statusOfRef(job)!.peer!.peerId])
   expect(await job.notes()).not.toEqual([host.peerId])
 })
 
@@ -436,14 +437,14 @@ describe('a workflow that fails', () => {
     mesh.on('workflow:failed', ({ type, name, id }) => world.push(`${type}/${name} ${id}`))
     await mesh.advance('1h')
     const cause = 'RangeError: no pay'
-    expect(await mesh.node.deadLetters()).toMatchObject([
+    expect(await mesh.node.admin.deadLetters.list()).toMatchObject([
       { kind: 'workflow', workflow: 'w', method: '_work', attempts: 2, cause },
     ])
     const steps = [
       { name: 'book', status: 'done', attempts: 1 },
       { name: 'pay', status: 'failed', attempts: 2, errors: [{ text: cause }, { text: cause }] },
     ]
-    expect(await mesh.node.explainActor('Job', 'a')).toMatchObject({
+    expect(await mesh.node.admin.actors.explain('Job', 'a')).toMatchObject({
       answers: true,
       workflows: [{ id: 'w', status: 'failed', steps }],
     })
@@ -471,7 +472,7 @@ describe('a workflow that fails', () => {
     code = undoing(does('paid'))
     await retryAll(mesh)
     expect(world).toEqual(['book', 'pay', 'pay', 'undo'])
-    expect(await mesh.node.deadLetters()).toHaveLength(1)
+    expect(await mesh.node.admin.deadLetters.list()).toHaveLength(1)
   })
 
   test.each(['start', 'cancel', 'drop', 'delete'] as const)(
@@ -479,11 +480,11 @@ describe('a workflow that fails', () => {
     async (how) => {
       const { mesh, job } = await begin(async () => fails('luck')())
       code = async () => {}
-      const [letter] = await mesh.node.deadLetters()
+      const [letter] = await mesh.node.admin.deadLetters.list()
       if (how === 'delete') await mesh.node.deleteActor('Job', 'a')
-      else await (how === 'drop' ? mesh.node.dropDeadLetters([letter!.id]) : job[how]())
+      else await (how === 'drop' ? mesh.node.admin.deadLetters.drop([letter!.id]) : job[how]())
       await mesh.advance('1h')
-      expect([await job.open(), await mesh.node.deadLetters()]).toEqual([[], []])
+      expect([await job.open(), await mesh.node.admin.deadLetters.list()]).toEqual([[], []])
     },
   )
 })
@@ -567,7 +568,7 @@ test('new code that has lost the method, or changed the kind of a name, loses no
   class Without extends Actor {}
   await mesh.deploy({ actors: { Job: Without } })
   await mesh.settle()
-  expect(await mesh.node.deadLetters()).toMatchObject([{ code: 'UNKNOWN_METHOD' }])
+  expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ code: 'UNKNOWN_METHOD' }])
   code = (flow) => flow.turn('first', () => {})
   await mesh.deploy({ actors: { Job } })
   await mesh.advance('1m')
@@ -585,11 +586,11 @@ test.each<[string, Code, string[]]>([
 ])('a person terminates a workflow that %s', async (_, work, seen) => {
   const { mesh, job } = await begin(work)
   await mesh.advance('9m')
-  await mesh.node.terminateWorkflow(Job, 'a', 'w')
+  await mesh.node.admin.workflows.terminate(Job, 'a', 'w')
   await mesh.crash(mesh.hostOf(job))
   await mesh.advance('2 days')
-  expect([world, await job.open(), await mesh.node.deadLetters()]).toEqual([seen, [], []])
-  await expect(mesh.node.terminateWorkflow(Job, 'a', 'w')).rejects.toThrow('has no workflow "w"')
+  expect([world, await job.open(), await mesh.node.admin.deadLetters.list()]).toEqual([seen, [], []])
+  await expect(mesh.node.admin.workflows.terminate(Job, 'a', 'w')).rejects.toThrow('has no workflow "w"')
 })
 
 describe('[changed-code-must-fit]: new code', () => {

@@ -7,7 +7,6 @@ import { Actor } from 'actor-mesh'
 /** Where an object of an actor runs. */
 export interface Where {
   readonly peer: string
-  readonly boot: string
   /** 0: the peer's own thread. */
   readonly thread: number
   readonly restored: boolean
@@ -27,8 +26,8 @@ class Ledger extends Actor<{ tokens: string[] }> {
     return this.state.tokens.length
   }
   where(): Where {
-    const { peer, boot, restored } = this.context
-    return { peer, boot, thread: threadId, restored }
+    const { peer, restored } = this.context
+    return { peer, thread: threadId, restored }
   }
   /** In the first object of the actor, this call never returns, or ends the thread. */
   fail(how: 'loop' | 'exit' | 'memory', token: string): number {

@@ -13,7 +13,7 @@ export async function* exportOf(node: MeshNode, user: User) {
   for (const team of account.teams)
     do {
       // By name, and not by the index: there a ticket that is closed meanwhile would move to another page.
-      const page = await node.actors({ type: Ticket, prefix: `${team.id}_`, limit: 20, after })
+      const page = await node.admin.actors.list({ type: Ticket, prefix: `${team.id}_`, limit: 20, after })
       const tickets = await Promise.all(page.actors.map(({ name }) => read(name).catch(ifMissing)))
       for (const ticket of tickets) if (ticket) yield { ticket }
       after = page.next

@@ -17,10 +17,10 @@ test('a graph whose peer is killed during a put goes on at another one', async (
   const first = await createNode({ dataDir: join(dir, 'first'), actors: langGraphActors })
   onTestFinished(() => first[CLOSE]())
   const program = new URL('./test-support/doomed-peer.ts', import.meta.url)
-  const doomed = fork(program, [join(dir, 'doomed'), await first.invite()], { execArgv: [] })
+  const doomed = fork(program, [join(dir, 'doomed'), await first.admin.members.invite()], { execArgv: [] })
   onTestFinished(() => void doomed.kill('SIGKILL'))
   const ended = once(doomed, 'exit')
-  const invite = await first.invite()
+  const invite = await first.admin.members.invite()
   const second = await createNode({
     dataDir: join(dir, 'second'),
     actors: langGraphActors,
@@ -31,9 +31,10 @@ test('a graph whose peer is killed during a put goes on at another one', async (
 
   const saver = new MeshSaver(second)
   const patient = { timeout: 90_000 }
-  await expect.poll(() => second.status(), patient).toMatchObject({ members: 3, registrySafe: true })
+  await expect.poll(() => second.admin.status(), patient).toMatchObject({ members: 3, registrySafe: true })
   await putText(saver, 'other', 'text')
-  const hasCopies = () => second.groups().every(({ count, replicas }) => count === 0 || replicas.length === 3)
+  const hasCopies = () =>
+    second.admin.actors.groups().every(({ count, replicas }) => count === 0 || replicas.length === 3)
   await expect.poll(hasCopies, patient).toBe(true)
   doomed.send('begin')
   expect(await ended).toEqual([null, 'SIGKILL'])
@@ -49,5 +50,5 @@ test('a graph whose peer is killed during a put goes on at another one', async (
 
   for (const thread of ['job', 'other']) await saver.deleteThread(thread)
   for (const type of Object.keys(langGraphActors))
-    await expect.poll(async () => (await first.actors({ type })).actors, patient).toEqual([])
+    await expect.poll(async () => (await first.admin.actors.list({ type })).actors, patient).toEqual([])
 }, 360_000)

@@ -11,7 +11,8 @@ import {
 } from '@langchain/langgraph-checkpoint'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestMesh, everyCrash } from '../../../testnet/in-process/index.ts'
-import type { ChannelMessages, IndexQuery, MeshNode } from '../../index.ts'
+import type { ChannelMessages } from '../../api/channels.ts'
+import type { IndexQuery, MeshNode } from '../../index.ts'
 import { type LangGraphRecord, LangGraphThread, threadName } from './actors.ts'
 import { langGraphActors, MeshSaver } from './index.ts'
 import {
@@ -370,13 +371,17 @@ test('a thread of release 0.4 can be read', async () => {
       writes: [{ slot: 0, path: '', channel: 'n', value: value('7') }],
     },
   }
-  await mesh.node.importActor('LangGraphThread', {
+  await mesh.node.admin.actors.import('LangGraphThread', {
     name: 'LQayxwUCXQrDWbjCmDe90pZ5DiwzS6S2',
     version: 0,
     state: { generation: 'g', dropped: [] },
   })
   for (const [name, record] of Object.entries(records))
-    await mesh.node.importActor('LangGraphRecord', { name, version: 0, state: { generation: 'g', record } })
+    await mesh.node.admin.actors.import('LangGraphRecord', {
+      name,
+      version: 0,
+      state: { generation: 'g', record },
+    })
   await saver.putWrites({ configurable: { thread_id: 't', checkpoint_id: '2' } }, [['n', 8]], 'a') // a repeat
   expect(await saver.getTuple(on('t'))).toMatchObject({
     checkpoint: { channel_values: { text: 'Hello' } },

@@ -24,7 +24,7 @@ export function afterFailure(
 }
 
 export const adviceForHalted = (key: ActorKey): string =>
-  `Its state is kept: "mesh actors restart ${key}" or node.restartActor starts it again, and "mesh actors delete ${key}" or node.deleteActor discards it`
+  `Its state is kept: "mesh actors restart ${key}" or node.admin.actors.restart starts it again, and "mesh actors delete ${key}" or node.deleteActor discards it`
 
 export const adviceForUnfit = (key: ActorKey): string =>
   `Its state is kept. Deploy a class that can convert it, or repair it: "mesh export ${key} > state.jsonl", edit that file, and "mesh import --replace ${typeOfActor(key)} state.jsonl"`

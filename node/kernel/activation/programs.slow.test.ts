@@ -10,7 +10,6 @@ import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { type ActorError, hasCode } from '../../api/errors.ts'
-import { waitOn } from '../../api/wait.ts'
 import { Trouble } from '../test-support/trouble.ts'
 
 type Entry = readonly [key: string, value: number]
@@ -110,13 +109,7 @@ class Program {
 
   async #many(which: number, key: string, by: number): Promise<void> {
     const account = this.#account(which)
-    let pending = Array.from({ length: by }, () => account.add(key, 1))
-    const answers: number[] = []
-    while (pending.length > 0) {
-      const done = await waitOn(this.#mesh.node(this.#client).clock, pending, {})
-      answers.push(...(await Promise.all(done.ready)))
-      pending = done.pending
-    }
+    const answers = await Promise.all(Array.from({ length: by }, () => account.add(key, 1)))
     const expected = Array.from({ length: by }, () => this.#add(which, key, 1))
     expect(answers.sort((a, b) => a - b)).toEqual(expected)
   }

@@ -96,7 +96,7 @@ export class Lifecycle {
       if (hostsOf(registryOf(mesh), target.type).length === 0)
         throw new MeshError(
           'BAD_INPUT',
-          `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh actors delete --all ${target.type}" or node.deleteType`,
+          `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh actors delete --all ${target.type}" or node.admin.actors.deleteAll`,
         )
     }
     const call = (): Promise<unknown> =>

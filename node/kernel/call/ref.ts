@@ -20,8 +20,9 @@ export interface Invoke {
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
   watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
   connect(given: ConnectOptions | undefined, options: CallOptions): ActorSocket
-  status(): ActorStatus | undefined
-  history(options?: HistoryOptions): Promise<ActorHistory>
+  /** These two serve `node.admin` and `hostOf` of a test mesh, and are missing in a worker thread. */
+  status?(): ActorStatus | undefined
+  history?(options?: HistoryOptions): Promise<ActorHistory>
 }
 
 /**
@@ -37,6 +38,10 @@ export const NOT_METHODS: ReadonlySet<string> = new Set([
 ])
 
 const THROUGH = Symbol('through')
+const INVOKE = Symbol('invoke')
+
+/** A symbol gives access, because each name that a reference reserves is lost to the actor's methods. */
+export const invokeOf = (ref: object): Invoke => Reflect.get(ref, INVOKE)
 
 /** The same reference, whose calls, sends and watches start inside `through`. */
 export const madeThrough = (ref: AnyRef, through: OwnerScope): AnyRef => Reflect.get(ref, THROUGH)(through)
@@ -74,6 +79,7 @@ class RefHandler implements ProxyHandler<Reference> {
     if (name === THROUGH)
       return (through: OwnerScope) =>
         makeRef(this.#referent, passing(this.#invoke, this.#key, through), this.#options)
+    if (name === INVOKE) return this.#invoke
     if (typeof name === 'symbol') return Reflect.get(target, name)
     if (NOT_METHODS.has(name)) return undefined
     if (!this.#members.has(name)) this.#members.set(name, this.#make(name))
@@ -91,8 +97,6 @@ class RefHandler implements ProxyHandler<Reference> {
     if (name === 'with')
       return (more?: CallOptions) => makeRef(this.#referent, invoke, { ...options, ...checkedOptions(more) })
     if (name === 'connect') return (given?: ConnectOptions) => invoke.connect(given, options)
-    if (name === 'status') return () => invoke.status()
-    if (name === 'history') return (more?: HistoryOptions) => invoke.history(more ?? {})
     if (name === 'toString') return () => `[actor ${this.#key}]`
     if (name === 'send' || name === 'watch') return makeWay(name, invoke, options)
     return (...args: unknown[]) => invoke.call(name, args, options)

@@ -20,7 +20,6 @@ export interface ContextData {
   readonly meshId: string
   readonly key: ActorKey
   readonly peer: string
-  readonly boot: string
   readonly restarts: number
   readonly restored: boolean
   readonly epoch: number
@@ -42,7 +41,6 @@ export class Context implements ActorContext, ContextData {
   readonly type: string
   readonly name: string
   readonly peer: string
-  readonly boot: string
   readonly restarts: number
   readonly restored: boolean
   readonly epoch: number
@@ -56,7 +54,6 @@ export class Context implements ActorContext, ContextData {
     this.type = typeOfActor(data.key)
     this.name = nameOfActor(data.key)
     this.peer = data.peer
-    this.boot = data.boot
     this.restarts = data.restarts
     this.restored = data.restored
     this.epoch = data.epoch

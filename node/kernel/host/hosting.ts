@@ -83,7 +83,7 @@ export function makeHosting(init: HostingInit): Hosting {
     restored: boolean,
   ): Context =>
     new Context(
-      { meshId: firstMeshId(init), key, peer: mesh.self, boot, restarts, restored, epoch },
+      { meshId: firstMeshId(init), key, peer: mesh.self, restarts, restored, epoch },
       init.reachable,
     )
   const wakeUps = new WakeUps(

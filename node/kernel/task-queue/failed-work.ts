@@ -78,7 +78,7 @@ export function checkOrder(send: FirstSend, calls: CallTable, isGone: (caller: C
     : 'its sender was deleted, and may have made later sends'
   throw new MeshError(
     OVERTAKEN,
-    `the retry did not run, because ${why}. It could put an old value over a new one. Drop it, or if the order does not matter, use "mesh dead-letters retry --force" or retryDeadLetters(ids, { force: true })`,
+    `the retry did not run, because ${why}. It could put an old value over a new one. Drop it, or if the order does not matter, use "mesh dead-letters retry --force" or node.admin.deadLetters.retry(ids, { force: true })`,
     { executed: 'no' },
   )
 }

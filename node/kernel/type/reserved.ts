@@ -58,7 +58,7 @@ export function refuseReserved(type: string): void {
   if (!isReserved(type)) return
   throw new MeshError(
     'BAD_INPUT',
-    `actor types whose names begin with ${PREFIX} are the mesh's own: use node.kv for the key-value store, and node.deadLetters() for dead letters`,
+    `actor types whose names begin with ${PREFIX} are the mesh's own: use node.kv for the key-value store, and node.admin.deadLetters.list() for dead letters`,
   )
 }
 

@@ -15,8 +15,8 @@ import {
   unpurgedPeers,
 } from '../../../mesh/registry/erasure.ts'
 import type { Erasure } from '../../../mesh/registry/types.ts'
+import type { EraseOptions, EraseOutcome } from '../../api/admin.ts'
 import { MeshError } from '../../api/errors.ts'
-import type { EraseOptions, EraseOutcome } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'

@@ -49,8 +49,8 @@ describe.each(['synced', 'manual', { everyMs: 500 }] as const)('with the durabil
     room.watch.view().subscribe(() => {})
     for (const fault of [
       () => mesh.advance(5000),
-      () => mesh.node.restartActor(Room, 'r'),
-      () => mesh.node.restartActor(Room, 'r', { force: true }),
+      () => mesh.node.admin.actors.restart(Room, 'r'),
+      () => mesh.node.admin.actors.restart(Room, 'r', { force: true }),
       () => mesh.crash(host).then(() => mesh.restart(host)),
     ]) {
       await fault()

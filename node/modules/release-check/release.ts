@@ -60,10 +60,8 @@ const refuse = (): never => {
 const NOWHERE: Invoke = {
   call: never,
   send: never,
-  history: never,
   watch: refuse,
   connect: refuse,
-  status: () => undefined,
 }
 
 export class Release {

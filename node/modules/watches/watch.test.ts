@@ -12,6 +12,7 @@ import type { ActorOptions } from '../../api/actor-options.ts'
 import type { MeshError } from '../../api/errors.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
+import { historyOfRef } from '../../kernel/test-support/refs.ts'
 import { restoreOne } from '../past/backup/test-support/restore-one.ts'
 import { asRelay } from './reader.ts'
 import { readWatchFrame, type ToHost, type ToWatcher } from './watch-frames.ts'
@@ -444,7 +445,7 @@ describe('the life of the actor', () => {
 
   test('a restore is a change like any other, also of a passivated actor', async () => {
     const { mesh, room, host, run } = await stage(roomWith({ idleMs: 1000 }))
-    const [{ record }] = (await mesh.await(room.history())).records as [{ record: number }] & object[]
+    const [{ record }] = (await mesh.await(historyOfRef(room))).records as [{ record: number }] & object[]
     await mesh.await(room.post('second'))
     const seen = see(room.watch.count())
     await mesh.untilTrue(() => mesh.node(host).runtime.host.passive === 1)
@@ -545,7 +546,7 @@ describe('the end', () => {
 
   test('a watcher that comes after the state is good again does not get the earlier error', async () => {
     const { mesh, at, room, host, run } = await stage()
-    const [{ record }] = (await mesh.await(room.history())).records as [{ record: number }] & object[]
+    const [{ record }] = (await mesh.await(historyOfRef(room))).records as [{ record: number }] & object[]
     const early = see(room.watch.atMost(1))
     await run(100)
     tap(mesh, host, ({ kind }) => [kind === 'over' ? 500 : 0])

@@ -55,7 +55,7 @@ test.concurrent.each([Trainer, FieldsTrainer])(
     expect(seen).toEqual([1, 2])
     await next.begun()
     expect(await actor.step()).toBe(2)
-    const { calls } = await node.explainActor(type.name, 'read')
+    const { calls } = await node.admin.actors.explain(type.name, 'read')
     expect(calls?.running[0]).toMatchObject({ method: 'train', isComputing: true, checkpoints: { count: 1 } })
     next.end()
     expect(await training).toBe(3)

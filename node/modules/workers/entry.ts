@@ -3,15 +3,12 @@
 
 import { MeshError } from '../../api/errors.ts'
 
-export { defaultMeshSettings } from '../../../mesh/settings.ts'
 export { Actor } from '../../api/actor.ts'
 export { defineMesh } from '../../api/definition.ts'
 export { ActorError, MeshError, PublicError } from '../../api/errors.ts'
-export { TIME_BOUNDS_MS } from '../../api/metrics.ts'
 export { endsOf, pair, pairsOf } from '../../api/pair-names.ts'
 export { Relation } from '../../api/relation.ts'
 export { snapshot } from '../../api/snapshot.ts'
-export { wait } from '../../api/wait.ts'
 
 /** A module may start a node when it is loaded in the main thread, but not in an actor's worker. */
 const onlyOutside = (name: string) => async (): Promise<never> => {

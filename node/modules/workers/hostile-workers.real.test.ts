@@ -9,6 +9,7 @@ import { CLOSE } from '../../api/close.ts'
 import { ActorError, hasCode } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { ODD } from '../../kernel/test-support/odd.ts'
+import { statusOfRef } from '../../kernel/test-support/refs.ts'
 import { createNode } from '../../on-demand.ts'
 import { Fragile, Hostile, HostileHere } from './test-support/hostile.ts'
 
@@ -61,10 +62,10 @@ test('an actor with a state does not end because a worker cannot load its module
   vi.stubEnv('HOSTILE_MODULE', 'broken')
   await failure(actor.with({ maxRetries: 0 }).exit())
   await expect
-    .poll(() => actor.status()?.cause, { timeout: 20_000 })
+    .poll(() => statusOfRef(actor)?.cause, { timeout: 20_000 })
     .toMatch(/hostile\.ts can't be loaded in a worker: RangeError: not today/)
   await sleep(1000) // its start is retried meanwhile
-  expect(actor.status()?.status).toBe('waiting')
+  expect(statusOfRef(actor)?.status).toBe('waiting')
   const fresh = node.actor(Fragile, 'fresh').with({ timeoutMs: 10_000 })
   await expect
     .poll(async () => String(await failure(fresh.post('never'))), { timeout: 30_000 })
@@ -97,8 +98,4 @@ test.each([Hostile, HostileHere])('threads that wait for each other: one call is
 test.each([Hostile, HostileHere])("the mesh's own actors are out of reach", async (type) => {
   const error = await failure(node.actor(type, 'reacher').reach('mesh:kv'))
   expect(error).toMatchObject({ code: 'BAD_INPUT' })
-})
-
-test.each([Hostile, HostileHere])('states of others, in the middle of a statement', async (type) => {
-  expect(await node.actor(type, 'x').states()).toEqual(['running', undefined])
 })

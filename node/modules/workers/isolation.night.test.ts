@@ -10,6 +10,7 @@ import { Actor } from '../../api/actor.ts'
 import { CLOSE } from '../../api/close.ts'
 import { ActorError, MeshError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
+import { historyOfRef, statusOfRef } from '../../kernel/test-support/refs.ts'
 import { createNode } from '../../on-demand.ts'
 import { ENDED_FLOWS, Note, PLACES } from '../queries/test-support/querying.ts'
 import {
@@ -151,7 +152,7 @@ describe.each([
     expect(await actor.get()).toBe(8)
   })
 
-  test('nested calls, references in the state, wait, cancelling', async () => {
+  test('nested calls, references in the state, races, cancelling', async () => {
     const actor = here('calls')
     expect(await actor.forward(`nested ${type.name}`, 3)).toBe(3)
     expect(await (await actor.keep(plain(`friend ${type.name}`))).add(1)).toBe(2)
@@ -180,16 +181,16 @@ describe.each([
     const actor = here('reach')
     const name = `reached ${type.name}`
     const refused = { ok: false, current: { key: name, value: { value: 7 }, version: 1 } }
-    expect(await actor.reach(name)).toEqual([7, refused, [name], true])
+    expect(await actor.reach(name)).toEqual([7, refused, [name]])
   })
 
   test('its own history', async () => {
     const actor = here('history')
     for (const by of [1, 2, 3]) await actor.add(by)
-    const { records } = await actor.history()
+    const { records } = await historyOfRef(actor)
     expect(records.filter(({ method }) => method === 'add')).toHaveLength(3)
     const [, second] = records
-    await node.restoreActors(type, { name: 'history', record: second!.record })
+    await node.admin.actors.restore(type, { name: 'history', record: second!.record })
     expect(await actor.add(10)).toBe(13)
   })
 })
@@ -206,8 +207,8 @@ describe.each([
     expect(await failure(actor.addAndFail('b', 100))).toMatchObject({ message: 'after that' })
     expect(await actor.look()).toEqual({ total: 1, seen: [['a', 1]], starts: [true] })
     expect(await actor.add('c', 2)).toBe(3)
-    const { records } = await actor.history()
-    await node.restoreActors(type, { name: 'fields', record: records[1]!.record })
+    const { records } = await historyOfRef(actor)
+    await node.admin.actors.restore(type, { name: 'fields', record: records[1]!.record })
     expect(await actor.look()).toMatchObject({ total: 1, seen: [['a', 1]] })
   })
 
@@ -217,7 +218,7 @@ describe.each([
     expect(await failure(actor.addAndFail('b', 1))).toMatchObject({ message: 'after that' })
     const error = await failure(actor.with({ timeoutMs: 1000 }).add('c', 1))
     expect(error).toMatchObject({ code: 'ACTOR_UNAVAILABLE' })
-    expect(String(actor.status()?.cause)).toContain(
+    expect(String(statusOfRef(actor)?.cause)).toContain(
       `${type.name}.loadState failed: RangeError: not with thirteen`,
     )
   })
@@ -249,7 +250,7 @@ describe('large typed arrays, which pass threads without copies and are patched 
       await watch.return?.()
       await expect(server.push(sparse, 3, true)).rejects.toThrow('diverged')
       expect(isAfter(await server.pull(), 3, 3)).toBe(true)
-      await node.restartActor(type, 'one')
+      await node.admin.actors.restart(type, 'one')
       expect(isAfter(await server.push(sparse, 2), 3, 5)).toBe(true)
       expect([isAfter(first, 3, 0), isAfter(seen, 3, 0)]).toEqual([true, true])
     },

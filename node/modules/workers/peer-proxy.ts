@@ -7,7 +7,6 @@ import { type ActorKey, actorKey, parseActorKey } from '../../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { hasCode, MeshError } from '../../api/errors.ts'
-import type { ActorHistory } from '../../api/history.ts'
 import type {
   Change,
   ChangesOptions,
@@ -235,9 +234,6 @@ export class PeerProxy {
           'code in a worker cannot hold a connection. Call the other actor, or use ref.send',
         )
       },
-      history: async (options) =>
-        (await this.#call(target, 'history', [options], {}, 'history')) as ActorHistory,
-      status: () => this.#ask('status', target),
     })
   }
 
@@ -246,16 +242,15 @@ export class PeerProxy {
     method: string,
     args: readonly unknown[],
     options: CallOptions,
-    t: 'call' | 'history' = 'call',
   ): Promise<unknown> {
-    const answer = this.#await(t, target, method, args, options)
+    const answer = this.#await('call', target, method, args, options)
     const value = await answer.finally(currentScope()?.beginCall(this.#init.types.find(target.type), method))
     return decodeUser(value!, this.makeRef)
   }
 
   /** Throws at once for arguments that cannot be sent. */
   #await(
-    t: 'call' | 'send' | 'history',
+    t: 'call' | 'send',
     target: Referent,
     method: string,
     args: readonly unknown[],

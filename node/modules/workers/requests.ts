@@ -5,10 +5,8 @@ import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/code
 import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
-import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { type AlarmTime, outside } from '../../api/running-call.ts'
-import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import type { Context } from '../../kernel/execute/context.ts'
@@ -29,8 +27,7 @@ export interface PeerCalls {
   index(type: string, name: string): InvokeIndex
   states(type: string, names: readonly string[], options: QueryOptions): Promise<unknown>
   changes(type: string, options: ChangesOptions): AsyncIterable<RelayedBatch>
-  history(target: Referent, options: HistoryOptions | undefined): Promise<ActorHistory>
-  status(target: Referent): ActorStatus | undefined
+
   connections(scope: CallScope, context: Context): RunConnections
 }
 
@@ -90,11 +87,6 @@ export class WorkerRequests {
       this.#inScope(run, () =>
         this.#init.calls.send(target, method, args, this.#abortable(call, options)).then(nothing),
       ),
-    history: (_: number, { run, target, args }: Calling) =>
-      this.#inScope(run, async () => {
-        const [range] = decodeUser(args, asReference) as [HistoryOptions?]
-        return encodeUser(await this.#init.calls.history(target, range), 'result')
-      }),
     /** Without a `selection`, the answer is the status of the index. */
     query: (
       call: number,
@@ -145,7 +137,6 @@ export class WorkerRequests {
 
   /** The worker blocks until it has the answer, because a method uses its task queue in the middle of a statement. */
   readonly syncHandlers = {
-    status: (target: Referent) => this.#init.calls.status(target),
     alarms: (run: number) => own(encodeUser(this.#init.scope(run)?.alarms(), 'list')),
     setAlarm: (run: number, id: string | undefined, when: AlarmTime, method: string, args: Uint8Array) =>
       this.#taskQueue(run).set(id, when, method, decodeUser(args, asReference) as unknown[]),

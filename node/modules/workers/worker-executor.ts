@@ -137,7 +137,7 @@ class WorkerExecutor implements Executor {
     this.#isolation = isolation
     this.#settings = settings
     this.#nextCheck = new Debounce(clock, CHECK_MS, () => this.#checkThread())
-    const { meshId, key, peer, boot, restarts, restored, epoch } = context
+    const { meshId, key, peer, restarts, restored, epoch } = context
     this.#requests = new WorkerRequests({
       calls,
       context,
@@ -148,7 +148,7 @@ class WorkerExecutor implements Executor {
       isolation,
       start: {
         type: info.name,
-        context: { meshId, key, peer, boot, restarts, restored, epoch },
+        context: { meshId, key, peer, restarts, restored, epoch },
         init: own(init.init),
         maxBytes,
         isReader,

@@ -34,9 +34,7 @@ export function workers(
     index: (type, name) => queries.index(type, name),
     states: (type, names, options) => queries.readStates(types.find(type)?.type ?? type, names, options),
     changes: (type, options) => queries.relayedChanges(type, options),
-    history: (of, options) => kernel.provided.history(target(of), options),
     connections: (scope, context) => connections.ofRun(scope, context),
-    status: (of) => kernel.invokeOn(kernel.targetOf(of)).status(),
   }
   const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls }
   return { provides: { openIsolated: (wanted, isolation) => openWorkerExecutor(wanted, isolation, parts) } }

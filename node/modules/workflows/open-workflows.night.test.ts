@@ -40,11 +40,11 @@ test('workflows in cold segments are counted, and leave the list when they end',
     await Promise.all(Array.from({ length: 10 }, (_, k) => node.actor(Order, `o${n + k}`).place()))
     await expect.poll(() => asleep, { timeout: 20_000, interval: 10 }).toBeGreaterThanOrEqual(n + 10)
   }
-  const open = async () => (await node.workflows()).counts[0]?.open
+  const open = async () => (await node.admin.workflows.list()).counts[0]?.open
   awake.clear()
   await expect.poll(open, { timeout: 20_000 }).toBe(100)
   expect([...awake]).toEqual([])
-  await node.terminateWorkflow(Order, 'o0', 'order')
+  await node.admin.workflows.terminate(Order, 'o0', 'order')
   await node.deleteActor(Order, 'o1')
   await expect.poll(open, { timeout: 20_000 }).toBe(98)
 }, 60_000)

@@ -35,7 +35,7 @@ test('open workflows are counted and paged without waking their actors, also aft
     const [found, before] = [[] as string[], starts]
     let after: string | undefined
     do {
-      const page = await mesh.node.workflows({ after, limit: 7 })
+      const page = await mesh.node.admin.workflows.list({ after, limit: 7 })
       expect(page.unreadable).toBeUndefined()
       found.push(...page.workflows.map(({ name }) => name))
       after = page.next
@@ -53,13 +53,13 @@ test('open workflows are counted and paged without waking their actors, also aft
   for (const name of names.slice(0, 10)) await mesh.actor(Order, name).pay()
   await mesh.advance('20s')
   expect(await listed()).toEqual(['o11', ...names.slice(10)])
-  expect(await mesh.node.workflows({ type: 'Order', limit: 2 })).toMatchObject({
+  expect(await mesh.node.admin.workflows.list({ type: 'Order', limit: 2 })).toMatchObject({
     counts: [{ type: 'Order', method: '_fulfil', open: 21, retrying: 1 }],
     workflows: [
       { waitsFor: [{ name: 'ship', error: 'Error: no van' }] },
       { waitsFor: [{ name: 'payment', kind: 'until' }] },
     ],
   })
-  expect((await mesh.node.workflows({ method: 'other' })).workflows).toEqual([])
-  await expect(mesh.node.workflows({ after: 'x' })).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  expect((await mesh.node.admin.workflows.list({ method: 'other' })).workflows).toEqual([])
+  await expect(mesh.node.admin.workflows.list({ after: 'x' })).rejects.toMatchObject({ code: 'BAD_INPUT' })
 })

@@ -12,7 +12,7 @@ class Echo extends Actor {
 
 test('a caller gets a large message back although frames are lost, and its socket ends with its role', async () => {
   const host = await start({ name: 'host', actors: { Echo } })
-  const caller = await start({ name: 'caller', invite: await host.invite({ role: 'call' }) })
+  const caller = await start({ name: 'caller', invite: await host.admin.members.invite({ role: 'call' }) })
   await isWhole([host, caller])
   const socket = caller.actor(Echo, 'x').connect()
   const lengths: number[] = []
@@ -22,6 +22,6 @@ test('a caller gets a large message back although frames are lost, and its socke
   for (const length of [1, 3_000_000, 2]) socket.send(new Uint8Array(length))
   await soon(() => expect(lengths).toEqual([1, 3_000_000, 2]))
   expect(socket.resumes).toBe(0)
-  await host.setRole('caller', 'keep')
+  await host.admin.members.setRole('caller', 'keep')
   expect(await socket.ended).toMatchObject({ error: { code: 'ROLE_TOO_LOW' } })
 })

@@ -2,7 +2,8 @@
 
 import { serialize } from 'node:v8'
 import { expect, test, vi } from 'vitest'
-import { Actor, index, type MeshNode, type Role, unique } from '../../index.ts'
+import type { Role } from '../../../mesh/registry/roles.ts'
+import { Actor, index, type MeshNode, unique } from '../../index.ts'
 import { METRICS } from '../../ops/observe/metrics-schema.ts'
 import { insideOf, isWhole, soon, start } from './test-support/nodes.ts'
 
@@ -34,7 +35,12 @@ const first = (values: AsyncIterable<unknown>) => values[Symbol.asyncIterator]()
 
 async function hostAnd(role: Role) {
   const host = await start({ actors })
-  const other = await start({ name: 'other', actors, host: false, invite: await host.invite({ role }) })
+  const other = await start({
+    name: 'other',
+    actors,
+    host: false,
+    invite: await host.admin.members.invite({ role }),
+  })
   await isWhole([host, other])
   const { driver } = insideOf(other)
   const spies = [vi.spyOn(driver, 'service'), vi.spyOn(driver, 'message'), vi.spyOn(driver, 'gossip')]
@@ -63,11 +69,11 @@ const readsOfHosts = (node: MeshNode) => [
   () => node.states(Patient, ['ada']),
   () => findings(node).page({ states: true }),
   () => first(node.changes(Patient)),
-  () => node.explainActor(Patient, 'ada'),
+  () => node.admin.actors.explain(Patient, 'ada'),
   () => node.transaction((tx) => tx.actor(Patient, 'ada').read()),
-  () => node.workflows(),
+  () => node.admin.workflows.list(),
   () => node.consumers(),
-  () => node.erase(),
+  () => node.admin.actors.erase(),
 ]
 
 async function expectRefused(deeds: readonly (() => PromiseLike<unknown>)[]): Promise<void> {
@@ -88,11 +94,11 @@ test('an honest keeper is told at once, also in an attached process, and its own
       () => findings(node).status(),
       () => first(findings(node).watch()),
       () => node.hasActor(Patient, 'ada'),
-      () => node.actors(),
+      () => node.admin.actors.list(),
     ])
-    expect(node.status()).toMatchObject({ admitted: true, members: 2 })
+    expect(node.admin.status()).toMatchObject({ admitted: true, members: 2 })
     await soon(async () => {
-      const [own, ...others] = await node.metrics()
+      const [own, ...others] = await node.admin.metrics()
       expect(own).toMatchObject({ memory: {} })
       expect(others.filter((each) => 'memory' in each)).toEqual([])
       expect(others.find(({ peer }) => peer.peerId === host.peerId)).toMatchObject({
@@ -101,24 +107,28 @@ test('an honest keeper is told at once, also in an attached process, and its own
     })
   }
   const ofEachProcess = [{ memory: {} }, { memory: {} }, { memory: {} }]
-  await soon(async () => expect(await host.metrics()).toMatchObject(ofEachProcess))
+  await soon(async () => expect(await host.admin.metrics()).toMatchObject(ofEachProcess))
 })
 
 test('[keepers-only-keep]: a modified keeper hears no data but its copies, and changes none', async () => {
   const { host, other, hasHeard, skipOwnChecks } = await hostAnd('keep')
-  await isWhole([host, other, await start({ host: false, invite: await host.invite({ role: 'keep' }) })])
-  await host.metrics()
+  await isWhole([
+    host,
+    other,
+    await start({ host: false, invite: await host.admin.members.invite({ role: 'keep' }) }),
+  ])
+  await host.admin.metrics()
   await ada(host).write(SECRET)
   await host.kv.put('k', SECRET)
   await host.kv.put(SECRET, 1)
   await ada(host).send.fail()
   expect(await findings(host).get(SECRET)).toMatchObject({ name: 'ada' })
-  await soon(async () => expect(await host.deadLetters()).toHaveLength(1))
+  await soon(async () => expect(await host.admin.deadLetters.list()).toHaveLength(1))
 
   const own = skipOwnChecks()
   await expectRefused(callsAndWatches(other))
   await soon(() => expect(findings(other).with({ timeoutMs: 500 }).page()).rejects.toThrow('the role "keep"'))
-  await other.metrics()
+  await other.admin.metrics()
   own.mockRestore()
 
   expect([await ada(host).read(), await host.kv.get('k')]).toMatchObject([SECRET, { value: SECRET }])
@@ -143,12 +153,12 @@ test('a caller reads rows, but no states, and watches none of the bookkeeping', 
 test('a caller that becomes a keeper loses its watches, and no open invite brings them back', async () => {
   const { host, other } = await hostAnd('call')
   await ada(host).write('harmless')
-  await host.invite({ role: 'call' })
+  await host.admin.members.invite({ role: 'call' })
   const watches = [ada(other).watch.read(), findings(other).watch()].map((each) =>
     each[Symbol.asyncIterator](),
   )
   for (const watch of watches) await watch.next()
-  expect(await host.setRole('other', 'keep')).toMatchObject({ withdrawn: 1 })
+  expect(await host.admin.members.setRole('other', 'keep')).toMatchObject({ withdrawn: 1 })
   await ada(host).write(SECRET)
   await expectRefused(watches.map((watch) => () => watch.next()))
 })

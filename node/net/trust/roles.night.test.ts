@@ -18,6 +18,7 @@ import { type MeshNode, restoreMesh } from '../../index.ts'
 import { Exchange } from '../../kernel/call/exchange.ts'
 import type { CallFrame } from '../../kernel/messages/frames.ts'
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
+import { historyOfRef } from '../../kernel/test-support/refs.ts'
 import { CREATE, DELETE, RESTART } from '../../kernel/type/reserved.ts'
 import { Streams } from '../../web/http/streams.ts'
 import { decodeInvite } from '../transport/invite.ts'
@@ -41,7 +42,7 @@ import {
 const TOO_LOW = { code: 'ROLE_TOO_LOW' }
 const KEY = 'k'.repeat(43)
 const counterAt = (node: MeshNode) => node.actor(Counter, 'c')
-const entryOf = (node: MeshNode) => node.members().find(({ self }) => self)
+const entryOf = (node: MeshNode) => node.admin.members.list().find(({ self }) => self)
 
 /** From now on, the node takes itself for an admin. */
 function modified(node: MeshNode): ReturnType<typeof insideOf> {
@@ -107,9 +108,13 @@ test('a caller uses actors', async () => {
   for await (const count of counterAt(b).watch.get())
     if (count === 2 || !(await counterAt(a).increment())) break
   await b.kv.put('k', 1)
-  expect((await b.actors({ type: 'Counter' })).actors).toMatchObject([{ name: 'c', peer: { name: 'a' } }])
+  expect((await b.admin.actors.list({ type: 'Counter' })).actors).toMatchObject([
+    { name: 'c', peer: { name: 'a' } },
+  ])
   await counterAt(b).send.fail()
-  await soon(async () => expect(await a.deadLetters()).toMatchObject([{ method: 'fail', attempts: 2 }]))
+  await soon(async () =>
+    expect(await a.admin.deadLetters.list()).toMatchObject([{ method: 'fail', attempts: 2 }]),
+  )
 })
 
 describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
@@ -120,13 +125,13 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     for (const deed of [
       () => b.deleteActor('Counter', 'c'),
       () => b.createActor(Counter, 'new'),
-      () => b.actorState('Counter', 'c'),
-      () => b.backup(join(tempDir(), 'all')),
-      () => b.deadLetters(),
-      () => b.rescueRegistry({ acceptLoss: true }),
-      () => counterAt(b).history(),
-      () => b.invite(),
-      () => b.setRole('b', 'admin'),
+      () => b.admin.actors.state('Counter', 'c'),
+      () => b.admin.backup(join(tempDir(), 'all')),
+      () => b.admin.deadLetters.list(),
+      () => b.admin.rescue.registry({ acceptLoss: true }),
+      () => historyOfRef(counterAt(b)),
+      () => b.admin.members.invite(),
+      () => b.admin.members.setRole('b', 'admin'),
     ])
       await expect(deed(), String(deed)).rejects.toMatchObject(TOO_LOW)
     await b.leave()
@@ -203,7 +208,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
   test('[message-needs-role]: cannot write, seal or read logs, forge the registry, or speak for others', async () => {
     const [a, b, c] = await meshWith('admin', 'admin')
     await counterAt(a).increment()
-    const x = await start({ invite: await a.invite({ role }), keep: false })
+    const x = await start({ invite: await a.admin.members.invite({ role }), keep: false })
     await isWhole([a, b, c, x])
     const victims = [a, b, c].map((node) => insideOf(node).driver)
     const own = insideOf(x).driver
@@ -265,10 +270,10 @@ test('[undefined-opens-nothing]: no option falls back to a wider default, also i
   const lacking = undefined as never
   for (const node of [holder, await start({ dataDir: holder.dataDir })])
     for (const deed of [
-      () => node.invite({ role: lacking }),
-      () => node.invite({ expiresInMs: lacking }),
-      () => node.actors({ type: Counter, prefix: lacking }),
-      () => node.restoreActors(Counter, { at: Date.now(), name: lacking }),
+      () => node.admin.members.invite({ role: lacking }),
+      () => node.admin.members.invite({ expiresInMs: lacking }),
+      () => node.admin.actors.list({ type: Counter, prefix: lacking }),
+      () => node.admin.actors.restore(Counter, { at: Date.now(), name: lacking }),
       () => node.index('Counter', 'any').count({ prefix: lacking }),
       () => node.call('Counter', 'c', 'increment', [], { keyOwner: lacking }),
       () => node.transaction((tx) => tx.kv.get('key'), { keyOwner: lacking }),
@@ -318,7 +323,7 @@ test('a caller cannot hide the dead letters with one that is unreadable', async 
     ({ method }) => (method === 'adopt' ? { method: 'keep', args: encode([work]) } : {}),
     async () => {
       await counterAt(b).send.fail()
-      await soon(async () => expect(await a.deadLetters()).toMatchObject([{ args: [args] }]))
+      await soon(async () => expect(await a.admin.deadLetters.list()).toMatchObject([{ args: [args] }]))
     },
   )
 })
@@ -327,20 +332,20 @@ test('a host manages actors, and cannot decide who belongs', async () => {
   const a = await start({ name: 'a' })
   const audit: string[] = []
   a.on('audit', ({ text }) => audit.push(text))
-  const invite = await a.invite({ uses: 2 })
+  const invite = await a.admin.members.invite({ uses: 2 })
   const b = await start({ name: 'b', invite, host: false, keep: false })
   const c = await start({ name: 'c', secret: secretOf(a), join: addressesOf(a), host: false, keep: false })
   await counterAt(b).increment()
-  await b.backup(join(tempDir(), 'all'))
-  await c.restartActor('Counter', 'c', { force: true })
+  await b.admin.backup(join(tempDir(), 'all'))
+  await c.admin.actors.restart('Counter', 'c', { force: true })
   await b.deleteActor('Counter', 'c', { keepName: true })
   await b.deleteActor('Counter', 'c')
   await expect(b.deleteActor('Counter', 'c')).rejects.toThrow('no actor')
   for (const deed of [
-    () => b.invite(),
-    () => b.rotateSecret(),
-    () => b.expel('a'),
-    () => b.setRole('b', 'admin'),
+    () => b.admin.members.invite(),
+    () => b.admin.members.rotateSecret(),
+    () => b.admin.members.expel('a'),
+    () => b.admin.members.setRole('b', 'admin'),
   ])
     await expect(deed(), String(deed)).rejects.toMatchObject(TOO_LOW)
 
@@ -362,8 +367,8 @@ test('a host manages actors, and cannot decide who belongs', async () => {
   } as const
   const message = { kind: 'cmd', issued } as const
   await answersTo(b, a, [message, { kind: 'relayed', from: admin.self, boot: admin.boot, message }])
-  await a.rotateSecret()
-  await a.expel('c')
+  await a.admin.members.rotateSecret()
+  await a.admin.members.expel('c')
   expect(audit.slice(1)).toEqual([
     'b got the role host with an invite of a',
     'c got the role admin with the secret',
@@ -382,11 +387,11 @@ test('a running peer follows its role up and down, and no call is lost', async (
   const [a, b, c] = await meshWith('keep', 'call')
   const names = [...'0123456789abcdefghij']
   const increment = () => Promise.all(names.map((name) => a.actor(Counter, name).increment()))
-  await a.setRole('c', 'host')
+  await a.admin.members.setRole('c', 'host')
   await soon(() => expect(insideOf(a).driver.pointer!.replicas).toHaveLength(3))
   await increment()
-  await soon(() => expect(c.status().actorsHere).toBeGreaterThan(0))
-  await a.setRole('c', 'call')
+  await soon(() => expect(c.admin.status().actorsHere).toBeGreaterThan(0))
+  await a.admin.members.setRole('c', 'call')
   expect(await increment()).toEqual(names.map(() => 2))
   await isWhole([a, b, c])
   expect(entryOf(c)).toMatchObject({ role: 'call', host: false, keep: false, actors: 0, head: false })
@@ -394,18 +399,20 @@ test('a running peer follows its role up and down, and no call is lost', async (
 
 test('[pointer-needs-signature]: a host that was away takes over from replicas alone, who never lead', async () => {
   const [a, b, c] = await meshWith('keep', 'keep')
-  const d = await start({ invite: await a.invite(), keep: false })
+  const d = await start({ invite: await a.admin.members.invite(), keep: false })
   await d[CLOSE]()
   await a[CLOSE]()
   const again = await start({ dataDir: a.dataDir })
-  await soon(() => expect(again.status()).toMatchObject({ admitted: true, members: 3, registryReplicas: 3 }))
+  await soon(() =>
+    expect(again.admin.status()).toMatchObject({ admitted: true, members: 3, registryReplicas: 3 }),
+  )
   await counterAt(again).increment()
   await Promise.all([again, b, c].map((node) => node[CLOSE]()))
   const rest = await Promise.all(
     [b, c, d].map(({ dataDir }) => start({ dataDir, keep: dataDir !== d.dataDir })),
   )
   expect(await counterAt(rest[2]!).increment()).toBe(2)
-  await soon(() => expect(rest.map((node) => node.status().isHead)).toEqual([false, false, true]))
+  await soon(() => expect(rest.map((node) => node.admin.status().isHead)).toEqual([false, false, true]))
   const began = performance.now()
   await rest[2]!.leave()
   expect(performance.now() - began).toBeLessThan(insideOf(d).driver.settings.leaveTimeoutMs / 2)
@@ -445,12 +452,14 @@ describe('a mesh whose only admin is gone', () => {
   test('gets one from most of its hosts', async () => {
     const [a, b, c] = await meshWith('host', 'host')
     await a.leave()
-    await expect(b.invite()).rejects.toThrow('run "mesh members set-role b admin" on most of the hosts')
-    expect([await b.setRole('b', 'admin'), await c.setRole('b', 'admin')]).toMatchObject([
-      { missingVotes: 1 },
-      { missingVotes: 0 },
-    ])
-    await isWhole([b, c, await start({ invite: await b.invite() })])
+    await expect(b.admin.members.invite()).rejects.toThrow(
+      'run "mesh members set-role b admin" on most of the hosts',
+    )
+    expect([
+      await b.admin.members.setRole('b', 'admin'),
+      await c.admin.members.setRole('b', 'admin'),
+    ]).toMatchObject([{ missingVotes: 1 }, { missingVotes: 0 }])
+    await isWhole([b, c, await start({ invite: await b.admin.members.invite() })])
   })
 
   test('gets one by the secret, even if only replicas are left', async () => {
@@ -459,7 +468,7 @@ describe('a mesh whose only admin is gone', () => {
     await Promise.all([a[CLOSE](), b[CLOSE]()])
     const owner = await start({ dataDir: b.dataDir, secret: secretOf(a) })
     expect(await counterAt(owner).increment()).toBe(2)
-    await owner.invite()
+    await owner.admin.members.invite()
   })
 
   test('gets a new one that has the secret and the addresses of the replicas', async () => {
@@ -473,13 +482,14 @@ describe('a mesh whose only admin is gone', () => {
   test('gets one after a rescue, and from a backup', async () => {
     const [a, b, c] = await meshWith('host', 'host')
     const [file, dataDir] = [join(tempDir(), 'all'), tempDir()]
-    await c.backup(file)
+    await c.admin.backup(file)
     for (const node of [a, b]) insideOf(node).driver.stop()
     await Promise.all([a[CLOSE](), b[CLOSE]()])
     await soon(() => expect(insideOf(c).driver.hearsHead).toBe(false))
-    await c.rescueRegistry({ acceptLoss: true })
-    await c.setRole('c', 'admin')
+    await c.admin.rescue.registry({ acceptLoss: true })
+    await c.admin.members.setRole('c', 'admin')
     await restoreMesh(file, dataDir)
-    for (const node of [c, await start({ dataDir })]) await start({ invite: await node.invite() })
+    for (const node of [c, await start({ dataDir })])
+      await start({ invite: await node.admin.members.invite() })
   })
 })

@@ -65,7 +65,7 @@ test.each([
 test('an answer in many pieces keeps its characters', async () => {
   const { node, client } = await serve()
   const warnings = ['€ä\n'.repeat(100_000)]
-  vi.spyOn(node, 'status').mockReturnValue({ ...FAKE_STATUS, warnings })
+  vi.spyOn(node.admin, 'status').mockReturnValue({ ...FAKE_STATUS, warnings })
   expect((await client.send('GET /v1/status')).warnings).toEqual(warnings)
 })
 

@@ -24,7 +24,14 @@ import type { RestoreProgress } from '../../api/restoring.ts'
 import { RECORD } from '../../api/watch.ts'
 import { role } from '../../driver/registry-shapes.ts'
 import type { RunningRows } from '../../modules/release-check/rows.ts'
-import { type DeclaredOperations, OPERATION_NAMES, OPERATIONS, type OperationName } from '../operations.ts'
+import {
+  callOperation,
+  type DeclaredOperations,
+  type MethodOf,
+  OPERATION_NAMES,
+  OPERATIONS,
+  type OperationName,
+} from '../operations.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
 import { fromLine, toLine } from './lines.ts'
@@ -73,7 +80,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
 
   'POST /v1/actors': route(
     { type: optional(filled), prefix: someText, after: optional(filled), limit: optional(positive) },
-    (query) => node.actors({ ...query, allowPartial: true }),
+    (query) => node.admin.actors.list({ ...query, allowPartial: true }),
   ),
   'POST /v1/index/status': route(ofIndex, ({ type, index }) => node.index(type, index).status()),
   'POST /v1/index/count': route(range, async ({ type, index, ...keys }) => ({
@@ -95,7 +102,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
 
   'POST /v1/invite': route(
     { role: optional(role), uses: optional(number), expiresInMs: optional(number) },
-    async (options) => ({ invite: await node.invite(options), ...(actors && { actors }) }),
+    async (options) => ({ invite: await node.admin.members.invite(options), ...(actors && { actors }) }),
   ),
   /** Answers once the node has closed. `handedOver` is false if the others have to recover some of its actors. */
   'POST /v1/leave': route({}, async () => ({ handedOver: await handOver(node) })),
@@ -108,7 +115,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
     }),
   ),
   'POST /v1/state': route({ ...actor, record: optional(positive) }, async ({ type, name, ...options }) => {
-    const { fields: _, ...found } = await node.actorState(type, name, options)
+    const { fields: _, ...found } = await node.admin.actors.state(type, name, options)
     return { ...found, state: toReadable(found.state), args: toReadable(found.args) }
   }),
   'POST /v1/state-table': route({ type: filled, names: list(filled, LARGEST_PAGE) }, ({ type, names }) =>
@@ -122,7 +129,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
   ),
   /** The stored state as a line of an export (lines.ts). */
   'POST /v1/export': route(actor, async ({ type, name }) => {
-    const found = await node.actorState(type, name)
+    const found = await node.admin.actors.state(type, name)
     return { line: toLine({ ...found, name }), notes: found.notes }
   }),
   'POST /v1/changes': stream(
@@ -135,17 +142,22 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
     { type: filled, lines: list(anything), replace: flag },
     ({ type, lines, replace }) =>
       Promise.all(
-        lines.map(fromLine).map((line) => node.importActor(type, line, { replace }).catch(errorToWire)),
+        lines
+          .map(fromLine)
+          .map((line) => node.admin.actors.import(type, line, { replace }).catch(errorToWire)),
       ),
   ),
   'POST /v1/history': route(
     { ...actor, limit: optional(positive), before: optional(positive) },
-    ({ type, name, ...page }) => node.actor(type, name).history(page),
+    ({ type, name, ...page }) => node.admin.actors.history(type, name, page),
   ),
   'POST /v1/dead-letters': route(
     { actor: optional(filled), ids: optional(list(positive)), limit: optional(positive) },
     async (query) =>
-      (await node.deadLetters(query)).map((letter) => ({ ...letter, args: shortened(letter.args) })),
+      (await node.admin.deadLetters.list(query)).map((letter) => ({
+        ...letter,
+        args: shortened(letter.args),
+      })),
   ),
 
   /** A migration can take hours, so this answers after `waitMs` at the latest. `status` is left out while no host has the type. */
@@ -155,11 +167,11 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
       try {
         return {
           hasEnded: true,
-          status: await node.migrate(type, { to, signal: AbortSignal.timeout(waitMs) }),
+          status: await node.admin.actors.migrate(type, { to, signal: AbortSignal.timeout(waitMs) }),
         }
       } catch (error) {
         if (!hasCode(error, 'CALL_CANCELLED')) throw error
-        return { hasEnded: false, status: node.migrations().find((each) => each.type === type) }
+        return { hasEnded: false, status: node.admin.actors.migrations().find((each) => each.type === type) }
       }
     },
   ),
@@ -175,7 +187,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
   'POST /v1/archive/verify': stream({}, (_, signal) => verification(node, signal)),
   /** For the dashboard, which may neither name a source nor touch more than one actor. */
   'POST /v1/restore-record': route({ ...actor, record: positive }, async ({ type, ...from }) => {
-    await node.restoreActors(type, from)
+    await node.admin.actors.restore(type, from)
   }),
   /** `key`: that of the source, in hex or base64. */
   'POST /v1/restore-actors': route(
@@ -194,8 +206,8 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
       dryRun: optional(flag),
     },
     ({ id, type, source, key, ...options }) =>
-      node
-        .restoreActors(type, {
+      node.admin.actors
+        .restore(type, {
           ...options,
           source: source && { url: source, ...(key && { key }) },
           onProgress: (progress) => restores.set(id, progress),
@@ -241,7 +253,7 @@ type SentBy<Readers> = Readers extends readonly [infer First, ...infer Rest]
 type OperationRoutes = {
   [Name in OperationName as RouteOf<Name>[0]]: RouteHandler<
     SentBy<RouteOf<Name>>,
-    Awaited<ReturnType<MeshNode[Name]>>
+    Awaited<ReturnType<MethodOf<Name>>>
   >
 }
 
@@ -253,9 +265,9 @@ function operationRoutes(node: ControlledNode): OperationRoutes {
     if (path === undefined) continue
     routes[path] = (body) => {
       readOrRefuse(fields({}), body) // Even without arguments, the body has to be an object.
-      return Reflect.apply(
-        node[name],
+      return callOperation(
         node,
+        name,
         readers.map((read) => readOrRefuse(read, body)),
       )
     }
@@ -269,7 +281,7 @@ function verification(node: ControlledNode, signal: AbortSignal): AsyncIterable<
     signal.throwIfAborted() // Nobody waits for the rest, and a bucket charges for it.
     if (lines.readableLength === 0) lines.push(progress)
   }
-  node.verifyArchive({ onProgress }).then(
+  node.admin.archive.verify({ onProgress }).then(
     (verified) => {
       lines.push(verified)
       lines.push(null)

@@ -225,7 +225,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
 
   test('an actor with a call that is quarantined does not look healthy', PATIENCE, async () => {
     await page.route('**/v1/explain*', async (route) => {
-      const explained = await node.explainActor('Note', 'b')
+      const explained = await node.admin.actors.explain('Note', 'b')
       await route.fulfill({ json: { ...explained, status: { ...explained.status, cause: 'quarantined' } } })
     })
     await open('Actors')
@@ -277,7 +277,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       expect(changes.findLast((text) => text.startsWith('dashboard'))).toMatch(
         /drop dead letters 13,[\d,]+ and 2 more, asked from/,
       )
-      expect(await node.deadLetters()).toEqual([])
+      expect(await node.admin.deadLetters.list()).toEqual([])
       expect(wrong).toEqual([])
     },
   )
@@ -332,10 +332,10 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await open('Overview')
     expect(await page.getByText('Migrations and indexes').count()).toBe(0)
     await page.route('**/v1/status', (route) =>
-      route.fulfill({ json: { ...node.status(), migrations: [{ ...migration, failsBroadly: true }] } }),
+      route.fulfill({ json: { ...node.admin.status(), migrations: [{ ...migration, failsBroadly: true }] } }),
     )
     await page.route('**/v1/metrics', async (route) =>
-      route.fulfill({ json: (await node.metrics()).map((peer) => ({ ...peer, indexes: [index] })) }),
+      route.fulfill({ json: (await node.admin.metrics()).map((peer) => ({ ...peer, indexes: [index] })) }),
     )
     await page.locator('.verdict.bad').getByText('A migration fails for many states').waitFor()
     expect(await page.getByLabel('Migration of Note').getAttribute('value')).toBe('0.4')
@@ -349,7 +349,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   test('a halted actor makes the banner red, until it is deleted', PATIENCE, async () => {
     await node.actor(Brittle, 'a').touch()
     Brittle.isBroken = true
-    await node.restartActor(Brittle, 'a').catch(() => {})
+    await node.admin.actors.restart(Brittle, 'a').catch(() => {})
     await expect(node.actor(Brittle, 'a').touch()).rejects.toThrow('halted')
     await open('Overview')
     await page.locator('.verdict.bad').getByText('1 actor does not answer').waitFor()

@@ -127,7 +127,7 @@ describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
   })
 
   test('a peer without the role says so, and shows names', PATIENCE, async () => {
-    const invite = await host.invite({ role: 'call' })
+    const invite = await host.admin.members.invite({ role: 'call' })
     const peer = await start('caller', { invite, host: false, keep: false })
     await page.goto(`${peer.dashboard}#/actors/Card`)
     await see(/Only names are shown: .*role/)

@@ -123,7 +123,7 @@ test('a node serves what it measures, and never the names of its actors', async 
 test('the process with the port shows all processes of its machine, and the machine once', async () => {
   const holder = await start({ name: 'shop' })
   const attached = await start({ dataDir: holder.node.dataDir })
-  const processes = () => holder.node.members()[0]!.processes?.filter(({ host }) => host)
+  const processes = () => holder.node.admin.members.list()[0]!.processes?.filter(({ host }) => host)
   await expect.poll(processes, { timeout: 20_000 }).toHaveLength(2)
   const names = Array.from({ length: 40 }, (_, n) => `${n}`)
   await Promise.all(names.map((name) => attached.node.actor(Counter, name).increment()))
@@ -144,13 +144,13 @@ test('the process with the port shows all processes of its machine, and the mach
       expect(processesIn(name)).toEqual([undefined])
     await expect.poll(async () => (await fetch(`${url}/readyz`)).text(), { timeout: 20_000 }).toBe('ok\n')
   }
-  await expect(holder.node.expel(label)).rejects.toThrow(/is a process.*name the machine: shop/)
-  expect(await attached.node.metrics()).toMatchObject([
+  await expect(holder.node.admin.members.expel(label)).rejects.toThrow(/is a process.*name the machine: shop/)
+  expect(await attached.node.admin.metrics()).toMatchObject([
     { peer: { name: 'shop' }, disk: {} },
     { peer: { name: label } },
   ])
   await expect
-    .poll(() => holder.node.status(), { timeout: 20_000 })
+    .poll(() => holder.node.admin.status(), { timeout: 20_000 })
     .toMatchObject({
       actorsHere: 40,
       processes: [
@@ -219,7 +219,7 @@ test('it says whether it is alive and ready, and ends with the node', async () =
 
 test('after a loss, the others are not ready but go on serving, and the last one cannot hand over', async () => {
   const a = await start()
-  const invite = await a.node.invite({ uses: 2 })
+  const invite = await a.node.admin.members.invite({ uses: 2 })
   const [b, c] = [await start({ invite }), await start({ invite })]
   await a.node.actor(Counter, 'x').increment()
   const statuses = async () => [

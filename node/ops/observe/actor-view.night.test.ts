@@ -68,27 +68,30 @@ async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
 async function two(): Promise<{ host: MeshNode; other: MeshNode }> {
   ;({ promise: shipped, resolve: ship } = Promise.withResolvers<void>())
   const host = await start({ name: 'host' })
-  return { host, other: await start({ name: 'other', actors: {}, invite: await host.invite() }) }
+  return {
+    host,
+    other: await start({ name: 'other', actors: {}, invite: await host.admin.members.invite() }),
+  }
 }
 
 test('a peer without the class reads states: of a busy actor, and as of a record', async () => {
   const { host, other } = await two()
   const cart = host.actor(Cart, 'ada')
   await cart.add('tea')
-  const { record } = await other.actorState('Cart', 'ada')
+  const { record } = await other.admin.actors.state('Cart', 'ada')
   const late = cart.ship('cups')
   await vi.waitFor(async () => {
-    const { state, notes } = await other.actorState('Cart', 'ada')
+    const { state, notes } = await other.admin.actors.state('Cart', 'ada')
     expect(state).toEqual({ lines: ['tea'] })
     expect(notes.join()).toContain('ship has been running')
   })
-  const { calls } = await other.explainActor('Cart', 'ada')
+  const { calls } = await other.admin.actors.explain('Cart', 'ada')
   expect(calls?.running).toMatchObject([{ method: 'ship', by: 'host', waitsFor: [] }])
   ship()
   await late
-  expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
-  expect((await other.actorState('Cart', 'ada', { record })).state).toEqual({ lines: ['tea'] })
-  await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  expect((await other.admin.actors.state('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
+  expect((await other.admin.actors.state('Cart', 'ada', { record })).state).toEqual({ lines: ['tea'] })
+  await expect(other.admin.actors.state('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
 })
 
 test('an attached process tells the connections, watches and errors of its actor, until they are deleted or erased', async () => {
@@ -96,7 +99,7 @@ test('an attached process tells the connections, watches and errors of its actor
   const attached = await createNode({ dataDir: holder.dataDir, actors: { Room }, host: true, control: true })
   open.unshift(attached)
   const room = attached.actor(Room, 'a')
-  const traffic = async () => (await holder.explainActor('Room', 'a')).traffic
+  const traffic = async () => (await holder.admin.actors.explain('Room', 'a')).traffic
   const fail = (text: string) => expect(room.fail(text)).rejects.toThrow(text)
   await room.open()
   for (const text of ['full', 'locked', 'full']) await fail(text)
@@ -123,8 +126,8 @@ test('an attached process tells the connections, watches and errors of its actor
   await room.open()
   expect((await traffic())?.errors).toEqual([])
   await fail('the address of Ada')
-  await holder.erase()
-  expect(JSON.stringify([await traffic(), await holder.metrics()])).not.toContain('Ada')
+  await holder.admin.actors.erase()
+  expect(JSON.stringify([await traffic(), await holder.admin.metrics()])).not.toContain('Ada')
 }, 90_000)
 
 test('explains actors that were not created, have no owner, or have ended', async () => {
@@ -133,17 +136,18 @@ test('explains actors that were not created, have no owner, or have ended', asyn
   const picky = host.actor(Picky, 'x').with({ timeoutMs: 500 }).ping()
   await expect(picky).rejects.toThrow()
   await host.actor(Cart, 'ada').add('tea')
-  await other.explainActor('Cart', 'ada') // the first request begins the counting
+  await other.admin.actors.explain('Cart', 'ada') // the first request begins the counting
   await expect(host.call('Cart', 'ada', 'fail', [])).rejects.toThrow()
-  expect((await other.explainActor('Cart', 'ada')).sentences[1]).toBe(
+  expect((await other.admin.actors.explain('Cart', 'ada')).sentences[1]).toBe(
     'Methods of Cart that failed on host: fail 1 time (mostly RangeError).',
   )
   await host.deleteActor('Cart', 'ada', { keepName: true })
   await vi.waitFor(async () => {
-    const first = async (type: string, name: string) => (await other.explainActor(type, name)).sentences[0]
+    const first = async (type: string, name: string) =>
+      (await other.admin.actors.explain(type, name)).sentences[0]
     await expect(first('Broken', 'x')).rejects.toThrow('there is no actor')
     expect(await first('Picky', 'x')).toContain('because it has no owner: needs a peer with gpu=yes')
     expect(await first('Cart', 'ada')).toBe('Cart/ada was stopped, and answers no calls.')
   })
-  await expect(other.explainActor('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  await expect(other.admin.actors.explain('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
 })

@@ -1,7 +1,7 @@
 // Finds links that have been missing for long, for the log, which names each once. A link that comes and goes counts as
 // missing all the time.
 
-import type { MissingLink } from '../../api/node.ts'
+import type { MissingLink } from '../../api/admin.ts'
 
 /** Shorter gaps repair themselves, or the peer is declared lost, which the log reports anyway. */
 const LASTING_MS = 10_000

@@ -1,7 +1,7 @@
 // Describes missing and relayed links. A separate file, so that `mesh doctor` does not load the transport.
 
 import { namesOf } from '../../../mesh/peer-names.ts'
-import type { MissingLink, RelayedLink } from '../../api/node.ts'
+import type { MissingLink, RelayedLink } from '../../api/admin.ts'
 
 /** At most this many peers are named in one sentence. */
 const MAX_NAMED = 5

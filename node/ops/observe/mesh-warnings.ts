@@ -29,7 +29,7 @@ const ALONE_MS = 10_000
 const PAUSE: Warning = {
   key: 'paused',
   code: 'PAUSED',
-  text: `the mesh ${PAUSED}. If it is meant to do that work, run "mesh resume" or node.resume()`,
+  text: `the mesh ${PAUSED}. If it is meant to do that work, run "mesh resume" or node.admin.resume()`,
   over: 'the mesh is resumed',
   afterMs: 0,
 }
@@ -182,7 +182,7 @@ function emptiedTypes({ registry }: MeshDriver): readonly Warning[] {
     .map(([type]) => ({
       key: `emptied ${type}`,
       code: 'TYPE_WITHOUT_CLASS',
-      text: `no host has the class ${type}. It has no known actors, but its shards hold up counts and keep their disk space. Start a host with the class, or discard them with "mesh actors delete --all ${type}" or node.deleteType`,
+      text: `no host has the class ${type}. It has no known actors, but its shards hold up counts and keep their disk space. Start a host with the class, or discard them with "mesh actors delete --all ${type}" or node.admin.actors.deleteAll`,
       over: `the shards of ${type} hold nothing up any more`,
     }))
 }

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { bootId, type PeerId, peerId, storeId } from '../../../mesh/ids.ts'
 import type { Liveness, Member } from '../../../mesh/membership/types.ts'
-import type { MissingLink } from '../../api/node.ts'
+import type { MissingLink } from '../../api/admin.ts'
 import { type DialOutcome, TransportError, type TransportErrorCode } from '../../net/transport/index.ts'
 import { LastingGaps } from './lasting-gaps.ts'
 import { inSentences } from './link-sentences.ts'

@@ -49,8 +49,13 @@ const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
   vi.waitFor(
     async () => {
       for (const node of nodes) {
-        expect(node.status()).toMatchObject({ admitted: true, members: nodes.length, registrySafe: true })
-        for (const { replicas } of (await node.actors()).actors) expect(replicas).toHaveLength(nodes.length)
+        expect(node.admin.status()).toMatchObject({
+          admitted: true,
+          members: nodes.length,
+          registrySafe: true,
+        })
+        for (const { replicas } of (await node.admin.actors.list()).actors)
+          expect(replicas).toHaveLength(nodes.length)
       }
     },
     { timeout: 30_000, interval: 50 },
@@ -58,7 +63,7 @@ const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
 
 async function three(): Promise<[MeshNode, MeshNode, MeshNode]> {
   const a = await start(join(tempDir(), 'a'))
-  const invite = await a.invite({ uses: 2 })
+  const invite = await a.admin.members.invite({ uses: 2 })
   const nodes: [MeshNode, MeshNode, MeshNode] = [
     a,
     await start(join(tempDir(), 'b'), { invite }),

@@ -37,7 +37,7 @@ test('a full disk shows in the status, the metrics, the readiness and the answer
     code: 'DISK_FULL',
     executed: 'no',
   })
-  expect(node.status().warnings.join()).toContain('the disk of a is full')
+  expect(node.admin.status().warnings.join()).toContain('the disk of a is full')
   expect(await page('metrics')).toMatch(/^actor_mesh_disk_full\S* 1$/m)
   expect(await page('readyz')).toContain('the disk of a is full')
   expect((await page('servingz')).trim()).toBe('ok')

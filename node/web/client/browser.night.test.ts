@@ -86,7 +86,7 @@ test.skipIf(CHROMIUM === undefined)(
       servers[at] = createServer(app)
       createGateway(nodes[at], { user, actors }).attach(servers[at])
     }
-    for (const at of [0, 1, 2]) await start(at, await nodes[0]?.invite())
+    for (const at of [0, 1, 2]) await start(at, await nodes[0]?.admin.members.invite())
 
     const browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'] })
     onTestFinished(() => browser.close())

@@ -107,7 +107,7 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
         'application/problem+json',
       ])
     }
-    expect((await mesh.node.actors({ type: 'Room' })).actors).toEqual([])
+    expect((await mesh.node.admin.actors.list({ type: 'Room' })).actors).toEqual([])
     expect(errors).toEqual([])
   })
 

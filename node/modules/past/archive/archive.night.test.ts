@@ -17,9 +17,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { zstdDecompressSync } from 'node:zlib'
 import { afterEach, expect, test, vi } from 'vitest'
+import type { RestoreOptions } from '../../../api/admin.ts'
 import type { ArchiveAddress } from '../../../api/archive.ts'
 import { CLOSE } from '../../../api/close.ts'
-import type { MeshNode, NodeOptions, RestoreOptions } from '../../../api/node.ts'
+import type { MeshNode, NodeOptions } from '../../../api/node.ts'
 import { Actor, createNode, restoreMesh, verifyArchive } from '../../../index.ts'
 
 class Notes extends Actor<{ all: string[] }> {
@@ -56,9 +57,9 @@ const objectsIn = (archive: string): readonly string[] =>
     .filter((name) => !name.includes('leases/') && statSync(join(archive, name)).isFile())
     .sort()
 const archived = (node: MeshNode, time = Date.now()) =>
-  vi.waitFor(() => expect(node.status().archive?.newest).toBeGreaterThan(time), 20_000)
+  vi.waitFor(() => expect(node.admin.status().archive?.newest).toBeGreaterThan(time), 20_000)
 const refused = (node: MeshNode, whose: string) =>
-  vi.waitFor(() => expect(node.status().archive?.problem).toContain(whose), 20_000)
+  vi.waitFor(() => expect(node.admin.status().archive?.problem).toContain(whose), 20_000)
 
 /** An archive whose mesh has been closed. Resolves with a time between its two notes. */
 async function filled(archive: string | ArchiveAddress, options: Partial<NodeOptions> = {}): Promise<number> {
@@ -98,7 +99,7 @@ test('a mesh that was closed is restored with its last call, or to a time, and s
 test('a test or a tool does not write into the archive that its environment names', async () => {
   vi.stubEnv('MESH_ARCHIVE', tempDir())
   const node = await start({}).finally(() => vi.unstubAllEnvs())
-  await expect(node.verifyArchive()).rejects.toThrow('needs its address')
+  await expect(node.admin.archive.verify()).rejects.toThrow('needs its address')
 })
 
 /** All that is readable without a key: the bytes, and whatever zstd makes of them from any place on. */
@@ -125,7 +126,7 @@ test('[key-covers-every-part]: no byte of an archive or a backup shows a type, a
     await archived(node) // An archive that begins after the calls would lack the journals that were compacted by then.
     for (let n = 0; n < 20; n++) await node.actor(Notes, name).add(note)
     await archived(node)
-    await node.backup(join(place, 'mesh'))
+    await node.admin.backup(join(place, 'mesh'))
     await node[CLOSE]()
     const files = objectsIn(place)
     for (const kind of ['timelines/', 'manifests/', '/pages-', '/inventory-'])
@@ -152,7 +153,7 @@ test('[key-refuses-plain]: an archive and a backup are read with their own key, 
     const node = await start({ archive: { url: archive, ...keyed } })
     await notes(node).add('good')
     await archived(node)
-    await node.backup(mesh)
+    await node.admin.backup(mesh)
     return { node, mesh, all: [archive, mesh] }
   }
   const [keyed, plain, dataDir] = [await sourcesWith({ key }), await sourcesWith({}), tempDir()]
@@ -167,7 +168,8 @@ test('[key-refuses-plain]: an archive and a backup are read with their own key, 
   await expect(restoreMesh(plain.mesh, dataDir, { key } as never)).rejects.toThrow('options.key')
   expect(readdirSync(dataDir)).toEqual([])
 
-  const restore = (node: MeshNode, source: string | ArchiveAddress) => node.restoreActors(Notes, { source })
+  const restore = (node: MeshNode, source: string | ArchiveAddress) =>
+    node.admin.actors.restore(Notes, { source })
   await expect(restore(keyed.node, plain.mesh)).rejects.toThrow('was written without a key')
   await expect(restore(plain.node, keyed.mesh)).rejects.toThrow('needs its key')
   await restore(keyed.node, keyed.mesh)
@@ -190,16 +192,16 @@ test('[one-key-per-address]: a mesh without the key, or with another one, begins
 test('[no-plain-copy-by-accident]: a host that lacks the key writes no backup, and nothing into an empty store', async () => {
   const [url, empty, file] = [tempDir(), tempDir(), join(tempDir(), 'backup')]
   const keyed = await start({ name: 'keyed', archive: { url, key } })
-  const invite = await keyed.invite({ uses: 2 })
+  const invite = await keyed.admin.members.invite({ uses: 2 })
   const keyless = await start({ invite, keep: true, archive: empty })
   await start({ invite, keep: true })
   await notes(keyed).add('good')
   await archived(keyless)
   const why = 'keyed has a key for its archive'
-  await expect(keyless.backup(file)).rejects.toThrow(why)
-  await keyless.backup(file, { key })
-  await expect(keyless.restoreActors(Notes, { source: file })).rejects.toThrow(why)
-  await vi.waitFor(() => expect(keyed.status().registryReplicas).toBe(3), 20_000)
+  await expect(keyless.admin.backup(file)).rejects.toThrow(why)
+  await keyless.admin.backup(file, { key })
+  await expect(keyless.admin.actors.restore(Notes, { source: file })).rejects.toThrow(why)
+  await vi.waitFor(() => expect(keyed.admin.status().registryReplicas).toBe(3), 20_000)
   await keyed[CLOSE]()
   await refused(keyless, why)
   expect(objectsIn(empty)).toEqual([])
@@ -261,12 +263,12 @@ test('a running mesh misses its newest manifest, and uploads again what is damag
   await archived(node)
   const last = objectsIn(archive).findLast((name) => name.includes('manifests/'))!
   rmSync(join(archive, last))
-  expect((await node.verifyArchive()).problems).toEqual([{ object: last, why: 'is missing' }])
+  expect((await node.admin.archive.verify()).problems).toEqual([{ object: last, why: 'is missing' }])
   const chunks = objectsIn(archive).filter((name) => name.includes('logs/'))
   for (const name of chunks) writeFileSync(join(archive, name), 'spoiled')
-  expect((await node.verifyArchive()).problems.length).toBeGreaterThanOrEqual(chunks.length)
+  expect((await node.admin.archive.verify()).problems.length).toBeGreaterThanOrEqual(chunks.length)
   await archived(node)
-  expect((await node.verifyArchive()).problems).toEqual([])
+  expect((await node.admin.archive.verify()).problems).toEqual([])
   expect(await restoredNotes(archive)).toEqual(['good'])
 })
 
@@ -280,15 +282,17 @@ test('[own-timeline-only]: a restored mesh writes nothing at the address of its 
   await refused(copy, 'it has the archive of the mesh')
   expect(objectsIn(archive)).toEqual(before)
 
-  await copy.takeOverArchive()
+  await copy.admin.archive.takeOver()
   await archived(copy)
   expect(objectsIn(archive).filter((name) => name.startsWith('1/'))).toEqual(
     before.filter((name) => name.startsWith('1/')),
   )
   expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'of the copy'])
   expect(await restoredNotes(archive, { at: between })).toEqual(['good'])
-  await expect(copy.restoreActors(Notes, { at: between })).rejects.toThrow(`give ${archive} as the source`)
-  await copy.restoreActors(Notes, { at: between, source: archive })
+  await expect(copy.admin.actors.restore(Notes, { at: between })).rejects.toThrow(
+    `give ${archive} as the source`,
+  )
+  await copy.admin.actors.restore(Notes, { at: between, source: archive })
   expect(await notes(copy).list()).toEqual(['good'])
 })
 
@@ -303,8 +307,8 @@ test('the timeline of a predecessor can be chosen by its number, until it expire
   }
   await filled(archive)
   const second = await successor(1 / 86_400)
-  expect(second.status().archive?.retentionDays).toBe(7) // [retention-belongs-to-archive]
-  await second.setArchiveRetention(1 / 86_400)
+  expect(second.admin.status().archive?.retentionDays).toBe(7) // [retention-belongs-to-archive]
+  await second.admin.archive.setRetention(1 / 86_400)
   await vi.waitFor(() => expect(readdirSync(archive).sort()).toEqual(['2', 'leases', 'timelines']), 20_000)
   await expect(restoredNotes(archive, { timeline: 9 })).rejects.toThrow(/no timeline 9.*: 2 \(mesh .* to /)
   await notes(second).add('second')
@@ -351,7 +355,7 @@ test('[timeline-follows-lineage]: an old copy of the disk does not write over wh
   await notes(old).add('of the copy')
   await refused(old, 'a newer state of this mesh')
   expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'good', 'bad'])
-  await old.takeOverArchive()
+  await old.admin.archive.takeOver()
   await archived(old)
   expect(await restoredNotes(archive)).toEqual(['good', 'bad', 'of the copy'])
 })

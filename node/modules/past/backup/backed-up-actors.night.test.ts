@@ -35,7 +35,7 @@ test('each actor comes once with its newest state, however many partitions there
     // The next round makes it anew.
     await node.deleteActor(Notes, `${round + 1}`)
     model.delete(`Notes/${round + 1}`)
-    if (round === 2) await node.backup(file, { key })
+    if (round === 2) await node.admin.backup(file, { key })
     await node[CLOSE]()
   }
 

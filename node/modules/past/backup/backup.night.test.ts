@@ -18,6 +18,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../../api/close.ts'
 import type { MeshNode, NodeOptions } from '../../../api/node.ts'
 import { Actor, createNode, restoreMesh, type Workflow } from '../../../index.ts'
+import { historyOfRef } from '../../../kernel/test-support/refs.ts'
 import { restoreOne } from './test-support/restore-one.ts'
 import { contentOf } from './test-support/rewrite.ts'
 
@@ -71,7 +72,7 @@ async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
 async function mesh(size: number, first: Partial<NodeOptions> = {}): Promise<MeshNode[]> {
   const nodes = [await start(first)]
   const { dataDir: _own, ...rest } = first
-  const invite = await nodes[0]!.invite({ uses: size })
+  const invite = await nodes[0]!.admin.members.invite({ uses: size })
   while (nodes.length < size) nodes.push(await start({ ...rest, invite }))
   await isWhole(nodes)
   return nodes
@@ -81,7 +82,11 @@ const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
   vi.waitFor(
     () => {
       for (const node of nodes)
-        expect(node.status()).toMatchObject({ admitted: true, members: nodes.length, registrySafe: true })
+        expect(node.admin.status()).toMatchObject({
+          admitted: true,
+          members: nodes.length,
+          registrySafe: true,
+        })
     },
     { timeout: 30_000, interval: 50 },
   )
@@ -123,7 +128,7 @@ test('a mesh under load is restored at other addresses: no money appears or is l
   await vi.waitFor(() => expect(done.length).toBeGreaterThan(50), { timeout: 30_000 })
   const file = join(tempDir(), 'mesh.backup')
   const before = [...done]
-  const backup = await nodes[1]!.backup(file)
+  const backup = await nodes[1]!.admin.backup(file)
   const count = done.length
   await vi.waitFor(() => expect(done.length).toBeGreaterThan(count + 20), { timeout: 30_000 })
   isOver = true
@@ -148,11 +153,11 @@ test('one actor gets its state from the backup, whatever happened to it since', 
   const [a, b] = [node.actor(Account, 'a'), node.actor(Account, 'b')]
   await a.pay('1', 'b', 100)
   const file = join(tempDir(), 'mesh.backup')
-  await node.backup(file)
+  await node.admin.backup(file)
   await a.pay('2', 'b', 100)
   await restoreOne(node, 'Account', 'a', { source: file })
   expect(await a.look()).toEqual({ balance: OPENING - 100, moves: ['1'] })
-  expect((await a.history()).records[0]).toMatchObject({ kind: 'restore', method: 'backup' })
+  expect((await historyOfRef(a)).records[0]).toMatchObject({ kind: 'restore', method: 'backup' })
   await node.deleteActor('Account', 'b')
   await restoreOne(node, 'Account', 'b', { source: file })
   expect(await b.look()).toEqual({ balance: OPENING + 100, moves: [] })
@@ -168,7 +173,7 @@ test('a damaged or cut off backup, and a directory that is not empty, are refuse
   const node = await start()
   await node.actor(Account, 'a').pay('1', 'b', 100)
   const file = join(tempDir(), 'mesh.backup')
-  const { bytes } = await node.backup(file)
+  const { bytes } = await node.admin.backup(file)
   const whole = readFileSync(file)
   expect(whole.length).toBe(bytes)
   const dataDir = tempDir()
@@ -196,7 +201,7 @@ test('a damaged or cut off backup, and a directory that is not empty, are refuse
   expect(readdirSync(dataDir)).toEqual(['notes.txt'])
   rmSync(join(dataDir, 'notes.txt'))
   expect(await restoreMesh(file, dataDir)).toMatchObject({ actors: 2 })
-  await expect(node.backup(join(dataDir, 'nowhere', 'x'))).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await expect(node.admin.backup(join(dataDir, 'nowhere', 'x'))).rejects.toMatchObject({ code: 'BAD_INPUT' })
   expect(await node.actor(Account, 'a').look()).toMatchObject({ balance: OPENING - 100 })
 })
 
@@ -207,14 +212,14 @@ test('a backup replaces only files, and two backups can be written to one name',
   const [file, link, device] = ['mesh.backup', 'latest', 'device'].map((name) => join(dir, name))
   writeFileSync(file!, 'of last week')
   symlinkSync(file!, link!)
-  await Promise.all([link, file, link].map((name) => node.backup(name!)))
+  await Promise.all([link, file, link].map((name) => node.admin.backup(name!)))
   expect(lstatSync(link!).isSymbolicLink()).toBe(true)
   expect(await restoreMesh(file!, join(dir, 'restored'))).toMatchObject({ actors: 2 })
 
   const server = createServer().listen(device) // the file system treats it like /dev/null
   await new Promise((resolve) => server.once('listening', resolve))
   for (const name of [device!, dir])
-    await expect(node.backup(name)).rejects.toMatchObject({
+    await expect(node.admin.backup(name)).rejects.toMatchObject({
       code: 'BAD_INPUT',
       message: expect.stringContaining('is not a file'),
     })
@@ -243,7 +248,8 @@ test('the peer with the only copy of the registry returns without its store, and
   rmSync(join(first!.dataDir, 'store'), { recursive: true })
   start({ dataDir: first!.dataDir, joinTimeoutMs: 25_000 }).catch(() => {})
   await vi.waitFor(
-    () => expect(second!.status().warnings.join()).toMatch(/Start the data directory that .* had before/),
+    () =>
+      expect(second!.admin.status().warnings.join()).toMatch(/Start the data directory that .* had before/),
     { timeout: 20_000 },
   )
 })
@@ -270,13 +276,13 @@ test('a backup includes unsaved answered calls, alarms and the key-value store',
   await node.kv.put('key', { deep: [1] })
   await node.actor(Notes, 'b').add('put off')
   const file = join(tempDir(), 'mesh.backup')
-  await node.backup(file)
+  await node.admin.backup(file)
   const dataDir = tempDir()
   await restoreMesh(file, dataDir)
   const again = await start({ actors, dataDir })
   expect(await again.actor(Notes, 'b').all()).toEqual(['put off'])
   expect((await again.kv.get('key'))?.value).toEqual({ deep: [1] })
-  await again.resume()
+  await again.admin.resume()
   await vi.waitFor(async () => expect(await again.actor(Notes, 'a').all()).toEqual(['rung']), 20_000)
 })
 
@@ -284,9 +290,9 @@ test('a backup ends with its node, at once', async () => {
   const node = await start()
   await node.actor(Account, 'ada').look()
   const file = join(tempDir(), 'mesh')
-  const under = node.backup(file)
+  const under = node.admin.backup(file)
   await Promise.all([node[CLOSE](), under.catch(() => {})])
-  await expect(node.backup(file)).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
+  await expect(node.admin.backup(file)).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
 }, 30_000) // half of the time that a backup waits for a lost peer
 
 class Watch extends Actor<{ ticks: number }> {
@@ -317,12 +323,12 @@ test.each([
   const watch = node.actor(Watch, 'one')
   await watch.wind(5)
   const file = join(tempDir(), 'mesh')
-  await node.backup(file)
+  await node.admin.backup(file)
   await (what === 'stopped'
     ? node.deleteActor('Watch', 'one', { keepName: true })
     : node.deleteActor('Watch', 'one'))
   if (what.includes('again')) await watch.wind(-1)
-  if (what.includes('throws')) await node.restartActor('Watch', 'one', { force: true })
+  if (what.includes('throws')) await node.admin.actors.restart('Watch', 'one', { force: true })
   await restoreOne(node, 'Watch', 'one', { source: file })
   expect(await watch.look()).toEqual({ ticks: 5, alarms: [3_600_005] })
 })
@@ -340,7 +346,7 @@ test('an actor that was restored after its deletion rings without a call', async
   const node = await start({ actors: { Bell } })
   await node.actor(Bell, 'one').set()
   const file = join(tempDir(), 'mesh')
-  await node.backup(file)
+  await node.admin.backup(file)
   await node.deleteActor('Bell', 'one')
   rung = false
   await restoreOne(node, 'Bell', 'one', { source: file })
@@ -352,15 +358,15 @@ test('a restored mesh has the dead letters, and warns of them', async () => {
   await node.actor(Account, 'closed').look()
   await node.deleteActor('Account', 'closed', { keepName: true })
   await node.actor(Account, 'ada').send('rent', 'closed', 5)
-  await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(1), 20_000)
+  await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).toHaveLength(1), 20_000)
   const file = join(tempDir(), 'backup')
-  await node.backup(file)
+  await node.admin.backup(file)
   const dataDir = tempDir()
   await restoreMesh(file, dataDir)
   const restored = await start({ dataDir })
-  expect(await restored.deadLetters()).toMatchObject([{ args: ['rent', 5], code: 'ACTOR_DIED' }])
+  expect(await restored.admin.deadLetters.list()).toMatchObject([{ args: ['rent', 5], code: 'ACTOR_DIED' }])
   const warning = '1 dead letter: a send to Account/closed failed for good in receive ('
-  await vi.waitFor(() => expect(restored.status().warnings.join()).toContain(warning), 20_000)
+  await vi.waitFor(() => expect(restored.admin.status().warnings.join()).toContain(warning), 20_000)
 })
 
 test('an actor that was being deleted at the consistent cut of a backup delivers its last sends in the restored mesh, and ends', async () => {
@@ -376,13 +382,13 @@ test('an actor that was being deleted at the consistent cut of a backup delivers
     }
   }
   const actors = { Bank, Payer }
-  const payers = async (node: MeshNode) => (await node.actors({ type: Payer })).actors
+  const payers = async (node: MeshNode) => (await node.admin.actors.list({ type: Payer })).actors
   const node = await start({ actors })
   await node.actor(Payer, 'ada').pay()
   node.deleteActor('Payer', 'ada').catch(() => {})
   await vi.waitFor(async () => expect(await payers(node)).toEqual([]), 20_000)
   const file = join(tempDir(), 'backup')
-  await node.backup(file)
+  await node.admin.backup(file)
   await node[CLOSE]()
   isDown = false
   const dataDir = tempDir()
@@ -413,14 +419,14 @@ test('a workflow goes on in a restored mesh, and in a deleted actor that is rest
   }
   const hasNames = (node: MeshNode, count: number): Promise<void> =>
     vi.waitFor(async () => {
-      const { workflows } = await node.explainActor('Order', 'a')
+      const { workflows } = await node.admin.actors.explain('Order', 'a')
       expect(workflows?.[0]?.steps ?? []).toHaveLength(count)
     }, 20_000)
   const node = await start({ actors: { Order } })
   await node.actor(Order, 'a').place()
   await hasNames(node, 2)
   const file = join(tempDir(), 'backup')
-  await node.backup(file)
+  await node.admin.backup(file)
   await node.deleteActor('Order', 'a')
   await restoreOne(node, 'Order', 'a', { source: file })
   await restoreOne(node, 'Order', 'a', { source: file })
@@ -428,7 +434,7 @@ test('a workflow goes on in a restored mesh, and in a deleted actor that is rest
   await restoreMesh(file, dataDir)
   for (const each of [node, await start({ dataDir, actors: { Order } })]) {
     await each.actor(Order, 'a').approve()
-    await each.resume()
+    await each.admin.resume()
     await hasNames(each, 0)
   }
   expect(done).toEqual(['charge', 'ship', 'ship'])
@@ -467,15 +473,15 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
     await node.actor(Profile, name).set(secret + randomBytes(8000).toString('hex'))
   await node.actor(Profile, 'large').send.refuse(secret)
   await node.actor(Profile, 'other').send.refuse('stays')
-  await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(2), 10_000)
+  await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).toHaveLength(2), 10_000)
   await node.actor(Profile, 'again').tell(secret)
-  await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(4), 20_000)
-  await node.erase() // puts the blocks into tables and blob files
+  await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).toHaveLength(4), 20_000)
+  await node.admin.actors.erase() // puts the blocks into tables and blob files
   for (const name of ['keyed', 'again', 'stopped', 'large'])
     await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
   await node.actor(Profile, 'again').set('new')
   const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
-  expect(await node.backup(file)).toMatchObject({ actors: 1 })
+  expect(await node.admin.backup(file)).toMatchObject({ actors: 1 })
   const content = await contentOf(file)
   expect([secret, 'Profile/large', 'Profile/again'].map((each) => content.includes(each))).toEqual([
     false,
@@ -483,7 +489,7 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
     true,
   ])
   expect(files().length > 0).toBe(true)
-  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
   expect(files()).toEqual([])
 
   await restoreMesh(file, dataDir)
@@ -491,8 +497,8 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
   await expect(keyed(restored)).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
   await expect(restored.actor(Profile, 'stopped').set('')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
   expect(await restored.hasActor(Profile, 'large')).toBe(false)
-  expect((await restored.actorState(Profile, 'again')).state).toEqual({ text: 'new' })
-  expect(await restored.deadLetters()).toMatchObject([{ args: ['stays'] }, { code: 'ERASED' }])
+  expect((await restored.admin.actors.state(Profile, 'again')).state).toEqual({ text: 'new' })
+  expect(await restored.admin.deadLetters.list()).toMatchObject([{ args: ['stays'] }, { code: 'ERASED' }])
 })
 
 test('a state whose records span several journals is restored, alone and with its mesh', async () => {
@@ -503,10 +509,10 @@ test('a state whose records span several journals is restored, alone and with it
     await node.actor(Account, 'large').pay(id, 'bank', 1)
     await node.actor(Account, `filler-${n}`).pay('.'.repeat(30_000), 'bank', 1)
   }
-  const { records } = await node.actor(Account, 'large').history()
+  const { records } = await node.admin.actors.history(Account, 'large')
   expect(records.filter(({ bytes }) => bytes > 20_000)).toHaveLength(1)
   const file = join(tempDir(), 'backup')
-  await node.backup(file)
+  await node.admin.backup(file)
   await node.deleteActor(Account, 'large')
   await restoreOne(node, 'Account', 'large', { source: file })
   expect((await node.actor(Account, 'large').look()).moves).toEqual(moves)

@@ -5,6 +5,7 @@ import { temporaryDirectory } from '../../../../checkpoint/store/test-support/te
 import { Actor } from '../../../api/actor.ts'
 import { CLOSE } from '../../../api/close.ts'
 import type { NodeOptions } from '../../../api/node.ts'
+import { historyOfRef } from '../../../kernel/test-support/refs.ts'
 import { createNode } from '../../../on-demand.ts'
 
 class Account extends Actor<{ cents: number }> {
@@ -31,8 +32,10 @@ test('actors come from any moment of an archive that another mesh has written', 
   const archivedAfter = async (cents: number): Promise<number> => {
     await origin.actor(Account, 'ada').pay(cents)
     const at = Date.now() + 100
-    await expect.poll(() => origin.status().archive?.newest ?? 0, { timeout: 20_000 }).toBeGreaterThan(at)
-    return origin.status().archive!.newest!
+    await expect
+      .poll(() => origin.admin.status().archive?.newest ?? 0, { timeout: 20_000 })
+      .toBeGreaterThan(at)
+    return origin.admin.status().archive!.newest!
   }
   const at = await archivedAfter(500)
   await archivedAfter(1)
@@ -40,14 +43,16 @@ test('actors come from any moment of an archive that another mesh has written', 
 
   const node = await start()
   const cents = () => node.actor(Account, 'ada').pay(0)
-  expect(await node.restoreActors(Account, { source, at })).toMatchObject({
+  expect(await node.admin.actors.restore(Account, { source, at })).toMatchObject({
     at,
     broughtBack: { first: ['ada'] },
   })
   expect(await cents()).toBe(500)
-  await node.restoreActors(Account, { source })
+  await node.admin.actors.restore(Account, { source })
   expect(await cents()).toBe(501)
-  await expect(node.restoreActors(Account, { source, at: at - 3600_000 })).rejects.toThrow('Choose one from')
+  await expect(node.admin.actors.restore(Account, { source, at: at - 3600_000 })).rejects.toThrow(
+    'Choose one from',
+  )
 })
 
 test('a restore to a record does not repeat a send of the actor to itself', async () => {
@@ -55,8 +60,8 @@ test('a restore to a record does not repeat a send of the actor to itself', asyn
   const ada = node.actor(Account, 'ada')
   await ada.payInTwo(5)
   await expect.poll(() => ada.pay(0), { timeout: 20_000 }).toBe(10)
-  const { record } = (await ada.history()).records.find(({ method }) => method === 'payInTwo')!
-  expect(await node.restoreActors(Account, { name: 'ada', record })).toMatchObject({
+  const { record } = (await historyOfRef(ada)).records.find(({ method }) => method === 'payInTwo')!
+  expect(await node.admin.actors.restore(Account, { name: 'ada', record })).toMatchObject({
     sentAgain: { count: 0 },
   })
   expect(await ada.pay(0)).toBe(5)

@@ -98,7 +98,7 @@ export interface RestoringParts extends PastParts {
   readonly archiveKey: () => Cipher | undefined
 }
 
-/** `node.restoreActors`. */
+/** `node.admin.actors.restore`. */
 export async function restoreActors(
   parts: RestoringParts,
   type: string,

@@ -53,7 +53,7 @@ test('sends, alarms, steps and jobs keep their keys, and so does the work that t
   const first = await start('first')
   await first.actor(Service, 'main').begin('')
   await vi.waitUntil(() => seen.size > 0, 30_000)
-  await first.backup(file)
+  await first.admin.backup(file)
   const runsSoFar = seen.size
   isOpen = true
   await vi.waitUntil(() => of(seen, true).length > runsSoFar, 30_000)
@@ -63,7 +63,7 @@ test('sends, alarms, steps and jobs keep their keys, and so does the work that t
   seen = new Map()
 
   await restoreMesh(file, join(directory, 'second'))
-  await (await start('second')).resume()
+  await (await start('second')).admin.resume()
   await whenDone()
   expect(of(seen, false)).toEqual(of(before, false))
   expect(of(before, true)).toContainEqual(of(seen, true)[0])

@@ -7,6 +7,7 @@ import type { ActorRef } from '../../../api/actor.ts'
 import { Actor } from '../../../api/actor.ts'
 import type { ActorOptions } from '../../../api/actor-options.ts'
 import { hasCode } from '../../../api/errors.ts'
+import { historyOfRef } from '../../../kernel/test-support/refs.ts'
 import { restoreOne } from '../backup/test-support/restore-one.ts'
 
 class Diary extends Actor<{ lines: string[] }> {
@@ -83,7 +84,7 @@ describe('history', () => {
     await mesh.await(diary(mesh, 'b').arm())
     await mesh.clock.run(200)
     for (const at of 'abcd') {
-      const { records, missing, unreadable } = await mesh.await(diary(mesh, at).history())
+      const { records, missing, unreadable } = await mesh.await(historyOfRef(diary(mesh, at)))
       expect({ missing, unreadable }).toEqual({ missing: [], unreadable: [] })
       expect(records.map(({ record, kind, method, caller }) => [record, kind, method, caller])).toEqual([
         [5, 'alarm', 'write', undefined],
@@ -109,7 +110,7 @@ describe('history', () => {
     let snapshots = 0
     for (let before: number | undefined; before !== 1; before = seen.at(-1)!) {
       const page = await mesh.await(
-        diary(mesh, 'b').history({ limit: 7, ...(before !== undefined && { before }) }),
+        historyOfRef(diary(mesh, 'b'), { limit: 7, ...(before !== undefined && { before }) }),
       )
       expect(page).toMatchObject({ missing: [], unreadable: [] })
       for (const { record, kind, method, whole, restorable, foldedInto } of page.records) {
@@ -131,7 +132,7 @@ describe('history', () => {
     const lost = diary(mesh, owner).write('lost')
     lost.catch(() => {})
     await mesh.clock.run(200)
-    const { records } = await mesh.await(diary(mesh, owner).history())
+    const { records } = await mesh.await(historyOfRef(diary(mesh, owner)))
     expect(records.map(({ record }) => record)).toEqual([2, 1])
   })
 
@@ -143,7 +144,7 @@ describe('history', () => {
     const [at] = others(mesh, first)
     mesh.crash(first)
     await mesh.await(diary(mesh, at!).write('4'))
-    const soon = await mesh.await(diary(mesh, at!).history())
+    const soon = await mesh.await(historyOfRef(diary(mesh, at!)))
     expect(soon.records.find(({ kind }) => kind === 'call')).toMatchObject({
       method: 'write',
       caller: at,
@@ -158,7 +159,7 @@ describe('history', () => {
       const isCopied = shards.of(actorKey('Diary', 'x'))!.segments.length === 0
       return isCopied && [...journals.values()].every(({ status }) => status.kind === 'open')
     })
-    const later = await mesh.await(diary(mesh, at!).history())
+    const later = await mesh.await(historyOfRef(diary(mesh, at!)))
     expect(later.missing.at(-1)!.from).toBe(1)
     expect(later.records.length).toBeGreaterThan(0)
     await expect(
@@ -172,7 +173,7 @@ describe('history', () => {
     const owner = host(mesh)
     const [at] = others(mesh, owner)
     mesh.node(owner).peer.sendService = () => true // its answers are lost, but nobody recovers it
-    const { records, missing, unreadable } = await mesh.await(diary(mesh, at!).history())
+    const { records, missing, unreadable } = await mesh.await(historyOfRef(diary(mesh, at!)))
     expect({ records, missing }).toEqual({ records: [], missing: [] })
     expect(unreadable).toEqual([
       expect.stringContaining(`is open at ${owner}`),
@@ -186,7 +187,7 @@ describe('history', () => {
     const closed = diary(mesh, 'b')
     mesh.node('b').runtime.close()
     const asked = [
-      closed.history(),
+      historyOfRef(closed),
       restoreOne(mesh.node('b').runtime.past.backups, 'Diary', 'x', { record: 1 }),
       closed.all(),
     ]
@@ -199,12 +200,12 @@ describe('history', () => {
 
   test('is refused for missing actors and wrong options', async () => {
     const mesh = await peers('abc')
-    await expect(mesh.await(diary(mesh, 'a', 'nobody').history())).rejects.toThrow(
+    await expect(mesh.await(historyOfRef(diary(mesh, 'a', 'nobody')))).rejects.toThrow(
       'there is no actor Diary/nobody',
     )
     await mesh.await(diary(mesh, 'a').write('one'))
-    await expect(mesh.await(diary(mesh, 'a').history({ limit: 0 }))).rejects.toThrow('limit is 0')
-    await expect(mesh.await(diary(mesh, 'a').history({ before: 1.5 }))).rejects.toThrow(
+    await expect(mesh.await(historyOfRef(diary(mesh, 'a'), { limit: 0 }))).rejects.toThrow('limit is 0')
+    await expect(mesh.await(historyOfRef(diary(mesh, 'a'), { before: 1.5 }))).rejects.toThrow(
       expect.objectContaining({ name: 'MeshError', code: 'BAD_INPUT' }),
     )
   })
@@ -219,7 +220,7 @@ describe('a restore to a record', () => {
     expect(await mesh.await(diary(mesh, 'c').write('other'))).toBe(3)
     await mesh.await(restoreOne(mesh.node('b').runtime.past.backups, 'Diary', 'x', { record: 4 }))
     expect(await mesh.await(diary(mesh, 'c').all())).toEqual(['one', 'two', 'three'])
-    const { records, unreadable } = await mesh.await(diary(mesh, 'd').history())
+    const { records, unreadable } = await mesh.await(historyOfRef(diary(mesh, 'd')))
     expect(unreadable).toEqual([])
     expect(records.map(({ kind, method }) => `${kind} ${method}`)).toEqual([
       'restore record 4',
@@ -294,6 +295,6 @@ test('no actor can send a restore to another', async () => {
   await mesh.await(diary(mesh, 'a').write('one'))
   await mesh.await(diary(mesh, 'a', 'other').tell('x', '#restore')).catch(() => {})
   await mesh.clock.run(1000)
-  const { records } = await mesh.await(diary(mesh, 'a').history())
+  const { records } = await mesh.await(historyOfRef(diary(mesh, 'a')))
   expect(records.map(({ kind }) => kind)).not.toContain('restore')
 })

@@ -7,6 +7,7 @@ import { emptyLog, LogUpload, type NameBlocks, StoredLog } from '../../../../che
 import { actorKey, peerId } from '../../../../mesh/ids.ts'
 import { type NodeInit, runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
+import { historyOfRef } from '../../../kernel/test-support/refs.ts'
 import { restoreOne } from '../backup/test-support/restore-one.ts'
 import type { ArchivedJournals } from './journal-copies.ts'
 
@@ -57,7 +58,7 @@ async function stage(names: string, init: NodeInit = {}) {
     account,
     settle,
     pay: (cents: number, name = 'x') => mesh.await(account(name).pay(cents)),
-    history: (options = {}, at?: string) => mesh.await(account('x', at).history(options)),
+    history: (options = {}, at?: string) => mesh.await(historyOfRef(account('x', at), options)),
     centsAt: async (record: number, name = 'x', at?: string) =>
       (
         (await mesh.await(runtime(at).past.stateOf(actorKey('Account', name), record)))
@@ -109,7 +110,7 @@ describe('after a bad release is rolled back, its actors can be restored', () =>
     if (names.length > 1) mesh.crash('b')
     for (const name of NAMES) {
       expect(await pay(0, name)).toBe(1)
-      const { records, missing, unreadable } = await mesh.await(account(name).history())
+      const { records, missing, unreadable } = await mesh.await(historyOfRef(account(name)))
       expect({ missing, unreadable }).toEqual({ missing: [], unreadable: [] })
       expect(records.find(({ record }) => record === 2)).toMatchObject({ kind: 'call', restorable: true })
       expect(await centsAt(2, name)).toBe(500)
@@ -196,7 +197,7 @@ describe('the archive', () => {
       else if (how === 'hangs') objects.get = () => new Promise(() => {})
       else for (const bytes of objects.objects.values()) bytes.fill(9)
       const since = mesh.clock.now
-      const reading = account().history()
+      const reading = historyOfRef(account())
       expect(await pay(16)).toBe(31)
       expect(mesh.clock.now - since).toBeLessThan(100)
       expect(await mesh.await(reading, 6000)).toMatchObject({

@@ -63,7 +63,7 @@ test("an erasure takes a deleted actor's keys and values out of the files", asyn
   const node = await start()
   expect(await listed(node)).toEqual(['ada', 'zoe'])
   await node.deleteActor('User', 'zoe')
-  expect(await node.erase()).toMatchObject({ done: true })
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
   expect(await listed(node)).toEqual(['ada'])
   await node[CLOSE]()
   expect(showing(USERS.zoe)).toEqual([])

@@ -44,10 +44,6 @@ export class Hostile extends Actor<{ n: number }> {
   async reach(type: string): Promise<unknown> {
     return this.context.actor(type, '0').get!('x')
   }
-  states(): readonly unknown[] {
-    const { type, name } = this.context
-    return [this.context.actor(type, name).status()?.status, this.context.actor(type, 'none').status()]
-  }
 }
 
 export class Fragile extends Hostile {

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ActorRef, OwnState } from '../../../api/actor.ts'
 import type { ActorOptions } from '../../../api/actor-options.ts'
-import { Actor, type Step, type Workflow, wait } from '../../../index.ts'
+import { Actor, type Step, type Workflow } from '../../../index.ts'
 
 const isolation = { worker: import.meta.url, unresponsiveMs: 500, memoryMb: 64 }
 
@@ -114,8 +114,7 @@ export class Isolated extends Actor<Kept> {
   async first(name: string): Promise<string> {
     const one = this.context.actor(Plain, `${name}-1`).slowly(0)
     const other = this.context.actor(Plain, `${name}-2`).slowly(2000)
-    const { ready } = await wait([one, other], { count: 1 })
-    return ready.length === 1 ? await ready[0]! : 'several'
+    return Promise.race([one, other])
   }
   async giveUp(name: string): Promise<string> {
     const controller = new AbortController()
@@ -142,15 +141,14 @@ export class Isolated extends Actor<Kept> {
     this.schedule.every(1, this.add)
   }
 
-  /** Uses a synced call, the key-value store and a history from inside an actor. */
+  /** Uses a synced call and the key-value store from inside an actor. */
   async reach(name: string): Promise<readonly unknown[]> {
     const { kv } = this.context
     const value = await this.context.actor(Plain, name).with({ durability: 'synced' }).add(7)
     await this.checkpoint()
     await kv.put(name, { value })
     const swapped = await kv.compareAndSet(name, 99, 'late')
-    const { records } = await this.context.actor(Plain, name).history()
-    return [value, swapped, await kv.keys(name), records.some(({ method }) => method === 'add')]
+    return [value, swapped, await kv.keys(name)]
   }
 
   spin(): void {

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, vi } from 'vitest'
+import type { Role } from '../../../../mesh/registry/roles.ts'
 import { CLOSE } from '../../../api/close.ts'
 import { MeshDriver } from '../../../driver/driver.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions, type Role } from '../../../index.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions } from '../../../index.ts'
 import type { Network } from '../../../ports/ports.ts'
 
 export class Counter extends Actor<{ count: number }> {
@@ -52,7 +53,7 @@ export const soon = (check: () => void | Promise<void>): Promise<void> =>
   vi.waitFor(check, { timeout: 20_000 })
 export const secretOf = ({ dataDir }: MeshNode): string => readFileSync(join(dataDir, 'mesh.secret'), 'utf8')
 export const addressesOf = (node: MeshNode): readonly string[] =>
-  node.members().find(({ self }) => self)!.addresses
+  node.admin.members.list().find(({ self }) => self)!.addresses
 export const named = (...names: string[]) => names.map((name) => expect.objectContaining({ name }))
 
 /** The founder `a`, and `b`, `c` and so on with these roles. */
@@ -61,7 +62,7 @@ export async function meshWith<const Roles extends readonly Role[]>(
 ): Promise<[MeshNode, ...{ [Index in keyof Roles]: MeshNode }]> {
   const nodes = [await start({ name: 'a' })]
   for (const [index, role] of roles.entries())
-    nodes.push(await start({ name: 'bcdef'[index]!, invite: await nodes[0]!.invite({ role }) }))
+    nodes.push(await start({ name: 'bcdef'[index]!, invite: await nodes[0]!.admin.members.invite({ role }) }))
   await isWhole(nodes)
   return nodes as never
 }
@@ -70,7 +71,7 @@ export async function meshWith<const Roles extends readonly Role[]>(
 export async function lastingHead(nodes: readonly MeshNode[]): Promise<MeshNode> {
   const lowest = nodes.reduce((one, other) => (one.peerId < other.peerId ? one : other))
   await soon(() => {
-    for (const node of nodes) expect(node.status().head?.peerId).toBe(lowest.peerId)
+    for (const node of nodes) expect(node.admin.status().head?.peerId).toBe(lowest.peerId)
   })
   return lowest
 }
@@ -78,7 +79,7 @@ export async function lastingHead(nodes: readonly MeshNode[]): Promise<MeshNode>
 export const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
   soon(() => {
     for (const node of nodes)
-      expect(node.status()).toMatchObject({
+      expect(node.admin.status()).toMatchObject({
         admitted: true,
         members: nodes.length,
         registrySafe: true,

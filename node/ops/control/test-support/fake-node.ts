@@ -6,25 +6,17 @@ import { actorKey } from '../../../../mesh/ids.ts'
 import type { MigrationStatus } from '../../../../mesh/registry/migrations.ts'
 import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
+import type { ActorsRescue, MemberStatus, NodeStatus, RegistryRescue } from '../../../api/admin.ts'
 import { CLOSE } from '../../../api/close.ts'
 import type { ConsumerStatus } from '../../../api/consumers.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { ActorHistory } from '../../../api/history.ts'
-import type { ActorExplained, ActorState, StateOptions } from '../../../api/inspection.ts'
+import type { ActorState, StateOptions } from '../../../api/inspection.ts'
 import type { KeyValueStore } from '../../../api/kv.ts'
 import type { PeerMetrics } from '../../../api/metrics.ts'
-import type {
-  ActorsRescue,
-  BackupOutcome,
-  LeaveOutcome,
-  MemberStatus,
-  MeshNode,
-  NodeEvents,
-  NodeStatus,
-  RegistryRescue,
-} from '../../../api/node.ts'
-import type { RestoreActorsOptions, RestoredActors } from '../../../api/restoring.ts'
+import type { LeaveOutcome, MeshNode, NodeEvents } from '../../../api/node.ts'
+import type { RestoreActorsOptions } from '../../../api/restoring.ts'
 import type { ActorStatus, GroupStatus } from '../../../api/status.ts'
 import type { WorkflowPage } from '../../../api/workflow-types.ts'
 import { groupLetters } from '../../../kernel/admin/letter-groups.ts'
@@ -182,30 +174,10 @@ export class FakeNode implements MeshNode {
 
   readonly kv: KeyValueStore = fakeKv()
 
-  /** A reference with only `history`. */
-  actor(type: string | ActorClass, name: string): never {
-    const key = `${String(type)}/${name}`
-    const ask = (text: string): void => void this.asked.push(text)
-    return {
-      history: async (options: unknown) => {
-        ask(`history ${key} ${JSON.stringify(options)}`)
-        return FAKE_HISTORY
-      },
-    } as never
-  }
+  actor = (): never => notFaked()
   async call(type: string, name: string, method: string, args: readonly unknown[]): Promise<unknown> {
     return this.onCall(type, name, method, args)
   }
-  status = (): NodeStatus => this.currentStatus
-  members = (): readonly MemberStatus[] => this.currentMembers
-  actors: MeshNode['actors'] = async ({ type, prefix = '', after = '0', limit = 100 } = {}) => {
-    const all = this.currentActors.filter(
-      (actor) => actor.type === (type ?? actor.type) && actor.name.startsWith(prefix),
-    )
-    const end = Number(after) + limit
-    return { actors: all.slice(Number(after), end), next: end < all.length ? String(end) : undefined }
-  }
-  groups: MeshNode['groups'] = () => this.currentActors.map(groupOfOne)
   index = (): never => {
     throw new Error('this node has no states')
   }
@@ -213,8 +185,6 @@ export class FakeNode implements MeshNode {
   states = this.index
   transaction = (): never => notFaked()
   hasActor = async (): Promise<boolean> => true
-  reports = (): ReturnType<MeshNode['reports']> => []
-  metrics = async (): Promise<readonly PeerMetrics[]> => this.currentMetrics
   currentState: ActorState = {
     state: {},
     record: 1,
@@ -225,49 +195,10 @@ export class FakeNode implements MeshNode {
     taskQueue: [],
     notes: [],
   }
-  async actorState(
-    type: string | ActorClass,
-    name: string,
-    { record }: StateOptions = {},
-  ): Promise<ActorState<never>> {
-    this.asked.push(`state ${type}/${name} ${record}`)
-    return this.currentState as ActorState<never>
-  }
-  async explainActor(type: string, name: string): Promise<ActorExplained> {
-    const sentences = [`${type}/${name} answers calls.`]
-    return { type, name, answers: true, sentences, advice: ['Start 1 more peer.'], status: FAKE_ACTORS[0]! }
-  }
   currentLetters: readonly DeadLetter[] = []
   consumers = async (): Promise<readonly ConsumerStatus[]> => []
   resetConsumer = async (): Promise<void> => {}
-  deadLetters = async ({ ids }: { ids?: readonly number[] } = {}): Promise<readonly DeadLetter[]> =>
-    this.currentLetters.filter(({ id }) => ids?.includes(id) ?? true)
-  deadLetterGroups = async () =>
-    groupLetters(
-      this.currentLetters.map((letter) => ({ ...letter, target: actorKey(letter.type, letter.name) })),
-    )
   currentWorkflows: WorkflowPage = { counts: [], workflows: [], next: undefined }
-  workflows = async (): Promise<WorkflowPage> => this.currentWorkflows
-  retryDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`)
-  importActor = async (type: unknown, { name }: { name: string }): Promise<boolean> =>
-    this.asked.push(`import ${type}/${name}`) > 0
-  jobs = async () => []
-  resume = async (): Promise<void> => void this.asked.push('resume')
-  runJob = async (name: string): Promise<void> => void this.asked.push(`run ${name}`)
-  terminateWorkflow = async (type: unknown, name: string, id: string): Promise<void> =>
-    void this.asked.push(`terminate ${type}/${name} ${id}`)
-  erase = async ({ check }: { check?: boolean | undefined } = {}) => {
-    const pending = check ? [] : [{ peerId: 'away', name: 'away' }]
-    return { at: 0, done: pending.length === 0, pending, retaining: [], shards: [] }
-  }
-  dropDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`drop ${ids}`)
-  invite = (): Promise<string> => Promise.resolve('mesh2-fake-invite')
-  invites = (): readonly never[] => []
-  withdrawInvite = (): never => notFaked()
-  rotateSecret = (): never => notFaked()
-  setRole = (): never => notFaked()
-  removePeer = (): never => notFaked()
-  expel = (): never => notFaked()
   async createActor(
     type: string | ActorClass,
     name: string,
@@ -277,69 +208,140 @@ export class FakeNode implements MeshNode {
   }
   readonly readiness = { whyUnproven: async (): Promise<string | undefined> => undefined }
   currentMigrations: readonly MigrationStatus[] = []
-  migrations = (): readonly MigrationStatus[] => this.currentMigrations
-  /** Waits until the test has ended it. */
-  migrate: MeshNode['migrate'] = async (type, { to, signal } = {}) => {
-    if (to !== undefined) this.asked.push(`migrate ${type} ${to}`)
-    for (; !signal?.aborted; await sleep(10)) {
-      const status = this.currentMigrations.find((each) => each.type === type)
-      if (status?.phase === 'done' || status?.phase === 'failed') return status
-    }
-    throw new MeshError('CALL_CANCELLED', 'the wait was cancelled')
-  }
-  async deleteType(type: string): Promise<void> {
-    this.asked.push(`delete all ${type}`)
-  }
   async deleteActor(type: string, name: string, options: DeleteOptions = {}): Promise<void> {
     this.asked.push([`delete ${type}/${name}`, ...Object.keys(options)].join(' '))
   }
-  async restartActor(type: string, name: string, options: RestartOptions = {}): Promise<void> {
-    this.asked.push([`restart ${type}/${name}`, ...Object.keys(options)].join(' '))
+
+  readonly admin: MeshNode['admin'] = {
+    status: (): NodeStatus => this.currentStatus,
+    reports: (): never[] => [],
+    metrics: async (): Promise<readonly PeerMetrics[]> => this.currentMetrics,
+    resume: async (): Promise<void> => void this.asked.push('resume'),
+    backup: async (file: string) => {
+      this.asked.push(`backup ${file}`)
+      return { file, at: 0, actors: 2, bytes: 1000 }
+    },
+    members: {
+      list: (): readonly MemberStatus[] => this.currentMembers,
+      invite: (): Promise<string> => Promise.resolve('mesh2-fake-invite'),
+      invites: (): readonly never[] => [],
+      withdraw: (): never => notFaked(),
+      rotateSecret: (): never => notFaked(),
+      setRole: (): never => notFaked(),
+      remove: (): never => notFaked(),
+      expel: (): never => notFaked(),
+    },
+    actors: {
+      list: async ({ type, prefix = '', after = '0', limit = 100 } = {}) => {
+        const all = this.currentActors.filter(
+          (actor) => actor.type === (type ?? actor.type) && actor.name.startsWith(prefix),
+        )
+        const end = Number(after) + limit
+        return { actors: all.slice(Number(after), end), next: end < all.length ? String(end) : undefined }
+      },
+      groups: () => this.currentActors.map(groupOfOne),
+      state: async (type: string | ActorClass, name: string, { record }: StateOptions = {}) => {
+        this.asked.push(`state ${type}/${name} ${record}`)
+        return this.currentState as ActorState<never>
+      },
+      explain: async (type, name: string) => {
+        const sentences = [`${type}/${name} answers calls.`]
+        return {
+          type: String(type),
+          name,
+          answers: true,
+          sentences,
+          advice: ['Start 1 more peer.'],
+          status: FAKE_ACTORS[0]!,
+        }
+      },
+      import: async (type: unknown, { name }: { name: string }): Promise<boolean> =>
+        this.asked.push(`import ${type}/${name}`) > 0,
+      erase: async ({ check }: { check?: boolean | undefined } = {}) => {
+        const pending = check ? [] : [{ peerId: 'away', name: 'away' }]
+        return { at: 0, done: pending.length === 0, pending, retaining: [], shards: [] }
+      },
+      migrations: (): readonly MigrationStatus[] => this.currentMigrations,
+      /** Waits until the test has ended it. */
+      migrate: async (type, { to, signal } = {}) => {
+        if (to !== undefined) this.asked.push(`migrate ${type} ${to}`)
+        for (; !signal?.aborted; await sleep(10)) {
+          const status = this.currentMigrations.find((each) => each.type === type)
+          if (status?.phase === 'done' || status?.phase === 'failed') return status
+        }
+        throw new MeshError('CALL_CANCELLED', 'the wait was cancelled')
+      },
+      deleteAll: async (type) => {
+        this.asked.push(`delete all ${type}`)
+      },
+      restart: async (type, name: string, options: RestartOptions = {}) => {
+        this.asked.push([`restart ${type}/${name}`, ...Object.keys(options)].join(' '))
+      },
+      restore: async (type, { onProgress: _, ...options }: RestoreActorsOptions) => {
+        const none = { count: 0, first: [] }
+        this.asked.push(`restore ${type} ${JSON.stringify(options)}`)
+        return {
+          at: 1000,
+          undoAt: 9000,
+          changed: { count: 1, first: ['a'] },
+          broughtBack: none,
+          createdSince: { count: 1, first: ['b'] },
+          unchanged: none,
+          failed: none,
+          sentAgain: none,
+          stillUnderWay: none,
+          examples: [{ name: 'a', field: 'count', before: '0', after: '7' }],
+        }
+      },
+      status: () => notFaked(),
+      history: async (type, name, options) => {
+        this.asked.push(`history ${type}/${name} ${JSON.stringify(options)}`)
+        return FAKE_HISTORY
+      },
+    },
+    deadLetters: {
+      list: async ({ ids }: { ids?: readonly number[] } = {}): Promise<readonly DeadLetter[]> =>
+        this.currentLetters.filter(({ id }) => ids?.includes(id) ?? true),
+      groups: async () =>
+        groupLetters(
+          this.currentLetters.map((letter) => ({ ...letter, target: actorKey(letter.type, letter.name) })),
+        ),
+      retry: async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`),
+      drop: async (ids: readonly number[]): Promise<void> => void this.asked.push(`drop ${ids}`),
+    },
+    workflows: {
+      list: async (): Promise<WorkflowPage> => this.currentWorkflows,
+      terminate: async (type: unknown, name: string, id: string): Promise<void> =>
+        void this.asked.push(`terminate ${type}/${name} ${id}`),
+    },
+    jobs: {
+      list: async () => [],
+      run: async (name: string): Promise<void> => void this.asked.push(`run ${name}`),
+    },
+    rescue: {
+      registry: async ({ acceptLoss }: { readonly acceptLoss: boolean }) => {
+        this.asked.push(`rescue ${acceptLoss}`)
+        return { ...FAKE_RESCUE, done: acceptLoss }
+      },
+      actors: async (target: string, { acceptLoss }: { readonly acceptLoss: boolean }) => {
+        this.asked.push(`recover ${target} ${acceptLoss}`)
+        return { ...FAKE_RECOVER, done: acceptLoss }
+      },
+    },
+    archive: {
+      verify: async () => {
+        this.asked.push('verify the archive')
+        return { address: '/archive', timelines: [], problems: [] }
+      },
+      takeOver: async () => {
+        this.asked.push('take the archive over')
+      },
+      setRetention: async (days: number) => {
+        this.asked.push(`keep the archive for ${days} days`)
+      },
+    },
   }
-  async rescueRegistry({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RegistryRescue> {
-    this.asked.push(`rescue ${acceptLoss}`)
-    return { ...FAKE_RESCUE, done: acceptLoss }
-  }
-  async rescueActors(
-    target: string,
-    { acceptLoss }: { readonly acceptLoss: boolean },
-  ): Promise<ActorsRescue> {
-    this.asked.push(`recover ${target} ${acceptLoss}`)
-    return { ...FAKE_RECOVER, done: acceptLoss }
-  }
-  async backup(file: string): Promise<BackupOutcome> {
-    this.asked.push(`backup ${file}`)
-    return { file, at: 0, actors: 2, bytes: 1000 }
-  }
-  async verifyArchive() {
-    this.asked.push('verify the archive')
-    return { address: '/archive', timelines: [], problems: [] }
-  }
-  async takeOverArchive(): Promise<void> {
-    this.asked.push('take the archive over')
-  }
-  async setArchiveRetention(days: number): Promise<void> {
-    this.asked.push(`keep the archive for ${days} days`)
-  }
-  async restoreActors(
-    type: string,
-    { onProgress: _, ...options }: RestoreActorsOptions,
-  ): Promise<RestoredActors> {
-    const none = { count: 0, first: [] }
-    this.asked.push(`restore ${type} ${JSON.stringify(options)}`)
-    return {
-      at: 1000,
-      undoAt: 9000,
-      changed: { count: 1, first: ['a'] },
-      broughtBack: none,
-      createdSince: { count: 1, first: ['b'] },
-      unchanged: none,
-      failed: none,
-      sentAgain: none,
-      stillUnderWay: none,
-      examples: [{ name: 'a', field: 'count', before: '0', after: '7' }],
-    }
-  }
+
   async leave(): Promise<LeaveOutcome> {
     this.asked.push('leave')
     await this.onLeave()
