@@ -49,6 +49,7 @@ export type {
   SocketStatus,
 } from './api/connections.ts'
 export type { ConsumedChange, Consumer, ConsumerContext, ConsumerStatus } from './api/consumers.ts'
+export { currentCall } from './api/current-call.ts'
 export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
 export { ActorError, type ErrorCode, MeshError, PublicError } from './api/errors.ts'
 export {

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parseSource, type SourceFile } from './source-file.ts'
 import {
+  checkAdapters,
   checkAll,
   checkBannedNames,
   checkConfinement,
@@ -76,6 +77,16 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     'the inside of a module',
     checkModuleExports,
     [at('sim/x.ts', "import { a } from '../node/modules/kv/a.ts'")],
+  ],
+  [
+    'an adapter needs more than the public entry',
+    checkAdapters,
+    [at('node/adapters/langgraph/x.ts', "import '../../index.ts'\nimport './y.ts'\nimport '../../api/a.ts'")],
+  ],
+  [
+    'even if only for a type',
+    checkAdapters,
+    [at('node/adapters/better-auth/x.ts', "import type { A } from '../../kernel/a.ts'")],
   ],
   [
     'a test of the kernel needs a module',

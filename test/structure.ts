@@ -100,6 +100,9 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
 /** No subfolder may import the files directly in these folders. Elsewhere, such files include shared ones: IDs, ports. */
 const BUILT_ON_ROOMS: readonly string[] = ['node/kernel', 'node/peer']
 
+/** Adapters that a stranger could have written, because they need nothing but the public entry. */
+const ON_PUBLIC_API: readonly string[] = ['node/adapters/better-auth/', 'node/adapters/langgraph/']
+
 /** Packages that must stay easy to replace, with the number of files that may import them. */
 const CONFINED: readonly { readonly packages: readonly string[]; readonly files: number }[] = [
   { packages: ['@libp2p/gossipsub'], files: 1 },
@@ -181,6 +184,22 @@ export function checkModuleExports(files: readonly SourceFile[]): Violation[] {
         .filter((target) => /^node\/modules\/[^/]+\/(?!index\.ts$)/.test(target) && !isTest(target))
         .map((target) => ({ rule: 'inside of a module', path: file.path, detail: `imports ${target}` })),
     )
+}
+
+export function checkAdapters(files: readonly SourceFile[]): Violation[] {
+  return ON_PUBLIC_API.flatMap((folder) =>
+    files
+      .filter(({ path }) => path.startsWith(folder))
+      .flatMap((file) =>
+        needsOf(file)
+          .filter((target) => target !== 'node/index.ts' && !target.startsWith(folder))
+          .map((target) => ({
+            rule: 'adapter beyond the public API',
+            path: file.path,
+            detail: `imports ${target}: use what node/index.ts exports`,
+          })),
+      ),
+  )
 }
 
 /** The kernel's tests run without modules. So they load none, not even through the runtime or a test mesh. */
@@ -271,6 +290,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkImportDirection(files),
   ...checkRooms(files),
   ...checkModuleExports(files),
+  ...checkAdapters(files),
   ...checkKernelTests(files),
   ...checkFolderCycles(files),
   ...checkFileCycles(files),

@@ -16,9 +16,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { outside } from '../../api/running-call.ts'
-import { ActorError, MeshError, type MeshNode, type Transaction } from '../../index.ts'
-import { currentScope } from '../../kernel/call/scope.ts'
+import { ActorError, currentCall, MeshError, type MeshNode, type Transaction } from '../../index.ts'
 import {
   AuthUser,
   CONFLICT,
@@ -108,7 +106,7 @@ const isRestricting = ({ onDelete }: ForeignKey): boolean =>
 
 /** Makes a write. It is no part of the method, job or step that has called Better Auth, which could not begin a transaction. */
 export const asApp = <Result>(write: () => Promise<Result>): Promise<Result> =>
-  currentScope() === undefined ? write() : outside(write)
+  currentCall()?.outside(write) ?? write()
 
 /** For a `catch`: gives false if another request was first, and passes other errors on. */
 export function falseIfBeaten(error: unknown): false {

@@ -14,8 +14,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { IterableReadableStream } from '@langchain/core/utils/stream'
 import { ERROR, INTERRUPT, RESUME } from '@langchain/langgraph-checkpoint'
-import { type RunningCall, runningCall } from '../../api/running-call.ts'
-import { type Actor, MeshError } from '../../index.ts'
+import { currentCall, MeshError } from '../../index.ts'
 import type { AnyRecord } from './actors.ts'
 import { hashOf } from './chunks.ts'
 
@@ -81,7 +80,7 @@ const INTERRUPT_ID = /^[0-9a-f]{32}$/
 
 const attempts = new AsyncLocalStorage<RunAttempt>()
 /** The runs that each call has under way, or has finished. */
-const runsOfCalls = new WeakMap<RunningCall, Set<string>>()
+const runsOfCalls = new WeakMap<object, Set<string>>()
 
 /** The attempt to which the running code belongs, if it is one on that thread. */
 export function attemptOn(thread: string): RunAttempt | undefined {
@@ -91,7 +90,7 @@ export function attemptOn(thread: string): RunAttempt | undefined {
 
 /** Throws BAD_STATE_CHANGE before a write that a rerun of the method would repeat. */
 export function refuseRepeatableWrite(): void {
-  if (runningCall() !== undefined && attempts.getStore() === undefined)
+  if (currentCall() !== undefined && attempts.getStore() === undefined)
     throw new MeshError(
       'BAD_STATE_CHANGE',
       'a graph runs in a method, which runs again after a failover, and would give the graph its input twice. Write saver.once(graph).invoke(input, config), or likewise stream, streamEvents or updateState',
@@ -150,8 +149,8 @@ export function runOnce(
   const graph = compiled as Graph
 
   function outputsOf(input: unknown, config: Config, start: StartGraph): AsyncGenerator<unknown> {
-    const call = runningCall()
-    const key = options.idempotencyKey ?? (call?.owner as Actor | undefined)?.context.idempotencyKey
+    const call = currentCall()
+    const key = options.idempotencyKey ?? call?.context?.idempotencyKey
     if (!key)
       throw new MeshError(
         'BAD_INPUT',

@@ -11,8 +11,7 @@
 // - [latest-has-no-child] A thread goes on from a checkpoint without a child. LangGraph makes IDs from the clock, so the highest
 //   one alone would lose the turns of a server whose clock is behind.
 
-import { outside } from '../../api/running-call.ts'
-import type { MeshNode } from '../../index.ts'
+import { currentCall, type MeshNode } from '../../index.ts'
 import {
   type Address,
   type AnyRecord,
@@ -32,6 +31,10 @@ import {
 } from './actors.ts'
 import { ChunkSet, childrenOf, type StoredValue } from './chunks.ts'
 import { type RunAttempt, takesInput } from './runs.ts'
+
+/** [saver-calls-stand-alone] */
+const outside = <Result>(work: () => Promise<Result>): Promise<Result> =>
+  currentCall()?.outside(work) ?? work()
 
 /** With the largest chunks, an answer has 4 MiB. */
 const CHUNKS_PER_QUERY = 256

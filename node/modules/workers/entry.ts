@@ -4,6 +4,7 @@
 import { MeshError } from '../../api/errors.ts'
 
 export { Actor } from '../../api/actor.ts'
+export { currentCall } from '../../api/current-call.ts'
 export { defineMesh } from '../../api/definition.ts'
 export { ActorError, MeshError, PublicError } from '../../api/errors.ts'
 export { endsOf, pair, pairsOf } from '../../api/pair-names.ts'
