@@ -7,13 +7,15 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Random } from '../../mesh/env.ts'
 import type { MemoryLimits } from '../limits/memory-budget.ts'
 import type { Clock } from './ports.ts'
+import { MAX_TIMEOUT_MS } from './timing.ts'
 import { givenSemiSpaceMiB } from './young-generation.ts'
 
 export const realClock: Clock = {
   now: () => performance.now(),
   wall: () => Date.now(),
   setTimer: (delayMs, callback) => {
-    const timer = setTimeout(callback, Math.max(0, delayMs)) // Node prints a warning for a deadline that has just passed.
+    // Node prints a warning for a deadline that has just passed, and would run a timer of `Infinity` at once.
+    const timer = setTimeout(callback, Math.min(Math.max(0, delayMs), MAX_TIMEOUT_MS))
     return { cancel: () => clearTimeout(timer) }
   },
 }
