@@ -36,7 +36,7 @@ export interface CronOptions {
  * per actor) or TOO_LARGE (64 KiB of arguments).
  */
 export interface Schedule<A> {
-  /** Once, at a Date or at milliseconds since 1970. At most ten years ahead. */
+  /** Once, at a Date or at milliseconds since 1970. At most ten years ahead. A time in seconds is refused. */
   at<Args extends readonly unknown[]>(
     when: Date | number,
     method: (...args: Args) => unknown,

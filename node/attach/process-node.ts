@@ -47,7 +47,7 @@ import {
   setOperation,
   type ViewName,
 } from '../ops/operations.ts'
-import { checkOptions } from '../peer/checked-options.ts'
+import { checkNodeOptions } from '../peer/checked-options.ts'
 import { HolderLock } from '../peer/directory/holder-lock.ts'
 import { guardedListener } from '../peer/node-events.ts'
 import type { RealNode } from '../peer/real-node.ts'
@@ -86,7 +86,7 @@ export type ReloadableNode = MeshNode & Pick<ProcessNode, 'reload'>
 
 /** Apps call it through on-demand.ts, which describes it. */
 export async function createNode(options: NodeOptions): Promise<ReloadableNode> {
-  checkOptions(options)
+  checkNodeOptions(options)
   return outside(() => ProcessNode.start(options)).catch((error) => Promise.reject(meshErrorOf(error)))
 }
 

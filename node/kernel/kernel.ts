@@ -16,7 +16,7 @@ import { MeshError } from '../api/errors.ts'
 import type { IndexOf } from '../api/indexes.ts'
 import type { ImportedActor, ImportOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
-import { checkNames } from '../api/option-names.ts'
+import { checkOptions, FLAG } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
 import type { Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
@@ -331,7 +331,7 @@ export class Kernel {
 
   /** {@link delete} for an app, whose options are checked. */
   async deleteActor(type: string | ActorClass, name: string, options: DeleteOptions = {}): Promise<void> {
-    checkNames(options, { force: true, keepName: true }, 'options')
+    checkOptions(options, { force: FLAG, keepName: FLAG }, 'options')
     await this.delete(type, name, options)
   }
 

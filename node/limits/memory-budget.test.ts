@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { checkOptions } from '../peer/checked-options.ts'
+import { checkNodeOptions } from '../peer/checked-options.ts'
 import { memoryBudget } from './memory-budget.ts'
 
 const MIB = 2 ** 20
@@ -24,7 +24,7 @@ test.each([
 })
 
 test.each([512, '512MiB', Number.NaN, Number.POSITIVE_INFINITY])('memoryBytes %s is refused', (value) => {
-  expect(() => checkOptions({ dataDir: 'data', memoryBytes: value as number })).toThrow(
+  expect(() => checkNodeOptions({ dataDir: 'data', memoryBytes: value as number })).toThrow(
     'a number of bytes, at least 256 * 2 ** 20',
   )
 })

@@ -14,7 +14,7 @@ import { anything, flag, list, number, optional } from '../../checkpoint/shapes.
 import { migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { MeshNode } from '../api/node.ts'
-import { checkNames } from '../api/option-names.ts'
+import { checkOptions, FLAG, FUNCTION } from '../api/option-names.ts'
 import type { RestoreActorsOptions } from '../api/restoring.ts'
 import { role } from '../driver/registry-shapes.ts'
 import { deleteType } from '../kernel/admin/lifecycle.ts'
@@ -172,7 +172,7 @@ export const OF_ANY_PEER = {
   'admin.actors.restart': {
     kind: 'local',
     run: ({ runtime }, type, name, options = {}) => {
-      checkNames(options, { force: true }, 'options')
+      checkOptions(options, { force: FLAG }, 'options')
       return runtime.restart(type, name, options)
     },
     route: ['POST /v1/restart', type, name, force],
@@ -264,12 +264,12 @@ export const OF_REAL_PEER = {
   'admin.members.expel': { kind: 'once', run: expelPeer, route: ['POST /v1/expel', peer, force] },
   'admin.rescue.registry': {
     kind: 'once',
-    run: ({ driver }, { acceptLoss }) => rescueMesh(driver, acceptLoss),
+    run: ({ driver }, options) => rescueMesh(driver, acceptsLoss(options)),
     route: ['POST /v1/rescue-registry', acceptLoss],
   },
   'admin.rescue.actors': {
     kind: 'once',
-    run: ({ driver }, target, { acceptLoss }) => recoverBoot(driver, target, acceptLoss),
+    run: ({ driver }, target, options) => recoverBoot(driver, target, acceptsLoss(options)),
     route: ['POST /v1/rescue-actors', field('target', filled), acceptLoss],
   },
 
@@ -281,7 +281,10 @@ export const OF_REAL_PEER = {
   },
   'admin.archive.verify': {
     kind: 'repeatable',
-    run: ({ runtime }, options = {}) => runtime.past.archiver.verify(options.onProgress),
+    run: ({ runtime }, options = {}) => {
+      checkOptions(options, { onProgress: FUNCTION }, 'options')
+      return runtime.past.archiver.verify(options.onProgress)
+    },
   },
   'admin.archive.takeOver': {
     kind: 'once',
@@ -348,6 +351,11 @@ function appTypeName({ runtime }: AnyPeerParts, type: string | ActorClass): stri
   const name = runtime.typeName(type)
   refuseReserved(name)
   return name
+}
+
+function acceptsLoss(options: { readonly acceptLoss: boolean }): boolean {
+  checkOptions(options, { acceptLoss: FLAG }, 'options')
+  return options.acceptLoss === true
 }
 
 function withAbsoluteSource({ source, ...options }: RestoreActorsOptions): RestoreActorsOptions {

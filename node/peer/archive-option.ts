@@ -5,7 +5,7 @@ import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import { type ArchiveOptions, retentionMsOf } from '../api/archive.ts'
 import { MeshError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
-import { checkNames } from '../api/option-names.ts'
+import { checkOptions, FLAG } from '../api/option-names.ts'
 import { keyIn } from '../modules/past/archive/archive-key.ts'
 import { checkedAddress } from '../modules/past/archive/archive-reader.ts'
 
@@ -18,17 +18,12 @@ export interface CheckedArchive extends ArchiveOptions {
 export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | undefined {
   if (archive === undefined) return undefined
   const options = typeof archive === 'string' ? { url: archive } : archive
-  checkNames(
+  checkOptions(
     options,
-    { url: true, key: true, credentials: true, retentionDays: true, restore: true },
+    { url: true, key: true, credentials: true, retentionDays: true, restore: FLAG },
     'options of archive',
   )
   const retentionMs = options.retentionDays === undefined ? undefined : retentionMsOf(options.retentionDays)
-  if (options.restore !== undefined && typeof options.restore !== 'boolean')
-    throw new MeshError(
-      'BAD_INPUT',
-      `restore of archive is ${JSON.stringify(options.restore)}: give true or false`,
-    )
   const url = checkedAddress(options)
   const below = relative(resolve(dataDir), url)
   if (isAbsolute(url) && !below.startsWith('..') && !isAbsolute(below))

@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { MeshError } from '../api/errors.ts'
 import type { NodeOptions, NodeSettings } from '../api/node.ts'
-import { checkDefined, checkNames } from '../api/option-names.ts'
+import { checkDefined, checkNames, FLAG, type OptionRule, TEXT } from '../api/option-names.ts'
 import { checkLabels, checkResources } from '../kernel/type/placement.ts'
 import { checkLastingNames } from '../kernel/type/type-names.ts'
 import { MIN_MEMORY_BYTES, memoryBudget } from '../limits/memory-budget.ts'
@@ -15,20 +15,18 @@ import { realMemoryLimits } from '../ports/real-world.ts'
 import { archiveOf } from './archive-option.ts'
 import { defaultLog } from './default-log.ts'
 
-type OptionRule = readonly [isRight: (value: unknown) => boolean, wanted: string]
-
 const isText = (value: unknown): boolean => typeof value === 'string'
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !(value instanceof Map)
 
-const TEXT: OptionRule = [isText, 'a text']
-const FLAG: OptionRule = [(value) => typeof value === 'boolean', 'true or false']
 const ADDRESSES: OptionRule = [
   (value) => Array.isArray(value) && value.every(isText),
   "a list of addresses, such as ['10.0.0.5:4001']",
 ]
 const NETWORKS: OptionRule = [ADDRESSES[0], "a list of IP addresses or networks, such as ['10.0.0.0/8']"]
 const OBJECT: OptionRule = [isObject, 'an object']
+
+const LOG_LEVELS = ['debug', 'info', 'warn', 'error']
 
 const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
   dataDir: TEXT,
@@ -72,7 +70,11 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
   retainedBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
   diskReserveBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
   settings: OBJECT,
-  logger: OBJECT,
+  logger: [
+    (value) =>
+      isObject(value) && LOG_LEVELS.every((level) => typeof Reflect.get(value, level) === 'function'),
+    "a logger, such as pino({ level: 'warn' })",
+  ],
   control: FLAG,
   dashboard: FLAG,
   metrics: [isText, "a text: an address such as '127.0.0.1:9464', or only a port"],
@@ -82,7 +84,7 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
 const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'services', 'archive'])
 
 /** Throws BAD_INPUT. An undefined option counts as missing, unless it restricts access. */
-export function checkOptions(options: NodeOptions): void {
+export function checkNodeOptions(options: NodeOptions): void {
   if (!isObject(options))
     throw wrong(
       'the argument of createNode',
@@ -109,9 +111,17 @@ export function checkOptions(options: NodeOptions): void {
     )
 }
 
+/** For some other settings, 0 turns something off. With these, it would leave a mesh that cannot work. */
+const NEVER_ZERO = ['shards', 'maxCopies', 'commandsPerBlock', 'tickMs', 'diskTimeoutMs'] as const
+
 /** The given settings, with defaults for missing ones. `expect` is the default of `maxCopies`. Throws BAD_INPUT. */
-export const settingsOf = (given: NodeSettings = {}, expect = defaultMeshSettings.maxCopies): MeshSettings =>
-  withDefaults(given, { ...defaultMeshSettings, maxCopies: expect }, 'settings')
+export function settingsOf(given: NodeSettings = {}, expect = defaultMeshSettings.maxCopies): MeshSettings {
+  const settings = withDefaults(given, { ...defaultMeshSettings, maxCopies: expect }, 'settings')
+  for (const name of NEVER_ZERO)
+    if (!Number.isSafeInteger(settings[name]) || settings[name] < 1)
+      throw wrong(`settings.${name}`, shownValue(settings[name]), 'a whole number of at least 1')
+  return settings
+}
 
 function withDefaults<Values extends object>(given: object, defaults: Values, path: string): Values {
   checkNames(given, defaults, path)
@@ -134,7 +144,7 @@ export type CheckedOptions = ReturnType<typeof readOptions>
 
 /** What follows from the options. Opens nothing. Throws BAD_INPUT. */
 export function readOptions(options: NodeOptions) {
-  checkOptions(options)
+  checkNodeOptions(options)
   const settings = settingsOf(options.settings, options.expect)
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')

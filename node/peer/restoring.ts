@@ -16,7 +16,7 @@ import type { JournalEntry } from '../../mesh/registry/types.ts'
 import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/admin.ts'
 import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { MeshError } from '../api/errors.ts'
-import { checkNames } from '../api/option-names.ts'
+import { checkOptions, FLAG, FUNCTION } from '../api/option-names.ts'
 import { refuseOtherFormat } from '../driver/other-format.ts'
 import {
   ArchiveReader,
@@ -40,7 +40,7 @@ export async function verifyArchive(
   source: string | ArchiveAddress,
   options: VerifyOptions = {},
 ): Promise<ArchiveVerified> {
-  checkNames(options, { onProgress: true }, 'options')
+  checkOptions(options, { onProgress: FUNCTION }, 'options')
   const { spoiled: _, ...verified } = await readSource(source, 'verified', (objects, key) =>
     verifyObjects(objects, key, options),
   )
@@ -53,8 +53,8 @@ export async function restoreMesh(
   dataDir: string,
   options: RestoreOptions = {},
 ): Promise<RestoreOutcome> {
-  checkNames(options, { at: true, timeline: true, takeOver: true, onProgress: true }, 'options')
-  const at = timeOption(options.at)
+  checkOptions(options, { at: true, timeline: true, takeOver: FLAG, onProgress: FUNCTION }, 'options')
+  const at = timeOption(options.at, Date.now())
   if (options.timeline !== undefined && !(Number.isSafeInteger(options.timeline) && options.timeline > 0))
     throw new MeshError('BAD_INPUT', `timeline is ${options.timeline}: give its number, from 1`)
   const path = resolve(dataDir)

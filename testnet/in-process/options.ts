@@ -3,7 +3,8 @@
 import { inspect, types } from 'node:util'
 import { definitionOf } from '../../node/api/definition.ts'
 import { MeshError } from '../../node/api/errors.ts'
-import { checkNames } from '../../node/api/option-names.ts'
+import { checkNames, checkOptions, FLAG, type OptionRule } from '../../node/api/option-names.ts'
+import { checkNotInSeconds } from '../../node/api/times.ts'
 import { ActorTypes } from '../../node/kernel/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
 import { checkConsumers } from '../../node/modules/consumers/index.ts'
@@ -39,7 +40,7 @@ const OPTIONS: Readonly<Record<keyof TestMeshOptions, true>> = {
   seed: true,
   log: true,
 }
-const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, true>> = {
+const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, OptionRule | true>> = {
   actors: true,
   gateway: true,
   services: true,
@@ -47,8 +48,8 @@ const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, true>> = {
   consumers: true,
   labels: true,
   resources: true,
-  host: true,
-  keep: true,
+  host: FLAG,
+  keep: FLAG,
 }
 
 export const shown = (value: unknown): string => inspect(value, { depth: 1, breakLength: Infinity })
@@ -81,6 +82,7 @@ export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
   const at = types.isDate(now) ? now.getTime() : now
   const isTime = typeof at === 'number' && at >= 0 && !Number.isNaN(new Date(at).getTime())
   check(isTime, 'now', now, 'a Date, or milliseconds since 1970')
+  checkNotInSeconds('now', at, Date.now())
   check(
     typeof patienceMs === 'number' && patienceMs >= 0,
     'patienceMs',
@@ -116,7 +118,7 @@ export function changedOptions(
 }
 
 function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
-  checkNames(options, PEER_OPTIONS, where)
+  checkOptions(options, PEER_OPTIONS, where)
   const { actors = {}, labels = {}, resources = {} } = options
   check(
     isObject(actors),

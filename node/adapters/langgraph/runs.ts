@@ -147,10 +147,16 @@ export function runOnce(
   options: OnceOptions,
 ): Record<GraphMethod, unknown> {
   const graph = compiled as Graph
+  const isKnown = (name: string): boolean => name === 'name' || name === 'idempotencyKey'
+  if (typeof options !== 'object' || !Object.keys(options).every(isKnown))
+    throw new MeshError(
+      'BAD_INPUT',
+      "the options of once are name and idempotencyKey, as in once(graph, { name: 'approval' })",
+    )
 
   function outputsOf(input: unknown, config: Config, start: StartGraph): AsyncGenerator<unknown> {
     const call = currentCall()
-    const key = options.idempotencyKey ?? call?.context?.idempotencyKey
+    const key = options.idempotencyKey ?? call?.context.idempotencyKey
     if (!key)
       throw new MeshError(
         'BAD_INPUT',

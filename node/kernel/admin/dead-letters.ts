@@ -24,7 +24,7 @@ import type {
   DeadLetterRetryOptions,
 } from '../../api/dead-letters.ts'
 import { ActorError, CodedError, hasCode, MeshError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkOptions, FLAG, TEXT } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import type { ActorName } from '../../api/status.ts'
@@ -477,7 +477,7 @@ export class DeadLetters {
   async #read<Item>(method: string, query: DeadLetterQuery, timeoutMs?: number): Promise<readonly Item[]> {
     const { mesh } = this.#init
     checkHost(mesh, 'reading dead letters')
-    checkNames(query, { actor: true, ids: true, limit: true }, 'query')
+    checkOptions(query, { actor: TEXT, ids: true, limit: true }, 'query')
     if (query.limit !== undefined && !(query.limit >= 1))
       throw new MeshError('BAD_INPUT', `limit is ${query.limit}: give a number of at least 1`)
     if (query.ids !== undefined && !Array.isArray(query.ids))
@@ -493,7 +493,7 @@ export class DeadLetters {
     ids: readonly number[],
     options: DeadLetterRetryOptions = {},
   ): Promise<void> {
-    checkNames(options, { force: true }, 'options')
+    checkOptions(options, { force: FLAG }, 'options')
     if (!Array.isArray(ids))
       throw new MeshError('BAD_INPUT', 'give a list of the IDs of dead letters, such as [letter.id]')
     if (ids.length > 0) await this.#call(how, [ids, options.force === true])

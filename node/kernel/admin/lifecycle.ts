@@ -8,7 +8,7 @@ import type { CreateOptions } from '../../api/actor-options.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import type { ImportedActor, ImportOptions } from '../../api/inspection.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkOptions, FLAG } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
@@ -53,7 +53,7 @@ export class Lifecycle {
         'BAD_INPUT',
         'all actors of a type have the options of its class. For other ones, make a subclass with its own static options',
       )
-    checkNames(options, { init: true }, 'options')
+    checkOptions(options, { init: [Array.isArray, "a list of the constructor's arguments"] }, 'options')
     return this.adminCall(target, CREATE, { force: true })
   }
 
@@ -124,7 +124,7 @@ export class Lifecycle {
   async import(target: Target, given: ImportedActor, options: ImportOptions): Promise<boolean> {
     const { mesh, client } = this.#parts
     checkHost(mesh, 'importing an actor')
-    checkNames(options, { replace: true }, 'options')
+    checkOptions(options, { replace: FLAG }, 'options')
     const mayReplace = options.replace === true
     const sent = given.state === undefined ? undefined : { ...encodeImport(given), mayReplace }
     try {

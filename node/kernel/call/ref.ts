@@ -8,7 +8,7 @@ import type { CallOptions } from '../../api/call-options.ts'
 import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
-import { checkDefined, checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkOptions, FLAG, type OptionRule, SIGNAL, TIMEOUT } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
 import { refuseKey } from './keys.ts'
@@ -103,26 +103,23 @@ class RefHandler implements ProxyHandler<Reference> {
   }
 }
 
-const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
-  timeoutMs: true,
-  maxRetries: true,
-  signal: true,
+export const CALL_OPTIONS: Readonly<Record<keyof CallOptions, OptionRule | true>> = {
+  timeoutMs: TIMEOUT,
+  maxRetries: [
+    (value) => value === Infinity || (Number.isInteger(value) && (value as number) >= -1),
+    'a whole number, or -1 to retry until the time-out',
+  ],
+  signal: SIGNAL,
   durability: true,
   idempotencyKey: true,
   keyOwner: true,
-  mustExist: true,
+  mustExist: FLAG,
 }
 
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BAD_INPUT. */
 export function checkedOptions(options: CallOptions = {}): CallOptions {
-  checkNames(options, CALL_OPTIONS, 'options')
+  checkOptions(options, CALL_OPTIONS, 'options')
   checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
-  const { signal } = options
-  if (signal !== undefined && typeof signal?.addEventListener !== 'function')
-    throw new MeshError(
-      'BAD_INPUT',
-      'signal is no AbortSignal: give controller.signal, or AbortSignal.timeout(5000)',
-    )
   return options
 }
 

@@ -25,6 +25,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { AlarmTime, WorkflowsView } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
+import { checkNotInSeconds } from '../../api/times.ts'
 import { MAX_AHEAD_MS } from '../../ports/timing.ts'
 import { traceForLater } from '../../ports/tracing.ts'
 import { hashOf } from '../call/keys.ts'
@@ -349,6 +350,7 @@ function timeOf({ name }: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEnt
       'BAD_INPUT',
       `an alarm of ${name} can't be set ${Number.isNaN(aheadMs) ? 'at an invalid time' : `${aheadMs} ms ahead`}: times are in milliseconds, at most ten years ahead`,
     )
+  checkNotInSeconds(`the time of an alarm of ${name}`, at, now)
   if (every !== undefined && every < MIN_INTERVAL_MS)
     throw new MeshError(
       'BAD_INPUT',

@@ -8,6 +8,7 @@ import type { ActorOptions } from '../../api/actor-options.ts'
 import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { CONNECTION_HOOKS } from '../../api/connections.ts'
 import { MeshError } from '../../api/errors.ts'
+import { checkOptions, type OptionRule } from '../../api/option-names.ts'
 import { type MethodKinds, methodKindsOf, optionsOf } from './class-options.ts'
 import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
@@ -186,8 +187,18 @@ function versionOf(name: string, { version = 0, migrate, downgrade, schema }: Ac
   return version
 }
 
+const REPLICAS: Readonly<Record<string, OptionRule | true>> = {
+  count: true,
+  labels: true,
+  peers: [
+    (value) => Array.isArray(value) && value.every((peer) => typeof peer === 'string'),
+    'a list of peers',
+  ],
+}
+
 function registryOptions(name: string, input: ActorOptions): ClassOptions {
   const wanted = typeof input.replicas === 'number' ? { count: input.replicas } : (input.replicas ?? {})
+  checkOptions(wanted, REPLICAS, `${name}.options.replicas`)
   const replicas = limit(name, 'replicas', wanted.count ?? DEFAULT_REPLICAS, 1)
   if (replicas > MAX_REPLICAS)
     throw new MeshError(

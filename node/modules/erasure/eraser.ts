@@ -17,7 +17,7 @@ import {
 import type { Erasure } from '../../../mesh/registry/types.ts'
 import type { EraseOptions, EraseOutcome } from '../../api/admin.ts'
 import { MeshError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkOptions, FLAG } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
@@ -64,9 +64,10 @@ export class Eraser implements Module {
   async erase(options: EraseOptions = {}): Promise<EraseOutcome> {
     const { mesh, clock } = this.#parts
     checkHost(mesh, 'erasing')
-    checkNames(options, { waitMs: true, check: true, all: true }, 'options')
+    checkOptions(options, { waitMs: true, check: FLAG, all: FLAG }, 'options')
     const { waitMs = DEFAULT_WAIT_MS, check, all } = options
-    if (!(waitMs >= 0)) throw new MeshError('BAD_INPUT', `waitMs is ${waitMs}: give 0 or more milliseconds`)
+    if (typeof waitMs !== 'number' || !(waitMs >= 0))
+      throw new MeshError('BAD_INPUT', `waitMs is ${waitMs}: give a number of milliseconds, 0 or more`)
     if (check) await mesh.catchUp()
     else {
       await eraseKeptData(this.#parts, this.#queries)

@@ -11,9 +11,9 @@ import type {
   KvSwap,
   KvWatchOptions,
 } from '../../api/kv.ts'
-import { checkDefined, checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames, checkOptions, SIGNAL } from '../../api/option-names.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
-import { checkedOptions } from '../../kernel/call/ref.ts'
+import { CALL_OPTIONS, checkedOptions } from '../../kernel/call/ref.ts'
 import { checkKey, checkPrefix, checkVersion, encodeValue, shardNames, shardOf } from './limits.ts'
 import type { KvShardEntry, ShardPut } from './shard.ts'
 import type { KeyValueParts } from './watch.ts'
@@ -58,6 +58,7 @@ export class KeyValue implements KeyValueStore {
 
   async delete(key: string, options: KvDeleteOptions = {}): Promise<boolean> {
     checkKey(key)
+    checkNames(options, { ...CALL_OPTIONS, ifVersion: true }, 'options')
     checkDefined(options, ['ifVersion'], 'options', 'to delete the key whatever its version')
     const { ifVersion, ...how } = options
     checkVersion(ifVersion, 'ifVersion')
@@ -74,7 +75,7 @@ export class KeyValue implements KeyValueStore {
     what: string | { readonly prefix: string },
     options: KvWatchOptions = {},
   ): AsyncIterable<KvChange<Value>> {
-    checkNames(options, { after: true, signal: true }, 'options')
+    checkOptions(options, { after: true, signal: SIGNAL }, 'options')
     const { after } = options
     checkVersion(after, 'after')
     if (typeof what !== 'string') {

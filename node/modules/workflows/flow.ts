@@ -7,8 +7,9 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { MeshError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkNames, checkOptions, FLAG, type OptionRule, TIMEOUT } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
+import { checkNotInSeconds } from '../../api/times.ts'
 import type {
   RaceOptions,
   Step,
@@ -133,12 +134,12 @@ class Flow {
         ]),
       turn: (name, work, options = {}) =>
         this.#name(name, () => {
-          checkNames(options, MARKS, 'options')
+          checkOptions(options, MARKS, 'options')
           return [this.#inTurn(name, work, () => true), { kind: 'turn', ms: undefined, ...marksOf(options) }]
         }),
       until: (name: string, look: () => unknown, options: UntilOptions = {}) =>
         this.#name(name, () => {
-          checkNames(options, { ...MARKS, timeoutMs: true }, 'options')
+          checkOptions(options, { ...MARKS, timeoutMs: true }, 'options')
           const ms = options.timeoutMs === undefined ? undefined : durationOf(name, options.timeoutMs)
           return [
             this.#inTurn(name, unambiguous(name, look), isFound),
@@ -147,7 +148,7 @@ class Flow {
         }),
       sleep: (name, ms, options = {}) =>
         this.#name(name, () => {
-          checkNames(options, MARKS, 'options')
+          checkOptions(options, MARKS, 'options')
           return [() => {}, { kind: 'sleep', ms: durationOf(name, ms), ...marksOf(options) }]
         }),
       race: (name, branches, options = {}) => this.#race(name, branches, options) as Promise<never>,
@@ -162,7 +163,7 @@ class Flow {
 
   async #race(name: string, branches: BranchFunctions, options: RaceOptions): Promise<unknown> {
     const asked = this.#ask(name, () => {
-      checkNames(options, { cancellable: true }, 'options')
+      checkOptions(options, { cancellable: FLAG }, 'options')
       return [() => {}, { kind: 'race', ms: undefined, keys: keysOf(name, branches), ...marksOf(options) }]
     })
     if (asked === undefined) return never()
@@ -266,7 +267,7 @@ const never = (): Promise<never> => new Promise(() => {})
 const isFound = (found: unknown): boolean => found !== undefined && found !== null && found !== false
 const isFunction = (work: unknown): boolean => typeof work === 'function'
 
-const MARKS = { cancellable: true, added: true } as const
+const MARKS = { cancellable: FLAG, added: FLAG }
 const marksOf = ({ cancellable, added }: TurnOptions): NameMarks => ({ cancellable, isAdded: added === true })
 
 function attemptsOf(name: string, work: (step: Step) => unknown, updates: Updates): Closure {
@@ -361,14 +362,19 @@ function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
     )
 }
 
+const STEP_OPTIONS: Readonly<Record<keyof StepOptions, OptionRule | true>> = {
+  ...MARKS,
+  attempts: true,
+  delayMs: true,
+  factor: true,
+  maxDelayMs: true,
+  timeoutMs: TIMEOUT,
+  limit: true,
+}
+
 function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): NameOptions {
-  checkNames(options, { ...usual, ...MARKS, timeoutMs: true, limit: true }, 'options')
+  checkOptions(options, STEP_OPTIONS, `"${name}": options`)
   const { timeoutMs: ms, cancellable: _, added: __, limit, ...retry } = options
-  if (ms !== undefined && (typeof ms !== 'number' || !(ms > 0)))
-    throw new MeshError(
-      'BAD_INPUT',
-      `timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`,
-    )
   return {
     kind: 'step',
     ms: ms && Math.min(ms, MAX_TIMEOUT_MS),
@@ -400,9 +406,12 @@ function limitOf(step: string, limit: StepLimit | undefined): StepLimit | undefi
 
 /** A negative duration counts as 0, because `sleep(name, at - Date.now())` gives one in a replay. */
 function durationOf(name: string, ms: number): number {
-  if (typeof ms === 'number' && ms <= MAX_AHEAD_MS) return Math.max(0, ms)
-  throw new MeshError(
-    'BAD_INPUT',
-    `"${name}" can't wait for ${inspect(ms)}: give milliseconds, at most ten years`,
-  )
+  if (typeof ms !== 'number' || !(ms <= MAX_AHEAD_MS))
+    throw new MeshError(
+      'BAD_INPUT',
+      `"${name}" can't wait for ${inspect(ms)}: give milliseconds, at most ten years`,
+    )
+  // The workflow has subtracted `Date.now()`, so only that clock gives its `at` back.
+  if (ms < 0) checkNotInSeconds(`the time until which "${name}" waits`, Date.now() + ms, Date.now())
+  return Math.max(0, ms)
 }

@@ -18,7 +18,7 @@ import type {
   RoleOutcome,
   RotateOutcome,
 } from '../../api/membership.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkOptions, FLAG } from '../../api/option-names.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { until } from '../../ports/real-world.ts'
 import { checkAdmin, checkRoleName, commit, ownRole, refsOf, type TrustParts } from './commands.ts'
@@ -72,7 +72,7 @@ export async function expelPeer(
   options: ExpelOptions = {},
 ): Promise<ExpelOutcome> {
   const { driver } = parts
-  checkNames(options, { force: false }, 'options')
+  checkOptions(options, { force: FLAG }, 'options')
   await checkAdmin(driver, 'expelling a peer')
   const peer = findPeer(driver, target)
   const secret = newSecretAgainst(parts, peer)

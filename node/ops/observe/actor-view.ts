@@ -18,6 +18,7 @@ import type { DeadLetter } from '../../api/dead-letters.ts'
 import { hasCode } from '../../api/errors.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
+import { checkNames } from '../../api/option-names.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
@@ -112,7 +113,9 @@ export class ActorView {
     driver.answer(SAVE, (actor) => runtime.host.save(actor))
   }
 
-  async state(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
+  async state(type: string, name: string, options: StateOptions = {}): Promise<ActorState> {
+    checkNames(options, { record: true }, 'options')
+    const { record } = options
     const { driver, runtime } = this.#init
     checkHost(driver, 'reading a state')
     const actor = actorKey(type, name)

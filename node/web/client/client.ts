@@ -5,6 +5,7 @@ import { LISTS } from '../http/protocol.ts'
 import { ResumingConnection } from './actor-connection.ts'
 import { either } from './connection.ts'
 import { badInput, encoded } from './error.ts'
+import { CLIENT_OPTIONS, checkOptions, merged } from './options.ts'
 import { overSocket } from './over-socket.ts'
 import { overStream } from './over-stream.ts'
 import { ClientSession } from './session.ts'
@@ -18,6 +19,7 @@ import { ClientWatches } from './watches.ts'
  *     await room.say('hello')
  */
 export function createClient<Gateway extends HasApi = HasApi>(options: ClientOptions): Client<Gateway> {
+  checkOptions(options, CLIENT_OPTIONS)
   const { url, token, transport } = options
   const urls = [url].flat()
   if (urls.length === 0 || !urls.every((each) => typeof each === 'string'))
@@ -47,12 +49,7 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
         {},
         callWatch,
       ),
-      with(more: ClientCallOptions) {
-        // It must fit into a header.
-        if (!/^[!-~]{1,255}$/.test(more.idempotencyKey ?? 'none'))
-          throw badInput('an idempotency key is 1 to 255 ASCII characters without spaces')
-        return refOf(type, name, { ...options, ...more })
-      },
+      with: (more: ClientCallOptions) => refOf(type, name, merged(options, more)),
     })
   }
 
@@ -64,7 +61,7 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
       count: async () => session.call(count, encoded(args), options),
       watch: (paging = {}) => watches.watch(page, encoded([paging, ...args])),
       watchCount: () => watches.watch(count, encoded(args)),
-      with: (more: ClientCallOptions) => listOf(name, args, { ...options, ...more }),
+      with: (more: ClientCallOptions) => listOf(name, args, merged(options, more)),
     }
   }
 

@@ -76,6 +76,11 @@ test('the compiler finds a bound that is misspelt, or may be undefined', () => {
   exposeIndex(Paper, 'byLevel', { range: ({ id }) => ({ prefix, lte: new Map([['ada', 1]]).get(id) }) })
 })
 
+test('a login whose end is in seconds is an error, and does not count as expired', async () => {
+  const { read } = await start({ loginExpiresAt: new Date(Date.now() / 1000) })
+  expect(String(await read({ prefix }))).toContain('multiply it by 1000')
+})
+
 test('a login whose end is undefined is an error, and so is a rule that does not exist', async () => {
   const { mesh, read } = await start({ loginExpiresAt: undefined })
   expect(String(await read({ prefix }))).toContain('loginExpiresAt is undefined')

@@ -13,6 +13,7 @@ import type { IndexQuery } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkDefined, checkNames } from '../../api/option-names.ts'
 import { snapshot } from '../../api/snapshot.ts'
+import { checkNotInSeconds } from '../../api/times.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { CULPRITS, type Culprits } from '../../kernel/activation/culprits.ts'
 import { runAppCodeInRequest } from '../../kernel/call/app-code.ts'
@@ -172,6 +173,7 @@ export class GatewayGuard {
     const { loginExpiresAt, budgetGroup, ...rest } = given
     const user = Object.hasOwn(given, 'loginExpiresAt') || Object.hasOwn(given, 'budgetGroup') ? rest : given
     const expiresAt = timeOf(loginExpiresAt)
+    checkNotInSeconds("the user's loginExpiresAt", expiresAt, Date.now())
     if (expiresAt <= Date.now()) throw expired()
     if (typeof user.id !== 'string' || user.id === '')
       throw new MeshError('BAD_INPUT', "the gateway's user has no id: return { id: 'a text' }, or undefined")

@@ -135,8 +135,8 @@ function numbersOf<Numbers extends object>(
   given: Partial<Numbers> | undefined,
   most: number,
 ): Numbers {
+  checkNames(given ?? {}, defaults, option)
   const numbers = { ...defaults, ...given }
-  checkNames(numbers, defaults, option)
   for (const [name, limit] of Object.entries(numbers))
     if (!Number.isInteger(limit) || limit < 1 || limit > most)
       throw new MeshError('BAD_INPUT', `${option}.${name} is ${limit}: give a whole number from 1 to ${most}`)
@@ -172,6 +172,11 @@ export function settingsOf(options: GatewayOptions): GatewaySettings {
     )
   const limits = numbersOf('limits', LIMITS, options.limits, MAX_TIMER_MS)
   const budget = numbersOf('budget', BUDGET, options.budget, MAX_BUDGET)
+  if (typeof onError !== 'function')
+    throw new MeshError(
+      'BAD_INPUT',
+      `onError is of type ${typeof onError}: give a function that takes the error`,
+    )
   const { groupBudgets = {} } = options
   for (const [name, given] of Object.entries(groupBudgets)) {
     if (typeof given !== 'object')

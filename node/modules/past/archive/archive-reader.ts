@@ -27,6 +27,7 @@ import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../../api/arch
 import { MeshError } from '../../../api/errors.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { checkInstalled, S3_CLIENT } from '../../../api/optional-packages.ts'
+import { checkNotInSeconds } from '../../../api/times.ts'
 import { keyIn } from './archive-key.ts'
 import { lengthOf, type Moment, MomentGone, momentAt, type PastLogSource } from './moment.ts'
 
@@ -107,13 +108,16 @@ export async function readSource<Result>(
 }
 
 /** The option `at`, in wall-clock milliseconds. Throws BAD_INPUT. */
-export function timeOption(at: Date | number | undefined): number | undefined {
+export function timeOption(at: Date | number | undefined, now: number): number | undefined {
   const time = isDate(at) ? at.getTime() : at
-  if (time === undefined || (typeof time === 'number' && Math.abs(time) <= MOST_TIME)) return time
-  throw new MeshError(
-    'BAD_INPUT',
-    `at is ${String(at)}: give a Date, or milliseconds like those of Date.now()`,
-  )
+  if (time === undefined) return undefined
+  if (typeof time !== 'number' || !(Math.abs(time) <= MOST_TIME))
+    throw new MeshError(
+      'BAD_INPUT',
+      `at is ${String(at)}: give a Date, or milliseconds like those of Date.now()`,
+    )
+  checkNotInSeconds('at', time, now)
+  return time
 }
 
 export const NOTHING_THERE = [

@@ -29,7 +29,7 @@ import { versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
 import { liveHostsOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
 import { CodedError, hasCode, MeshError } from '../../../api/errors.ts'
-import { checkDefined, checkNames } from '../../../api/option-names.ts'
+import { checkDefined, checkOptions, FLAG, FUNCTION, type OptionRule } from '../../../api/option-names.ts'
 import type {
   RestoreActorsOptions,
   RestoredActors,
@@ -74,7 +74,7 @@ const MOST_PARTNERS = 1000
 const NAMES_REPORTED = 100
 const EXAMPLES = { actors: 3, fields: 3, length: 70 }
 
-const OPTIONS: Record<keyof RestoreActorsOptions, true> = {
+const OPTIONS: Record<keyof RestoreActorsOptions, OptionRule | true> = {
   at: true,
   record: true,
   name: true,
@@ -84,9 +84,9 @@ const OPTIONS: Record<keyof RestoreActorsOptions, true> = {
   lt: true,
   lte: true,
   source: true,
-  deleteCreated: true,
-  dryRun: true,
-  onProgress: true,
+  deleteCreated: FLAG,
+  dryRun: FLAG,
+  onProgress: FUNCTION,
 }
 
 export interface RestoringParts extends PastParts {
@@ -106,7 +106,7 @@ export async function restoreActors(
 ): Promise<RestoredActors> {
   const { mesh } = parts
   checkHost(mesh, 'restoring actors')
-  checkNames(options, OPTIONS, 'options')
+  checkOptions(options, OPTIONS, 'options')
   checkDefined(
     options,
     ['name', 'prefix', 'gt', 'gte', 'lt', 'lte'],
@@ -120,7 +120,7 @@ export async function restoreActors(
     )
   refuseReserved(type)
   const { source, record, name } = options
-  const [at, span] = [timeOption(options.at), spanOfNames(type, options)]
+  const [at, span] = [timeOption(options.at, parts.clock.wall()), spanOfNames(type, options)]
   if ((at === undefined && source === undefined) === (record === undefined))
     throw new MeshError(
       'BAD_INPUT',

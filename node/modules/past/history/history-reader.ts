@@ -24,6 +24,7 @@ import { timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../../api/history.ts'
+import { checkNames } from '../../../api/option-names.ts'
 import { type MeshHandle, SilentPeer } from '../../../driver/mesh-handle.ts'
 import { textOf } from '../../../kernel/messages/remote-error.ts'
 import { LENGTH } from '../../../kernel/storage/inventory/journal-requests.ts'
@@ -85,6 +86,7 @@ export class HistoryReader {
   }
 
   async list(entry: ActorEntry, options: HistoryOptions = {}): Promise<ActorHistory> {
+    checkNames(options, { limit: true, before: true }, 'options')
     const limit = wholeNumber('limit', options.limit ?? DEFAULT_LIMIT, MAX_LIMIT)
     const before = wholeNumber('before', options.before ?? NO_BOUND, NO_BOUND)
     const behind = await this.#catchUp()

@@ -7,7 +7,7 @@
 import { parseActorKey } from '../../../../mesh/ids.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Change, ChangesOptions } from '../../../api/indexes.ts'
-import { checkNames } from '../../../api/option-names.ts'
+import { checkOptions, FLAG, SIGNAL } from '../../../api/option-names.ts'
 import { outside } from '../../../api/running-call.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { anySignal, unlessAborted } from '../../../kernel/call/cancellation.ts'
@@ -27,7 +27,7 @@ export function feedLoops<Item>(
   options: ChangesOptions,
   open: OpenFeed<Item>,
 ): AsyncIterable<Item> {
-  checkNames(options, { after: true, follow: true, signal: true }, 'options')
+  checkOptions(options, { after: true, follow: FLAG, signal: SIGNAL }, 'options')
   return { [Symbol.asyncIterator]: () => loop(type, options, open) }
 }
 

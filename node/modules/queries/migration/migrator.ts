@@ -40,7 +40,7 @@ import { livingIn } from '../../../../mesh/registry/shard-table.ts'
 import type { PeerEntry, RegistryState } from '../../../../mesh/registry/types.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { MigrateOptions } from '../../../api/migrations.ts'
-import { checkNames } from '../../../api/option-names.ts'
+import { checkOptions, SIGNAL } from '../../../api/option-names.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { isReserved } from '../../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
@@ -120,7 +120,7 @@ export class Migrator {
   /** See `MeshNode.migrate`. */
   async finish(type: string, options: MigrateOptions): Promise<MigrationStatus> {
     const { mesh, clock, checkOpen } = this.#parts
-    checkNames(options, { to: true, signal: true }, 'options')
+    checkOptions(options, { to: true, signal: SIGNAL }, 'options')
     checkHost(mesh, 'migrating a type')
     await mesh.catchUp()
     checkKnown(this.#parts, type)

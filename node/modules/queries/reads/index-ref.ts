@@ -14,7 +14,7 @@ import type {
   KeyPart,
   QueryOptions,
 } from '../../../api/indexes.ts'
-import { checkDefined, checkNames } from '../../../api/option-names.ts'
+import { checkDefined, checkNames, checkOptions, SIGNAL, TIMEOUT } from '../../../api/option-names.ts'
 import type { Watch } from '../../../api/watch.ts'
 import { checkType, makeTarget } from '../../../kernel/call/target.ts'
 import type { ActorTypes } from '../../../kernel/type/known-types.ts'
@@ -111,7 +111,7 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
     watchCounts: (query = {}) => invoke.watch(countsOf(query), options) as Watch<CountsPage>,
     status: () => invoke.status(options),
     with: (more) => {
-      checkNames(more, { timeoutMs: true, signal: true }, 'options')
+      checkOptions(more, { timeoutMs: TIMEOUT, signal: SIGNAL }, 'options')
       return makeIndexRef(invoke, { ...options, ...more })
     },
   }

@@ -10,7 +10,7 @@ import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { type ActorKey, actorKey } from '../../../../mesh/ids.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { QueryOptions } from '../../../api/indexes.ts'
-import { checkNames } from '../../../api/option-names.ts'
+import { checkOptions, SIGNAL, TIMEOUT } from '../../../api/option-names.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { type InternalOptions, ON_COST } from '../../../kernel/call/internal-options.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
@@ -58,7 +58,7 @@ export async function readStates(
   options: QueryOptions,
 ): Promise<readonly (object | undefined)[]> {
   const { type } = followed
-  checkNames(options, { timeoutMs: true, signal: true }, 'options')
+  checkOptions(options, { timeoutMs: TIMEOUT, signal: SIGNAL }, 'options')
   refuseInTransaction()
   const actors = namesIn(type, names).map((name) => actorKey(type, name))
   const attempt = () => attemptStates(parts, followed, actors, options)

@@ -1,0 +1,46 @@
+// Checks the options of a client and of its calls. A page cannot load api/option-names.ts, and its errors are ClientErrors.
+
+import type { OptionRule } from '../../api/option-names.ts'
+import { badInput } from './error.ts'
+import type { ClientCallOptions, ClientOptions } from './types.ts'
+
+type Rules<Options> = Readonly<Record<keyof Options, OptionRule | true>>
+
+export const CLIENT_OPTIONS: Rules<ClientOptions> = {
+  url: true,
+  token: [(value) => typeof value === 'string' || typeof value === 'function', 'a text or a function'],
+  transport: [(value) => value === 'websocket' || value === 'http', "'websocket' or 'http'"],
+}
+
+const CALL_OPTIONS: Rules<ClientCallOptions> = {
+  // It must fit into a header.
+  idempotencyKey: [
+    (value) => typeof value === 'string' && /^[!-~]{1,255}$/.test(value),
+    '1 to 255 ASCII characters without spaces',
+  ],
+  timeoutMs: [(value) => typeof value === 'number' && value > 0, 'a number of milliseconds above 0'],
+  signal: [
+    (value) => typeof (value as AbortSignal).addEventListener === 'function',
+    'an AbortSignal, such as controller.signal',
+  ],
+}
+
+/** Throws BAD_INPUT, which shows no value, because that may be a token. Null counts as missing, as from `localStorage`. */
+export function checkOptions(given: object, rules: Rules<Record<string, unknown>>): void {
+  const names = Object.keys(rules).join(', ')
+  if (Object.prototype.toString.call(given) !== '[object Object]')
+    throw badInput(`options must be an object with some of ${names}`)
+  for (const [name, value] of Object.entries(given)) {
+    const rule = rules[name]
+    if (rule === undefined) throw badInput(`options.${name} does not exist. The options are ${names}`)
+    if (value === undefined || value === null || rule === true) continue
+    const [isRight, wanted] = rule
+    if (!isRight(value)) throw badInput(`options.${name} must be ${wanted}`)
+  }
+}
+
+/** The options after `with(more)`. Throws BAD_INPUT. */
+export function merged(options: ClientCallOptions, more: ClientCallOptions): ClientCallOptions {
+  checkOptions(more, CALL_OPTIONS)
+  return { ...options, ...more }
+}
