@@ -289,6 +289,32 @@ test('the types of all exports are complete', async () => {
   expect(await compile(lines.join('\n'), '--types node')).toEqual({ code: 0, out: '', err: '' })
 })
 
+test('the compiler names common mistakes in words that a person can read', async () => {
+  const program = `import { Actor, createNode, MeshError } from 'actor-mesh'
+    class Typo extends Actor {
+      static readonly options = { methods: { veiw: { read: true } } }
+      view() {}
+    }
+    class Order extends Actor {
+      pay(cents: number) { return cents }
+      status() { return 'open' }
+    }
+    await createNode({ dataDir: '.', actors: { Typo } })
+    const order = (await createNode({ dataDir: '.', actors: { Order } })).actor(Order, 'a')
+    await order.status() satisfies string
+    await order.pay('5')
+    await order.pai(5)
+    declare const error: MeshError
+    if (error.code === 'NOT_FUOND') {}`
+  const { out } = (await compile(program, '--types node')) as { readonly out: string }
+  expect(out.split('\n').filter((line) => line.startsWith('types.ts'))).toEqual([
+    expect.stringContaining('options.methods names veiw, which is not a method'),
+    expect.stringContaining("Argument of type 'string' is not assignable to parameter of type 'number'"),
+    expect.stringContaining("Property 'pai' does not exist on type 'RefOf<typeof Order>'"),
+    expect.stringContaining(`and '"NOT_FUOND"' have no overlap`),
+  ])
+})
+
 test('the types of a test mesh need neither those of Node.js nor a new target', async () => {
   expect(await compile("import 'actor-mesh/test'", '--target es2022')).toEqual({ code: 0, out: '', err: '' })
 })
