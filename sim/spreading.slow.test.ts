@@ -62,7 +62,7 @@ class Bounded extends Worker {
   static override readonly options: ActorOptions = { ...Worker.options, resources: { cpu: 1 } }
 }
 class Unisolated extends Worker {
-  static override readonly options: ActorOptions = {}
+  static override readonly options: ActorOptions = { isolation: undefined }
 }
 
 async function start(peers: number, options: ActorMeshOptions = {}): Promise<void> {

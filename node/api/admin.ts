@@ -295,7 +295,7 @@ export interface NodeStatus {
   /** Of the index replicas on this peer; left out if all is well. `metrics()` has those of all peers. */
   readonly indexes?: readonly IndexNotice[]
   /**
-   * The retired logs that this peer keeps for `history()` and `restoreActors`: their size, and when the oldest was retired, in
+   * The retired logs that this peer keeps for `admin.actors.history` and `admin.actors.restore`: their size, and when the oldest was retired, in
    * wall-clock milliseconds. They reach back at least so far. Left out if there is none.
    */
   readonly retained?: { readonly bytes: number; readonly since: number }

@@ -115,6 +115,7 @@ export const ERRORS = catalogue({
   },
   UNFIT_WORK: {
     when: 'an alarm or a send has the arguments of another version, which [`migrateWork`](state.md#stored-work-of-other-versions) does not convert',
+    executed: 'no',
   },
   OVERTAKEN: {
     when: 'the retry of a dead letter did not run, because a later send of its sender has taken effect',

@@ -163,9 +163,9 @@ function detailsOf(code: ErrorCode, data: Readonly<Record<string, unknown>>): ob
   }
 }
 
-/** Whether only the mesh may use the code. Apps may use TAKEN for their own purposes, because the mesh never reacts to it. */
+/** Whether only the mesh may use the code. Apps may use TAKEN and OVERTAKEN for their own purposes, because no caller takes them as news of its call. */
 const isReserved = (code: string): boolean =>
-  isErrorCode(code) && !ERRORS[code].isForOperators && code !== 'TAKEN'
+  isErrorCode(code) && !ERRORS[code].isForOperators && code !== 'TAKEN' && code !== 'OVERTAKEN'
 
 /** `makeRef` makes references in the error's data usable. */
 export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): CodedError {

@@ -46,13 +46,24 @@ export function optionsOf(name: string, type: ActorClass): ActorOptions {
   checkNames(own, OPTIONS, `${name}.options`)
   const { methods: ownMethods = {} } = own
   checkTable(ownMethods, `${name}.options.methods`, '{ view: { read: true } }')
-  const methods = new Map(Object.entries(inherited.methods ?? {}))
+  const methods = inheritedEntries(inherited, ownMethods)
   for (const [method, entry] of Object.entries(ownMethods)) {
     checkTable(entry, `${name}.options.methods.${method}`, '{ read: true }')
     checkNames(entry, METHOD_OPTIONS, `${name}.options.methods.${method}`)
     methods.set(method, { ...methods.get(method), ...entry })
   }
   return { ...inherited, ...own, methods: Object.fromEntries(methods) }
+}
+
+/** The table of a base class, as the start of a subclass's table. `own` is what the subclass adds. */
+function inheritedEntries({ methods = {} }: ActorOptions, own: object): Map<string, MethodOptions> {
+  const entries = new Map(Object.entries(methods))
+  if (!entries.values().some(({ creates }) => creates)) return entries
+  // `constructor: { creates: true }` stands for `createActor` alone, so it replaces the creators of the base.
+  if (Object.hasOwn(own, 'constructor'))
+    for (const [method, { creates: _, ...entry }] of entries) entries.set(method, entry)
+  // Otherwise `creates: false` for the base's last creator would let all other writes create the actor.
+  return entries.set('constructor', { creates: true })
 }
 
 function checkTable(value: unknown, where: string, example: string): void {

@@ -25,7 +25,7 @@ export const UNFIT_WORK = 'UNFIT_WORK'
 /** The class cannot convert the work, which then waits for a release that can [undeclared-work-waits]. */
 export class UnfitWork extends MeshError<typeof UNFIT_WORK> {
   constructor(message: string) {
-    super(UNFIT_WORK, message, { executed: 'no' })
+    super(UNFIT_WORK, message)
   }
 }
 

@@ -52,6 +52,14 @@ test('a subclass changes only the parts of an entry that it names', () => {
   expect(subclass({ methods }).lists).toEqual(['rate', 'rate', 'open,transfer', 'transfer,close'])
 })
 
+test.each([{ open: { creates: false } }, { constructor: { creates: true } }])(
+  'with %j, a subclass leaves the creation to createActor',
+  (methods) => {
+    const { creates, hasStandIns } = subclass({ methods, resources: undefined }).info
+    expect([creates.size, hasStandIns]).toEqual([0, false])
+  },
+)
+
 test.each([
   [{}, 'open,close', true],
   [{ close: { creates: false } }, 'open', true],

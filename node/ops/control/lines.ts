@@ -20,7 +20,7 @@ export const toLine = ({ name, version, state, args = [], fields }: ImportedActo
     ? { name, deleted: true }
     : { name, version, state: toTagged(state), ...(args.length > 0 && { args: toTagged(args) }), fields }
 
-/** Throws BAD_INPUT. Whether the values fit an actor is checked by `importActor`. */
+/** Throws BAD_INPUT. Whether the values fit an actor is checked by `admin.actors.import`. */
 export function fromLine(json: unknown): ImportedActor {
   const line = Object(json) as Readonly<Record<string, unknown>>
   const { name, version, state, args, fields, deleted = false } = line

@@ -5,6 +5,7 @@ import {
   ERRORS,
   type Executed,
   type HttpAnswer,
+  isErrorCode,
   MeshError,
   PublicError,
 } from '../../api/errors.ts'
@@ -43,6 +44,10 @@ export const gatewayFull = (): RequestRefused =>
 
 export const forbidden = (): RequestRefused => new RequestRefused('FORBIDDEN', 'You may not do this.')
 
+/** In JavaScript, an app can make a MeshError with any code. */
+const httpAnswerTo = (code: string): HttpAnswer | undefined =>
+  isErrorCode(code) ? ERRORS[code].http : undefined
+
 /** Not `UNAVAILABLE`, which clients repeat by themselves: the method has run, and its failure is the result of this call. */
 const DEPENDENCY_AWAY: HttpAnswer = [
   503,
@@ -52,7 +57,7 @@ const DEPENDENCY_AWAY: HttpAnswer = [
 
 /** What clients learn if a method fails because its own call has. Other causes, such as a reused key, are faults of the app. */
 function shownOfNested({ code }: MeshError): HttpAnswer | undefined {
-  const [status = 500] = ERRORS[code].http ?? []
+  const [status = 500] = httpAnswerTo(code) ?? []
   if (status === 404 || status === 410) return [status, code, 'Something that this needs does not exist.']
   return isPassing(status) || status === 504 ? DEPENDENCY_AWAY : undefined
 }
@@ -82,7 +87,7 @@ export function problemOf(error: unknown, executed: Executed, called?: string): 
     return problem(error.status, error.code, error.message, executed, data)
   }
   if (error instanceof MeshError) {
-    const shown = ERRORS[error.code].http
+    const shown = httpAnswerTo(error.code)
     const isRefusal = error.executed === 'no' && (error.actor ?? called) === called
     // A value can be taken by a nested call, after others have had their effects.
     if (shown !== undefined && error.code === 'TAKEN')

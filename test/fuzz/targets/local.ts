@@ -15,8 +15,8 @@ import { type Targets, target } from '../target.ts'
 
 const node = new FakeNode(mkdtempSync(join(tmpdir(), 'node-')))
 node.onCall = (_type, _name, _method, args) => args
-for (const method of ['withdrawInvite', 'rotateSecret', 'expel', 'setRole'])
-  Reflect.set(node, method, () => ({}))
+for (const method of ['withdraw', 'rotateSecret', 'expel', 'setRole'])
+  Reflect.set(node.admin.members, method, () => ({}))
 await startControlServer(node)
 
 /** Has the fields of all requests. */
@@ -31,7 +31,7 @@ const body = Buffer.from(
 const routes = [
   'GET /v1/status',
   ...[
-    'call create stop kill delete history state explain restore rescue recover backup restore-actors',
+    'call create restart delete history state explain rescue-registry rescue-actors backup restore-actors',
     'invite withdraw rotate expel role',
     'kv/get kv/put kv/swap kv/delete kv/keys kv/watch',
   ]
