@@ -260,23 +260,6 @@ test('a higher version has to declare the stored work that has arguments, and is
   expect((await check(raised(`${unchanged}; static downgrade = (state) => state`))).warnings).toEqual([])
 })
 
-test('the dead letter of a change needs its consumer', async () => {
-  const handle = (changes: readonly { name: string }[]): void => {
-    if (changes.some(({ name }) => name === 'ada')) throw new Error('cannot be searched')
-  }
-  const search = { actor: 'Account', handle, reset: () => {}, retry: { attempts: 1 } }
-  const { node, check } = await stage({ consumers: { search } })
-  await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).not.toEqual([]), 30_000)
-  const withSearch = (actor: string): string => `${account()}
-    const search = { actor: '${actor}', handle() {}, reset() {} }
-    export const app = defineMesh({ actors: { Account }, consumers: { search } })`
-  expect((await check(withSearch('Account'))).findings).toEqual([])
-  expect((await check(withSearch('Acount'))).findings).toMatchObject([
-    { kind: 'declaration', subject: 'consumers.search' },
-    { kind: 'work', subject: 'consumers.search' },
-  ])
-})
-
 test.each([
   ['process.exit(0)', /ended the process, with exit code 0/, []],
   ['for (;;);', /has not gone on for 10000 ms/, ['--timeout', '10s']],

@@ -31,7 +31,6 @@ const COMMANDS = {
   members: async () => (await import('./members/members.ts')).membersCommand,
   workflows: async () => (await import('./workflows.ts')).workflowsCommand,
   jobs: async () => (await import('./jobs.ts')).jobsCommand,
-  consumers: async () => (await import('./consumers.ts')).consumersCommand,
   'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
   kv: async () => (await import('./kv.ts')).kvCommand,
   archive: async () => (await import('./archive.ts')).archiveCommand,

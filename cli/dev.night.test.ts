@@ -102,32 +102,6 @@ test('edits of indexes, options, jobs and the name of a class lose no state', as
   await expect.poll(() => Number(page.shown()?.split(' ')[1]), PATIENT).toBeGreaterThan(3)
 })
 
-test('a consumer goes on at its cursor with the code of each save, and the commands show and reset it', async () => {
-  const consumer = `consumers: { log: {
-    actor: 'Counter',
-    reset: () => console.log('copy: reset'),
-    handle: ([{ state }]) => console.log('copy:', label, state.count),
-  } },`
-  const { run, save } = project({
-    ...APP,
-    'mesh.ts': APP['mesh.ts'].replace('actors: { Counter },', `$& ${consumer}`),
-  })
-  const dev = run([MESH, 'dev', 'mesh.ts', '--http', '0'])
-  const next = () => dev.prints(/copy: .*/)
-  const mesh = (...args: string[]) => run([MESH, ...args])
-  expect(await next()).toBe('copy: reset')
-  await mesh('call', 'Counter/a', 'add').ended
-  expect(await next()).toBe('copy: first 1')
-  save('label.ts', "export const label = 'second'")
-  await dev.prints(/loaded label\.ts/)
-  await mesh('call', 'Counter/a', 'add').ended
-  expect(await next()).toBe('copy: second 2')
-  await mesh('status').prints(/consumer +log of Counter: following at/)
-  expect(await mesh('consumers', 'reset', 'log', '--yes').ended).toBe(0)
-  expect([await next(), await next()]).toEqual(['copy: reset', 'copy: second 2'])
-  await mesh('consumers').prints(/^log of Counter: /)
-})
-
 test('it has the settings of the .env files, and answers only its own host names', async () => {
   const { run } = project({
     ...APP,

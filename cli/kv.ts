@@ -1,8 +1,7 @@
 // `mesh kv`: reads and writes the key-value store that all peers share.
 
 import type { Command } from 'commander'
-import type { KvChange, KvEntry } from '../node/api/kv.ts'
-import { printable } from '../node/ops/observe/printable.ts'
+import type { KvEntry } from '../node/api/kv.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -12,8 +11,6 @@ import { parseArgument, parseCount } from './helpers/parse.ts'
 interface Options extends CommonOptions {
   readonly ifVersion?: number
   readonly ifAbsent: boolean
-  readonly prefix: boolean
-  readonly after?: number
 }
 
 const MOST = Number.MAX_SAFE_INTEGER
@@ -48,19 +45,6 @@ export const kvCommand: CommandSpec = {
       destroys: true,
       options: ifVersionOption,
       run: remove,
-    },
-    { usage: 'keys [prefix]', summary: 'List the keys.', run: keys },
-    {
-      usage: 'watch <key>',
-      summary: 'Print the value of a key and every change, until Ctrl-C.',
-      options: (command) => {
-        command
-          .option('--prefix', 'all keys that begin with <key>; "" means all', false)
-          .option('--after <n>', 'only changes after this version', (text) =>
-            parseCount(text, '--after', 0, MOST),
-          )
-      },
-      run: watch,
     },
   ],
 }
@@ -102,35 +86,3 @@ async function remove(run: CommandRun) {
   run.print({ deleted }, () => `${deleted ? 'deleted' : missing}\n`)
   return deleted ? undefined : EXIT.failed
 }
-
-async function keys(run: CommandRun) {
-  const prefix = run.args[0]?.toString() ?? ''
-  const found = (await controlOf(run).send('POST /v1/kv/keys', { prefix })).keys
-  run.print(found, () => found.map((key) => `${printable(key)}\n`).join(''))
-  return undefined
-}
-
-async function watch(run: CommandRun) {
-  const key = argument(run, 0)
-  const { prefix, after, json } = run.options<Options>()
-  const over = new AbortController()
-  const forget = run.io.onSignal(() => over.abort())
-  try {
-    const what = prefix ? { prefix: key } : { key }
-    const request = after === undefined ? what : { ...what, after }
-    await controlOf(run).follow(
-      'POST /v1/kv/watch',
-      request,
-      (change) => run.io.out(json ? `${JSON.stringify(change)}\n` : changeLine(change)),
-      over.signal,
-    )
-  } finally {
-    forget()
-  }
-  return undefined
-}
-
-const changeLine = (change: KvChange): string =>
-  change.kind === 'put'
-    ? `${printable(change.key)} ${change.version} ${JSON.stringify(change.value)}\n`
-    : `${printable(change.key)} ${change.version} deleted\n`

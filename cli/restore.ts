@@ -93,7 +93,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
     lacksLine(restored.lacks),
     `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}${key}` : ''}\n`,
     'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
-    'It is paused: no alarm, job, workflow or consumer runs until "mesh resume".\n',
+    'It is paused: no alarm, job or workflow runs until "mesh resume".\n',
     isFile ? '' : wrap(ofArchive),
   ].join('')
 }

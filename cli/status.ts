@@ -3,10 +3,8 @@
 import { machineOf, peerId } from '../mesh/ids.ts'
 import { withNames } from '../mesh/peer-names.ts'
 import type { NodeStatus } from '../node/api/admin.ts'
-import type { ConsumerStatus } from '../node/api/consumers.ts'
 import { archiveFacts } from './helpers/archive-text.ts'
 import type { CommandSpec } from './helpers/command.ts'
-import { consumerLine } from './helpers/consumer-line.ts'
 import { migrationText } from './helpers/migration-text.ts'
 import { copyProgress, count, duration, facts, megabytes, usage, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
@@ -16,10 +14,9 @@ export const statusCommand: CommandSpec = {
   summary: 'Show the state of the running node and its mesh.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)
-    const [own, metrics, consumers] = await Promise.all([
+    const [own, metrics] = await Promise.all([
       client.send('GET /v1/status'),
       client.send('GET /v1/metrics').catch(() => []),
-      client.send('POST /v1/consumers').catch(() => []),
     ])
     // A stuck actor or an index replica is known to its host only.
     const measured = metrics.flatMap((each) => (each.missing === undefined ? [each] : []))
@@ -29,9 +26,7 @@ export const statusCommand: CommandSpec = {
     const indexes = all.flatMap((each) => each.indexes ?? [])
     const status: NodeStatus = { ...own, warnings, ...(indexes.length > 0 && { indexes }) }
     const nameOf = await peerNames(run, status.head ? [status.head] : [])
-    run.print({ ...status, ...(consumers.length > 0 && { consumers }) }, () =>
-      describe(status, consumers, nameOf),
-    )
+    run.print(status, () => describe(status, nameOf))
     return undefined
   },
 }
@@ -52,7 +47,7 @@ const processText = ({
     .filter(Boolean)
     .join(', ')
 
-function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], nameOf: NameOf): string {
+function describe(status: NodeStatus, nameOf: NameOf): string {
   const head = status.head === null ? 'none yet' : status.isHead ? 'this peer' : nameOf(status.head.peerId)
   const missing = status.missingLinks.filter(({ lost }) => !lost).length
   const links = Object.entries({ missing, relayed: status.relayedLinks.length }).flatMap(([kind, n]) =>
@@ -93,7 +88,6 @@ function describe(status: NodeStatus, consumers: readonly ConsumerStatus[], name
       `${count(status.registryReplicas, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
     ],
     ...(status.copying ?? []).map((each) => ['copying', copyProgress(each)] as const),
-    ...consumers.map((each) => ['consumer', consumerLine(each)] as const),
     ...(links.length > 0
       ? ([['links', `${links.join(', ')}: "mesh doctor" says which, and why`]] as const)
       : []),

@@ -73,8 +73,7 @@ async function underFaults(tools: Tools): Promise<void> {
   for (let kills = 0; kills < 2; kills++) {
     await grown()
     await expect.poll(() => node.admin.status().risks, PATIENCE).toEqual([])
-    const [consumer] = await node.consumers()
-    const host = (await net.views()).findIndex(({ peerId }) => peerId === consumer!.peer!.peerId)
+    const host = await net.hostOf('Table', 'tickets')
     await net.kill(host)
     await grown()
     await db.query(
@@ -89,13 +88,14 @@ async function underFaults(tools: Tools): Promise<void> {
   await expect.poll(table, PATIENCE).toEqual(tickets)
 
   await db.query("insert into tickets values ('gone', '', 1)")
-  await node.resetConsumer('table')
+  await db.query('update cursors set cursor = null')
   await expect.poll(table, PATIENCE).toEqual(tickets)
 
   // PostgreSQL refuses this character.
   await Promise.all([node.actor(Ticket, 'bad').rename('\0'), node.actor(Ticket, 'good').rename('fine')])
-  await expect.poll(table, PATIENCE).toEqual([...tickets, { name: 'good', title: 'fine', edits: 1 }])
-  await expect.poll(() => node.consumers(), PATIENCE).toMatchObject([{ phase: 'failing' }])
+  await expect
+    .poll(table, PATIENCE)
+    .toEqual([...tickets, { name: 'bad', title: '', edits: 1 }, { name: 'good', title: 'fine', edits: 1 }])
 }
 
 test.skipIf(postgresVersion() === undefined)(

@@ -74,8 +74,6 @@ export interface Capability extends TypeEntry {
   readonly creates: readonly string[]
   /** The definition of each index, by name, such as `2 unique`. Left out if it has none. */
   readonly indexes?: Readonly<Record<string, string>>
-  /** The version of each consumer of its changes that the peer declares, by name. Left out if there is none. */
-  readonly consumers?: Readonly<Record<string, number>>
 }
 
 /** By type. If a type is missing, its version is 0 and its methods are unknown. */

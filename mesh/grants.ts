@@ -158,7 +158,6 @@ export const GRANTS = {
     intents: HOSTS,
     mark: HOSTS,
     unmoved: HOSTS,
-    consumer: HOSTS,
     cut: HOSTS,
 
     // Backups and the archive.
@@ -210,7 +209,6 @@ export const GRANTS = {
   builtIn: {
     'mesh:kv': CALLERS,
     'mesh:rechecks': CALLERS,
-    'mesh:consumers': HOSTS,
     'mesh:dead-letters': HOSTS,
     'mesh:jobs': HOSTS,
     'mesh:limits': HOSTS,

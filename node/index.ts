@@ -48,7 +48,6 @@ export type {
   SocketEnd,
   SocketStatus,
 } from './api/connections.ts'
-export type { ConsumedChange, Consumer, ConsumerContext, ConsumerStatus } from './api/consumers.ts'
 export { currentCall } from './api/current-call.ts'
 export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
 export { ActorError, type ErrorCode, MeshError, PublicError } from './api/errors.ts'
@@ -87,8 +86,6 @@ export type {
   SendFailure,
   WorkflowFailure,
 } from './api/node.ts'
-export { type Ends, endsOf, pair, pairsOf } from './api/pair-names.ts'
-export { type PairState, Relation } from './api/relation.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export type { Services, ServicesOption } from './api/services.ts'
 export { snapshot } from './api/snapshot.ts'

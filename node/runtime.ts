@@ -3,7 +3,6 @@
 
 import { Kernel, type KernelInit } from './kernel/kernel.ts'
 import { ConnectionsModule } from './modules/connections/connections.ts'
-import { type ConsumersOptions, DeclaredConsumers } from './modules/consumers/declared-consumers.ts'
 import { Eraser } from './modules/erasure/eraser.ts'
 import { declaredIntervals } from './modules/intervals/declaration.ts'
 import { type IntervalsOptions, intervals } from './modules/intervals/intervals.ts'
@@ -22,7 +21,6 @@ export type RuntimeInit = KernelInit &
   QueriesOptions &
   JobsOptions &
   IntervalsOptions &
-  ConsumersOptions &
   WorkersOptions
 
 export class Runtime extends Kernel {
@@ -32,7 +30,6 @@ export class Runtime extends Kernel {
   readonly queries: Queries
   readonly workflows: WorkflowsModule
   readonly jobs: DeclaredJobs
-  readonly consumers: DeclaredConsumers
   readonly eraser: Eraser
 
   constructor(init: RuntimeInit) {
@@ -43,7 +40,6 @@ export class Runtime extends Kernel {
     this.queries = this.add(new Queries(this, this.past, this.watches, init))
     this.workflows = this.add(new WorkflowsModule(this))
     this.jobs = this.add(new DeclaredJobs(this, init))
-    this.consumers = this.add(new DeclaredConsumers(this, this.queries, init))
     this.eraser = this.add(new Eraser(this, this.past, this.queries))
     this.add(intervals(init))
     this.add(keyValueStore(this))

@@ -18,10 +18,10 @@ import {
   SUMMARY,
   TRACES,
 } from '../node/kernel/storage/inventory/journal-requests.ts'
-import { CONSUMERS_TYPE, DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/kernel/type/reserved.ts'
+import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/kernel/type/reserved.ts'
 import type { ArchiveInit } from '../node/modules/past/index.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
-import { Runtime, type RuntimeInit } from '../node/runtime.ts'
+import { Runtime } from '../node/runtime.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'
@@ -43,7 +43,6 @@ export interface ActorMeshOptions {
   /** Replaces the classes under the names of the ledgers, for all peers or for each of them. Called at each start of a peer. */
   readonly types?: ActorClasses | ((id: PeerId) => ActorClasses)
   /** Called at each start of a peer. */
-  readonly consumers?: (id: PeerId) => RuntimeInit['consumers']
   /** How far the wall clock of a peer is ahead at its start, in milliseconds. */
   readonly aheadMs?: (id: PeerId) => number
   readonly archive?: ArchiveInit
@@ -89,7 +88,7 @@ export class ActorMesh {
       (self) =>
         new SimMesh({
           seed: options.seed ?? 1,
-          types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, CONSUMERS_TYPE, 'Ledger', 'WideLedger'],
+          types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'WideLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
           ...(options.aheadMs && { aheadMs: options.aheadMs }),
           describe: (id) => ({
@@ -232,7 +231,6 @@ export class ActorMesh {
       store: peer.store,
       clock: peer.clock,
       types,
-      consumers: this.#options.consumers?.(peer.id),
       startThread: threads.start,
       limits: { idleMs: this.#options.idleMs ?? 0 },
       archive: this.#options.archive,

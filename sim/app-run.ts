@@ -36,7 +36,7 @@ export const unless = <Result>(code: string, work: Promise<Result>): Promise<Res
 
 export const STOPS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as const
 
-export type App = Pick<RuntimeInit, 'types' | 'consumers' | 'jobs'>
+export type App = Pick<RuntimeInit, 'types' | 'jobs'>
 
 export interface AppRunInit extends Pick<SimOptions, 'seed' | 'settings' | 'wire' | 'aheadMs'> {
   readonly hasArchive?: boolean

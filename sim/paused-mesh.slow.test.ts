@@ -86,13 +86,6 @@ class Listener extends Actor<{ calls: number }> {
   }
 }
 
-class Note extends Actor<{ text: string }> {
-  override state = { text: '' }
-  write(text: string): void {
-    this.state.text = text
-  }
-}
-
 /** Restores a backup with work of every kind, and lets a test act during the pause. */
 class Restore extends AppRun {
   readonly #whilePaused: (run: Restore) => Promise<void>
@@ -119,9 +112,8 @@ class Restore extends AppRun {
   protected appFor(): App {
     const cron = (calendar: string) => ({ cron: calendar, timeZone: 'UTC', actor: 'Mailer', method: 'poll' })
     return {
-      types: { Mailer, Account, Listener, Note },
+      types: { Mailer, Account, Listener },
       jobs: { often: cron('* * * * *'), yearly: cron('0 0 1 7 *') },
-      consumers: { copy: { actor: 'Note', reset() {}, handle: () => void outside.push('consumer') } },
     }
   }
 
@@ -141,7 +133,6 @@ class Restore extends AppRun {
     for (const how of ['sleep', 'until', 'running']) await this.call('Mailer', how, 'begin', how)
     await this.call('Account', 'ada', 'pay', 'shop')
     await this.call('Listener', 'one', 'listen')
-    await this.call('Note', 'one', 'write', 'text')
     await this.ask(async (runtime) => {
       const bob = runtime.ref('Account', 'bob').with({ idempotencyKey: 'dinner' })
       bob.tip!('waiter', 'cook').catch(() => {}) // The restore ends its caller.
@@ -184,16 +175,13 @@ class Restore extends AppRun {
 const OVERDUE = [
   ...SLEEPERS.map((name) => `alarm of ${name}`),
   ...['interval of repeater', 'step of sleep', 'step of running', 'job of often', 'job of often'],
-  ...['listener', 'consumer'],
+  'listener',
 ]
 
 test.each([1, 3])('[paused-mesh-begins-nothing], and wakes nobody for it, on %i peers', async (size) => {
   const happened = await new Restore(size, async (run) => {
     expect([...started]).toEqual([])
     expect(run.isAtRest).toBe(true)
-    expect(await run.ask(({ consumers }) => consumers.list())).toMatchObject([
-      { phase: 'waiting', lagMs: null, why: expect.stringContaining('paused') },
-    ])
   }).play()
   expect(happened.toSorted()).toEqual(OVERDUE.toSorted())
 })

@@ -81,10 +81,9 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     intervals: [],
     queries: ['past', 'watches'],
     workflows: ['kv'],
-    consumers: ['queries'],
     erasure: ['queries', 'kv'],
     workers: ['queries', 'workflows', 'connections'],
-    'release-check': ['intervals', 'consumers', 'jobs', 'kv'],
+    'release-check': ['intervals', 'queries', 'jobs', 'kv'],
   },
   'node/modules/queries': {
     rows: [],

@@ -89,13 +89,6 @@ describe('[culprit-ends-one-host]: code that is no method', () => {
     expect(await net.call(survivors[0]!.number, 'Note', 'other', 'write', ['milk'])).toBe('milk')
   }
 
-  test.each(['exit', 'loop'])('a consumer with %s', async (way) => {
-    const net = await startApp()
-    net.call(0, 'Note', 'x', 'write', [`handle ${way}`]).catch(() => {})
-    await logged(net, 'a consumer waits: it is quarantined')
-    await expectTwoToServe(net)
-  })
-
   test('a job, whose next run has another argument', async () => {
     const net = await startApp()
     net.call(0, 'Note', 'clock', 'write', ['job exit']).catch(() => {})

@@ -2,7 +2,7 @@
 // work, so its processor time has the call, the rows and the queries.
 
 import { randomUUID } from 'node:crypto'
-import { Actor, createNode, index, pair, Relation } from '../../node/index.ts'
+import { Actor, createNode, index } from '../../node/index.ts'
 import { type Case, type MetricRow, metric } from '../harness/case.ts'
 import { each } from '../harness/drive.ts'
 
@@ -28,7 +28,28 @@ class Article extends Actor {
   }
 }
 
-class Favourite extends Relation {}
+const pair = (user: string, article: string): string => `${user}:${article}`
+
+/** The relation of examples/relation.ts, which imports the built package and not these sources. */
+class Favourite extends Actor {
+  static readonly options = { methods: { has: { read: true } } }
+  static readonly indexes = {
+    byFrom: index(({ since }: Favourite['state'], name) => since && { key: name.split(':'), value: since }),
+    byTo: index(
+      ({ since }: Favourite['state'], name) => since && { key: name.split(':').reverse(), value: since },
+    ),
+  }
+  override state = { since: null as Date | null }
+  add(): void {
+    this.state.since ??= this.context.time
+  }
+  remove(): void {
+    this.context.deleteSelf()
+  }
+  has(): boolean {
+    return this.state.since !== null
+  }
+}
 
 type Work = Readonly<Record<string, () => Promise<unknown>>>
 

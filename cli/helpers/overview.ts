@@ -20,7 +20,7 @@ Keep its data
 Subjects and their commands, as in "mesh members" and "mesh members invite"
 `
 
-const SUBJECTS = ['actors', 'members', 'workflows', 'jobs', 'consumers', 'dead-letters', 'kv', 'archive']
+const SUBJECTS = ['actors', 'members', 'workflows', 'jobs', 'dead-letters', 'kv', 'archive']
 
 export function overview(specs: readonly CommandSpec[]): string {
   const subjects = specs.filter((spec) => SUBJECTS.includes(nameOf(spec)))

@@ -8,7 +8,7 @@ import { z } from 'zod'
 import { createAuth, type Peer, signedIn } from '@/server/auth'
 import { Member } from '@/server/members'
 import { Nightly } from '@/server/nightly'
-import { Person } from '@/server/people'
+import { DeletedUsers, Person } from '@/server/people'
 import { PRIORITIES, Team, Ticket } from '@/server/teams'
 import { createWebhooks } from '@/server/webhooks'
 
@@ -18,7 +18,7 @@ const text = (max: number) => z.string().trim().min(1).max(max)
 const url = z.url({ protocol: /^https?$/ }).max(500)
 
 export const app = defineMesh({
-  actors: { ...authActors, Person, Team, Member, Ticket, Nightly },
+  actors: { ...authActors, Person, DeletedUsers, Team, Member, Ticket, Nightly },
 
   gateway: defineGateway({
     user: (request, node) => signedIn(node, request.headers),
@@ -58,19 +58,8 @@ export const app = defineMesh({
     webhooks: createWebhooks({ allowPrivate: process.env.WEBHOOKS_ALLOW_PRIVATE === '1' }),
   }),
 
-  // Unlike a hook of Better Auth, a consumer also runs if the server dies just after a user was deleted.
-  consumers: {
-    erasure: {
-      actor: 'AuthUser',
-      async handle(changes, { actor }) {
-        for (const { name, state } of changes) if (!state) await actor(Person, name).eraseIfDeleted()
-      },
-      reset() {},
-    },
-  },
-
   jobs: {
+    erasure: { cron: '* * * * *', timeZone: 'UTC', actor: 'DeletedUsers', method: 'catchUp' },
     report: { cron: '0 3 * * *', timeZone: 'UTC', actor: 'Nightly', method: 'report' },
-    sweep: { cron: '0 4 * * *', timeZone: 'UTC', actor: 'Nightly', method: 'sweep' },
   },
 })

@@ -6,14 +6,13 @@ import { createServer, type IncomingHttpHeaders } from 'node:http'
 import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
-import { pair } from 'actor-mesh'
 import { createGateway } from 'actor-mesh/http'
 import { createTestMesh, everyCrash, type TestMesh } from 'actor-mesh/test'
 import { app } from './mesh'
 import { createAuth, type Peer } from './server/auth'
 import { exportOf } from './server/export'
-import type { User } from './server/members'
-import { Person } from './server/people'
+import { pair, type User } from './server/members'
+import { DeletedUsers, Person } from './server/people'
 import { Team, Ticket } from './server/teams'
 import { createWebhooks, type Event, type Webhook } from './server/webhooks'
 
@@ -262,7 +261,7 @@ test('open lists have the present names after renames, deletions and a crash at 
       mesh.crash(mesh.hostOf(team)),
     ],
   )
-  await mesh.advance('1 minute')
+  await mesh.advance('2 minutes')
   assert.deepEqual(shown, {
     tickets: ['Renamed: Robert', 'Second: A former member'],
     members: ['Robert', 'ada'],
@@ -292,7 +291,7 @@ test('a user who leaves takes more than a page of comments along, and a team its
   for (let n = 0; n < 105; n++) await (await open(ada)).comment(bob, 'Goes')
   assert.equal((await Array.fromAsync(exportOf(mesh.node, bob))).length, 1 + 105 + 105)
   await accounts.deleteUser('bob')
-  await mesh.advance('1 minute')
+  await mesh.advance('2 minutes')
   assert.equal(await mesh.node.index(Ticket, 'byCommenter').count({ prefix: ['bob'] }), 0)
   await assert.rejects(join(bob), { code: 'DELETED' })
   await team.delete(ada)
@@ -300,12 +299,15 @@ test('a user who leaves takes more than a page of comments along, and a team its
   assert.deepEqual(await namesOf(mesh, 'Ticket'), [`${other.id}_1`])
 })
 
-test('a deletion that the consumer has missed is finished in the night', async () => {
-  await using mesh = await createTestMesh({ ...options, consumers: {} })
+test('deletions are finished, both from before the first cursor and from after it', async () => {
+  await using mesh = await createTestMesh(options)
   serve(mesh)
-  for (const user of await usersNamed('ada', 'bob')) await teamOf(mesh, user)
+  for (const user of await usersNamed('ada', 'bob', 'cid')) await teamOf(mesh, user)
   await accounts.deleteUser('bob')
-  await mesh.advance('25 hours')
+  await mesh.advance('2 minutes')
+  assert.deepEqual(await namesOf(mesh, 'Person'), ['ada', 'cid'])
+  await accounts.deleteUser('cid')
+  await mesh.advance('2 minutes')
   assert.deepEqual([await namesOf(mesh, 'Person'), (await namesOf(mesh, 'Team')).length], [['ada'], 1])
 })
 
@@ -368,7 +370,11 @@ test('a receiver that breaks the protocol after its status does no harm', async 
 })
 
 test('each night, each team gets a report', async () => {
-  await using mesh = await createTestMesh({ ...options, now: new Date('2130-05-01T12:00Z') })
+  await using mesh = await createTestMesh({
+    ...options,
+    jobs: { report: app.jobs!.report },
+    now: new Date('2130-05-01T12:00Z'),
+  })
   serve(mesh)
   const ada = { id: 'ada' }
   const teams = Array.from({ length: 105 }, (_, n) => mesh.actor(Team, `t${n}`))
@@ -430,6 +436,7 @@ withCrashes('a deleted user leaves no comment, membership or empty team', async 
       [ticket.comment(bob, 'Late'), mesh.actor(Person, 'bob').createTeam('Late')],
     )
   await Promise.all([accounts.deleteUser('bob').then(keepWorking), keepWorking()])
+  await mesh.actor(DeletedUsers, 'erasure').catchUp() // This mesh has no jobs.
   await mesh.advance('1 minute')
   assert.deepEqual(
     (await ticket.view(ada)).comments.map(({ text }) => text),

@@ -19,8 +19,7 @@ import { isInNext, peerOfNext, stayDynamic } from './in-next.ts'
 import { AppRequests, closeServer } from './requests.ts'
 
 /** Options of `startMesh`. Those of the node override the environment. */
-export interface StartOptions
-  extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs' | 'consumers'>> {
+export interface StartOptions extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs'>> {
   /**
    * Run `leave` and end the process at SIGTERM and SIGINT, and when the node stops without `leave`: with code 1 if it has
    * failed, else with 0. All HTTP servers of the app are then closed like attached ones. Default true.

@@ -46,7 +46,7 @@ export interface Admin {
    */
   backup(file: string, options?: BackupOptions): Promise<BackupOutcome>
   /**
-   * Ends the pause of a restored mesh, on all peers and for good: its alarms, jobs, workflows and consumers start,
+   * Ends the pause of a restored mesh, on all peers and for good: its alarms, jobs and workflows start,
    * and what is overdue runs once. Resolves when that is durable, also if the mesh was not paused. Rejects with ROLE_TOO_LOW
    * below the role `host`, and with MESH_UNAVAILABLE if the mesh has no head.
    */
@@ -187,7 +187,7 @@ export interface Admin {
     run(name: string): Promise<void>
   }
   readonly deadLetters: {
-    /** The sends, alarms, workflows and changes of the whole mesh that have failed for good, oldest first. Rejects like a call. */
+    /** The sends, alarms and workflows of the whole mesh that have failed for good, oldest first. Rejects like a call. */
     list(query?: DeadLetterQuery): Promise<readonly DeadLetter[]>
     /** The same by cause, the largest group first. Rejects like a call. */
     groups(query?: DeadLetterQuery): Promise<readonly DeadLetterGroup[]>

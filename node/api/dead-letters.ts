@@ -6,11 +6,8 @@ import type { ActorName } from './status.ts'
 export interface DeadLetter extends ActorName {
   /** For `admin.deadLetters.retry` and `admin.deadLetters.drop`. */
   readonly id: number
-  /**
-   * `call`: a call with a key, or made under a step, that was interrupted after calling others and could not be finished.
-   * `change`: a change of that actor on which a consumer kept throwing. Its `method` is `consumers.<name>`.
-   */
-  readonly kind: 'send' | 'alarm' | 'job' | 'workflow' | 'call' | 'change'
+  /** `call`: a call with a key, or made under a step, that was interrupted after calling others and could not be finished. */
+  readonly kind: 'send' | 'alarm' | 'job' | 'workflow' | 'call'
   readonly method: string
   readonly args: readonly unknown[]
   /** The actor that sent or scheduled it; undefined if the app sent it, for a job, or if that actor was deleted. */
@@ -21,8 +18,6 @@ export interface DeadLetter extends ActorName {
   readonly job?: string
   /** The ID of the workflow. A retry continues it, and dropping the letter removes it. */
   readonly workflow?: string
-  /** The name of the consumer. A retry gives it the present state of the actor. */
-  readonly consumer?: string
   /** The name and the message of the last error, and its code. `ERASED`: its sender was deleted, and it cannot be retried. */
   readonly cause: string
   readonly code: string | undefined

@@ -1,8 +1,7 @@
 // One description of an app, for every way of running it (ADR 0063). It is only data: nothing starts when it is made.
 
-import type { ActorClass, ActorClasses, ActorRef, StateOf } from './actor.ts'
+import type { ActorClass, ActorClasses, ActorRef } from './actor.ts'
 import type { CheckedClasses } from './class-checks.ts'
-import type { Consumer } from './consumers.ts'
 import { MeshError } from './errors.ts'
 import { checkNames } from './option-names.ts'
 import type { ServicesOption } from './services.ts'
@@ -48,12 +47,6 @@ type JobOf<Actors> = {
     : never
 }[keyof Actors & string]
 
-type ConsumerOf<Actors> = {
-  [Type in keyof Actors & string]: Actors[Type] extends ActorClass<infer A>
-    ? Consumer<Type, StateOf<A>>
-    : never
-}[keyof Actors & string]
-
 /** What an app consists of. Each member is also an option of `createNode` and of `createTestMesh`. */
 export interface MeshDefinition<Actors extends ActorClasses = ActorClasses, Gateway = object> {
   /** The actor classes, by the names of their types: `{ Counter, Cart }`. */
@@ -64,8 +57,6 @@ export interface MeshDefinition<Actors extends ActorClasses = ActorClasses, Gate
   readonly services?: ServicesOption
   /** By name. A job runs as long as a running host declares it. */
   readonly jobs?: Readonly<Record<string, Job>>
-  /** By name, under which the mesh keeps the cursor of each. A consumer runs as long as a running host declares it. */
-  readonly consumers?: Readonly<Record<string, Consumer>>
 }
 
 const DEFINITION = Symbol.for('actor-mesh: definition')
@@ -74,7 +65,6 @@ const MEMBERS: Readonly<Record<keyof MeshDefinition, true>> = {
   gateway: true,
   services: true,
   jobs: true,
-  consumers: true,
 }
 
 /**
@@ -87,10 +77,9 @@ export function defineMesh<
   Actors extends Readonly<Record<string, ActorClass>>,
   Gateway extends object = never,
 >(
-  definition: Omit<MeshDefinition<Actors, Gateway>, 'actors' | 'consumers'> & {
+  definition: Omit<MeshDefinition<Actors, Gateway>, 'actors'> & {
     readonly actors: CheckedClasses<Actors>
     readonly jobs?: Readonly<Record<string, NoInfer<JobOf<Actors>>>>
-    readonly consumers?: Readonly<Record<string, ConsumerOf<NoInfer<Actors>>>>
   },
 ): MeshDefinition<Actors, Gateway> & ([Gateway] extends [never] ? unknown : { readonly gateway: Gateway }) {
   if (typeof definition?.actors !== 'object')

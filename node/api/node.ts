@@ -8,7 +8,6 @@ import type { Admin } from './admin.ts'
 import type { ArchiveOptions } from './archive.ts'
 import type { CallOptions } from './call-options.ts'
 import type { CLOSE } from './close.ts'
-import type { ConsumerStatus } from './consumers.ts'
 import type { MeshDefinition } from './definition.ts'
 import type { Change, ChangesOptions, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
@@ -325,13 +324,6 @@ export interface MeshNode {
     options?: ChangesOptions,
   ): AsyncIterable<Change<StateOf<A>>>
   changes(type: string, options?: ChangesOptions): AsyncIterable<Change>
-  /** The consumers that any host declares, by name, each as its host sees it. Rejects with ROLE_TOO_LOW below the role `host`. */
-  consumers(): Promise<readonly ConsumerStatus[]>
-  /**
-   * Has a consumer begin anew: its `reset` runs, and it gets all states again. Resolves when that request is durable. Rejects
-   * like a call, and with BAD_INPUT if no host declares it.
-   */
-  resetConsumer(name: string): Promise<void>
   /**
    * Creates an actor before its first call, or again after a deletion with `keepName`.
    * Resolves when it has started and is durable. Rejects like a call, and with BAD_INPUT if the actor exists.

@@ -65,7 +65,7 @@ export interface RunningCall extends Attribution {
   alarms(): readonly ScheduledCall[]
 }
 
-/** Code of the app that runs outside of any call, such as a constructor or a consumer (kernel/call/app-code.ts). */
+/** Code of the app that runs outside of any call, such as a constructor or a migration (kernel/call/app-code.ts). */
 export interface Beside extends Attribution {
   readonly open: false
   /** True until that code has returned. */

@@ -293,7 +293,7 @@ test('a script without classes reads the past and large results, and leaves quie
   expect(await script.admin.actors.history('Purse', 'ada')).toEqual(
     await holder.admin.actors.history(Purse, 'ada'),
   )
-  expect([await script.admin.jobs.list(), await script.consumers()]).toEqual([[], []])
+  expect(await script.admin.jobs.list()).toEqual([])
   const bytes = randomBytes(20 * 2 ** 20)
   expect(bytes.equals((await script.call('Purse', 'ada', 'echo', [bytes])) as Uint8Array)).toBe(true)
   await holder[CLOSE]()
@@ -473,8 +473,7 @@ test('a release that cannot start leaves the directory to the one before', async
 test('a process with a broken declaration fails at its start, and not at its take-over', async () => {
   const { start } = await machine()
   await start({ control: true })
-  for (const broken of [{ jobs: { nightly: {} } }, { consumers: { search: {} } }])
-    await expect(start(broken as never)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await expect(start({ jobs: { nightly: {} } } as never)).rejects.toMatchObject({ code: 'BAD_INPUT' })
 })
 
 test('[planned-move-is-free]: without retries, only the calls that a leave has not begun go on', async () => {

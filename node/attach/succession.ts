@@ -45,7 +45,6 @@ const DUTIES = [
   'keep',
   'services',
   'jobs',
-  'consumers',
   'listen',
   'announce',
   'archive',

@@ -29,7 +29,6 @@ import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
 import { ActorTypes } from '../kernel/type/known-types.ts'
 import { RECHECKS_TYPE } from '../kernel/type/reserved.ts'
 import { memoryBudget } from '../limits/memory-budget.ts'
-import { checkConsumers } from '../modules/consumers/declaration.ts'
 import { declaredIntervals } from '../modules/intervals/declaration.ts'
 import { checkJobs } from '../modules/jobs/declared-jobs.ts'
 import { declaredIndexes } from '../modules/queries/rows/indexes.ts'
@@ -129,7 +128,6 @@ export class Tenancy {
     this.types = new ActorTypes(options.actors ?? {}, [declaredIndexes, declaredIntervals], [RecheckLog])
     // Otherwise a broken release would attach, and fail only when the working one has gone.
     checkJobs(options.jobs ?? {}, this.types)
-    checkConsumers(options.consumers ?? {}, this.types)
     const { [RECHECKS_TYPE]: _, ...classes } = this.types.capabilities
     this.#options = options
     this.#init = init

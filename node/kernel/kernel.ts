@@ -253,7 +253,7 @@ export class Kernel {
 
   /** The capabilities of the types that can run here, for the registry. */
   get capabilities(): Capabilities {
-    return this.#modules.reduce((sum, module) => module.describe?.(sum) ?? sum, this.#types.capabilities)
+    return this.#types.capabilities
   }
   /** Whether the app has open calls or sends that would end with this peer. */
   get hasOwnCalls(): boolean {
@@ -353,14 +353,12 @@ export class Kernel {
     this.#isLeaving = true
     const deadline = this.#clock.now() + withinMs
     this.host.leaveBy(deadline)
-    for (const module of this.#modules) module.finishCalls?.()
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
     const ofApp = (): readonly object[] => [...this.client.ofApp(), ...this.transactions.open]
     const open = (): readonly object[] => [...ofApp(), ...this.host.reads()]
     const first = new Set(open())
-    const isFinishing = (): boolean => this.#modules.some(({ isFinishing }) => isFinishing)
-    await until(() => !isFinishing() && !open().some((work) => first.has(work)))
+    await until(() => !open().some((work) => first.has(work)))
     const isIdle = () => this.transactions.open.size === 0 && !this.hasOwnCalls
     await until(isIdle, LAST_CALLS_MS)
     this.client.shut()
@@ -378,7 +376,6 @@ export class Kernel {
   /** Ends the actors here as {@link Host.close} says, and resolves with its result. The caller must call {@link close} next. */
   async finish(reason: DeactivateReason): Promise<boolean> {
     this.#isLeaving = true
-    for (const module of this.#modules) module.beforeClose?.()
     return !this.#closed && this.host.close(reason)
   }
 
@@ -386,7 +383,6 @@ export class Kernel {
   close(): void {
     if (this.#closed) return
     this.#closed = true
-    for (const module of this.#modules) module.beforeClose?.()
     this.host.stop(new MeshError('MESH_UNAVAILABLE', 'this node was closed', { executed: 'unknown' }))
     this.client.look()
     this.parts.inventories.stop()

@@ -25,7 +25,6 @@
 // Observers are added to the `observers` of the parts that `host` gets. docs/internals/map.md says what else each hook needs.
 
 import type { SectionType } from '../../checkpoint/records/sections.ts'
-import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -52,19 +51,12 @@ export interface Module extends HostedModule {
   readonly sections?: readonly SectionType[]
   /** The members of references and of `this.context` that this module implements. */
   readonly provides?: Partial<ProvidedApi>
-  /** Returns `capabilities` with the module's additions. They tell the registry what this peer can run. */
-  describe?(capabilities: Capabilities): Capabilities
   /** The peer's copy of the registry has changed. */
   registryChanged?(): void
   /** False keeps the actor's shard here when the head suggests a move. */
   mayMove?(actor: ActorKey): boolean
-  /** The peer is about to leave. The kernel waits while `isFinishing` is true, and then hands the actors over. */
-  finishCalls?(): void
-  readonly isFinishing?: boolean
   /** The last moment of a leave at which the peer has its actors and a quorum. Never rejects. */
   beforeHandOver?(): Promise<void>
-  /** The peer's actors are about to end, so the module must begin no more calls. May be called twice. */
-  beforeClose?(): void
   /** Ends all work at once, as in a crash. */
   stop?(): void
 }

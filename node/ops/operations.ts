@@ -48,10 +48,7 @@ type MemberAt<T, Path> = Path extends `${infer Key extends keyof T & string}.${i
   : T[Path & keyof T]
 
 /** The other members of a node take functions or return live objects, so each kind of node has its own code for them. */
-export type Operations = Pick<
-  MeshNode,
-  'hasActor' | 'createActor' | 'deleteActor' | 'admin' | 'consumers' | 'resetConsumer'
->
+export type Operations = Pick<MeshNode, 'hasActor' | 'createActor' | 'deleteActor' | 'admin'>
 export type OperationName = PathsIn<Operations>
 export type MethodOf<Name extends OperationName> = Extract<
   MemberAt<Operations, Name>,
@@ -228,12 +225,6 @@ export const OF_ANY_PEER = {
     kind: 'local',
     run: ({ runtime }, type, name, id) => runtime.workflows.terminate(type, name, id),
     route: ['POST /v1/terminate', type, name, id],
-  },
-  consumers: { kind: 'local', run: ({ runtime }) => runtime.consumers.list(), route: ['POST /v1/consumers'] },
-  resetConsumer: {
-    kind: 'once',
-    run: ({ runtime }, name) => runtime.consumers.reset(name),
-    route: ['POST /v1/consumers/reset', name],
   },
   'admin.jobs.list': { kind: 'local', run: ({ runtime }) => runtime.jobs.list(), route: ['POST /v1/jobs'] },
   'admin.jobs.run': {

@@ -57,7 +57,6 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
     'an object, or a function that makes one',
   ],
   jobs: OBJECT,
-  consumers: OBJECT,
   labels: OBJECT,
   resources: OBJECT,
   mdns: FLAG,

@@ -213,7 +213,7 @@ async function restore(
   )
   const outlook = isComplete
     ? 'Its predecessor has stopped in order, so it goes on where that has ended'
-    : 'Its predecessor has not stopped in order, so the last seconds may be missing. It is paused: no alarm, job, workflow or consumer runs until "mesh resume"'
+    : 'Its predecessor has not stopped in order, so the last seconds may be missing. It is paused: no alarm, job or workflow runs until "mesh resume"'
   logger.warn(
     { code: 'RESTORED' },
     `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. ${outlook}`,

@@ -65,7 +65,6 @@ export async function openRuntime(init: OpenRuntimeInit) {
     services: around.services,
     makeRef: around.makeRef,
     jobs: options.jobs,
-    consumers: options.consumers,
     archive: archive && { objects: objects!, key: archive.cipher, retentionMs: archive.retentionMs },
     // After a fatal error, the warnings about actors are only its consequences, and would hide it.
     logger: {

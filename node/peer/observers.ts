@@ -6,7 +6,6 @@ import type { MeshDriver } from '../driver/driver.ts'
 import { offerMetrics } from '../ops/metrics/offer.ts'
 import { type MeasuredNode, peerState } from '../ops/metrics/peer-state.ts'
 import { ActorView } from '../ops/observe/actor-view.ts'
-import { consumerWarnings } from '../ops/observe/consumer-warnings.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
 import type { Warning } from '../ops/observe/lasting-warnings.ts'
 import { MachineWarnings } from '../ops/observe/machine-warnings.ts'
@@ -44,7 +43,6 @@ export function observersOf({ name, driver, runtime, memoryBytes, machine }: Obs
     ofMesh: () => [
       ...(machine ? [...machine.warnings(), ...headChanges.warnings(performance.now())] : []),
       ...classWarnings(runtime.queries, name),
-      ...consumerWarnings(runtime.consumers.standings),
     ],
     roomBytes: () => (reserve ? reserve.space.freeBytes - reserve.space.reserveBytes : Infinity),
     busyTimeoutMs: driver.settings.busyTimeoutMs,

@@ -1,7 +1,6 @@
-// The code of a generated release: its accounts, and the consumer that keeps a copy of all accounts.
+// The code of a generated release: its accounts and its tills.
 
 import { Actor } from '../../node/api/actor.ts'
-import type { Consumer } from '../../node/api/consumers.ts'
 import { index, unique } from '../../node/api/indexes.ts'
 import type { App } from '../app-run.ts'
 import type { Model } from './model.ts'
@@ -100,16 +99,5 @@ export function appOf(release: Release, model: Model, now: () => number, convert
   }
   Object.assign(Account, oldest < version && { migrate }, version > 0 && { downgrade })
 
-  const copy: Consumer<string, State> = {
-    actor: 'Account',
-    batchSize: 3,
-    reset: ({ fencingToken }) => model.copy.reset(fencingToken),
-    handle(changes, { fencingToken }) {
-      for (const { name, state, version: its } of changes) {
-        if (state) model.see(`the consumer, of ${name}`, state, its!, release)
-        model.copy.put(fencingToken, name, state)
-      }
-    },
-  }
-  return { types: { Account, Till: tillOf(release, model, now) }, consumers: { copy: copy as Consumer } }
+  return { types: { Account, Till: tillOf(release, model, now) } }
 }

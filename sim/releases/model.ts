@@ -15,27 +15,6 @@ import {
   stateAfter,
 } from './release.ts'
 
-/** An outside system that refuses the writes of a consumer that was replaced. */
-export class Copy {
-  readonly states = new Map<string, State>()
-  #token = Number.NEGATIVE_INFINITY
-
-  reset(token: number): void {
-    if (this.#admits(token)) this.states.clear()
-  }
-
-  put(token: number, name: string, state: State | undefined): void {
-    if (!this.#admits(token)) return
-    if (state) this.states.set(name, state)
-    else this.states.delete(name)
-  }
-
-  #admits(token: number): boolean {
-    this.#token = Math.max(this.#token, token)
-    return token === this.#token
-  }
-}
-
 /** An address that an actor has, with the times between which it has got it. */
 export interface Holding {
   readonly email: string
@@ -47,7 +26,6 @@ export interface Holding {
 
 export class Model {
   readonly wrong: string[] = []
-  readonly copy = new Copy()
   /** Those of the newest release. */
   steps: readonly Step[] = []
   /** By the life of an actor and a field: the values that were seen. */

@@ -1,11 +1,11 @@
 // Deploys generated releases over sleeping and busy accounts, rolls some back, and restores backups, while faults strike the
-// conversions. After a migration, the stored states, the rows of every replica and a consumer's copy are compared with the model.
+// conversions. After a migration, the stored states, the rows of every replica and a copy from the feed are compared with the model.
 
 import { isDeepStrictEqual } from 'node:util'
 import { actorKey, nameOfActor } from '../../mesh/ids.ts'
 import { quarantinedStarts } from '../../mesh/registry/poison-checks.ts'
 import { CodedError } from '../../node/api/errors.ts'
-import type { IndexPage } from '../../node/api/indexes.ts'
+import type { Change, IndexPage } from '../../node/api/indexes.ts'
 import type { Runtime } from '../../node/runtime.ts'
 import { nameOf } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -70,6 +70,9 @@ class ReleasesRun extends Fleet {
   #unfit: Stored | undefined
   /** The releases that may have made the last rows of the odd actor. Undefined if no replica has to have any. */
   #oddMakers: Set<Release> | undefined = new Set([FIRST])
+  /** The states that the change feed has given up to `#cursor`. */
+  readonly #copy = new Map<string, State>()
+  #cursor: string | undefined
   #backup: { readonly of: Release; readonly restore: () => Promise<void> } | undefined
   /** The releases that were downgraded. They have made rows of conversions that they did not store, and some may be left. */
   readonly #previewers = new Set<Release>()
@@ -236,6 +239,7 @@ class ReleasesRun extends Fleet {
     const clients = [
       ...BUSY.map((names) => repeat(1200, () => this.#work(pick(random, names)))),
       repeat(1800, () => this.#browse()),
+      repeat(1000, () => this.#readFeed()),
       repeat(4000, () => this.#order(pick(random, WAYS))),
     ]
     this.faultsLeft = pick(random, [0, 1, 1, 2])
@@ -335,6 +339,30 @@ class ReleasesRun extends Fleet {
     else this.#stamps.set(name, stamp)
   }
 
+  /** Brings `#copy` up to date, at any peer and with the class of that peer. */
+  async #readFeed(): Promise<void> {
+    const read = async ({ queries, parts }: Runtime): Promise<readonly Change[]> => {
+      const Account = parts.types.find('Account')!.type
+      const changes: Change[] = []
+      for await (const change of queries.changes(Account, { after: this.#cursor, follow: false }))
+        changes.push(change)
+      return changes
+    }
+    const changes = await this.ask((runtime) => unless('CURSOR_EXPIRED', read(runtime)))
+    if (changes === undefined) {
+      this.#copy.clear()
+      this.#cursor = undefined
+      return this.#readFeed()
+    }
+    for (const { name, state, version, cursor } of changes as readonly Change<State>[]) {
+      if (state) {
+        this.model.see(`the feed, of ${name}`, state, version!)
+        this.#copy.set(name, state)
+      } else this.#copy.delete(name)
+      this.#cursor = cursor
+    }
+  }
+
   /** Reads an index page by page, each at any peer. */
   async #browse(): Promise<void> {
     const names: string[] = []
@@ -409,7 +437,7 @@ class ReleasesRun extends Fleet {
       if (states.has(name) && !(unfit && name === ODD)) await this.#read(name)
     await this.#soon(() => this.#wrongList())
     await this.#soon(() => this.#wrongRows(states))
-    await this.#soon(async () => this.#wrongCopy(states))
+    await this.#soon(() => this.#wrongCopy(states))
     if (!unfit) this.#previewers.clear()
     if (!unfit) this.#oddMakers = new Set([this.#release])
     for (const [name, { email }] of states) this.#holdings.set(name, { email, from: 0, to: mesh.clock.now })
@@ -474,9 +502,10 @@ class ReleasesRun extends Fleet {
   }
 
   /** Of an unfit state, it has what it had got before, if anything. */
-  #wrongCopy(states: ReadonlyMap<string, State>): readonly string[] {
+  async #wrongCopy(states: ReadonlyMap<string, State>): Promise<readonly string[]> {
+    await this.#readFeed()
     return NAMES.filter((name) => name !== ODD || !this.#unfit).flatMap((name) =>
-      differences(`the copy of ${name}`, this.model.copy.states.get(name), states.get(name)),
+      differences(`the copy of ${name}`, this.#copy.get(name), states.get(name)),
     )
   }
 }

@@ -8,17 +8,13 @@ import type { Services, ServicesOption } from '../../node/api/services.ts'
 
 /** Options of one peer of a test mesh, as in `createNode`. */
 export interface TestMeshPeerOptions
-  extends Pick<
-    NodeOptions,
-    'actors' | 'gateway' | 'jobs' | 'consumers' | 'labels' | 'resources' | 'host' | 'keep'
-  > {
+  extends Pick<NodeOptions, 'actors' | 'gateway' | 'jobs' | 'labels' | 'resources' | 'host' | 'keep'> {
   /** Fakes, of which a test gives only those that it needs. A function is called once, and not for each peer. */
   readonly services?: ServicesOption<Partial<Services>>
 }
 
 /** Options of `createTestMesh`. */
-export interface TestMeshOptions
-  extends Pick<TestMeshPeerOptions, 'gateway' | 'jobs' | 'consumers' | 'services'> {
+export interface TestMeshOptions extends Pick<TestMeshPeerOptions, 'gateway' | 'jobs' | 'services'> {
   /** The actor classes of all peers that have none of their own, by the names of their types: `{ Counter, Cart }`. */
   readonly actors?: ActorClasses
   /** The number of peers from 1 to 20, or the options of each. Default 3. */

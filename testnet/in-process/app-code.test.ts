@@ -2,7 +2,6 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
-import type { Consumer } from '../../node/api/consumers.ts'
 import { index } from '../../node/api/indexes.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
 import { runningOrigin } from '../../node/kernel/call/app-code.ts'
@@ -91,15 +90,6 @@ class OwnFields extends Actor {
   }
 }
 
-const copy: Consumer<'Note', State> = {
-  actor: 'Note',
-  reset: () => reach('reset'),
-  async handle() {
-    await null
-    reach('handle')
-  },
-}
-
 test('all code of the app has an origin, and its uncaught errors are reported', async () => {
   const mesh = await createTestMesh({ peers: 3, log: () => {}, actors: { Note, OwnFields } })
   onTestFinished(() => mesh.close())
@@ -107,7 +97,7 @@ test('all code of the app has an origin, and its uncaught errors are reported', 
   const [reached, unnamed] = [new Set<string>(), new Set<string>()]
   reach = (place) => (runningOrigin() && currentStrayed() ? reached : unnamed).add(place)
   const jobs = { job: { cron: '* * * * * *', timeZone: 'UTC', actor: 'Note', method: 'job' } }
-  await mesh.deploy({ actors: { Note: Everything, OwnFields }, jobs, consumers: { copy } })
+  await mesh.deploy({ actors: { Note: Everything, OwnFields }, jobs })
   const note = mesh.actor(Everything, 'a')
   await note.begin()
   await note.together()
@@ -122,6 +112,6 @@ test('all code of the app has an origin, and its uncaught errors are reported', 
   await mesh.node.admin.actors.migrate(Everything, { to: 0 })
   expect([...unnamed]).toEqual([])
   expect([...reached].sort().join(' ')).toBe(
-    'abort alarm constructor downgrade getState handle index job loadState method migrate onActivate onDeactivate reset schema step turn watch workflow',
+    'abort alarm constructor downgrade getState index job loadState method migrate onActivate onDeactivate schema step turn watch workflow',
   )
 })

@@ -327,7 +327,6 @@ class InProcessMesh implements TestMesh {
       peer,
       actors,
       jobs: options.jobs,
-      consumers: options.consumers,
       services: this.#services.get(options.services)!.services,
       time: this.#time,
       nameOf: (type) => this.#types.get(type),

@@ -122,7 +122,7 @@ test('[kept-entries-fit-state]: the rows are those of the state, however that ha
 test('beyond its limits, the error points to relations', async () => {
   const { article, fans } = await stage()
   await article.like(names(10_000))
-  await expect(article.like(['ada'])).rejects.toThrow(/more than 10000 entries.*extends Relation/)
-  await expect(article.rename('x'.repeat(2000))).rejects.toThrow(/more than \d+ bytes.*extends Relation/)
+  await expect(article.like(['ada'])).rejects.toThrow(/more than 10000 entries.*relations\.md/)
+  await expect(article.rename('x'.repeat(2000))).rejects.toThrow(/more than \d+ bytes.*relations\.md/)
   expect(await fans.count()).toBe(10_000)
 })

@@ -368,21 +368,26 @@ test('[feed-fits-class]: a reader on the first new host gets the new fields of s
   expect(new Set(euros)).toEqual(new Set([7]))
 })
 
-test('[feed-fits-class]: a consumer with the newer class waits during a downgrade, and its copy follows the rollback', async () => {
-  const copy = new Map<string, unknown>()
-  const handle = (changes: readonly { name: string; state: unknown }[]) => {
-    for (const { name, state } of changes) copy.set(name, state)
-  }
-  const consumers = { copy: { actor: 'Account', handle, reset: () => copy.clear() } }
+test('[feed-fits-class]: a reader with the newer class waits during a downgrade, and its cursor follows the rollback', async () => {
   const { mesh, deploy } = await stage(1, 3)
-  await mesh.deploy({ actors: { Account: second() }, consumers })
+  const Second = second()
+  await deploy(Second)
   await mesh.settle()
+  const copy = new Map<string, unknown>()
+  let after: string | undefined
+  const catchUp = async (Account: ActorClass) => {
+    for await (const { name, state, cursor } of mesh.peer(0).changes(Account, { after, follow: false })) {
+      copy.set(name, state)
+      after = cursor
+    }
+  }
+  await catchUp(Second)
   expect(copy.get('2')).toMatchObject({ cents: 200 })
   await mesh.node.admin.actors.migrate('Account', { to: 0 })
-  await mesh.advance('10 seconds')
+  expect(await codeOf(catchUp(Second))).toBe('MESH_UNAVAILABLE')
   expect(copy.get('2')).toMatchObject({ cents: 200 })
   await deploy(First)
-  await mesh.advance('10 seconds')
+  await catchUp(First)
   expect(copy.get('2')).toEqual({ email: '2@x', euros: 2 })
 })
 

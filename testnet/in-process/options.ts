@@ -7,7 +7,6 @@ import { checkNames, checkOptions, FLAG, type OptionRule } from '../../node/api/
 import { checkNotInSeconds } from '../../node/api/times.ts'
 import { ActorTypes } from '../../node/kernel/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
-import { checkConsumers } from '../../node/modules/consumers/index.ts'
 import { checkJobs } from '../../node/modules/jobs/index.ts'
 import { declaredIndexes } from '../../node/modules/queries/index.ts'
 import { msOf } from '../duration.ts'
@@ -33,7 +32,6 @@ const OPTIONS: Readonly<Record<keyof TestMeshOptions, true>> = {
   gateway: true,
   services: true,
   jobs: true,
-  consumers: true,
   peers: true,
   now: true,
   patienceMs: true,
@@ -45,7 +43,6 @@ const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, OptionRule | true
   gateway: true,
   services: true,
   jobs: true,
-  consumers: true,
   labels: true,
   resources: true,
   host: FLAG,
@@ -92,15 +89,15 @@ export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
   check(Number.isInteger(seed), 'seed', seed, 'a whole number')
   check(typeof log === 'function', 'log', log, 'a function that takes a line of text')
   const given = typeof peers === 'number' ? Array.from({ length: peers }, () => ({})) : peers
-  const { actors = {}, jobs = {}, consumers = {}, services } = options
-  const app = { actors, jobs, consumers, ...(services && { services }) }
+  const { actors = {}, jobs = {}, services } = options
+  const app = { actors, jobs, ...(services && { services }) }
   checkPeerOptions(app, 'options')
   const all = given.map((peer, index) => changedOptions(app, peer, `peers[${index}]`))
   return { peers: all, own: { ...app, host: false, keep: false }, now: at, patienceMs, seed, log }
 }
 
 /**
- * A definition is a whole release, so it has no jobs or consumers unless it names some. But its own services do not replace those of the
+ * A definition is a whole release, so it has no jobs unless it names some. But its own services do not replace those of the
  * test, or a deployment would begin to send real mail. Throws BAD_INPUT.
  */
 export function changedOptions(
@@ -110,7 +107,7 @@ export function changedOptions(
 ): TestMeshPeerOptions {
   check(isObject(changes), where, changes, 'the options of a peer, such as { actors: { Counter } }')
   const release = definitionOf(changes)
-  const options = { ...before, ...(release && { jobs: {}, consumers: {} }), ...changes }
+  const options = { ...before, ...(release && { jobs: {} }), ...changes }
   if (before.services !== undefined && options.services === release?.services)
     options.services = before.services
   checkPeerOptions(options, where)
@@ -128,7 +125,6 @@ function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
   )
   const known = new ActorTypes(actors, [declaredIndexes], [], { nameOf: () => undefined })
   checkJobs(options.jobs ?? {}, known)
-  checkConsumers(options.consumers ?? {}, known)
   checkLabels(labels, `${where}.labels`)
   checkResources(resources, `${where}.resources`)
 }

@@ -13,7 +13,6 @@ import type { Invoke } from '../../node/kernel/call/ref.ts'
 import { asNode } from '../../node/kernel/call/scope.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
-import { consumerWarnings } from '../../node/ops/observe/consumer-warnings.ts'
 import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
 import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
 import { classWarnings } from '../../node/ops/observe/migration-warnings.ts'
@@ -32,7 +31,7 @@ import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
 import { beginDates } from './actor-date.ts'
 import { driven, drivenSocket, drivenWatch, type RunUntilDone } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
-import { consuming, executorFor, type OnRun } from './runs.ts'
+import { executorFor, type OnRun } from './runs.ts'
 import type { MeshTime } from './time.ts'
 
 export interface AppWrappers {
@@ -42,7 +41,7 @@ export interface AppWrappers {
   readonly transaction: <Result>(run: (life: AbortSignal) => Promise<Result>) => Promise<Result>
 }
 
-export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'consumers' | 'services'> {
+export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
   readonly name: string
   readonly peer: SimPeer
   readonly actors: ActorClasses
@@ -104,7 +103,6 @@ export class PeerNode extends BaseNode implements MeshNode {
     peer,
     actors,
     jobs,
-    consumers,
     services,
     time,
     nameOf,
@@ -131,7 +129,6 @@ export class PeerNode extends BaseNode implements MeshNode {
       clock: time.clock,
       types: actors,
       jobs,
-      consumers,
       services,
       logger: { info: () => {}, warn },
       events: events.ofActors,
@@ -156,7 +153,6 @@ export class PeerNode extends BaseNode implements MeshNode {
         holdAlarm: (at) => time.holdAlarm(at),
         setBeat: (delayMs, beat) => time.setBeat(delayMs, beat),
         onChange,
-        onConsume: (consumer, work) => consuming(time, consumer, work),
       },
     })
     driver.onRegistry((state) => events.registry(state))
@@ -172,7 +168,6 @@ export class PeerNode extends BaseNode implements MeshNode {
         get full() {
           return [
             ...meshWarnings(driver, clock.now() - startedAt),
-            ...consumerWarnings(runtime.consumers.standings),
             ...classWarnings(runtime.queries, name),
           ].map(inFull)
         },
@@ -217,12 +212,12 @@ export class PeerNode extends BaseNode implements MeshNode {
     return options?.follow === false ? driven(this.#wait, changes) : changes
   }
 
-  /** Whether an actor here has a call, a send or a step that has not ended, or a list, a feed or a consumer is behind. */
+  /** Whether an actor here has a call, a send or a step that has not ended, or a list or a feed is behind. */
   get hasUnfinishedWork(): boolean {
     const calls = [...this.runtime.host.activity()].some(
       ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    const { client, workflows, queries, jobs, consumers } = this.runtime
+    const { client, workflows, queries, jobs } = this.runtime
     return (
       calls ||
       jobs.isAsking ||
@@ -230,8 +225,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       workflows.isBusy ||
       queries.isUpgrading ||
       queries.isBehind ||
-      this.runtime.watches.isBehind ||
-      consumers.isBusy
+      this.runtime.watches.isBehind
     )
   }
 

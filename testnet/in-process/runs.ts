@@ -5,12 +5,9 @@ import { LocalExecutor, type LocalExecutorInit } from '../../node/kernel/execute
 import { isReserved } from '../../node/kernel/type/reserved.ts'
 import { WatchReading } from '../../node/modules/watches/index.ts'
 
-/** A method, a hook or a consumer that has not returned. */
+/** A method or a hook that has not returned. */
 export interface UnfinishedRun {
-  readonly work: Pick<Invocation, 'method'> & {
-    readonly kind: Invocation['kind'] | 'consumer'
-    readonly scope: Pick<Invocation['scope'], 'chain' | 'waits' | 'interceptor'>
-  }
+  readonly work: Invocation
   /** On the clock of {@link realMs}. */
   readonly since: number
 }
@@ -29,20 +26,6 @@ export function waitsOutside({ work }: UnfinishedRun): boolean {
   const { waits, interceptor } = work.scope
   if (interceptor instanceof WatchReading) return interceptor.waiting === 0
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
-}
-
-export function consuming<Result>(runs: Runs, name: string, work: () => Promise<Result>): Promise<Result> {
-  const scope = { chain: [] }
-  const run: UnfinishedRun = {
-    work: { kind: 'consumer', method: `consumers.${name}`, scope },
-    since: realMs(),
-  }
-  runs.running.add(run)
-  runs.stirred()
-  return work().finally(() => {
-    runs.running.delete(run)
-    runs.stirred()
-  })
 }
 
 /** Hears of each run before it begins. Returns what to call if the run ends with a result, on a host that is alive. */

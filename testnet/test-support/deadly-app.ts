@@ -5,7 +5,7 @@ import { Actor, defineMesh } from '../../node/index.ts'
 import { defineGateway } from '../../node/web/http/index.ts'
 import { WAYS, type Way } from './deadly-actors.ts'
 
-/** Ends the process if the text is that place and a way, as in `handle exit`. */
+/** Ends the process if the text is that place and a way, as in `job exit`. */
 function reach(place: string, text: string | null | undefined): true {
   if (text?.startsWith(`${place} `)) WAYS[text.slice(place.length + 1) as Way]()
   return true
@@ -25,16 +25,6 @@ class Note extends Actor {
 export const app = defineMesh({
   actors: { Note },
   jobs: { clock: { cron: '* * * * * *', timeZone: 'UTC', actor: 'Note', method: 'tick' } },
-  consumers: {
-    copy: {
-      actor: 'Note',
-      reset() {},
-      async handle(changes) {
-        await new Promise(setImmediate)
-        for (const { state } of changes) reach('handle', state?.text)
-      },
-    },
-  },
   gateway: defineGateway({
     user: (request) => reach('user', request.headers.get('authorization')) && { id: 'ada' },
     actors: (expose) => ({

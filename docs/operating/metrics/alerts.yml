@@ -109,14 +109,6 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the runs of {{ $labels.rpc_method }} fail."
           description: The label error_type of rpc_server_call_duration_seconds_count has the codes of the errors.
 
-      - alert: ActorMeshConsumerBehind
-        expr: max by (job, actor_mesh_consumer) (actor_mesh_consumer_lag_seconds) > 300
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: The consumer {{ $labels.actor_mesh_consumer }} is more than five minutes behind its feed.
-          description: mesh consumers shows its last error, or the progress of its first copy.
-
       - alert: ActorMeshCopiesMissing
         expr: actor_mesh_replicas_missing > 0 and on (job, instance) actor_mesh_members > 2
         for: 15m
@@ -161,7 +153,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The mesh is paused since its restore, so its alarms, jobs, workflows and consumers wait.
+          summary: The mesh is paused since its restore, so its alarms, jobs and workflows wait.
           description: Run mesh resume, unless this is a copy that must not reach the outside.
 
       - alert: ActorMeshArchiveBehind

@@ -1,11 +1,45 @@
-import { type ActorContext, MeshError, PublicError, pair, Relation } from 'actor-mesh'
+import { Actor, type ActorContext, index, MeshError, PublicError } from 'actor-mesh'
 import { AuthUser } from 'actor-mesh/better-auth'
 
 /** Who is asking. The gateway fills this argument in. */
 export type User = { id: string }
 
-/** From a user to a team. */
-export class Member extends Relation {}
+/** The name of a `Member`. The IDs of users and teams have no colons. */
+export const pair = (user: string, team: string) => `${user}:${team}`
+
+/** `since` is null until the user has joined. */
+type MemberState = { since: Date | null }
+
+/** The relation of users and teams. Each pair is an actor, like a row of a join table in SQL. */
+export class Member extends Actor<MemberState> {
+  static readonly options = { methods: { has: { read: true } } }
+  static readonly indexes = {
+    byUser: index(({ since }: MemberState, name) => {
+      const [user, team] = name.split(':')
+      return since && { key: [user, team] }
+    }),
+    byTeam: index(({ since }: MemberState, name) => {
+      const [user, team] = name.split(':')
+      return since && { key: [team, user], value: since }
+    }),
+  }
+  override state: MemberState = { since: null }
+
+  add() {
+    this.state.since ??= this.context.time
+  }
+
+  /** False if the user was no member. */
+  remove() {
+    const wasMember = this.has()
+    this.context.deleteSelf()
+    return wasMember
+  }
+
+  has() {
+    return this.state.since !== null
+  }
+}
 
 /**
  * In a transaction, this locks the membership, so nobody writes after being removed.

@@ -1,4 +1,4 @@
-import { Actor, index, PublicError, type Workflow } from 'actor-mesh'
+import { Actor, index, MeshError, PublicError, type Workflow } from 'actor-mesh'
 import { AuthUser } from 'actor-mesh/better-auth'
 import { ifMissing, Member } from './members'
 import { Team, Ticket } from './teams'
@@ -69,7 +69,7 @@ export class Person extends Actor {
   }
 
   async #teams() {
-    const { rows } = await this.context.index(Member, 'byFrom').page({ prefix: [this.context.name] })
+    const { rows } = await this.context.index(Member, 'byUser').page({ prefix: [this.context.name] })
     return rows.map(({ key: [, team] }) => team)
   }
 
@@ -87,5 +87,34 @@ export class Person extends Actor {
     await this.#requireAccount()
     if ((await this.#teams()).length >= MAX_TEAMS)
       throw new PublicError('FULL', `You can be in at most ${MAX_TEAMS} teams.`)
+  }
+}
+
+/**
+ * A consumer of the change feed, which a job calls each minute. Unlike a hook of Better Auth, it also sees a deletion if the
+ * server dies just afterwards.
+ */
+export class DeletedUsers extends Actor<{ cursor?: string }> {
+  override state: { cursor?: string } = {}
+
+  async catchUp() {
+    const { context } = this
+    if (this.state.cursor === undefined) this.schedule.after(0, this.sweep)
+    try {
+      for await (const { name, state, cursor } of context.changes(AuthUser, { after: this.state.cursor })) {
+        if (!state) await context.actor(Person, name).eraseIfDeleted()
+        this.state.cursor = cursor
+      }
+    } catch (error) {
+      if (!(error instanceof MeshError && error.code === 'CURSOR_EXPIRED')) throw error
+      this.state.cursor = undefined // The next run begins anew, as it must after a restore.
+    }
+  }
+
+  /** A feed without a cursor does not tell of earlier deletions. This finds them, among a hundred people a second. */
+  async sweep(after?: string) {
+    const { rows, next } = await this.context.index(Person, 'all').page({ after })
+    for (const { name } of rows) await this.context.actor(Person, name).send.eraseIfDeleted()
+    if (next) this.schedule.after(1000, this.sweep, next)
   }
 }

@@ -1,8 +1,8 @@
 // Teams and their tickets. The third ticket of the team `a1f0` is the actor `Ticket/a1f0_3`.
 
 import { randomBytes, randomUUID } from 'node:crypto'
-import { Actor, index, PublicError, pair, type Workflow } from 'actor-mesh'
-import { ifMissing, Member, requireMember, type User, withNames } from './members'
+import { Actor, index, PublicError, type Workflow } from 'actor-mesh'
+import { ifMissing, Member, pair, requireMember, type User, withNames } from './members'
 import { deliver, type Event, type Webhook } from './webhooks'
 
 const DAY = 24 * 3600_000
@@ -165,7 +165,7 @@ export class Team extends Actor<TeamState> {
 
   /** In the order in which they have joined. */
   async #members() {
-    const { rows } = await this.context.index(Member, 'byTo').page({ prefix: [this.context.name] })
+    const { rows } = await this.context.index(Member, 'byTeam').page({ prefix: [this.context.name] })
     return rows
       .map(({ key: [, user], value: since }) => ({ user, since }))
       .sort((a, b) => +a.since - +b.since)

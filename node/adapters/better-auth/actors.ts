@@ -260,7 +260,7 @@ export interface AuthUserFields {
 
 /**
  * A user of Better Auth, whose ID is the actor's name. Read it with `states(AuthUser, ids)`, also in a live query, or follow
- * its changes with a consumer. Change it only through Better Auth.
+ * its changes with the change feed. Change it only through Better Auth.
  */
 export class AuthUser extends AuthRecord<AuthUserFields> {
   static override readonly actorName = 'AuthUser'

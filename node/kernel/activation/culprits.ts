@@ -91,11 +91,6 @@ export class Culprits {
     return this.#reported.find((report) => report.actor === actor && covers(report, work()))?.at
   }
 
-  /** The digest of the arguments in the latest report about this method. */
-  reportedArgs(actor: ActorKey, method: string): string | undefined {
-    return this.#reported.findLast((report) => report.actor === actor && report.method === method)?.args
-  }
-
   /** Whether to quarantine work that the mesh does not repeat by itself. Its pause never grows: the registry has no count. */
   holdsBack(origin: CodeOrigin): boolean {
     const at = this.reportedAt(origin.actor, () => workIn(origin))

@@ -1,7 +1,6 @@
-// Dead letters are sends, alarms, workflows and changes that have failed for good. An ordinary actor, `DeadLetterStore`, keeps
+// Dead letters are sends, alarms and workflows that have failed for good. An ordinary actor, `DeadLetterStore`, keeps
 // them for the whole mesh. So they are as durable as any state, are in backups, and need none of the actors that they are from.
-// A retry is a send of the store, which becomes a dead letter again if it fails. The retry of a change is only marked in the
-// store's state, where the consumer watches for it.
+// A retry is a send of the store, which becomes a dead letter again if it fails.
 //
 // The store puts a sentence about its letters, the *notice*, into the registry. So every peer can warn of them without waking it.
 //
@@ -59,8 +58,6 @@ export const RESOLVE_WORKFLOW = '#workflow'
 const NOTICE_MS = 100
 /** A deletion waits this long for the new notice. It is also the margin for clocks that differ. */
 const ERASE_MS = 5000
-/** Without this limit, a consumer that fails for most changes would fill the store, and leave no room for other letters. */
-const LETTERS_PER_CONSUMER = 1000
 /** The error code of a stub, which is what remains of a letter from a deleted actor [letters-go-with-actor]. */
 const ERASED = 'ERASED'
 /** The pause before a deletion tries again to erase its letters. */
@@ -70,16 +67,6 @@ interface StoredLetter extends FailedWork {
   readonly id: number
   readonly runs: number
   readonly at: number
-  /** The consumer's name, if the failed work was a change of the target. */
-  readonly consumer?: string
-}
-
-/** What a consumer has to know of one of its letters. */
-export interface ChangeLetter {
-  readonly id: number
-  readonly actor: ActorKey
-  /** A retried change is no letter any more, but stays until the consumer has handled the actor, or has failed again. */
-  readonly isRetried: boolean
 }
 
 interface State {
@@ -90,8 +77,6 @@ interface State {
   letters: Map<number, StoredLetter>
   /** The IDs of the letters of alarms and jobs, by {@link alarmOf}. */
   alarms: Map<string, number>
-  /** The letters of failed changes, by consumer and actor. */
-  changes: Map<string, Map<ActorKey, ChangeLetter>>
   /** The seed IDs of the retries that were under way when their senders were deleted. If one fails, only a stub is kept. */
   orphans?: Set<string>
 }
@@ -128,10 +113,10 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options: ActorOptions = {
-    methods: { list: { read: true }, groups: { read: true }, changesOf: { read: true } },
+    methods: { list: { read: true }, groups: { read: true } },
     retry: { maxDelayMs: 60_000 },
   }
-  override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map(), changes: new Map() }
+  override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map() }
   readonly #peer: DeadLetterParts
   readonly #publishing: Debounce
   #notice = ''
@@ -175,34 +160,6 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#updateNotice(id)
   }
 
-  /** Stores a failed change, in place of the actor's earlier one. False if there is no room: the consumer then keeps trying. */
-  keepChange(consumer: string, actor: ActorKey, attempts: number, why: ReturnType<typeof causeOf>): boolean {
-    const { letters, changes } = this.state
-    this.withdrawChanges(consumer, [actor])
-    if (letters.size >= MAX_SENDS || (changes.get(consumer)?.size ?? 0) >= LETTERS_PER_CONSUMER) return false
-    const id = ++this.state.lastId
-    const call = { target: actor, method: `consumers.${consumer}`, args: NO_ARGUMENTS, init: NO_ARGUMENTS }
-    const at = this.#peer.clock.wall()
-    letters.set(id, { ...call, ...why, origin: {}, consumer, attempts, id, runs: 1, at })
-    if (!changes.has(consumer)) changes.set(consumer, new Map())
-    this.#changesOf(consumer).set(actor, { id, actor, isRetried: false })
-    this.#updateNotice(id)
-    return true
-  }
-
-  changesOf(consumer: string): readonly ChangeLetter[] {
-    return [...(this.state.changes.get(consumer)?.values() ?? [])]
-  }
-
-  withdrawChanges(consumer: string, actors: readonly ActorKey[]): void {
-    const own = this.state.changes.get(consumer)
-    for (const actor of actors) {
-      this.state.letters.delete(own?.get(actor)?.id ?? 0)
-      own?.delete(actor)
-    }
-    this.#updateNotice()
-  }
-
   /** Takes over the retries of a failed send of the app, which has no task queue of its own. */
   adopt(work: FailedWork, pauseMs: number): void {
     if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#peer.clock.wall() + pauseMs }))
@@ -223,11 +180,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   retry(ids: readonly number[], force: boolean): void {
     const whole = ids.filter((id) => this.state.letters.get(id)?.code !== ERASED)
-    for (const letter of toRetry(this.#take(whole), force)) {
-      const { id, consumer, target: actor } = letter
-      if (consumer === undefined) this.#send(letter)
-      else this.#changesOf(consumer).set(actor, { id, actor, isRetried: true })
-    }
+    for (const letter of toRetry(this.#take(whole), force)) this.#send(letter)
     this.#updateNotice()
   }
 
@@ -246,10 +199,6 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   /** Erases the letters of an actor or type [letters-go-with-actor]. Letters after `until` may be for a new actor, and stay. */
   async erase(deleted: string, until: number): Promise<void> {
     const isGone = (actor: ActorKey): boolean => actor === deleted || typeOfActor(actor) === deleted
-    // Retried changes of a deleted actor are pointless, because the feed tells the consumers of the deletion.
-    for (const changes of this.state.changes.values())
-      for (const { actor, isRetried } of [...changes.values()])
-        if (isRetried && isGone(actor)) changes.delete(actor)
     // Letters from built-in actors stay whole, because those send on behalf of the app.
     const isFrom = ({ from }: CallIssuer = {}): boolean =>
       from !== undefined && isGone(from) && !isReserved(from)
@@ -299,10 +248,6 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#publishing.ask()
   }
 
-  #changesOf(consumer: string): Map<ActorKey, ChangeLetter> {
-    return must(this.state.changes.get(consumer), 'the letters of a consumer')
-  }
-
   #all(): readonly StoredLetter[] {
     return [...this.state.letters.values()]
   }
@@ -327,7 +272,6 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.state.bytes -= sizeOf(letter)
     const alarm = alarmOf(letter)
     if (alarm !== undefined) this.state.alarms.delete(alarm)
-    if (letter.consumer !== undefined) this.#changesOf(letter.consumer).delete(letter.target)
   }
 
   #send(
@@ -411,14 +355,13 @@ function alarmOf({
   return digest.update(args).digest('base64').slice(0, 22)
 }
 
-function kindOf({ origin: { alarm, job, workflow, call }, consumer }: StoredLetter): DeadLetter['kind'] {
-  if (consumer !== undefined) return 'change'
+function kindOf({ origin: { alarm, job, workflow, call } }: StoredLetter): DeadLetter['kind'] {
   return workflow ? 'workflow' : call ? 'call' : job ? 'job' : alarm === undefined ? 'send' : 'alarm'
 }
 
 function noticeOf(count: number, letter: StoredLetter): string {
   const { target, method, cause } = letter
-  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of', change: 'a change of' }[kindOf(letter)]} ${target}`
+  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', job: 'a job of', workflow: 'a workflow of' }[kindOf(letter)]} ${target}`
   const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
   return `${which} ${what} failed for good in ${method.slice(0, 200)} (${cause}). "mesh dead-letters" lists, retries and drops them`.toWellFormed()
 }
@@ -449,18 +392,17 @@ export class DeadLetters {
     const { makeRef } = this.#init
     const letters = await this.#read<StoredLetter>('list', query, timeoutMs)
     return letters.map((letter) => {
-      const { id, origin, consumer, target, method, args, cause, code, attempts, runs, at } = letter
+      const { id, origin, target, method, args, cause, code, attempts, runs, at } = letter
       return {
         id,
         kind: kindOf(letter),
         ...nameOf(target),
         method,
-        args: consumer === undefined ? argumentsIn(args, makeRef) : [],
+        args: argumentsIn(args, makeRef),
         from: origin.from && nameOf(origin.from),
         ...(origin.alarm !== undefined && { alarm: origin.alarm }),
         ...(origin.job && { job: origin.job[0] }),
         ...(origin.workflow && { workflow: origin.workflow[0] }),
-        ...(consumer !== undefined && { consumer }),
         cause,
         code,
         attempts,

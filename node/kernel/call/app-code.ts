@@ -17,7 +17,6 @@
 //     `migrateWork`                                        the work that it converts          activation/suspects.ts
 //     `getState`, index functions and abort listeners      the call or the start that it serves
 //     all of these in a restore or an import               that call                          activation/admin-calls.ts
-//     `handle` and `reset` of a consumer                   the consumer and its batch         consumers/leases.ts
 //     `user`, `allow`, `range` and schemas of a gateway    the user and the request           ../web/http/guard.ts
 //
 // Methods, hooks and workflows run in a `CallScope`, which is their attribution. All others go through `runAppCode`.

@@ -19,7 +19,7 @@ import { NO_LIMIT_MS, PacedDebounce, sleep } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import { typeOfError } from '../messages/remote-error.ts'
-import { CONSUMERS_TYPE, isBookkeeping, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
+import { isBookkeeping, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type InvokedAs } from '../type/type-info.ts'
 import {
   about,
@@ -458,8 +458,8 @@ export class CallClient {
     const waited = scope?.waits?.add(call, scope.chain.includes(init.target.key)) ?? nothing
     const weight = scope === undefined ? weightOfCall(init.args) : 0
     this.#pendingBytes += weight
-    // A peer that leaves waits for the calls in `ofApp`. It has a shorter limit of its own for the calls of consumers.
-    const isOfApp = scope === undefined && !init.isTooLate && init.target.type !== CONSUMERS_TYPE
+    // A peer that leaves waits for the calls in `ofApp`.
+    const isOfApp = scope === undefined && !init.isTooLate
     const leave: SendCall = (ended) =>
       this.#send(call, this.#calls, isOfApp, (result, error) => {
         this.#pendingBytes -= weight

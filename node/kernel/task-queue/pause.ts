@@ -1,7 +1,7 @@
 // The pause of a restored mesh. Somebody restores last night's backup for staging. Its alarms are overdue, and would mail
 // the customers a second time. So the registry of a restored mesh says `isPaused`, until the command `resume`.
 //
-// - [paused-mesh-begins-nothing] No alarm, workflow, job or consumer of the app begins, and no actor gets an object
+// - [paused-mesh-begins-nothing] No alarm, workflow or job of the app begins, and no actor gets an object
 //   only for one of them. No dead letter is retried unasked.
 // - [pause-splits-no-work] Sends, entered calls and prepared transactions go on. Each is the second half of a change, and
 //   without it money would be missing from the sum.

@@ -10,7 +10,6 @@ const PREFIX = 'mesh:'
 /** Compiles only for a type with a row in mesh/grants.ts, which says who may call it [closed-by-default]. */
 const builtIn = (type: BuiltInType): string => type
 
-export const CONSUMERS_TYPE = builtIn('mesh:consumers')
 export const DEAD_LETTERS_TYPE = builtIn('mesh:dead-letters')
 export const JOBS_TYPE = builtIn('mesh:jobs')
 export const KV_TYPE = builtIn('mesh:kv')
@@ -40,8 +39,7 @@ export interface BuiltInActor {
 export const isReserved = (type: string): boolean => type.startsWith(PREFIX)
 
 /** The built-in types that the runtime itself calls to finish work that it has accepted. */
-export const isForRuntime = (type: string): boolean =>
-  type === DEAD_LETTERS_TYPE || type === LIMITS_TYPE || type === CONSUMERS_TYPE
+export const isForRuntime = (type: string): boolean => type === DEAD_LETTERS_TYPE || type === LIMITS_TYPE
 
 /** The built-in types that hold only the runtime's bookkeeping, unlike the key-value store and the receipts. */
 export const isBookkeeping = (type: string): boolean =>

@@ -52,7 +52,7 @@ test('a subclass changes only the parts of an entry that it names', () => {
   expect(subclass({ methods }).lists).toEqual(['rate', 'rate', 'open,transfer', 'transfer,close'])
 })
 
-test.each([{ open: { creates: false } }, { constructor: { creates: true } }])(
+test.each<object>([{ open: { creates: false } }, { constructor: { creates: true } }])(
   'with %j, a subclass leaves the creation to createActor',
   (methods) => {
     const { creates, hasStandIns } = subclass({ methods, resources: undefined }).info

@@ -35,15 +35,9 @@ export async function eraseKeptData({ mesh, client, types }: KernelParts, querie
     shardNames.filter((name) => mesh.registry!.shards.has(actorKey(KV_TYPE, name))),
   )
   if (shardsOfType(mesh.registry!, RECEIPTS_TYPE).length === 0) return
-  const receipts = queries.reader(types.find(RECEIPTS_TYPE)!, undefined)
   const names: string[] = []
-  for await (const { change } of receipts.pass({
-    follow: false,
-    flush: false,
-    isAwaited: true,
-    signal: new AbortController().signal,
-  })) {
-    if (hasResult(change.state as Receipt['state'] | undefined)) names.push(change.name)
+  for await (const { name, state } of queries.builtInStates(types.find(RECEIPTS_TYPE)!)) {
+    if (hasResult(state as Receipt['state'] | undefined)) names.push(name)
     if (names.length === CALLS_AT_A_TIME) await erase(RECEIPTS_TYPE, names.splice(0))
   }
   await erase(RECEIPTS_TYPE, names)

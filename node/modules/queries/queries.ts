@@ -23,15 +23,7 @@ import type { Watches } from '../watches/watches.ts'
 import { BootRequests } from './boot-requests.ts'
 import type { PassEnd } from './feed/change-feed.ts'
 import { ChangedRows } from './feed/changed-rows.ts'
-import {
-  type ChangeReader,
-  changesOf,
-  type Followed,
-  type RelayedBatch,
-  readerOf,
-  relayedChangesOf,
-} from './feed/changes.ts'
-import { cursorOf } from './feed/cursor.ts'
+import { changesOf, type Followed, type RelayedBatch, relayedChangesOf } from './feed/changes.ts'
 import { FeedService } from './feed/feed-service.ts'
 import { JournalTails } from './feed/journal-tails.ts'
 import { Migrator } from './migration/migrator.ts'
@@ -178,10 +170,9 @@ export class Queries implements Module {
     return { ...queriedType(this.#parts.types, given), isUntyped: typeof given === 'string' }
   }
 
-  /** The reader of a declared consumer, which continues from the cursor `after`. */
-  reader(info: TypeInfo, after: string | undefined): ChangeReader {
-    const start = after === undefined ? undefined : cursorOf(after)
-    return readerOf(this.#parts, { type: info.name, info, isUntyped: false }, start)
+  /** One pass over the states of a built-in type, which {@link changes} refuses. */
+  builtInStates(info: TypeInfo): AsyncIterable<Change> {
+    return changesOf(this.#parts, { type: info.name, info, isUntyped: false }, { follow: false })
   }
 
   /** Whether a watch or a feed may lack a change, although no message is on its way. */

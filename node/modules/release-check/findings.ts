@@ -27,7 +27,7 @@ const KINDS = [
 
 export interface ReleaseProblem {
   readonly kind: (typeof KINDS)[number]
-  /** The type, index, method, job or consumer. */
+  /** The type, index, method or job. */
   readonly subject: string
   readonly why: string
 }

@@ -27,7 +27,6 @@ import { isReserved } from '../../kernel/type/reserved.ts'
 import { argumentsFor, creatingCallFor, type StoredCall } from '../../kernel/type/stored-work.ts'
 import { capabilityOf, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { realClock } from '../../ports/real-world.ts'
-import { checkConsumers } from '../consumers/declaration.ts'
 import { declaredIntervals } from '../intervals/declaration.ts'
 import { checkJobs } from '../jobs/declared-jobs.ts'
 import { KeyValue } from '../kv/kv.ts'
@@ -48,8 +47,6 @@ interface StoredTask {
   /** Throws UnfitWork if the class cannot convert its arguments or results. */
   readonly convert: (info: TypeInfo, makeRef: MakeRef) => unknown
   readonly isOwn: boolean
-  /** For the dead letter of a consumer: the consumer that the release must have, instead of `method`. */
-  readonly consumer?: string | undefined
 }
 
 /** Calls never end in a check. A constructor cannot await them, so it does not notice. */
@@ -130,8 +127,6 @@ export class Release {
     }
     for (const [name, job] of Object.entries(this.#app.jobs ?? {}))
       declare(`jobs.${name}`, () => checkJobs({ [name]: job }, this.#types))
-    for (const [name, consumer] of Object.entries(this.#app.consumers ?? {}))
-      declare(`consumers.${name}`, () => checkConsumers({ [name]: consumer }, this.#types))
     return problems
   }
 
@@ -193,13 +188,9 @@ export class Release {
     }
   }
 
-  #problemWith({ what, target, method, convert, isOwn, consumer }: StoredTask): ReleaseProblem | undefined {
+  #problemWith({ what, target, method, convert, isOwn }: StoredTask): ReleaseProblem | undefined {
     const type = typeOfActor(target)
     if (!this.#isChecked(type) || method.startsWith('#')) return undefined // System calls need no method of the class.
-    if (consumer !== undefined)
-      return this.#app.consumers?.[consumer]?.actor === type
-        ? undefined
-        : { kind: 'work', subject: method, why: `${what} needs it, but the release has no such consumer` }
     const info = this.#types.find(type)
     if (info && (isOwn ? info.allMethods : info.methods).has(method))
       try {
@@ -274,9 +265,9 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: ReplayedActor):
   }
   if (actor !== DEAD_LETTERS) return
   for (const letter of lettersIn(state)) {
-    const { id, target, origin, consumer } = letter
+    const { id, target, origin } = letter
     const isOwn = (origin.alarm ?? origin.workflow) !== undefined
-    yield { what: `dead letter ${id}, for ${target},`, target, ...ofCall(letter), isOwn, consumer }
+    yield { what: `dead letter ${id}, for ${target},`, target, ...ofCall(letter), isOwn }
   }
 }
 

@@ -7,8 +7,6 @@ export { Actor } from '../../api/actor.ts'
 export { currentCall } from '../../api/current-call.ts'
 export { defineMesh } from '../../api/definition.ts'
 export { ActorError, MeshError, PublicError } from '../../api/errors.ts'
-export { endsOf, pair, pairsOf } from '../../api/pair-names.ts'
-export { Relation } from '../../api/relation.ts'
 export { snapshot } from '../../api/snapshot.ts'
 
 /** A module may start a node when it is loaded in the main thread, but not in an actor's worker. */

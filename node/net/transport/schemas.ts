@@ -198,7 +198,6 @@ export const commands: Variants<Command, 'kind'> = {
             methods: types,
             creates: types,
             indexes: optional(labels),
-            consumers: optional(record(name, count)),
             layout: oneOf('hashed', 'dedicated'),
             options: classOptions,
           }),

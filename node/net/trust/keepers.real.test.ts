@@ -72,7 +72,6 @@ const readsOfHosts = (node: MeshNode) => [
   () => node.admin.actors.explain(Patient, 'ada'),
   () => node.transaction((tx) => tx.actor(Patient, 'ada').read()),
   () => node.admin.workflows.list(),
-  () => node.consumers(),
   () => node.admin.actors.erase(),
 ]
 

@@ -191,7 +191,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       () => ({ seed: { id: 'any', at: 1 } }),
       ({ id }) => ({ resumes: { ...id, caller: host.boot } }),
       () => ({ chain: [actorKey('Counter', 'other')] }),
-      ...['consumers', 'jobs', 'limits', 'receipts', 'new'].map((type) => () => ({
+      ...['jobs', 'limits', 'receipts', 'new'].map((type) => () => ({
         actor: actorKey(`mesh:${type}`, 'all'),
       })),
       () => ({ actor: DEAD_LETTERS, method: 'list', args: encode([{}]) }),

@@ -232,13 +232,6 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
   'POST /v1/kv/delete': route({ key, ifVersion: optional(count) }, async ({ key, ...options }) => ({
     deleted: await node.kv.delete(key, options),
   })),
-  'POST /v1/kv/keys': route({ prefix: key }, async ({ prefix }) => ({ keys: await node.kv.keys(prefix) })),
-  'POST /v1/kv/watch': stream(
-    { key: someText, prefix: someText, after: optional(count) },
-    ({ key = '', prefix, ...from }, signal) =>
-      node.kv.watch(prefix === undefined ? key : { prefix }, { signal, ...from }),
-    (change) => (change.kind === 'put' ? { ...change, value: toReadable(change.value) ?? null } : change),
-  ),
 })
 
 type RouteOf<Name extends OperationName> = DeclaredOperations[Name] extends {

@@ -67,7 +67,6 @@ beforeAll(async () => {
     archive: join(directory, 'archive'),
     release: 'example.com/shop/web:1.20.3',
     actors: { Note, Brittle },
-    consumers: { search: { actor: 'Note', reset() {}, handle() {} } },
     dashboard: true,
     logger,
   })
@@ -138,7 +137,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   })
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
-    await see('2 actors with 1 copy') // The one that runs the consumer is the mesh's own.
+    await see('2 actors with 1 copy')
     await see('Only berlin keeps copies')
     // The only calls so far were made before the page was opened.
     expect(await page.getByText('peak').first().textContent()).toMatch(/[1-9]/)
@@ -232,15 +231,6 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('It answers, but a call is quarantined')
     await page.unroute('**/v1/explain*')
-    expect(wrong).toEqual([])
-  })
-
-  test('the overview shows the consumers', PATIENCE, async () => {
-    await open('Overview')
-    const size = page.viewportSize()!
-    await page.setViewportSize({ ...size, width: 1280 }) // A phone leaves out the column of the state.
-    await page.getByRole('row', { name: /search Note berlin following none/ }).waitFor()
-    await page.setViewportSize(size)
     expect(wrong).toEqual([])
   })
 

@@ -72,7 +72,6 @@ const READS: ReadonlySet<string> = new Set<ControlRoute>([
   'POST /v1/dead-letters',
   'POST /v1/dead-letters/groups',
   'POST /v1/workflows',
-  'POST /v1/consumers',
 ])
 const ACTOR_WATCH_ROUTE: ControlRoute = 'POST /v1/watch'
 /** What changes something, and is logged. */

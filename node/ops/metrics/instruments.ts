@@ -6,7 +6,6 @@ import { isAttached, peerId } from '../../../mesh/ids.ts'
 import type { ArchiveStatus } from '../../api/archive.ts'
 import type { ChannelMessages } from '../../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
-import type { ConsumerStanding } from '../../modules/consumers/declared-consumers.ts'
 import { ByMethod } from '../observe/by-method.ts'
 import type { Attributes, Meter, Observe } from './meter.ts'
 import type { MeasuredNode, PeerGauges, TypeCalls } from './peer-state.ts'
@@ -35,11 +34,6 @@ const ofIndexes =
   (field: 'ready' | 'progress' | 'rows' | 'failed' | 'outdated'): Observed['values'] =>
   ({ indexes }) =>
     indexes.map((index) => [Number(index[field]), { 'actor_mesh.index': index.title }])
-
-const ofConsumers =
-  (value: (standing: ConsumerStanding) => number): Observed['values'] =>
-  ({ consumers }) =>
-    Array.from(consumers, ([name, standing]) => [value(standing), { 'actor_mesh.consumer': name }])
 
 const ofMigrations =
   (field: 'progress' | 'failed'): Observed['values'] =>
@@ -206,18 +200,6 @@ const OBSERVED: readonly Observed[] = [
     values: ofIndexes('rows'),
   },
   {
-    name: 'actor_mesh.consumer.lag',
-    unit: 's',
-    description: 'For how long a consumer that runs here has been behind the change feed.',
-    values: ofConsumers(({ lagMs }) => (lagMs ?? 0) / 1000),
-  },
-  {
-    name: 'actor_mesh.consumer.failing',
-    unit: '{consumer}',
-    description: '1 if that consumer throws, or has changes that wait for another attempt, else 0.',
-    values: ofConsumers(({ phase }) => Number(phase === 'failing')),
-  },
-  {
     name: 'actor_mesh.index.failed',
     unit: '{actor}',
     description: 'Actors whose rows that replica cannot make. Each keeps those that it had.',
@@ -316,8 +298,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.paused',
     isOfMachine: true,
     unit: '{state}',
-    description:
-      '1 from a restore until "mesh resume". Alarms, jobs, workflows and consumers wait meanwhile.',
+    description: '1 from a restore until "mesh resume". Alarms, jobs and workflows wait meanwhile.',
     values: ({ isPaused }) => [[Number(isPaused)]],
   },
   {

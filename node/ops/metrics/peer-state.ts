@@ -58,7 +58,6 @@ export interface PeerGauges {
   readonly watches: Runtime['watches']['streams']
   readonly indexes: readonly ReplicaStatus[]
   /** Those that run here, by name. */
-  readonly consumers: Runtime['consumers']['standings']
   readonly migrations: readonly MigrationStatus[]
   /** Of the trials of this host's classes. */
   readonly verdicts: readonly UnreadyType[]
@@ -87,7 +86,7 @@ export interface PeerStateParts {
     MeshDriver,
     'boot' | 'members' | 'registry' | 'isHead' | 'quota' | 'background' | 'wall'
   >
-  readonly runtime: Pick<Runtime, 'host' | 'watches' | 'queries' | 'consumers' | 'past'>
+  readonly runtime: Pick<Runtime, 'host' | 'watches' | 'queries' | 'past'>
   readonly memoryBytes: number
   readonly diskReserveBytes: number
   readonly disk: (() => Promise<DiskMetrics>) | undefined
@@ -117,7 +116,6 @@ export async function peerState(parts: PeerStateParts): Promise<PeerGauges> {
     taskQueue: runtime.host.taskQueue,
     watches: runtime.watches.streams,
     indexes: runtime.queries.replicas.statuses,
-    consumers: runtime.consumers.standings,
     migrations: driver.registry ? migrationsIn(driver.registry) : [],
     verdicts: runtime.queries.trials.verdicts(),
     memoryBytes: parts.memoryBytes,

@@ -75,7 +75,7 @@ const namesIn = (text: string): string[] => [
 ]
 
 test('a node serves what it measures, and never the names of its actors', async () => {
-  const { node, url } = await start({ consumers: { copy: { actor: 'Counter', reset() {}, handle() {} } } })
+  const { node, url } = await start()
   expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/)
   const counter = node.actor(Counter, 'of-somebody')
   for (let call = 0; call < 3; call++) await counter.increment()
@@ -99,7 +99,7 @@ test('a node serves what it measures, and never the names of its actors', async 
   expect(sampleOf(samples, served, { rpc_method: 'Counter/fail', error_type: 'NOPE' })).toBe(1)
   const unknown = { rpc_method: '_OTHER', error_type: 'UNKNOWN_METHOD' }
   expect(sampleOf(samples, 'rpc_client_call_duration_seconds_count', unknown)).toBe(2)
-  expect(sampleOf(samples, 'actor_mesh_actors')).toBe(1) // Not the one that keeps the consumer's cursor.
+  expect(sampleOf(samples, 'actor_mesh_actors')).toBe(1)
   expect(sampleOf(samples, 'actor_mesh_ready')).toBe(1)
   expect(sampleOf(samples, 'actor_mesh_heads')).toBe(1)
   expect(sampleOf(samples, 'actor_mesh_risks', { actor_mesh_risk_intended: 'true' })).toBe(1)
@@ -108,7 +108,6 @@ test('a node serves what it measures, and never the names of its actors', async 
   expect(
     sampleOf(samples, 'actor_mesh_disk_used_bytes', { actor_mesh_disk_content: 'journals' }),
   ).toBeGreaterThan(0)
-  expect(sampleOf(samples, 'actor_mesh_consumer_failing', { actor_mesh_consumer: 'copy' })).toBe(0)
   expect(text).not.toContain('of-somebody')
   for (const file of ['grafana.json', 'alerts.yml'])
     expect(namesIn(text)).toEqual(

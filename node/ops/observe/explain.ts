@@ -55,7 +55,7 @@ type ExplainedLock = NonNullable<CallsNow['running'][number]['lock']>
 const LONG_MS = 1000
 const MOST_NAMED = 5
 /** Continues "the mesh". */
-export const PAUSED = 'is paused since its restore, so its alarms, jobs, workflows and consumers wait'
+export const PAUSED = 'is paused since its restore, so its alarms, jobs and workflows wait'
 const RETRY_OR_DROP =
   'Correct the cause of a dead letter. Then "mesh dead-letters retry <id>" runs it again; "mesh dead-letters drop <id>" deletes it.'
 

@@ -212,7 +212,6 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     },
     headChanges: 0,
     indexes: [],
-    consumers: new Map(),
     migrations: [],
     verdicts: [],
     wrongClocks: 0,

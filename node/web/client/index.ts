@@ -4,7 +4,6 @@
 //     await room.say('hello')
 //     for await (const view of room.watch.view()) show(view)
 
-export { pair } from '../../api/pair-names.ts'
 export type { Paging } from '../http/api.ts'
 export { createClient } from './client.ts'
 export { ClientError } from './error.ts'

@@ -4,11 +4,11 @@ import { createServer } from 'node:http'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { Actor, endsOf, index, Relation } from '../../index.ts'
+import { Actor, index } from '../../index.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
 import { createGateway, type GatewayUser, USER, type UserBudget } from '../http/index.ts'
 import { connect, SESSION } from '../http/test-support/served.ts'
-import { type ClientOptions, createClient, pair } from './index.ts'
+import { type ClientOptions, createClient } from './index.ts'
 import { listening } from './test-support/balancer.ts'
 
 type State = { owner: string; n: number }
@@ -33,7 +33,21 @@ class Desk extends Actor {
   }
 }
 
-class Follow extends Relation {}
+const pair = (from: string, to: string): string => JSON.stringify([from, to])
+const endsOf = (name: string): [string, string] => JSON.parse(name)
+
+class Follow extends Actor {
+  static readonly indexes = {
+    byFrom: index((s: Follow['state'], name) => s.isAdded && { key: endsOf(name) }),
+  }
+  override state = { isAdded: false }
+  add() {
+    this.state.isAdded = true
+  }
+  remove() {
+    this.context.deleteSelf()
+  }
+}
 
 async function start({
   budget = {},
@@ -50,8 +64,8 @@ async function start({
     actors: (expose) => ({
       Desk: expose(Desk, { allow: () => true, methods: { file: [USER, z.number()] } }),
       Follow: expose(Follow, {
-        allow: ({ id }, { name }) => endsOf(name)?.from === id,
-        methods: { add: [], remove: [], has: [] },
+        allow: ({ id }, { name }) => endsOf(name)[0] === id,
+        methods: { add: [], remove: [] },
       }),
     }),
     lists: (exposeIndex) => ({
@@ -180,7 +194,7 @@ test('a feed has the rows of those whom the user follows, and of nobody else', a
   watch.subscribe(() => {})
   await mesh.actor(Desk, 'main').file({ id: 'bob' }, 4)
   await expect.poll(() => namesIn(watch.state.value), SOON).toBe('bob-4 bob-3')
-  expect([await follow('bob').remove(), await follow('bob').has()]).toEqual([true, false])
+  await follow('bob').remove()
   await gateway.recheck({ type: 'Desk', name: 'bob' })
   await expect.poll(() => namesIn(watch.state.value), SOON).toBe('ada-3 ada-2')
   expect(namesIn(await feed.page({ after: first.next }))).toBe('ada-2 ada-1')

@@ -6,7 +6,7 @@
 //   older host, the reader waits and has its shard moved. A state that cannot be converted is skipped until it is repaired.
 
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
-import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { nameOfActor } from '../../../../mesh/ids.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Change, ChangesOptions } from '../../../api/indexes.ts'
 import { checkHost } from '../../../driver/rights.ts'
@@ -14,9 +14,9 @@ import { currentScope } from '../../../kernel/call/scope.ts'
 import { argumentsIn } from '../../../kernel/call/target.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
-import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
-import { NAMES_PER_BATCH, type WantedState } from '../query-requests.ts'
-import { ChangeFeed, type FeedItem, type PassEnd, type PassOptions } from './change-feed.ts'
+import { type QueryParts, RETRY_MS } from '../parts.ts'
+import type { WantedState } from '../query-requests.ts'
+import { ChangeFeed, type FeedItem, type PassEnd } from './change-feed.ts'
 import { cursorOf, type FeedCursor, textOfCursor } from './cursor.ts'
 import { feedLoops, onceEach, type ReadBatch } from './feed-loops.ts'
 import { decodeState, whyStranded } from './feed-service.ts'
@@ -24,7 +24,7 @@ import { decodeState, whyStranded } from './feed-service.ts'
 /** After failures for this long, a feed with `follow` logs a warning, and any other gives up. */
 const PATIENCE_MS = 30_000
 /** The pause between two passes, so that a busy type is read in batches. */
-export const PACE_MS = 20
+const PACE_MS = 20
 /** A batch ends once its states have this size, so that decoding them takes about a millisecond. */
 const BATCH_BYTES = 64 * 1024
 
@@ -35,31 +35,23 @@ export interface Followed {
   readonly isUntyped: boolean
 }
 
-export interface SizedChange {
+interface SizedChange {
   readonly change: Omit<Change, 'cursor'>
   /** The size of the encoded state. */
   readonly bytes: number
 }
 
-type PassedChange = SizedChange & Pick<Change, 'cursor'>
-
-interface ChangePassOptions extends Pick<PassOptions, 'isAwaited'> {
+interface ChangePassOptions {
   readonly follow: boolean
   readonly flush: boolean
   readonly signal: AbortSignal
 }
 
 /** One reader of a feed, pass by pass. */
-export interface ChangeReader {
-  readonly feed: Pick<ChangeFeed, 'hasAllStates' | 'progress' | 'end'>
-  /** The cursor after the last complete pass. */
-  readonly cursor: string
-  /** Yields all changes from before the pass began, each with the cursor after it. */
-  pass(how: ChangePassOptions): AsyncGenerator<PassedChange>
-  /** Like {@link pass}, in batches that are not empty. */
-  batches(how: ChangePassOptions): AsyncGenerator<readonly PassedChange[]>
-  /** The present states of these actors, changed or not, except those that cannot be converted. Does not retry. */
-  present(actors: readonly ActorKey[]): AsyncGenerator<SizedChange>
+interface ChangeReader {
+  readonly feed: Pick<ChangeFeed, 'end'>
+  /** Yields all changes from before the pass began, each with the cursor after it, in batches that are not empty. */
+  batches(how: ChangePassOptions): AsyncGenerator<readonly Change[]>
   /** Resolves when another pass may bring something. */
   changed(): Promise<void>
 }
@@ -109,8 +101,7 @@ function batchesOf(
 ): ReadBatch {
   async function* read(): AsyncGenerator<readonly Change[], undefined> {
     for (let flush = true; !signal.aborted; flush = false) {
-      for await (const batch of reader.batches({ follow, flush, signal, isAwaited: true }))
-        yield batch.map(({ change, cursor }) => Object.assign(change, { cursor }))
+      yield* reader.batches({ follow, flush, signal })
       if (info === undefined) checkKnown(parts, type)
       if (!follow) return
       await Promise.all([parts.readers.waiting(reader.changed()), sleep(parts.clock, PACE_MS)])
@@ -120,7 +111,7 @@ function batchesOf(
   return async () => (await parts.readers.reading(batches.next())).value
 }
 
-export function readerOf(
+function readerOf(
   parts: QueryParts,
   { type, info, isUntyped }: Followed,
   start: FeedCursor | undefined,
@@ -130,12 +121,8 @@ export function readerOf(
   const own = isUntyped ? undefined : info
   const want: WantedState = { kind: 'states', version: own?.version }
 
-  async function* usableItems({
-    flush,
-    follow,
-    isAwaited,
-  }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
-    for await (const { items } of feed.pass({ want, flush, isAwaited, keepsCut: !follow })) {
+  async function* usableItems({ flush, follow }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
+    for await (const { items } of feed.pass({ want, flush, isAwaited: true, keepsCut: !follow })) {
       const usable: FeedItem[] = []
       for (const item of items) {
         const canUse = isUsable(parts, own, item)
@@ -169,12 +156,12 @@ export function readerOf(
   }
 
   /** Takes the first few of `items`. A state that throws begins a batch, so that the reader gets all changes before it. */
-  function takeBatch(items: FeedItem[]): readonly PassedChange[] {
-    const batch: PassedChange[] = []
+  function takeBatch(items: FeedItem[]): readonly Change[] {
+    const batch: Change[] = []
     try {
       for (let total = 0; items[0] && total < BATCH_BYTES; items.shift()) {
         const { change, bytes } = changeOf(items[0])
-        batch.push({ change, bytes, cursor: items[0].cursor() })
+        batch.push(Object.assign(change, { cursor: items[0].cursor() }))
         total += bytes
       }
     } catch (error) {
@@ -185,13 +172,7 @@ export function readerOf(
 
   return {
     feed,
-    get cursor() {
-      return textOfCursor(feed.cursor!)
-    },
     changed: () => feed.changed(),
-    async *pass(how) {
-      for await (const batch of this.batches(how)) yield* batch
-    },
     async *batches(how) {
       // Hold each item back, so that the last one gets the pass's final cursor, with which compaction causes no repeats. A finite
       // pass yields each item at once and the last one again, and `onceEach` joins those two.
@@ -204,19 +185,7 @@ export function readerOf(
           await parts.pause() // [scan-is-awaited]
         } while (due.length > 0)
       }
-      if (held) yield [{ ...changeOf(held), cursor: this.cursor }]
-    },
-    async *present(actors) {
-      await parts.mesh.catchUp(ANSWER_MS) // [feed-never-goes-back]
-      for (let from = 0; from < actors.length; )
-        for await (const portion of feed.latest(actors.slice(from, from + NAMES_PER_BATCH), {
-          want,
-          isBackground: false,
-        }))
-          for (const latest of portion) {
-            const item = { actor: actors[from++]!, latest: latest! }
-            if (await isUsable(parts, own, item)) yield changeOf(item)
-          }
+      if (held) yield [{ ...changeOf(held).change, cursor: textOfCursor(feed.cursor!) }]
     },
   }
 }

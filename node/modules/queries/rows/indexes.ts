@@ -121,7 +121,7 @@ const SMALLER_VALUES =
 
 const tooMany = (limit: string, advice = 'Make'): Error =>
   new Error(
-    `it returned more than ${limit}. ${advice} each item an actor of its own. For pairs, such as a user and an article, write "class Favourite extends Relation {}": see docs/guide/relations.md`,
+    `it returned more than ${limit}. ${advice} each item an actor of its own. For pairs, such as a user and an article, see docs/guide/relations.md`,
   )
 
 /** Like NULL in SQL, an empty part equals nothing. So any number of a team's members can be without a nickname. */

@@ -1,6 +1,6 @@
-// A key-value store in memory, with one version for all. A watch tells what is there, and ends.
+// A key-value store in memory, with one version for all. It has only what `mesh kv` needs.
 
-import type { KeyValueStore, KvChange, KvEntry } from '../../../api/kv.ts'
+import type { KeyValueStore, KvEntry } from '../../../api/kv.ts'
 
 export function fakeKv(): KeyValueStore {
   const entries = new Map<string, KvEntry>()
@@ -18,16 +18,6 @@ export function fakeKv(): KeyValueStore {
     },
     delete: async (key: string, { ifVersion }: { readonly ifVersion?: number } = {}) =>
       (ifVersion === undefined || entries.get(key)?.version === ifVersion) && entries.delete(key),
-    keys: async (prefix = '') => [...entries.keys()].filter((key) => key.startsWith(prefix)).sort(),
-    async *watch(
-      what: string | { readonly prefix: string },
-      { after = 0 }: { readonly after?: number } = {},
-    ): AsyncGenerator<KvChange> {
-      for (const entry of entries.values()) {
-        const isWatched = typeof what === 'string' ? entry.key === what : entry.key.startsWith(what.prefix)
-        if (isWatched && entry.version > after) yield { kind: 'put', ...entry }
-      }
-    },
   }
   return kv as KeyValueStore
 }

@@ -8,7 +8,6 @@ import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
 import type { ActorsRescue, MemberStatus, NodeStatus, RegistryRescue } from '../../../api/admin.ts'
 import { CLOSE } from '../../../api/close.ts'
-import type { ConsumerStatus } from '../../../api/consumers.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { ActorHistory } from '../../../api/history.ts'
@@ -196,8 +195,6 @@ export class FakeNode implements MeshNode {
     notes: [],
   }
   currentLetters: readonly DeadLetter[] = []
-  consumers = async (): Promise<readonly ConsumerStatus[]> => []
-  resetConsumer = async (): Promise<void> => {}
   currentWorkflows: WorkflowPage = { counts: [], workflows: [], next: undefined }
   async createActor(
     type: string | ActorClass,

@@ -1,7 +1,6 @@
 // The first view: what needs a person, whether the data is safe, which peers are live, and what the methods do.
 
 import { Chart } from './chart.js'
-import { Consumers } from './consumers.js'
 import { DeadLetters, useLetters } from './dead-letters.js'
 import { actorLink, badge, html } from './html.js'
 import {
@@ -38,7 +37,6 @@ export function Overview({ mesh }) {
       <${Chart} title="Errors a second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
     </div>
     <${Archive} archive=${mesh.status.archive} />
-    <${Consumers} mesh=${mesh} />
     <${Methods} mesh=${mesh} />
     <${ActorLines} title="Long work" actors=${workingActors(mesh)} />`
 }

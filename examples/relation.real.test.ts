@@ -1,11 +1,10 @@
-// Relations, as an app meets them. node/web/client/lists.night.test.ts has them through a gateway.
+// The relation on a test mesh.
 
+import { Actor, index, type Workflow } from 'actor-mesh'
+import { createTestMesh } from 'actor-mesh/test'
+import fc from 'fast-check'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
-import { Actor } from '../../node/api/actor.ts'
-import { index } from '../../node/api/indexes.ts'
-import { endsOf, pair, pairsOf } from '../../node/api/pair-names.ts'
-import { Relation } from '../../node/api/relation.ts'
-import { createTestMesh } from './index.ts'
+import { endsOf, pair, Relation, removePairs } from './relation.ts'
 
 class Favourite extends Relation {}
 
@@ -18,9 +17,12 @@ class Article extends Actor {
   async isLikedBy(user: string) {
     return this.context.actor(Favourite, pair(user, this.context.name)).has()
   }
-  async delete() {
-    await this.context.actor(Favourite, pairsOf({ to: this.context.name })).send.removeAll()
-    this.context.deleteSelf()
+  delete() {
+    this.workflows.start('delete', this._delete)
+  }
+  async _delete(flow: Workflow) {
+    await flow.step('remove the pairs', () => removePairs(this.context, Favourite, 'byTo', this.context.name))
+    await flow.turn('delete the article', () => this.context.deleteSelf())
   }
 }
 
@@ -136,24 +138,30 @@ test('all pairs of a deleted end go, also if every peer crashes meanwhile', asyn
   await mesh.advance('1 minute')
   expect(await left()).toEqual(['ada:jam'])
   expect(await byTo.count({ prefix: ['tea'] })).toBe(0)
-  await node.actor(Favourite, pairsOf({ from: 'ada' })).removeAll()
-  expect(await left()).toEqual([])
+  expect(await left('Article')).toEqual([])
 })
 
 test('a class adds fields, methods and indexes', async () => {
-  const { node, left } = await stage()
+  const { node } = await stage()
   await node.actor(Member, pair('ada', 'red')).join('admin')
   await node.actor(Member, pair('bob', 'red')).join('guest')
   expect((await node.index(Member, 'byRole').get(['red', 'admin']))?.name).toBe('ada:red')
-  await node.actor(Member, pairsOf({ to: 'red' })).removeAll()
-  expect(await left('Member')).toEqual([])
 })
 
 test('another name is refused with advice, and leaves nothing', async () => {
-  const { node, of, left } = await stage()
-  for (const name of ['ada', 'a:b:c', pairsOf({ to: 'tea' })])
-    for (const method of ['add', 'remove', 'has'] as const)
-      await expect(node.actor(Favourite, name)[method]()).rejects.toThrow('pair(from, to)')
-  await expect(of('ada', 'tea').removeAll()).rejects.toThrow('pairsOf({ from })')
+  const { node, left } = await stage()
+  for (const name of ['ada', 'a:b:c', ':tea', 'a%:b'])
+    await expect(node.actor(Favourite, name).add()).rejects.toThrow('pair(from, to)')
   expect(await left()).toEqual([])
+})
+
+test('a name gives back its ends, whatever they are, and a pair has no second name', () => {
+  const text = fc.string({ unit: fc.constantFrom('a', ':', '%', '3A', '3a', '25', '/', 'é'), minLength: 1 })
+  fc.assert(
+    fc.property(text, text, text, (from, to, name) => {
+      expect(endsOf(pair(from, to))).toEqual({ from, to })
+      const ends = endsOf(name)
+      if (ends) expect(pair(ends.from, ends.to)).toBe(name)
+    }),
+  )
 })

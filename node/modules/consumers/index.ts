@@ -1,3 +1,0 @@
-// What the simulator, the testnet and the commands may use of this module.
-
-export { checkConsumers } from './declaration.ts'
