@@ -256,7 +256,7 @@ export interface NodeStatus {
   /** Actors of the app that are neither stopped nor dead. All counts of actors may be a second behind. */
   readonly actorsTotal: number
   /**
-   * False if the counts of actors, here and in `members()` and `groups()`, may be further behind: after a start, without
+   * False if the counts of actors, here and in `admin.members.list()` and `admin.actors.groups()`, may be further behind: after a start, without
    * a head, and until the journals of a lost host have been read.
    */
   readonly countsComplete: boolean
@@ -284,7 +284,7 @@ export interface NodeStatus {
   readonly development?: true
   /** The number of dead letters in the mesh. It may be a moment behind. */
   readonly deadLetters: number
-  /** The mesh was restored, and begins no work by itself until {@link MeshNode.resume}. */
+  /** The mesh was restored, and begins no work by itself until `admin.resume`. */
   readonly paused: boolean
   /** How far the continuous backup has got. Left out if this peer lacks the option, and no archiver has reported to it. */
   readonly archive?: ArchiveStatus
@@ -292,7 +292,7 @@ export interface NodeStatus {
   readonly rollOut?: string
   /** The migrations that wait, run or have failed, and downgrades until their rollback is over. Left out if there is none. */
   readonly migrations?: readonly MigrationStatus[]
-  /** Of the index replicas on this peer; left out if all is well. `metrics()` has those of all peers. */
+  /** Of the index replicas on this peer; left out if all is well. `admin.metrics()` has those of all peers. */
   readonly indexes?: readonly IndexNotice[]
   /**
    * The retired logs that this peer keeps for `admin.actors.history` and `admin.actors.restore`: their size, and when the oldest was retired, in
@@ -389,7 +389,7 @@ export interface MemberStatus {
   readonly sinceMs: number
 }
 
-/** For {@link MeshNode.erase}. */
+/** For `admin.actors.erase`. */
 export interface EraseOptions {
   /** The longest wait in milliseconds; default: ten minutes. The erasure goes on afterwards. */
   readonly waitMs?: number

@@ -9,7 +9,7 @@ export const TIME_BOUNDS_MS: readonly number[] = [
 
 /**
  * The measurements of one peer, or why there are none. Durations are in milliseconds. Each attached process is a peer here, with
- * the ID `<machine's ID>.<nonce>`. To add up `processor` or `memory`, take the IDs from `processes` of `members()`: a holder
+ * the ID `<machine's ID>.<nonce>`. To add up `processor` or `memory`, take the IDs from `processes` of `admin.members.list()`: a holder
  * that has taken over has two entries.
  */
 export type PeerMetrics = MeasuredPeer | MissingPeer
@@ -32,9 +32,9 @@ export interface MeasuredPeer {
   readonly trend: readonly Totals[]
   /** The actors whose mailbox is longest, or whose call has run longest: at most 100. */
   readonly actors: readonly BusyActor[]
-  /** Sentences for people, as in `status()`, but without the errors of apps. */
+  /** Sentences for people, as in `admin.status()`, but without the errors of apps. */
   readonly warnings: readonly string[]
-  /** As in its `status()`. */
+  /** As in its `admin.status()`. */
   readonly indexes?: readonly IndexNotice[]
   /** How late the peer's timers were in the last seconds. If that is long, the process was busy or stopped. */
   readonly eventLoop: { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number }

@@ -18,7 +18,7 @@ export interface ActorStatus {
   readonly name: string
   /** `waiting`: it has no host, does not start, or is halted. `stopped`: it was deleted with `keepName`. */
   readonly status: 'running' | 'moving' | 'stopped' | 'waiting'
-  /** The machine that runs it, as in `members()`; null if it has no host. */
+  /** The machine that runs it, as in `admin.members.list()`; null if it has no host. */
   readonly peer: PeerRef | null
   /** Left out unless it runs in a process that is attached to that machine's data directory. */
   readonly process?: PeerRef

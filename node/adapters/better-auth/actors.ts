@@ -267,7 +267,7 @@ export class AuthUser extends AuthRecord<AuthUserFields> {
   /** @internal */
   static override readonly options = {
     ...AuthRecord.options,
-    methods: { ...AuthRecord.options.methods, check: { read: true }, get: { read: true } },
+    methods: { ...AuthRecord.options.methods, get: { read: true } },
   }
 
   /** Undefined if there is no such user. In a transaction, it locks the user, who cannot be deleted before that has ended. */

@@ -117,7 +117,7 @@ export class Migrator {
     return !self || liveHostsOf(registry, type).every((host) => compareUnique(self, host, type) <= 0)
   }
 
-  /** See `MeshNode.migrate`. */
+  /** See `admin.actors.migrate`. */
   async finish(type: string, options: MigrateOptions): Promise<MigrationStatus> {
     const { mesh, clock, checkOpen } = this.#parts
     checkOptions(options, { to: true, signal: SIGNAL }, 'options')
