@@ -281,7 +281,9 @@ test.each(['restart', 'kill'] as const)(
     expect(error).toMatchObject({
       code: 'ACTOR_UNAVAILABLE',
       executed: 'no',
-      message: expect.stringMatching(/"mesh actors restart Ledger\/.*restartActor.*"mesh actors delete /),
+      message: expect.stringMatching(
+        /"mesh actors restart Ledger\/.*admin.actors.restart.*"mesh actors delete /,
+      ),
     })
     await ref(zero, one).send.work('sent')
     // A send that is on its way when the host dies may have run, and this class allows no second attempt.

@@ -3,7 +3,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { ActorError, MeshError } from '../../api/errors.ts'
+import { ActorError, CodedError } from '../../api/errors.ts'
 import { ODD } from '../test-support/odd.ts'
 import { readFrame } from './frames.ts'
 import { fromFrame, toFrame } from './remote-error.ts'
@@ -69,7 +69,7 @@ describe.each(Object.keys(ODD))('%s', (what) => {
     const began = mesh.clock.now
     const wrong = [odd.fail(what), odd.reject(what), odd.look(what)].map(failure)
     const behind = odd.add()
-    for (const error of await mesh.await(Promise.all(wrong))) expect(error).toBeInstanceOf(MeshError)
+    for (const error of await mesh.await(Promise.all(wrong))) expect(error).toBeInstanceOf(ActorError)
     expect(await mesh.await(behind)).toBe(2)
     expect(mesh.clock.now - began).toBeLessThan(1000)
   })
@@ -95,7 +95,7 @@ test.each(['a getter that throws', 'an error that was revoked', 'a function'])(
     const odd = mesh.node('a').runtime.ref(Odd, 'x')
     const given = failure(odd.give(what))
     expect(await mesh.await(odd.add())).toBe(1)
-    expect(await mesh.await(given)).toBeInstanceOf(MeshError)
+    expect(await mesh.await(given)).toBeInstanceOf(CodedError)
   },
 )
 

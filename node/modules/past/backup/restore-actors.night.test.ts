@@ -1,4 +1,4 @@
-// `restoreActors` on real disks: from the archive of another mesh, and from a record.
+// `admin.actors.restore` on real disks: from the archive of another mesh, and from a record.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { temporaryDirectory } from '../../../../checkpoint/store/test-support/temporary-directory.ts'
