@@ -8,7 +8,6 @@ import * as sync from 'y-protocols/sync'
 import { WebsocketProvider } from 'y-websocket'
 import * as Y from 'yjs'
 import type { createNode } from '../node/index.ts'
-import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { CHROMIUM } from '../node/test-support/chromium.ts'
 import { isWhole } from '../testnet/index.ts'
 import { buildProjects, startProject } from './test-support/project.ts'
@@ -194,16 +193,18 @@ async function openDocument(name: string) {
 }
 
 test('a keystroke is a small record, and deleted text leaves the state', async () => {
-  const { ref, connect, stored, hasStored } = await openDocument('sizes')
+  const { node, connect, stored, hasStored } = await openDocument('sizes')
   const [{ send }, doc] = [await connect(), new Y.Doc()]
   doc.on('update', (update) => send(update))
   const page = 'x'.repeat(100_000)
   doc.getText().insert(0, page)
   await hasStored(page)
-  const [last] = (await historyOfRef(ref, { limit: 1 })).records
+  const [last] = (await node.admin.actors.history('Document', 'sizes', { limit: 1 })).records
   for (let n = 0; n < 20; n++) doc.getText().insert(0, 'k')
   await hasStored(textOf(doc))
-  const records = (await historyOfRef(ref)).records.filter(({ record }) => record > last!.record)
+  const records = (await node.admin.actors.history('Document', 'sizes')).records.filter(
+    ({ record }) => record > last!.record,
+  )
   expect(records.reduce((sum, { bytes }) => sum + bytes, 0)).toBeLessThan(20_000)
 
   for (let n = 0; n < 30; n++) {

@@ -2,7 +2,6 @@
 // runs on another copy of it.
 
 import { Actor, createNode, index, type MeshNode, type NodeOptions, unique } from 'actor-mesh'
-import { statusOfRef } from '../../node/kernel/test-support/refs.ts'
 import { checksum, emailOf, type MeshApp, newAccount, PAGE, type Account as State, serve } from './app.ts'
 import { type Counts, countNativeWork } from './counts.ts'
 
@@ -86,5 +85,5 @@ const app: MeshApp = {
   },
   credit: (id) => account(id).credit(),
   claim: (id, address) => account(id).claim(emailOf(address)),
-  hostOf: async (id) => Number(statusOfRef(account(id))?.peer?.name),
+  hostOf: async (id) => Number(node.admin.actors.status(Account, `${id}`)?.peer?.name),
 }

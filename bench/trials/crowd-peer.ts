@@ -1,7 +1,6 @@
 // The jobs of a process in the crowd trial: a peer with one actor for each of many users, and the loops that call them.
 
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
-import { statusOfRef } from '../../node/kernel/test-support/refs.ts'
 import { drive, each } from '../harness/drive.ts'
 import { sleep } from './trial.ts'
 
@@ -69,7 +68,7 @@ export async function settled(): Promise<void> {
     const alive = new Set(hosts.map(({ peerId }) => peerId))
     const { registryReplicas, actorsTotal } = node.admin.status()
     const isSafe = (n: number): boolean => {
-      const status = statusOfRef(user(n))
+      const status = node.admin.actors.status(User, `user-${n}`)
       return (
         !status ||
         (status.status === 'running' &&
