@@ -120,7 +120,8 @@ export async function restoreActors(
     )
   refuseReserved(type)
   const { source, record, name } = options
-  const [at, span] = [timeOption(options.at, parts.clock.wall()), spanOfNames(type, options)]
+  const at = timeOption(options.at, parts.clock.wall())
+  const span = spanOfNames(type, options)
   if ((at === undefined && source === undefined) === (record === undefined))
     throw new MeshError(
       'BAD_INPUT',
