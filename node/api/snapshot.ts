@@ -10,19 +10,25 @@ import { classHere, isMap, isSet, typeOf } from '../../checkpoint/realms.ts'
  *     this.state.undo.push(snapshot(this.state.page))
  *
  * It copies objects, arrays, Map, Set, Date and binary data. References to actors, functions and objects of other
- * classes stay the same objects.
+ * classes stay the same objects. An object that is in two places gets a copy for each, so a state accepts the result.
  */
 export function snapshot<T>(value: T): T {
   return typeof value === 'object' ? (copyOf(value, new Map()) as T) : value
 }
 
-/** `copies` maps originals to their copies, so that cycles terminate. */
-function copyOf(value: unknown, copies: Map<object, unknown>): unknown {
+/** `ancestors` maps the objects around `value` to their copies, so that cycles terminate. */
+function copyOf(value: unknown, ancestors: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value
-  if (copies.has(value)) return copies.get(value)
-  const inner = (part: unknown): unknown => copyOf(part, copies)
+  if (ancestors.has(value)) return ancestors.get(value)
+  const copy = newCopyOf(value, ancestors)
+  ancestors.delete(value)
+  return copy
+}
+
+function newCopyOf(value: object, ancestors: Map<object, unknown>): unknown {
+  const inner = (part: unknown): unknown => copyOf(part, ancestors)
   const begin = <Copy>(copy: Copy): Copy => {
-    copies.set(value, copy)
+    ancestors.set(value, copy)
     return copy
   }
   if (isMap(value)) {

@@ -16,6 +16,7 @@ import {
   plain,
   REFUSING_TRAPS,
   type ToPlain,
+  type VisitMember,
 } from './draft-part.ts'
 import { inherited, type PropertyName, readOnly, setOn } from './inherited.ts'
 
@@ -179,6 +180,22 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
       return range.map((item, at) => (this.touched?.has(piece.from + at) ? member(item) : item))
     })
     return ([] as unknown[]).concat(...parts)
+  }
+
+  forEachChanged(visit: VisitMember): void {
+    let start = 0
+    for (const piece of this.#pieces ?? [{ from: 0, length: this.#length }]) {
+      if (Array.isArray(piece)) for (let at = 0; at < piece.length; at++) visit(start + at, piece[at])
+      else
+        for (const index of (this.touched ?? []) as Iterable<number>)
+          if (isInRange(piece, index)) visit(start + index - piece.from, this.#items[index])
+      start += piece.length
+    }
+  }
+
+  keepsUnchanged(index: number): boolean {
+    if (this.touched?.has(index)) return false
+    return this.#pieces?.some((piece) => isInRange(piece, index)) ?? true
   }
 
   get(_: object, key: PropertyName, receiver: unknown): unknown {

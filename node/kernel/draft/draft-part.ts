@@ -37,11 +37,23 @@ export interface DraftContext {
 /** Returns the value with plain data in place of its views. */
 export type ToPlain = (value: unknown) => unknown
 
-export abstract class DraftPart<Stored extends object = object> {
+export type VisitMember = (key: unknown, member: unknown) => void
+
+/** Where a call has found a stored object: under the stored `key` of `parent`. The state itself has no parent. */
+export interface Origin {
+  readonly parent: DraftPart | undefined
+  readonly key: unknown
+}
+
+/** Such as `state.rows[3]`. For error messages. */
+export const pathAt = ({ parent, key }: Origin): string =>
+  parent === undefined ? 'state' : pathTo(parent.path, parent.stored, key)
+
+export abstract class DraftPart<Stored extends object = object> implements Origin {
   readonly stored: Stored
   protected readonly whole: DraftContext
   readonly parent: DraftPart | undefined
-  readonly #key: unknown
+  readonly key: unknown
   /** This container's node in the read set. Undefined unless the call is a tracked read. */
   readonly #place: FootprintNode | undefined
   /** The stored keys whose values were assigned, or changed inside. Undefined while nothing at all has changed. */
@@ -52,7 +64,7 @@ export abstract class DraftPart<Stored extends object = object> {
     this.stored = stored
     this.whole = whole
     this.parent = parent
-    this.#key = key
+    this.key = key
     this.#place =
       parent === undefined ? whole.reads?.state : parent.#place && whole.reads?.at(parent.#place, key)
   }
@@ -74,14 +86,11 @@ export abstract class DraftPart<Stored extends object = object> {
   /** Gives this part and its ancestors named nodes. Marking `items[*]` as read in whole would also cover all of its siblings. */
   static #exactPlace(part: DraftPart, reads: Footprint): FootprintNode {
     const { parent } = part
-    return parent === undefined
-      ? reads.state
-      : reads.at(DraftPart.#exactPlace(parent, reads), part.#key, true)
+    return parent === undefined ? reads.state : reads.at(DraftPart.#exactPlace(parent, reads), part.key, true)
   }
 
-  /** Where the call found the container, such as `state.rows[3]`. For error messages. */
   get path(): string {
-    return this.parent === undefined ? 'state' : pathTo(this.parent.path, this.parent.stored, this.#key)
+    return pathAt(this)
   }
 
   get isTouched(): boolean {
@@ -91,7 +100,7 @@ export abstract class DraftPart<Stored extends object = object> {
   /** Marks this part and its ancestors as changed, and returns {@link touched}. Every change has to call it. */
   touch(): Set<unknown> {
     this.noteWhole() // A tracked read may make a change and undo it, so its result can depend on the whole container.
-    if (this.touched === undefined) this.parent?.touch().add(this.#key)
+    if (this.touched === undefined) this.parent?.touch().add(this.key)
     this.touched ??= new Set()
     return this.touched
   }
@@ -110,6 +119,12 @@ export abstract class DraftPart<Stored extends object = object> {
 
   /** A plain container with the current members of a touched part. */
   abstract toPlain(member: ToPlain): object
+
+  /** Visits the current members that are new, were assigned, or have changed inside, as the method gets them. */
+  abstract forEachChanged(visit: VisitMember): void
+
+  /** Whether the member under a stored key is still there, and is none of those that {@link forEachChanged} visits. */
+  abstract keepsUnchanged(key: unknown): boolean
 }
 
 /** The patch for one place in the state. `present` is what the method now finds there: a view or a plain value. */

@@ -18,6 +18,7 @@ import {
   RECORD_TARGET,
   REFUSING_TRAPS,
   type ToPlain,
+  type VisitMember,
 } from './draft-part.ts'
 import { inherited, type PropertyName, readOnly, setOn, USE_A_MAP } from './inherited.ts'
 
@@ -107,6 +108,15 @@ abstract class TablePart<Stored extends object> extends DraftPart<Stored> {
 
   protected plainKey(key: unknown, _member: ToPlain): unknown {
     return key
+  }
+
+  forEachChanged(visit: VisitMember): void {
+    for (const key of this.changed) visit(key, this.read(key))
+    for (const [key, value] of this.added ?? []) visit(key, value)
+  }
+
+  keepsUnchanged(key: unknown): boolean {
+    return !this.touched?.has(key) && !this.removed?.has(key)
   }
 }
 
@@ -270,6 +280,14 @@ export class CollectionPart extends TablePart<Collection> {
 
   protected override plainKey(key: unknown, member: ToPlain): unknown {
     return member(this.#keys?.seen.get(key) ?? key)
+  }
+
+  /** Also visits the keys that are objects. */
+  override forEachChanged(visit: VisitMember): void {
+    super.forEachChanged((key, value) => {
+      if (isObject(key)) visit(key, this.#visibleKey(key))
+      visit(key, value)
+    })
   }
 
   clear(): void {

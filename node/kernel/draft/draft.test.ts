@@ -1,6 +1,6 @@
 // Holds drafts against plain JavaScript: what a method sees, and what its record makes of the state.
 
-import { inspect, isDeepStrictEqual } from 'node:util'
+import { inspect, isDeepStrictEqual, types } from 'node:util'
 import { Ajv } from 'ajv'
 import fc from 'fast-check'
 import _ from 'lodash'
@@ -8,6 +8,7 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import { MeshError } from '../../api/errors.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import { Draft } from './draft.ts'
 import { type Box, copy, exactly, program, recorded, run, state } from './test-support/draft.ts'
@@ -20,8 +21,19 @@ function ifStorable<Value>(make: () => Value): { readonly value: Value } | undef
     return { value: make() }
   } catch (error) {
     if (error instanceof UnserialisableValue) return undefined
+    if (error instanceof MeshError && error.code === 'UNSERIALISABLE_STATE') return undefined
     throw error
   }
+}
+
+/** [state-is-a-tree] for plain data, by visiting all of it. */
+function isTree(value: unknown, seen = new Set<object>()): boolean {
+  if (typeof value !== 'object' || value === null || types.isDate(value)) return true
+  if (seen.has(value)) return false
+  seen.add(value)
+  const members =
+    value instanceof Map ? [...value].flat() : value instanceof Set ? [...value] : Object.values(value)
+  return members.every((member) => isTree(member, seen))
 }
 
 test('random programs give the results of plain JavaScript, and its state: in memory, for older readers, and after a replay', () => {
@@ -36,12 +48,11 @@ test('random programs give the results of plain JavaScript, and its state: in me
           readers.push({ draft: new Draft(live.newest), saw: exactly(expected), until: now + readFor })
         const [draft, plain] = [new Draft(live.newest), { state: copy(expected) }]
         expect(run(draft, steps)).toEqual(run(plain, steps))
-        // A copy, because an object that is in two places becomes two.
         const wanted = ifStorable(() => copy(plain.state))
         if (wanted) expect(exactly(copy(draft.state))).toBe(exactly(wanted.value))
         const record = throws === 0 ? undefined : ifStorable(() => draft.finish())
         draft.discard()
-        expect(record === undefined).toBe(throws === 0 || wanted === undefined)
+        expect(record === undefined).toBe(throws === 0 || wanted === undefined || !isTree(plain.state))
         if (record !== undefined) expected = wanted?.value
         for (const copies of [live, replayed]) {
           if (record?.value !== undefined) copies.apply(record.value, undefined, 1e6)
@@ -205,8 +216,8 @@ describe('libraries', () => {
       'groupBy',
       (state) =>
         Object.assign(state, {
-          bySku: Object.groupBy(state.items, ({ sku }) => sku),
-          byN: Map.groupBy(state.pairs, ({ n }) => n),
+          bySku: Object.groupBy(state.items.splice(0), ({ sku }) => sku),
+          byN: Map.groupBy(state.pairs.splice(0), ({ n }) => n),
         }),
     ],
     ['a table without a prototype', ({ byKind }) => ['constructor' in byKind, count(byKind, 'constructor')]],

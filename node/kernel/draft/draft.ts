@@ -1,6 +1,8 @@
 // A call's own view of its actor's state (ADR 0035). The call reads the stored state through views, which keep its changes to
 // themselves (draft-part.ts). So a throw needs no undoing, and concurrent reads see nothing of the call. At the end, the changes
 // are encoded as a patch, so the method cannot change the state later through objects that it has kept.
+//
+// - [kept-date-is-loud] A Date that a call has got from the state, or put there, refuses changes once the call has ended.
 
 import { types } from 'node:util'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
@@ -13,10 +15,22 @@ import { MeshError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
 import { areEqual, difference, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
-import { type DraftContext, type DraftPart, leafCopy, partOf, patchOf, plain } from './draft-part.ts'
+import {
+  type DraftContext,
+  type DraftPart,
+  leafCopy,
+  type Origin,
+  partOf,
+  patchOf,
+  pathAt,
+  plain,
+} from './draft-part.ts'
 import { CollectionPart, ObjectPart } from './draft-table.ts'
 import type { Footprint } from './footprint.ts'
+import { Freezer } from './freezing.ts'
 import { Shield } from './inherited.ts'
+import { KeptArrays } from './kept-arrays.ts'
+import { type ChangedLeaves, checkTree } from './tree.ts'
 import type { DeletedKeys, UnknownFields } from './unknown-fields.ts'
 
 const isView = (value: object): boolean => partOf(value) !== undefined
@@ -26,6 +40,13 @@ const isView = (value: object): boolean => partOf(value) !== undefined
  * Only reads reuse copies: in a write, a late change by the finished read would be stored [ended-call-has-no-state].
  */
 const spareCopies = new WeakMap<Binary, WeakRef<Binary>>()
+
+const keptDates = new Freezer(() => {
+  throw new MeshError(
+    'BAD_STATE_CHANGE',
+    'a Date of the state was changed after its call had ended, where nothing stores it. Take it from this.state in each call. If you mean a copy, keep or store snapshot(value) from actor-mesh',
+  )
+})
 
 export class Draft implements CallState, DraftContext {
   readonly #base: StateCopy
@@ -38,13 +59,22 @@ export class Draft implements CallState, DraftContext {
   #deleted: DeletedKeys | undefined
   /** This draft's copies of large arrays, which go to {@link spareCopies} when the call ends. */
   #borrowed: Map<Binary, Binary> | undefined
+  /** The copies of stored Dates and typed arrays that the method has got. Made on demand. */
+  #dates: Date[] | undefined
+  #arrays: Map<Binary, Origin> | undefined
+  /** The Dates and typed arrays in the change that {@link finish} has encoded. */
+  #changed: ChangedLeaves | undefined
+  /** {@link finish} has found no change. */
+  #isUnchanged = false
   /** The call is read-only: any change will fail it, so nothing in this draft is ever stored. */
   isRead = false
   /** The method has got a copy of a Date or of binary data. `plain` misses changes of such a copy until `#checks` have run. */
   hasLeafCopies = false
   adopt: DraftContext['adopt']
-  /** The call to which the references in the state belong. */
-  call: Pick<CallScope, 'own'> | undefined
+  /** If a module sets it, runs when the draft ends, after its change was checked and encoded. */
+  onEnd: (() => void) | undefined
+  /** The call to which the references in the state belong, and whose object may keep typed arrays. */
+  call: Pick<CallScope, 'own' | 'owner' | 'origin'> | undefined
   isOver = false
   readonly reads: Footprint | undefined
   readonly shield = new Shield(isView)
@@ -76,7 +106,7 @@ export class Draft implements CallState, DraftContext {
     if (!types.isDate(stored) && !types.isTypedArray(stored))
       return new ObjectPart(stored as never, this, parent, key).view
     // A proxy cannot stand in for a Date or a typed array. So the method gets a copy, which is compared at the end.
-    const copy = this.isRead && isLargeBinary(stored) ? this.#borrow(stored) : leafCopy(stored)
+    const copy = types.isDate(stored) ? this.#copyDate(stored) : this.#copyArray(stored, { parent, key })
     this.hasLeafCopies = true
     this.beforePatch(() => {
       const isSame = types.isDate(stored)
@@ -84,6 +114,20 @@ export class Draft implements CallState, DraftContext {
         : areEqual(stored, copy as Binary)
       if (!isSame) parent?.touch().add(key)
     })
+    return copy
+  }
+
+  #copyDate(stored: Date): Date {
+    const copy = leafCopy(stored) as Date
+    this.#dates ??= []
+    this.#dates.push(copy)
+    return copy
+  }
+
+  #copyArray(stored: Binary, origin: Origin): Binary {
+    const copy = this.isRead && isLargeBinary(stored) ? this.#borrow(stored) : (leafCopy(stored) as Binary)
+    this.#arrays ??= new Map()
+    this.#arrays.set(copy, origin)
     return copy
   }
 
@@ -153,17 +197,42 @@ export class Draft implements CallState, DraftContext {
   finish(): Uint8Array | undefined {
     this.shield.lift()
     const bytes = this.#encodeChange()
+    this.#isUnchanged = bytes === undefined
+    if (!this.isRead) this.#checkWrite()
     this.discard()
     return bytes
+  }
+
+  /** Also for a write without a patch: the write may have changed a kept array, or replaced an object by an equal one. */
+  #checkWrite(): void {
+    this.#changed = checkTree(this.#state, this.#arrays)
+    if (this.call) KeptArrays.of(this.call.owner)?.check(this.call.origin?.method, this.#changed.arrays)
   }
 
   /** Ends the draft: any later use of one of its views throws. May be called again. */
   discard(): void {
     this.shield.lift()
-    if (!this.isOver) this.#base.letGo()
+    if (this.isOver) return
     this.isOver = true
+    this.#base.letGo()
+    this.onEnd?.()
+    // [kept-date-is-loud]
+    if (this.#dates) for (const date of this.#dates) keptDates.freezeDate(date)
+    if (this.#changed?.dates) for (const date of this.#changed.dates) keptDates.freezeDate(date)
+    if (this.call && (this.#arrays ?? this.#changed?.arrays)) this.#watchArrays(this.call.owner)
     for (const [stored, copy] of this.#borrowed ?? []) spareCopies.set(stored, new WeakRef(copy))
     this.#borrowed = undefined
+  }
+
+  /** The method may have kept an array that it has got, or one that it has made and put into the state [kept-array-is-loud]. */
+  #watchArrays(actor: object): void {
+    const stored = this.#changed?.arrays
+    for (const [array, path] of stored ?? []) KeptArrays.watch(actor, array, path)
+    for (const [array, origin] of this.#arrays ?? []) {
+      // A borrowed copy has its checksum from an earlier read, and a new checksum would take longer than the rest of this read.
+      const hasChecksum = stored?.has(array) || (this.#isUnchanged && KeptArrays.of(actor)?.has(array))
+      if (!hasChecksum) KeptArrays.watch(actor, array, pathAt(origin))
+    }
   }
 }
 

@@ -74,6 +74,8 @@ test("the app's object keeps its identity, and its prototype unless the running 
 })
 
 test('a new object that is frozen during its call is stored', () => {
-  const { state } = recorded(data(), (state) => Object.freeze(put(state, 'new', { list: state.list })))
-  expect(state).toEqual({ ...data(), new: { list: [{}] } })
+  const { state } = recorded(data(), (state) =>
+    Object.freeze(put(state, 'new', { list: state.list.splice(0) })),
+  )
+  expect(state).toEqual({ ...data(), list: [], new: { list: [{}] } })
 })

@@ -1,4 +1,7 @@
 // Makes one object of an actor class. The object gets its context, and its `this.state` leads to the draft of the running call.
+//
+// - [first-state-is-frozen] The stored state replaces the one that the constructor has made, so a change of that first state
+//   would be lost. Nobody can look into a `#private` field or a closure, so the first state is frozen.
 
 import { createHash } from 'node:crypto'
 import { types } from 'node:util'
@@ -9,14 +12,18 @@ import { MeshError } from '../../api/errors.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import { isObject } from '../draft/diff.ts'
 import { Draft } from '../draft/draft.ts'
+import { Freezer } from '../draft/freezing.ts'
 import { membersOf } from '../draft/inherited.ts'
+import { KeptArrays } from '../draft/kept-arrays.ts'
+import { checkTree } from '../draft/tree.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { changedFrozen } from './method-errors.ts'
 import { callOf } from './open-calls.ts'
 import { ownInitial } from './own-state.ts'
 
 export interface Instance {
   readonly actor: AnyActor
-  /** The encoded state that the constructor has set. Throws UnserialisableValue if it cannot be stored. */
+  /** The encoded state that the constructor has set. Call it once. Throws if the state cannot be stored. */
   readonly initial: () => Uint8Array
 }
 
@@ -33,12 +40,23 @@ export function makeInstance(info: TypeInfo, context: ActorContext, make: () => 
   refuseAliases(info.name, actor, initial)
   withState(actor)
   for (const method of info.transactions) guard(actor, method)
-  return { actor, initial: () => encode(initial, checkUser(initial, 'state', 0, true)) }
+  return { actor, initial: () => takeFirstState(actor, initial) }
 }
 
+function takeFirstState(actor: AnyActor, state: object): Uint8Array {
+  const bytes = encode(state, checkUser(state, 'state', 0, true))
+  for (const [array, path] of checkTree(state).arrays ?? []) KeptArrays.watch(actor, array, path)
+  firstStates.freezeDeeply([state]) // [first-state-is-frozen]
+  return bytes
+}
+
+const firstStates = new Freezer(() => {
+  throw changedFrozen('Cannot change a frozen Map, Set or Date')
+})
+
 /**
- * The stored state replaces the one that the constructor has made. So after `this.items = this.state.items` or
- * `this.game = new Game(this.state.board)` in a constructor, methods would read and change an object that nothing stores.
+ * After `this.items = this.state.items` or `this.game = new Game(this.state.board)` in a constructor, methods would read the
+ * first state instead of the stored one. Freezing stops only writes, so this refuses what can be seen at once.
  */
 function refuseAliases(type: string, actor: AnyActor, initial: object): void {
   const fields = objectsIn(actor, ['state', 'context'])

@@ -3,6 +3,7 @@
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { MeshError } from '../../api/errors.ts'
 import { VIEW_NAME } from '../draft/draft-part.ts'
+import { isRefusedWrite } from '../draft/freezing.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -21,10 +22,19 @@ export function explain(info: TypeInfo, method: string, error: unknown): unknown
       'BAD_STATE_CHANGE',
       `${info.name}.${method}: the engine cannot clone a ${VIEW_NAME}, so copy it with snapshot(value) from actor-mesh`,
     )
+  if (isRefusedWrite(error))
+    return Object.assign(changedFrozen(`${info.name}.${method}: ${error.message}`), { cause: error })
   if (!isA(error, UnserialisableValue)) return error
   const message = `${info.name}.${method}: ${error.message}, which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)`
   return new MeshError('UNSERIALISABLE_STATE', message, { path: error.path })
 }
+
+/** The engine does not say who has frozen an object, so the advice names its condition [first-state-is-frozen]. */
+export const changedFrozen = (what: string): Error =>
+  new MeshError(
+    'BAD_STATE_CHANGE',
+    `${what}. If the object is from the state that a constructor has set, that is frozen, because the stored state replaces it. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, as of a constant, use snapshot(value) from actor-mesh`,
+  )
 
 export const tooLarge = (what: string, size: number, most: number): MeshError<'TOO_LARGE'> =>
   new MeshError(

@@ -13,6 +13,7 @@ import { NO_ARGUMENTS } from '../call/target.ts'
 import { isObject, pathTo } from '../draft/diff.ts'
 import { Shield } from '../draft/inherited.ts'
 import { fieldsAfter, hasFields, withNewFields } from '../draft/new-fields.ts'
+import { checkTree } from '../draft/tree.ts'
 import { textOf } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -144,6 +145,7 @@ function converted(
       `it returned ${types.isPromise(next) ? 'a promise' : String(next)}, but must return the state, an object, at once`,
     )
   const state = decodeUser(encodeUser(next, 'state'), makeRef) as object
+  checkTree(next)
   const broken = placeOfNaN(state)
   if (broken !== undefined && placeOfNaN(stored.state) === undefined)
     throw new RangeError(

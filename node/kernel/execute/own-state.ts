@@ -17,6 +17,7 @@ import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
 import { difference, encodePatch, isObject } from '../draft/diff.ts'
+import { checkTree } from '../draft/tree.ts'
 import type { UnknownFields } from '../draft/unknown-fields.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { UnfitState } from './migration.ts'
@@ -62,9 +63,12 @@ export class OwnCallState implements CallState {
   changeSoFar(): Uint8Array | undefined {
     if (!this.#isRead) asLoaded.delete(this.#actor)
     const state = asLoaded.get(this.#actor) ?? this.#base.state
-    let patch = difference(state, stateOf(this.#type, this.#actor))
+    const present = stateOf(this.#type, this.#actor)
+    let patch = difference(state, present)
     if (this.#unknown !== undefined) patch = this.#unknown.spare(state, patch) // [keep-unknown-fields]
-    return patch && encodePatch(state, patch)
+    const bytes = patch && encodePatch(state, patch)
+    if (!this.#isRead) checkTree(present)
+    return bytes
   }
 
   discard(): void {
@@ -72,8 +76,12 @@ export class OwnCallState implements CallState {
   }
 }
 
-export const ownInitial = (type: string, actor: AnyActor): Uint8Array =>
-  encodeUser(stateOf(type, actor as OwnStateActor), 'state')
+export function ownInitial(type: string, actor: AnyActor): Uint8Array {
+  const state = stateOf(type, actor as OwnStateActor)
+  const bytes = encodeUser(state, 'state')
+  checkTree(state)
+  return bytes
+}
 
 /** Gives a stored state to the object's `loadState`. Throws UnfitState. */
 export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: MakeRef): void {

@@ -7,16 +7,15 @@
 //   all that is in them. So such a write throws where it is made.
 
 import { types } from 'node:util'
-import { classHere, typeOf } from '../../../checkpoint/realms.ts'
 import { MeshError } from '../../api/errors.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import { bytesOf, isObject } from '../../kernel/draft/diff.ts'
 import type { Draft } from '../../kernel/draft/draft.ts'
-import { partOf } from '../../kernel/draft/draft-part.ts'
-import { isError, nameOf, textIn } from '../../kernel/messages/thrown.ts'
+import { Freezer, isData, isRefusedWrite } from '../../kernel/draft/freezing.ts'
 
 const copies = new WeakSet<object>()
+const freezer = new Freezer(refuseChange)
 
 /** The arguments and results of one run. */
 export class FrozenCopies {
@@ -38,7 +37,7 @@ export class FrozenCopies {
 }
 
 /**
- * Runs the function of a turn or an update, and then freezes what it has put into the state, unless that is dropped.
+ * Runs the function of a turn or an update, and freezes what it has put into the state when the draft ends, unless that is dropped.
  * The state gets its own copy of a frozen value, so `this.state.order = order; this.state.order.paid = true` works.
  */
 export function storing<Result>(
@@ -52,23 +51,15 @@ export function storing<Result>(
     return put.at(-1)
   }
   const result = work()
-  draft.shield.lift() // A frozen object could not get its prototype back.
-  if (isKept(result)) freeze(put)
+  // Not sooner: a frozen object could not get its prototype back from the shield, and would be allowed in two places.
+  if (isKept(result)) draft.onEnd = () => freeze(put)
   return result
 }
 
 /** Freezes the values deeply, and returns every object that was frozen. */
 function freeze(values: readonly unknown[]): ReadonlySet<object> {
-  const all = new Set(values.filter(isData))
-  for (const value of all) {
-    copies.add(value)
-    if (types.isTypedArray(value)) continue
-    const members =
-      types.isMap(value) || types.isSet(value) ? [...value.entries()].flat() : Object.values(value)
-    for (const member of members) if (isData(member)) all.add(member)
-    for (const name of mutatorsOf(value)) Reflect.defineProperty(value, name, { value: refuseChange })
-    Object.freeze(value)
-  }
+  const all = freezer.freezeDeeply(values)
+  for (const value of all) copies.add(value)
   return all
 }
 
@@ -84,36 +75,14 @@ function thawed(value: unknown, seen = new Set<object>()): unknown {
   return value
 }
 
-const CONTAINERS: ReadonlySet<unknown> = new Set([Object, Array, Map, Set, undefined])
-
-/** False for views of the state, which end with their call, and for instances of classes, which cannot be stored. */
-const isData = (value: unknown): value is object =>
-  isObject(value) &&
-  partOf(value) === undefined &&
-  (CONTAINERS.has(classHere(typeOf(value))) || types.isDate(value) || types.isTypedArray(value))
-
-const DATE_SETTERS = Object.getOwnPropertyNames(Date.prototype).filter((name) => name.startsWith('set'))
-
-/** The methods that change a value in spite of `Object.freeze`. */
-function mutatorsOf(value: object): readonly string[] {
-  if (types.isMap(value)) return ['set', 'delete', 'clear', 'getOrInsert', 'getOrInsertComputed']
-  if (types.isSet(value)) return ['add', 'delete', 'clear']
-  return types.isDate(value) ? DATE_SETTERS : []
-}
-
 function refuseChange(): never {
   const error = changedCopy('Cannot change a frozen Map, Set or Date')
   throw currentScope()?.supervisor?.mistake(error) ?? error
 }
 
-/** The engine's errors for a write to a frozen object have no code. */
-const REFUSED_WRITE = /^Cannot (assign to read only|add|define|redefine|delete) property /
-
-/** Turns a `REFUSED_WRITE` into a mistake with advice. An ordinary error would get the step retried [bug-is-no-outcome]. */
+/** Turns the engine's error into a mistake with advice. An ordinary error would get the step retried [bug-is-no-outcome]. */
 export const explainFrozen = (error: unknown): unknown =>
-  isError(error) && nameOf(error) === 'TypeError' && REFUSED_WRITE.test(textIn(error, 'message'))
-    ? Object.assign(changedCopy(error.message), { cause: error })
-    : error
+  isRefusedWrite(error) ? Object.assign(changedCopy(error.message), { cause: error }) : error
 
 const changedCopy = (what: string): Error =>
   new MeshError(

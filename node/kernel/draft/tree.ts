@@ -1,0 +1,144 @@
+// A state is stored as a tree. After `state.current = state.players[0]`, a change of `current` reaches the player until the call
+// ends, and never again. A test in one call would pass, and the app would be wrong. So such a state is refused.
+//
+// - [state-is-a-tree] No object that can change is in two places of a state, and no two typed arrays share bytes.
+//   References and frozen objects cannot change. Dates count as values, too, or `{ createdAt: now, updatedAt: now }` would fail.
+//
+// The stored state is a tree already, so the walk visits only what a call has changed. It meets an object twice, or it meets a
+// view in a new place while the place from which the view came is unchanged.
+
+import { types } from 'node:util'
+import type { Binary } from '../../../checkpoint/records/patches.ts'
+import { Reference } from '../../../checkpoint/records/reference.ts'
+import { MeshError } from '../../api/errors.ts'
+import { isObject, pathTo } from './diff.ts'
+import { type Origin, partOf, pathAt, type VisitMember } from './draft-part.ts'
+
+/** Typed arrays of a state, each with its path. */
+export type ArrayPaths = ReadonlyMap<Binary, string>
+
+/** The copies of stored typed arrays that a call has got. */
+export type ArrayOrigins = ReadonlyMap<Binary, Origin>
+
+/** The typed arrays and Dates that are new, changed or moved. A method gets no views of those, so it may have kept them. */
+export interface ChangedLeaves {
+  readonly arrays: ArrayPaths | undefined
+  readonly dates: readonly Date[] | undefined
+}
+
+/** Where the walk has found an object: under `key` of the object at `above`. */
+interface Place {
+  readonly value: object
+  readonly above: Place | undefined
+  readonly key: unknown
+  /** The object is frozen, and so is all that it contains. */
+  isConstant: boolean
+}
+
+/**
+ * Throws UNSERIALISABLE_STATE unless [state-is-a-tree] holds.
+ * Encode `state` first: the walk relies on the encoder to refuse cycles and excessive depth.
+ */
+export function checkTree(state: unknown, copies?: ArrayOrigins): ChangedLeaves {
+  const walk = new TreeWalk()
+  walk.visit(state, undefined, undefined)
+  walk.checkViews()
+  walk.checkArrays(copies)
+  return walk
+}
+
+class TreeWalk implements ChangedLeaves {
+  readonly #places = new Map<object, Place>()
+  arrays: Map<Binary, string> | undefined
+  dates: Date[] | undefined
+
+  /** Returns whether `value` is constant. */
+  visit(value: unknown, above: Place | undefined, key: unknown): boolean {
+    if (!isObject(value) || value instanceof Reference) return true
+    const part = partOf(value)
+    if (part === undefined && types.isDate(value)) {
+      this.dates ??= []
+      this.dates.push(value)
+      return true
+    }
+    const place: Place = { value, above, key, isConstant: false }
+    const earlier = this.#places.get(value)
+    if (earlier?.isConstant) return true
+    if (earlier !== undefined) throw inTwoPlaces(pathOf(place), pathOf(earlier))
+    this.#places.set(value, place)
+    if (ArrayBuffer.isView(value)) return this.#visitArray(value as Binary, place)
+
+    let isConstant = part === undefined && Object.isFrozen(value)
+    const visitMember: VisitMember = (memberKey, member) => {
+      if (!this.visit(member, place, memberKey)) isConstant = false
+    }
+    if (part === undefined) forEachMember(value, visitMember)
+    else if (part.isTouched) part.forEachChanged(visitMember)
+    place.isConstant = isConstant
+    return isConstant
+  }
+
+  #visitArray(array: Binary, place: Place): boolean {
+    place.isConstant = array.byteLength === 0
+    if (!place.isConstant) this.arrays = (this.arrays ?? new Map()).set(array, pathOf(place))
+    return place.isConstant
+  }
+
+  checkViews(): void {
+    for (const place of this.#places.values()) {
+      const part = partOf(place.value)
+      if (part !== undefined && this.#isStillAt(part)) throw inTwoPlaces(pathOf(place), part.path)
+    }
+  }
+
+  checkArrays(copies: ArrayOrigins | undefined): void {
+    if (this.arrays === undefined) return
+    const all = [...this.arrays].map(([array, path]) => ({ array, path }))
+    for (const [array, origin] of copies ?? [])
+      if (array.byteLength > 0 && this.#isStillAt(origin)) all.push({ array, path: pathAt(origin) })
+    // Small Buffers share one pool, so a common buffer alone does not mean common bytes.
+    for (const neighbours of Map.groupBy(all, ({ array }) => array.buffer).values()) {
+      let end = { offset: 0, path: '' }
+      for (const { array, path } of neighbours.sort((a, b) => a.array.byteOffset - b.array.byteOffset)) {
+        if (array.byteOffset < end.offset) throw sharedBytes(path, end.path)
+        end = { offset: array.byteOffset + array.byteLength, path }
+      }
+    }
+  }
+
+  /** Whether the state has a stored member in an unchanged place, which `visit` does not reach. */
+  #isStillAt({ parent, key }: Origin): boolean {
+    if (parent === undefined || !parent.keepsUnchanged(key)) return false
+    return this.#places.has(parent.view) || this.#isStillAt(parent)
+  }
+}
+
+/** For a container that is no view. The keys of a Map count as members, because they can be objects. */
+function forEachMember(container: object, visit: VisitMember): void {
+  if (Array.isArray(container))
+    for (let index = 0; index < container.length; index++) visit(index, container[index])
+  else if (types.isSet(container)) for (const item of container) visit(item, item)
+  else if (types.isMap(container))
+    for (const [key, member] of container) {
+      visit(key, key)
+      visit(key, member)
+    }
+  else for (const key of Object.keys(container)) visit(key, Reflect.get(container, key))
+}
+
+const pathOf = ({ above, key }: Place): string =>
+  above === undefined ? 'state' : pathTo(pathOf(above), above.value, key)
+
+const inTwoPlaces = (path: string, other: string): Error =>
+  new MeshError(
+    'UNSERIALISABLE_STATE',
+    `${path} is the same object as ${other}, but the two would be stored apart, and a later change would reach only one. Keep it in one place, and its ID or index in the other. If you mean a copy, store snapshot(value) from actor-mesh`,
+    { path },
+  )
+
+const sharedBytes = (path: string, other: string): Error =>
+  new MeshError(
+    'UNSERIALISABLE_STATE',
+    `${path} shares its bytes with ${other}, but the two would be stored apart, and a later change would reach only one. Store the array once, and take its subarrays in the method. If you mean a copy, store snapshot(value) from actor-mesh`,
+    { path },
+  )
