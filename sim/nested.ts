@@ -69,7 +69,7 @@ function branchAt(branch: Branch, [key, ...rest]: readonly string[]): Branch {
   return branchAt(branch.below.get(key)!, rest)
 }
 
-/** No change leaves an object in two places, which would come back as two objects. */
+/** No change leaves an object in two places, which [state-is-a-tree] would refuse. */
 const CHANGES: readonly ((state: NestedState, drawn: Drawn) => unknown)[] = [
   ({ list }, { item }) => list.push(item) > MOST_ITEMS && list.shift(),
   ({ list }, { item }) => list.unshift(item) > MOST_ITEMS && list.pop(),

@@ -137,7 +137,7 @@ export const ERRORS = catalogue({
   UNKNOWN_TYPE: { when: 'no peer knows the class', executed: 'no' },
   UNKNOWN_METHOD: { when: 'the message lists the existing methods', executed: 'no' },
   UNSERIALISABLE_STATE: {
-    when: 'a state, argument or result cannot be stored; `path` leads to it',
+    when: 'a state, argument or result cannot be stored, or an object is in two places of a state; `path` leads to it',
     executed: 'no',
   },
   BAD_STATE_CHANGE: {

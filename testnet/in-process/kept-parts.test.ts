@@ -225,6 +225,20 @@ test('[state-is-a-tree] holds for the first state', async () => {
   )
 })
 
+test('[state-is-a-tree] holds for the result of a migration', async () => {
+  class NewGame extends Game {
+    static readonly version = 1
+    static migrate({ players }: Game['state']) {
+      return { players, current: players[0] }
+    }
+  }
+  await using mesh = await createTestMesh({ peers: 1, actors: { Game }, log() {} })
+  await mesh.actor(Game, 'final').wholeTurn()
+  await mesh.restart(mesh.peers[0]!, { actors: { Game: NewGame } })
+  const { unfit } = await mesh.node.admin.actors.migrate('Game')
+  expect(unfit[0]?.why).toContain(IN_TWO_PLACES)
+})
+
 test('[state-is-a-tree] holds for a state in fields', async () => {
   class Fields extends Actor {
     #game: Game['state'] = { players: [{ lives: 3 }], current: null }

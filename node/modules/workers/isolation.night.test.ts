@@ -20,6 +20,7 @@ import {
   Here,
   Hollow,
   Isolated,
+  Keeping,
   Plain,
   Streaming,
   Working,
@@ -51,6 +52,7 @@ beforeAll(async () => {
       Plain,
       Doomed,
       Hollow,
+      Keeping,
       Fields,
       FieldsHere,
       Working,
@@ -255,6 +257,16 @@ describe('large typed arrays, which pass threads without copies and are patched 
       expect([isAfter(first, 3, 0), isAfter(seen, 3, 0)]).toEqual([true, true])
     },
   )
+})
+
+test('a change that would miss the stored state fails in a thread, too', async () => {
+  const keeping = node.actor(Keeping, 'ada')
+  expect(await keeping.learn()).toBe(1)
+  await expect(keeping.learn()).rejects.toThrow(
+    'the array of state.weights was changed after its call had ended',
+  )
+  await expect(keeping.join()).rejects.toThrow('the state that a constructor has set')
+  await expect(keeping.joinTwice()).rejects.toThrow('state.players[1] is the same object as state.players[0]')
 })
 
 test('a migrated state, after a crash', async () => {

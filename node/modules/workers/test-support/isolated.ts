@@ -311,3 +311,21 @@ export class Working extends Actor<{ notes: string[] }> {
     await flow.turn('end', () => this.state.notes.push('end'), { cancellable: false })
   }
 }
+
+/** Makes each mistake by which a change would miss the stored state. */
+export class Keeping extends Actor {
+  static readonly options = { isolation }
+  override state = { weights: new Float64Array(100_000), players: [{ lives: 3 }] }
+  readonly #firstPlayers = this.state.players
+  #weights: Float64Array | undefined
+  learn(): number {
+    this.#weights ??= this.state.weights
+    return ++this.#weights[0]!
+  }
+  join(): void {
+    this.#firstPlayers.push({ lives: 3 })
+  }
+  joinTwice(): void {
+    this.state.players.push(this.state.players[0]!)
+  }
+}
