@@ -8,11 +8,12 @@
 // view in a new place while the place from which the view came is unchanged.
 
 import { types } from 'node:util'
-import type { Binary } from '../../../checkpoint/records/patches.ts'
+import { isMap, isSet } from '../../../checkpoint/realms.ts'
+import { type Binary, isPlain } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { MeshError } from '../../api/errors.ts'
 import { isObject, pathTo } from './diff.ts'
-import { type Origin, partOf, pathAt, type VisitMember } from './draft-part.ts'
+import { type DraftPart, type Origin, partOf, pathAt, type VisitMember } from './draft-part.ts'
 
 /** Typed arrays of a state, each with its path. */
 export type ArrayPaths = ReadonlyMap<Binary, string>
@@ -29,6 +30,7 @@ export interface ChangedLeaves {
 /** Where the walk has found an object: under `key` of the object at `above`. */
 interface Place {
   readonly value: object
+  readonly part: DraftPart | undefined
   readonly above: Place | undefined
   readonly key: unknown
   /** The object is frozen, and so is all that it contains. */
@@ -48,24 +50,22 @@ export function checkTree(state: unknown, copies?: ArrayOrigins): ChangedLeaves 
 }
 
 class TreeWalk implements ChangedLeaves {
+  /** By the object, or by the part if the object is a view. */
   readonly #places = new Map<object, Place>()
   arrays: Map<Binary, string> | undefined
   dates: Date[] | undefined
 
   /** Returns whether `value` is constant. */
   visit(value: unknown, above: Place | undefined, key: unknown): boolean {
-    if (!isObject(value) || value instanceof Reference) return true
+    if (!isObject(value)) return true
     const part = partOf(value)
-    if (part === undefined && types.isDate(value)) {
-      this.dates ??= []
-      this.dates.push(value)
-      return true
-    }
-    const place: Place = { value, above, key, isConstant: false }
-    const earlier = this.#places.get(value)
+    if (part === undefined && this.#countsAsValue(value)) return true
+    const place: Place = { value, part, above, key, isConstant: false }
+    const earlier = this.#places.get(part ?? value)
     if (earlier?.isConstant) return true
     if (earlier !== undefined) throw inTwoPlaces(pathOf(place), pathOf(earlier))
-    this.#places.set(value, place)
+    this.#places.set(part ?? value, place)
+    if (part?.isTouched === false) return false
     if (ArrayBuffer.isView(value)) return this.#visitArray(value as Binary, place)
 
     let isConstant = part === undefined && Object.isFrozen(value)
@@ -73,9 +73,17 @@ class TreeWalk implements ChangedLeaves {
       if (!this.visit(member, place, memberKey)) isConstant = false
     }
     if (part === undefined) forEachMember(value, visitMember)
-    else if (part.isTouched) part.forEachChanged(visitMember)
+    else part.forEachChanged(visitMember)
     place.isConstant = isConstant
     return isConstant
+  }
+
+  #countsAsValue(value: object): boolean {
+    if (Array.isArray(value) || isPlain(value)) return false
+    if (!types.isDate(value)) return value instanceof Reference
+    this.dates ??= []
+    this.dates.push(value)
+    return true
   }
 
   #visitArray(array: Binary, place: Place): boolean {
@@ -86,7 +94,7 @@ class TreeWalk implements ChangedLeaves {
 
   checkViews(): void {
     for (const place of this.#places.values()) {
-      const part = partOf(place.value)
+      const { part } = place
       if (part !== undefined && this.#isStillAt(part)) throw inTwoPlaces(pathOf(place), part.path)
     }
   }
@@ -109,7 +117,7 @@ class TreeWalk implements ChangedLeaves {
   /** Whether the state has a stored member in an unchanged place, which `visit` does not reach. */
   #isStillAt({ parent, key }: Origin): boolean {
     if (parent === undefined || !parent.keepsUnchanged(key)) return false
-    return this.#places.has(parent.view) || this.#isStillAt(parent)
+    return this.#places.has(parent) || this.#isStillAt(parent)
   }
 }
 
@@ -117,8 +125,8 @@ class TreeWalk implements ChangedLeaves {
 function forEachMember(container: object, visit: VisitMember): void {
   if (Array.isArray(container))
     for (let index = 0; index < container.length; index++) visit(index, container[index])
-  else if (types.isSet(container)) for (const item of container) visit(item, item)
-  else if (types.isMap(container))
+  else if (isSet(container)) for (const item of container) visit(item, item)
+  else if (isMap(container))
     for (const [key, member] of container) {
       visit(key, key)
       visit(key, member)
