@@ -1,7 +1,8 @@
 // An actor keeps a part of its state in a field, or in a second place of the state. A change that nothing would store fails.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { Actor, type ActorClass, type AnyActor, snapshot, type Workflow } from '../../node/index.ts'
+import type { AnyActor } from '../../node/api/actor.ts'
+import { Actor, type ActorClass, snapshot, type Workflow } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 async function actorOf<Instance extends AnyActor>(type: ActorClass<Instance>) {
