@@ -440,7 +440,7 @@ export class ActorLog implements RecordSource {
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {
       this.keys ??= new KeyTable()
-      this.keys.settle(key, this.#sequence)
+      this.keys.settle(key, this.#sequence, this.#version)
     }
     observed?.()
   }

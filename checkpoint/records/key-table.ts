@@ -10,7 +10,7 @@
 //   it cannot lock others out, and each further greedy owner gets less.
 
 import { invariant, must } from '../../mesh/invariant.ts'
-import { bytes, flag, list, number, object, text, tuple } from '../shapes.ts'
+import { bytes, count, flag, list, number, object, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
 import { kept } from './kept.ts'
 
@@ -65,9 +65,18 @@ export interface SettledKey extends Omit<CallKey, 'isSession'> {
 export interface KeptAnswer extends Pick<SettledKey, 'digest' | 'result' | 'isError'> {
   /** The sequence of the record with the call's change. */
   readonly sequence: number
+  /** The version of the class that has given the answer. */
+  readonly version: number
 }
 
-type AnswerData = readonly [n: number, digest: string, result: Uint8Array, isError: boolean, sequence: number]
+type AnswerData = readonly [
+  n: number,
+  digest: string,
+  result: Uint8Array,
+  isError: boolean,
+  sequence: number,
+  version: number,
+]
 
 /**
  * The entry of one key or session. A line is replaced and never changed, so a snapshot that is made in slices need not copy it.
@@ -90,7 +99,12 @@ export function* slicesOf(data: KeyTableData, sliceBytes: number): Generator<Key
 }
 
 export const keyTableData = list(
-  tuple<KeyTableData[number]>(text(), number, number, list(tuple(number, text(), bytes, flag, number))),
+  tuple<KeyTableData[number]>(
+    text(),
+    number,
+    number,
+    list(tuple(number, text(), bytes, flag, number, count)),
+  ),
 )
 
 export class KeyTable {
@@ -107,7 +121,9 @@ export class KeyTable {
   /** A copy for the next incarnation, whose records are numbered anew. All answers must be durable. */
   inherited(): KeyTable {
     const table = new KeyTable()
-    table.load(this.#mapped(([n, digest, result, isError]) => [n, digest, result, isError, 0]))
+    table.load(
+      this.#mapped(([n, digest, result, isError, , version]) => [n, digest, result, isError, 0, version]),
+    )
     return table
   }
 
@@ -132,8 +148,8 @@ export class KeyTable {
     const [, , floor, answers] = line
     const answer = answers.find((each) => each[0] === n)
     if (answer === undefined) return n < floor ? 'expired' : 'new' // [session-confirms-answers]
-    const [, digest, result, isError, sequence] = answer
-    return { digest, result, isError, sequence }
+    const [, digest, result, isError, sequence, version] = answer
+    return { digest, result, isError, sequence, version }
   }
 
   /**
@@ -157,12 +173,17 @@ export class KeyTable {
     return ownBytes < freeBytes / SHARES && ownCalls < freeCalls / SHARES
   }
 
-  settle({ name, n, floor, digest, until, result, isError }: SettledKey, sequence: number): void {
+  /** `version`: that of the state in the record `sequence`. A class runs only on a state of its own version. */
+  settle(
+    { name, n, floor, digest, until, result, isError }: SettledKey,
+    sequence: number,
+    version: number,
+  ): void {
     const [, lastUntil, lastFloor, answers] = this.#lines.get(name) ?? [name, until, floor, []]
     // Drop the confirmed answers [session-confirms-answers], and an old answer for `n`: a replay may still have an entry that had
     // expired in the live actor.
     const open = answers.filter((answer) => answer[0] >= floor && answer[0] !== n)
-    const added: AnswerData = [n, digest, kept(result), isError, sequence]
+    const added: AnswerData = [n, digest, kept(result), isError, sequence, version]
     this.#put(name, [name, Math.max(lastUntil, until), Math.max(lastFloor, floor), open.concat([added])])
   }
 
@@ -177,10 +198,10 @@ export class KeyTable {
   erase(upTo: number): boolean {
     let hasErased = false
     this.load(
-      this.#mapped(([n, digest, result, isError, sequence]) => {
+      this.#mapped(([n, digest, result, isError, sequence, version]) => {
         const remains = sequence > upTo ? result : erased(result)
         hasErased ||= remains !== result
-        return [n, digest, remains, isError, sequence]
+        return [n, digest, remains, isError, sequence, version]
       }),
     )
     return hasErased

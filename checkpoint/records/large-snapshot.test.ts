@@ -54,7 +54,7 @@ describe('large snapshots', () => {
             version: 3,
             fields: ['state'],
             init: Uint8Array.of(7),
-            keys: [['name', 9, 0, [[0, 'digest', Uint8Array.of(1), false, 2]]]] as const,
+            keys: [['name', 9, 0, [[0, 'digest', Uint8Array.of(1), false, 2, 0]]]] as const,
           }
           const parts = atOnce(encodeLarge(whole, piece, part))
           expect(isLarge(parts)).toBe(true)

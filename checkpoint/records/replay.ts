@@ -144,7 +144,7 @@ export function* replaying(
       for (const call of delta.calls) calls.settle(call, sequence)
       if (delta.key !== undefined) {
         keys ??= new KeyTable()
-        keys.settle(delta.key, sequence)
+        keys.settle(delta.key, sequence, snapshot.version)
       }
       for (const change of delta.taskQueue) taskQueue.apply(change) // The live actor took the same steps [task-queue-replays].
       unrecorded = delta.unrecorded ?? unrecorded

@@ -87,6 +87,8 @@ interface AlarmExtras {
   readonly throws?: number | undefined
   /** The alarm was interrupted. It keeps its number, so that the nested calls of its retry count as repeats. */
   readonly isPaused?: boolean | undefined
+  /** A restore has brought the alarm back, and it may have rung already. This run becomes a dead letter instead. */
+  readonly isRestored?: boolean | undefined
   /** The version of the class for which the arguments are meant. Left out if there are no arguments. */
   readonly version?: number | undefined
 }
@@ -322,6 +324,7 @@ const alarmExtras = optional(
     seedId: optional(name),
     throws: optional(count),
     isPaused: optional(flag),
+    isRestored: optional(flag),
     version: optional(count),
   }),
 )

@@ -47,7 +47,7 @@ export const ERRORS = catalogue({
     http: [404, 'NOT_FOUND', 'The actor does not exist.'],
   },
   ACTOR_UNAVAILABLE: {
-    when: 'no working host in time; has `why` and `since` (ms). Try again later',
+    when: 'no working host in time, or its host has [another version](state.md#calls-between-versions) of the class; has `why` and `since` (ms). Try again later',
     http: AWAY,
   },
   CALL_TIMEOUT: {
@@ -59,7 +59,7 @@ export const ERRORS = catalogue({
     http: AWAY,
   },
   CALL_EXPIRED: {
-    when: 'a late retry: the result was already forgotten, or the call has no key and its peer had been declared dead',
+    when: 'a late retry: the result was already forgotten or is of another version, or the call has no key and its peer had been declared dead',
     http: [409, 'CALL_EXPIRED', 'The result of this call is no longer known.'],
   },
   TAKEN: {
@@ -114,7 +114,7 @@ export const ERRORS = catalogue({
     http: AWAY,
   },
   UNFIT_WORK: {
-    when: 'an alarm or a send has the arguments of another version, which [`migrateWork`](state.md#stored-work-of-other-versions) does not convert',
+    when: 'an alarm, a send or a stored reference has the arguments of another version, which [`migrateWork`](state.md#stored-work-of-other-versions) does not convert',
     executed: 'no',
   },
   OVERTAKEN: {

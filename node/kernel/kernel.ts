@@ -38,7 +38,7 @@ import { Exchange } from './call/exchange.ts'
 import { UnusedShards } from './call/locate.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/retries.ts'
-import { checkType, makeTarget, type Target } from './call/target.ts'
+import { checkType, makeTarget, type Target, type VersionedReferent } from './call/target.ts'
 import { Waits } from './call/waits.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from './execute/local-executor.ts'
@@ -67,6 +67,11 @@ export interface KernelHarness {
   readonly invoke: (invoke: Invoke) => Invoke
   /** The type name of a class, which this peer may lack. */
   readonly nameOf: (type: ActorClass) => string | undefined
+  /**
+   * Only for the test's own node: the class that was last deployed under a type name. That node is never restarted, so the
+   * classes with which it has started say nothing about the release that a call by name is meant for.
+   */
+  readonly deployed: ((type: string) => ActorClass | undefined) | undefined
   readonly holdAlarm: HoldAlarm
   readonly onChange: OnChange | undefined
 }
@@ -175,6 +180,7 @@ export class Kernel {
       ...services,
       client: this.client,
       target: (key) => this.target(typeOfActor(key), nameOfActor(key)),
+      classOf: (type) => this.#types.find(init.harness?.deployed?.(type) ?? type),
       waits: this.#waits,
       validateRanges: (...read) => provided.ranges?.validate(...read) ?? Promise.resolve(false),
     })
@@ -391,6 +397,8 @@ export class Kernel {
 
   target(type: string | ActorClass, name: string, init: readonly unknown[] = []): Target {
     const info = this.#types.find(type)
+    const fitsAnyRelease = typeof type === 'string' && this.#init.harness?.deployed !== undefined
+    if (fitsAnyRelease) return { ...makeTarget(type, name, undefined, init), info }
     return makeTarget(info?.name ?? String(type), name, info, init)
   }
 
@@ -401,8 +409,9 @@ export class Kernel {
     return target
   }
 
-  targetOf({ type, name, init }: Referent): Target {
-    return { ...makeTarget(type, name, this.#types.find(type), []), init }
+  /** Keeps given `versions`, because they may be of a class that the caller has imported, and this peer has not registered. */
+  targetOf({ type, name, init, versions }: VersionedReferent): Target {
+    return { ...this.target(type, name), init, ...(versions && { versions }) }
   }
 
   #refTo(target: Target): AnyRef {

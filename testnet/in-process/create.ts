@@ -75,6 +75,8 @@ class InProcessMesh implements TestMesh {
   readonly #machines: readonly Machine[]
   /** The type of every class that a peer has had. */
   readonly #types = new Map<ActorClass, string>()
+  /** By type name: the class of the peer that has started last. */
+  readonly #deployed = new Map<string, ActorClass>()
   /** By the option that they come from. */
   readonly #services = new Map<TestMeshPeerOptions['services'], OpenServices>()
   readonly #listeners = new EventEmitter().setMaxListeners(0)
@@ -330,6 +332,7 @@ class InProcessMesh implements TestMesh {
       services: this.#services.get(options.services)!.services,
       time: this.#time,
       nameOf: (type) => this.#types.get(type),
+      deployed: id === OWN_ID ? (type) => this.#deployed.get(type) : undefined,
       log: this.#log,
       onChange: this.#saboteur?.onChange({
         node: () => machine.node,
@@ -345,6 +348,7 @@ class InProcessMesh implements TestMesh {
     })
     this.#setClocks()
     if (id === OWN_ID) return
+    for (const info of machine.node.runtime.parts.types.all) this.#deployed.set(info.name, info.type)
     machine.node.on('actor:recovered', () => {}) // only the test's own node logs bad news that all peers get
     this.#listeners.emit('start', this.#machines.indexOf(machine))
   }

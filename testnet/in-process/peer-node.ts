@@ -11,6 +11,7 @@ import type { MeshNode } from '../../node/api/node.ts'
 import type { TransactionOptions, TransactionWork } from '../../node/api/transactions.ts'
 import type { Invoke } from '../../node/kernel/call/ref.ts'
 import { asNode } from '../../node/kernel/call/scope.ts'
+import type { KernelHarness } from '../../node/kernel/kernel.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
 import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
@@ -47,6 +48,7 @@ export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
   readonly actors: ActorClasses
   readonly time: MeshTime
   readonly nameOf: (type: ActorClass) => string | undefined
+  readonly deployed: KernelHarness['deployed']
   readonly log: (line: LogLine) => void
   readonly onChange: OnChange | undefined
   readonly onRun: OnRun | undefined
@@ -106,6 +108,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     services,
     time,
     nameOf,
+    deployed,
     log,
     kill,
     onChange,
@@ -150,6 +153,7 @@ export class PeerNode extends BaseNode implements MeshNode {
           }
         },
         nameOf,
+        deployed,
         holdAlarm: (at) => time.holdAlarm(at),
         setBeat: (delayMs, beat) => time.setBeat(delayMs, beat),
         onChange,

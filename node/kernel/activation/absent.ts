@@ -12,6 +12,7 @@ import { actorCaller, actorOfCaller } from '../../../mesh/ids.ts'
 import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply, refusal } from '../messages/frames.ts'
 import { CREATE, isReserved } from '../type/reserved.ts'
+import { splitVersion } from '../type/stored-work.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog, ActivationParts } from './activation-log.ts'
 import { systemMethodOf } from './actor-module.ts'
@@ -69,7 +70,7 @@ export function answerWithoutObject(
     return undefined
   if (services.isGone(frame.id.caller)) return callerGone(frame, 'unknown')
   const known =
-    rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, frame, key, services.clock.wall()))
+    rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, info, frame, key, services.clock.wall()))
   const first = own ? undefined : (known?.answer ?? storedError(log, frame))
   if (first !== undefined) return first // [repeat-outlives-actor]
   const toRerun = info.readOnly.has(method) ? undefined : answerToRerun(log, frame)
@@ -153,6 +154,7 @@ export function refusalWhileProvisional({ info, log }: ActorParts, frame: CallFr
 
 /** Whether the call would create the actor with other constructor arguments than the provisional actor has. */
 export function createsAnother({ info, log: { init } }: ActorParts, { frame }: PendingCall): boolean {
-  const isAlike = init && frame.init ? Buffer.compare(init, frame.init) === 0 : init === frame.init
+  const isAlike =
+    init && frame.init ? Buffer.compare(init, splitVersion(frame.init).args) === 0 : init === frame.init
   return !isAlike && mayCreate(info, frame)
 }

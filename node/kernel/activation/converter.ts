@@ -263,19 +263,30 @@ export class Converter {
   }
 }
 
-/**
- * Converts stored work, such as the arguments of a send, and blames `migrateWork` on that work. If `convert` throws, the work
- * waits for another release [undeclared-work-waits], and a warning and the actor's status say why.
- */
-export function convertFor<Converted>(
-  { reports, warn, strayed }: Pick<HostServices, 'reports' | 'warn' | 'strayed'>,
+/** Runs `convert`, which calls the app's `migrateWork`, and blames that code on the work that it converts. */
+export function runMigrateWork<Converted>(
+  { strayed }: Pick<HostServices, 'strayed'>,
   entry: ActorEntry,
   { method, args }: Omit<CodeOrigin, 'actor'>,
   convert: () => Converted,
 ): Converted {
+  const origin = { actor: entry.key, method, args }
+  return runAppCode({ strayed: (error) => strayed(entry, error), origin }, convert)
+}
+
+/**
+ * {@link runMigrateWork} for stored work, such as the arguments of a send. If `convert` throws, the work waits for another
+ * release [undeclared-work-waits], and a warning and the actor's status say why.
+ */
+export function convertFor<Converted>(
+  services: Pick<HostServices, 'reports' | 'warn' | 'strayed'>,
+  entry: ActorEntry,
+  work: Omit<CodeOrigin, 'actor'>,
+  convert: () => Converted,
+): Converted {
+  const { reports, warn } = services
   try {
-    const origin = { actor: entry.key, method, args }
-    return runAppCode({ strayed: (error) => strayed(entry, error), origin }, convert)
+    return runMigrateWork(services, entry, work, convert)
   } catch (error) {
     if (reports.held(entry, (error as Error).message))
       warn(entry, 'stored work waits for another release', error)

@@ -41,7 +41,12 @@ export class Elsewhere {
 
   /** Like {@link moveFor}, for a send of a newer release, whose arguments the class here cannot read [undeclared-work-waits]. */
   moveForVersion(shard: Pick<ActorEntry, 'key' | 'epoch'>, info: TypeInfo, version = 0): string | undefined {
-    if (version <= info.version || info.type.migrateWork?.[version] !== undefined) return undefined
+    return info.type.migrateWork?.[version] === undefined ? this.moveToNewer(shard, info, version) : undefined
+  }
+
+  /** Like {@link moveFor}, for a host with at least `version`. No actor moves to an older class, nor during a rollback. */
+  moveToNewer(shard: Pick<ActorEntry, 'key' | 'epoch'>, info: TypeInfo, version: number): string | undefined {
+    if (version <= info.version) return undefined
     if (registryOf(this.#mesh).shards.types.get(info.name)?.downgradeTo !== undefined) return undefined
     const to = this.move(shard, (host) => versionAt(host, info.name) >= version)
     return to && `the actor moves to ${knownNames(this.#mesh)(to)}, whose class has version ${version}`

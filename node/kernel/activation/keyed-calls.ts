@@ -36,7 +36,10 @@ import {
   refusal,
 } from '../messages/frames.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
+import { ifResultOutdated, type VersionedClass } from '../type/releases.ts'
+import { UNDEFINED } from '../type/stored-work.ts'
 import { ifErased, type RememberedAnswer } from './answered-calls.ts'
+import { isSend } from './callers.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
 import type { PendingCall } from './pending-calls.ts'
@@ -61,13 +64,13 @@ export function errorKeyOf(frame: CallFrame, key: CallKey): CallKey {
 
 /** Answers a repeat from the key table, or refuses a key that a running call has with other arguments. False if new. */
 export function answerByKey(
-  { log, pending, services }: LiveActorInit,
+  { log, info, pending, services }: LiveActorInit,
   gate: OutputGate,
   frame: CallFrame,
   key: CallKey,
   reply: Reply,
 ): boolean {
-  const known = answerOfKey(log.keys, frame, key, services.clock.wall())
+  const known = answerOfKey(log.keys, info, frame, key, services.clock.wall())
   if (known !== undefined) gate.written(known.sequence ?? 0)(() => reply(known.answer))
   else {
     const isTaken = (other: PendingCall): boolean =>
@@ -90,6 +93,7 @@ export function ifNoRoom(parts: LiveActorInit, frame: CallFrame, key: CallKey): 
 /** The answer that the key table has for `key`. Undefined if the call is new. `wall`: the wall-clock time in milliseconds. */
 export function answerOfKey(
   keys: KeyTable | undefined,
+  info: VersionedClass,
   frame: CallFrame,
   key: CallKey,
   wall: number,
@@ -102,7 +106,18 @@ export function answerOfKey(
   if (known === 'expired') return { answer: expired(frame, key) }
   const { digest, result, sequence } = known
   if (digest !== key.digest) return { answer: reused(frame, key), sequence }
-  return { answer: ifErased(result, frame) ?? answerOf(known), sequence }
+  return { answer: ifErased(result, frame) ?? ifOutdated(known, info, frame) ?? answerOf(known), sequence }
+}
+
+/** [results-keep-their-version]. Nobody reads the result of a send, and `undefined` means the same in every version. */
+function ifOutdated(
+  { result, version }: KeptAnswer,
+  info: VersionedClass,
+  { id }: CallFrame,
+): Answer | undefined {
+  if (isSend(id) || Buffer.compare(result, UNDEFINED) === 0) return undefined
+  const error = ifResultOutdated(info, version)
+  return error && errorAnswer(error)
 }
 
 const answerOf = ({ result, isError }: KeptAnswer): Answer =>

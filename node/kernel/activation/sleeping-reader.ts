@@ -252,7 +252,7 @@ export class SleepingReader {
     const [{ poisonChecks, clock }, { frame }, log] = [this.#delegate.services, call, this.#replayed]
     if (poisonChecks.lostWith(this.entry, () => workOf(frame)) > 0) return false
     if (log === undefined) return !mayBeAnswered(call)
-    const byKey = frame.key && answerOfKey(log.keys, frame, frame.key, clock.wall())
+    const byKey = frame.key && answerOfKey(log.keys, this.info, frame, frame.key, clock.wall())
     return (byKey ?? rememberedAnswer(log, frame) ?? storedError(log, frame)) === undefined
   }
 

@@ -75,7 +75,7 @@ interface State {
   bytes: number
   /** By ID, the oldest first. */
   letters: Map<number, StoredLetter>
-  /** The IDs of the letters of alarms and jobs, by {@link alarmOf}. */
+  /** The IDs of the letters of alarms, jobs and workflows, by {@link alarmOf}. */
   alarms: Map<string, number>
   /** The seed IDs of the retries that were under way when their senders were deleted. If one fails, only a stub is kept. */
   orphans?: Set<string>
@@ -341,14 +341,15 @@ function toRetry(letters: readonly StoredLetter[], force: boolean): readonly Sto
   })
 }
 
-/** A key that all runs of an alarm or job share. So an interval that fails each time has one letter, not thousands. */
+/** A key that all runs of an alarm, job or workflow share. So an interval that fails each time has one letter, not thousands. */
 function alarmOf({
-  origin: { alarm, job },
+  origin: { alarm, job, workflow },
   target,
   incarnation,
   method,
   args,
 }: FailedWork): string | undefined {
+  if (workflow !== undefined) return JSON.stringify([workflow[1], target]) // Each repeat of a restore fails the workflow again.
   if (job !== undefined) return JSON.stringify([job[0], target, method]) // Without `args`, the time of the run.
   if (alarm === undefined) return undefined
   const digest = createHash('sha256').update(JSON.stringify([alarm, target, incarnation, method]))

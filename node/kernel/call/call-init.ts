@@ -40,7 +40,7 @@ export interface CallServices {
 type CopiedFields =
   | 'method' | 'args' | 'chain' | 'isTimed' | 'incarnation' | 'version' | 'system' | 'durability' | 'key' | 'owner' | 'mustExist'
   | 'dropsResult' | 'isLastSend' | 'ofStep' | 'restored' | 'retryOf' | 'resumes' | 'transaction' | 'trace' | 'failures' | 'after'
-  | 'alarm'
+  | 'alarm' | 'versions'
 
 export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly target: Target
@@ -94,6 +94,7 @@ export function frameOf(call: OutgoingCallInit, sending: Sending): CallFrame {
     ...(call.isTimed && { isTimed: true }),
     ...(call.incarnation ? { incarnation: call.incarnation } : {}),
     ...(call.version !== undefined && { version: call.version }),
+    ...(call.versions && { versions: call.versions }),
     ...(call.system && { system: true }),
     ...(call.durability && { durability: call.durability }),
     ...(call.key && { key: call.key }),

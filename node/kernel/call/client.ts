@@ -32,7 +32,7 @@ import {
 } from './call-errors.ts'
 import type { CallServices, OutgoingCallInit } from './call-init.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
-import { type InternalOptions, ON_COST } from './internal-options.ts'
+import { type InternalOptions, ON_COST, STORED_FOR } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
 import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call.ts'
@@ -160,7 +160,7 @@ export class CallClient {
     target: Target,
     method: string,
     args: Uint8Array,
-    options: CallOptions,
+    options: InternalOptions,
   ): Promise<Uint8Array> {
     return (await this.#begin(target, method, args, options, 'call')).result
   }
@@ -267,7 +267,9 @@ export class CallClient {
       // Cancelled supervised code still waits for its calls, or their compensation could overtake them [compensation-waits].
       signal: how === 'call' && scope?.supervisor !== undefined ? options.signal : signal,
       ...(isTooLate && { isTooLate: true as const }),
-      ...(how === 'system' && { system: true as const }),
+      ...(how === 'system'
+        ? { system: true as const }
+        : (options[STORED_FOR] ?? { versions: target.versions })),
       ...(options[ON_COST] && { onCost: options[ON_COST] }),
       ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
@@ -313,7 +315,13 @@ export class CallClient {
     }
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
     const version = versionOfSend(target, prepared.args, mesh.registry)
-    const call = { trace: tracing.tracer?.later(), ...prepared, version, dropsResult: true as const }
+    const call = {
+      trace: tracing.tracer?.later(),
+      ...prepared,
+      version,
+      versions: undefined,
+      dropsResult: true as const,
+    }
     this.#start(undefined, call, ended, (error, sent) => {
       sendFailed(call, about(target.key, error), sent?.seed, sent?.failure?.isInterrupted === true)
       ended()

@@ -4,24 +4,27 @@ import { inspect } from 'node:util'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { decodeArguments, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
-import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { MeshError } from '../../api/errors.ts'
-import { hasArguments } from '../type/stored-work.ts'
+import type { VersionRange } from '../type/releases.ts'
+import { hasArguments, withVersion } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
-export interface Target {
+/** The part of a target that can pass to another thread. */
+export interface VersionedReferent extends Referent {
+  /** Of the class for which the caller was written. Undefined if that is unknown [calls-stay-in-their-version]. */
+  readonly versions?: VersionRange | undefined
+}
+
+export interface Target extends VersionedReferent {
   readonly key: ActorKey
-  readonly type: string
-  readonly name: string
   /** Undefined if this peer does not have the class. */
   readonly info: TypeInfo | undefined
-  /** The encoded arguments of the constructor. */
-  readonly init: Uint8Array
   /**
    * The reference came from `node.actor`, so many methods may share it, as in a batcher. Its calls inherit neither the
    * signal nor the deadline of the method that happens to make them, and that method cannot undo them [node-is-never-undone].
@@ -46,6 +49,7 @@ export function makeTarget(
   name: string,
   info: TypeInfo | undefined,
   init: readonly unknown[],
+  workVersion = info?.workVersion,
 ): Target {
   checkType(type)
   if (typeof name !== 'string' || name === '' || name.length > MAX_NAME || !name.isWellFormed()) {
@@ -61,7 +65,11 @@ export function makeTarget(
     type,
     name,
     info,
-    init: init.length === 0 ? NO_ARGUMENTS : kept(encodeArguments(init, `${type} arguments`)),
+    versions: info?.versions,
+    init:
+      init.length === 0
+        ? NO_ARGUMENTS
+        : kept(withVersion(encodeArguments(init, `${type} arguments`), workVersion)),
   }
 }
 

@@ -37,6 +37,7 @@ import { Uses } from '../storage/compaction/uses.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import { VOTING_MS } from '../transaction/limits.ts'
 import { type ActorEntry, entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
+import { isOfOtherRelease, otherRelease } from '../type/releases.ts'
 import { isReserved } from '../type/reserved.ts'
 import { BusyThreads } from './busy-threads.ts'
 import { EarlyCalls } from './early-calls.ts'
@@ -499,6 +500,13 @@ export class Host {
     if (asOf < registry.endedSenders.dropped && !isBoot(id.caller))
       return { kind: 'retry', why: 'its caller may have been deleted meanwhile' } // [ended-sender-stays-refused]
     const info = this.residents.typeOf(key)
+    if (isOfOtherRelease(info, frame.versions)) {
+      const moves = elsewhere.moveToNewer(shard, info, frame.versions[0])
+      if (moves !== undefined) return { kind: 'retry', why: moves }
+      // This refusal reads no records, so an earlier host may have run a write. The caller knows [refusal-covers-one-frame].
+      const executed = frame.transaction || info.readOnly.has(frame.method) ? 'no' : 'unknown'
+      return refusal(otherRelease(key, info, frame.versions, executed)) // [calls-stay-in-their-version]
+    }
     const why =
       elsewhere.moveFor(shard, info, frame.method) ?? elsewhere.moveForVersion(shard, info, frame.version)
     if (why !== undefined) return { kind: 'retry', why }

@@ -14,6 +14,7 @@ import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { Debounce } from '../../ports/timing.ts'
+import { runMigrateWork } from '../activation/converter.ts'
 import { LAST_READS_MS } from '../activation/drain.ts'
 import { LiveActor } from '../activation/live-actor.ts'
 import type { LiveActorInit } from '../activation/live-actor-init.ts'
@@ -27,6 +28,7 @@ import { type Answer, type CallFrame, errorAnswer, MOVED, type Reply } from '../
 import type { JournalSide } from '../storage/write/journal-writer.ts'
 import { type ActorEntry, entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
+import { constructorArgumentsFor } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { HostParts } from './residents.ts'
 
@@ -242,10 +244,13 @@ class StandIn {
     const { entry, info, pending } = this
     const services = this.#services
     const { isGone, makeRef } = services
+    const args = runMigrateWork(services, entry, { method: START.method }, () =>
+      constructorArgumentsFor(info, this.init, makeRef),
+    )
     const executor = await services.openExecutor({
       info,
       context: services.context({ ...entry, epoch: 0, restarts: 0 }, false),
-      init: this.init,
+      init: args,
       signal: this.#over.signal,
       lost: (_executor, cause) => this.end(lost(cause)),
       strayed: (error) => services.strayed(entry, error),

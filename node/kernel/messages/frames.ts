@@ -29,6 +29,7 @@ import {
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
+import type { VersionRange } from '../type/releases.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 import { attempt, type ParticipantReport, report, type TransactionAttempt } from './transaction-frames.ts'
 
@@ -54,6 +55,8 @@ export interface CallFrame {
   readonly args: Uint8Array
   /** For a send or an alarm with arguments: the class version that `args` and `init` are for [work-knows-its-version]. */
   readonly version?: number | undefined
+  /** Instead of `version`, if a caller waits for the result and has the class [calls-stay-in-their-version]. */
+  readonly versions?: VersionRange | undefined
   /** The method is a system call (system-calls.ts), which no app can name. */
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if the type asks for less. */
@@ -283,6 +286,7 @@ const frame = variants<CallProtocolFrame, 'kind'>('kind', {
     method: name,
     args: bytes,
     version: optional(count),
+    versions: optional(numberRange),
     system: yes,
     durability: optional(oneOf('synced')),
     key: optional(callKey),

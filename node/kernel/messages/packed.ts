@@ -20,6 +20,10 @@ const CALL_KEYED = 5
 const DROPS_RESULT = 1
 const IS_TIMED = 2
 const HAS_RANGE = 4
+/** The count for `version` has the lowest of the call's `versions` instead. */
+const HAS_VERSIONS = 8
+/** The highest of `versions` is another one, and has a count of its own. */
+const HAS_HIGHEST = 16
 
 /** Reads a frame as it arrived, packed or not. Undefined if the frame is malformed. */
 export const readBody = (body: unknown): CallProtocolFrame | undefined =>
@@ -31,6 +35,9 @@ export function pack(body: unknown): Uint8Array | undefined {
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
     const { token, id, lowWaterMarks, actor, epoch, method, args, leftMs, lost, after, key, seed } = frame
+    const { versions } = frame
+    const version = versions ? versions[0] : frame.version
+    const hasHighest = versions !== undefined && versions[1] !== version
     const texts = [token, id.caller, actor, method, seed.id]
     const counts = [
       id.n,
@@ -42,9 +49,12 @@ export function pack(body: unknown): Uint8Array | undefined {
       seed.at,
       (frame.dropsResult ? DROPS_RESULT : 0) |
         (frame.isTimed ? IS_TIMED : 0) |
-        (lowWaterMarks.confirmed ? HAS_RANGE : 0),
-      frame.version === undefined ? 0 : frame.version + 1,
+        (lowWaterMarks.confirmed ? HAS_RANGE : 0) |
+        (versions ? HAS_VERSIONS : 0) |
+        (hasHighest ? HAS_HIGHEST : 0),
+      version === undefined ? 0 : version + 1,
     ]
+    if (hasHighest) counts.push(versions[1])
     if (lowWaterMarks.confirmed) counts.push(...lowWaterMarks.confirmed)
     const extra = lost ?? after
     if (key !== undefined) {
@@ -64,6 +74,7 @@ export function pack(body: unknown): Uint8Array | undefined {
 /** Whether the call has only fields for which the packed form has room. */
 function isUsual(call: CallFrame): boolean {
   if (call.id.path !== '' || call.chain.length > 0 || call.transaction) return false
+  if (call.versions && call.version !== undefined) return false
   if (call.mustExist || call.owner || call.isLastSend || call.retryOf) return false
   const { system, durability, trace, failures, seed, alarm, init, incarnation, resumes } = call
   if ((system ?? durability ?? trace ?? failures ?? alarm ?? init) !== undefined) return false
@@ -91,6 +102,7 @@ function unpack(bytes: Uint8Array): CallProtocolFrame | undefined {
   const seed = { id: seedId, at: reader.count() }
   const flags = reader.count()
   const version = reader.count() - 1
+  const highest = (flags & HAS_HIGHEST) === 0 ? version : reader.count()
   const lowWaterMarks =
     (flags & HAS_RANGE) === 0 ? marks : { ...marks, confirmed: [reader.count(), reader.count()] as const }
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
@@ -119,7 +131,8 @@ function unpack(bytes: Uint8Array): CallProtocolFrame | undefined {
     ...(asOf > 0 && { asOf }),
     ...((flags & DROPS_RESULT) !== 0 && { dropsResult: true }),
     ...((flags & IS_TIMED) !== 0 && { isTimed: true }),
-    ...(version >= 0 && { version }),
+    ...(version >= 0 &&
+      ((flags & HAS_VERSIONS) === 0 ? { version } : { versions: [version, highest] as const })),
   }
   if (key !== undefined) return { ...call, key }
   if (after !== undefined) return { ...call, after }

@@ -193,8 +193,15 @@ function withoutCauses(frame: ErrorFrame, makeRef: MakeRef): CodedError {
 }
 
 /** If the data is unreadable, the error still has its message. */
-const dataOf = ({ data }: ErrorFrame, makeRef: MakeRef): Readonly<Record<string, unknown>> =>
+const dataOf = ({ data }: ErrorFrame, makeRef: MakeRef | undefined): Readonly<Record<string, unknown>> =>
   attempt(() => Object(decodeUser(data, makeRef)) as Readonly<Record<string, unknown>>, {})
+
+/** Whether the app has given the error, or one inside it, more than a message and a code. */
+export function hasOwnData(frame: ErrorFrame): boolean {
+  const fields = frame.kind === 'user' ? Object.keys(dataOf(frame, undefined)) : []
+  const inner = [frame.cause ?? [], frame.errors ?? []].flat()
+  return fields.some((field) => field !== 'code') || inner.some(hasOwnData)
+}
 
 const USUAL = 'ACTOR_ERROR'
 /** Codes and class names of an app are short words. Anything else may be data. */

@@ -27,11 +27,11 @@ import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import { hashOf } from '../call/keys.ts'
 import { postponedFor } from '../call/retries.ts'
-import { type Answer, attemptOf } from '../messages/frames.ts'
+import { type Answer, attemptOf, errorAnswer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import { UNFIT_WORK } from '../type/stored-work.ts'
-import { causeOf, deadLetter, isQuarantined, nextAttemptAt, retryInMs } from './failed-work.ts'
+import { broughtBack, causeOf, deadLetter, isQuarantined, nextAttemptAt, retryInMs } from './failed-work.ts'
 import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
@@ -146,7 +146,8 @@ export class Alarms {
     const alarm = due.n > 0 ? due : { ...due, n: open.take() }
     // Either way, a replaced owner fails here, before the method runs [alarm-start-is-recorded].
     await (isBegun(due) ? confirm() : commit([['begun', alarm.id, alarm.n]]))
-    const answer = await run(alarm, isBegun(due))
+    // [restored-work-is-parked]
+    const answer = alarm.isRestored ? errorAnswer(broughtBack('alarm')) : await run(alarm, isBegun(due))
     if (answer.kind === 'error' && answer.isPostponed) {
       this.#postpone(alarm, answer.error.code === UNFIT_WORK)
       return true
@@ -232,4 +233,14 @@ export function afterRun(alarm: AlarmEntry, wall: number): TaskQueueChange {
 export const setTo = (
   { id, every, method, args, seedId, version }: AlarmEntry,
   at: number,
-): TaskQueueChange => ['set', id, at, every, method, args, 0, ...ending({ seedId, version })]
+  isRestored?: true,
+): TaskQueueChange => [
+  'set',
+  id,
+  at,
+  every,
+  method,
+  args,
+  0,
+  ...ending({ seedId, version, ...(isRestored && { isRestored }) }),
+]

@@ -67,6 +67,13 @@ export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => (
 /** Quarantined work has not thrown, so its nested calls still stand, and a retry has to reuse their IDs (ADR 0051). */
 export const isQuarantined = (error: unknown): boolean => causeOf(error).code === 'QUARANTINED'
 
+/** The cause in the dead letter of work that a restore has brought back [restored-work-is-parked]. */
+export const broughtBack = (what: 'alarm' | 'workflow'): Error =>
+  new MeshError(
+    'AMBIGUOUS_RERUN',
+    `a restore has brought this ${what} back, and it may have ${what === 'alarm' ? 'rung' : 'gone on'} since the restored moment. Check what it has done to other actors and services. Then retry the dead letter, which makes those calls anew, or drop it`,
+  )
+
 export const OVERTAKEN = 'OVERTAKEN'
 
 /** Throws OVERTAKEN if the retry of a dead letter could undo a later send [retry-keeps-order]. `calls` is the target's table. */

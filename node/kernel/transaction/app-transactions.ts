@@ -5,7 +5,7 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { erased, isErased } from '../../../checkpoint/records/erased.ts'
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
-import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, actorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { Actor } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -23,7 +23,8 @@ import { encodeArguments, type Target } from '../call/target.ts'
 import type { EnterScope } from '../call/through.ts'
 import { Bypass } from '../call/through.ts'
 import type { TransactionAttempt } from '../messages/transaction-frames.ts'
-import { BUILT_IN, COMMIT, RECEIPTS_TYPE } from '../type/reserved.ts'
+import { ifResultOutdated } from '../type/releases.ts'
+import { BUILT_IN, COMMIT, isReserved, RECEIPTS_TYPE } from '../type/reserved.ts'
 import { type AttemptFailure, CONFLICT, fatal } from './calls.ts'
 import { CoordinatedTransaction, type Coordinator } from './coordinator.ts'
 import { keyReused } from './limits.ts'
@@ -42,10 +43,24 @@ const OPTIONS = {
   args: true,
 }
 
-type Send = readonly [to: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array]
+type Send = readonly [
+  to: Pick<Target, 'key' | 'init'>,
+  method: string,
+  args: Uint8Array,
+  version: number | undefined,
+]
 type Returned = { readonly value: unknown }
-/** `digest`: of the name and the arguments of the transaction. An erasure removes `returned`. */
-type KeptResult = { readonly digest: string; readonly returned?: Returned }
+
+/** What a receipt remembers of its transaction. An erasure leaves only `digest`. */
+interface KeptResult {
+  /** Of the name and the arguments of the transaction. */
+  readonly digest: string
+  readonly returned?: Returned
+  /** A function has no version. So these are the versions of the classes that it has called [results-keep-their-version]. */
+  readonly versions?: ReadonlyMap<string, number>
+}
+
+type ClassOf = Coordinator['init']['classOf']
 type FunctionOutcome = Returned | { readonly error: unknown }
 
 /** The call that asks the primary to commit. */
@@ -114,8 +129,22 @@ export class Receipt extends Actor<{ kept?: KeptResult }> {
 export const hasResult = (state: Receipt['state'] | undefined): boolean =>
   isErased(erased(encode(state?.kept?.returned?.value)))
 
-function repeated(first: KeptResult, key: CallKey): FunctionOutcome {
+function versionsCalled(
+  { participants }: CoordinatedTransaction['calls'],
+  classOf: ClassOf,
+): Map<string, number> {
+  const types = new Set(participants.keys().map(typeOfActor))
+  const classes = [...types].flatMap((type) => (isReserved(type) ? [] : (classOf(type) ?? [])))
+  return new Map(classes.map(({ name, versions }) => [name, versions[0]]))
+}
+
+function repeated(first: KeptResult, key: CallKey, classOf: ClassOf): FunctionOutcome {
   if (first.digest !== key.digest) return { error: keyReused() }
+  for (const [type, version] of first.versions ?? []) {
+    const info = classOf(type)
+    const error = info && ifResultOutdated(info, version)
+    if (error !== undefined && first.returned?.value !== undefined) return { error }
+  }
   if (first.returned) return first.returned
   const text =
     'a transaction with this idempotencyKey has committed, and does not run again. An erasure has removed its result, so read what you need from the actors'
@@ -209,20 +238,28 @@ export class AppTransactions {
     receipt: ActorKey,
     key: CallKey | undefined,
   ): Promise<FunctionOutcome> {
-    const { client, target } = this.#coordinator.init
+    const { client, target, classOf } = this.#coordinator.init
+    const { calls } = transaction
     const sends: Send[] = []
     const scope = transaction.scope({
-      outbox: { send: ({ key, init }, method, args) => void sends.push([{ key, init }, method, args]) },
+      outbox: {
+        send: ({ key, init }, method, args, version) =>
+          void sends.push([{ key, init }, method, args, version]),
+      },
     })
     const enter: EnterScope = (request) => running.run(scope, request)
     const ask = (method: keyof Receipt, ...args: unknown[]) =>
       enter(() => client.call(target(receipt), method, args))
     try {
       const first = key && ((await ask('open')) as KeptResult | undefined)
-      if (first) return repeated(first, key)
+      if (first) return repeated(first, key, classOf)
       const value = await runWithTx(work, this.#parts, enter, scope.signal)
-      if (key || sends.length > 0)
-        await ask('close', sends, key && { digest: key.digest, returned: { value } })
+      const kept = key && {
+        digest: key.digest,
+        returned: { value },
+        versions: versionsCalled(calls, classOf),
+      }
+      if (kept || sends.length > 0) await ask('close', sends, kept)
       return { value }
     } catch (error) {
       return { error }

@@ -19,6 +19,7 @@ import {
   vote,
   YES,
 } from '../messages/transaction-frames.ts'
+import type { VersionedClass } from '../type/releases.ts'
 import { STEP } from '../type/reserved.ts'
 import type { RangeValidator } from './ranges.ts'
 
@@ -32,6 +33,8 @@ export interface StepsInit {
   readonly client: CallClient
   readonly makeRef: MakeRef
   readonly target: (actor: ActorKey) => Target
+  /** The class that this peer has under a type name. */
+  readonly classOf: (type: string) => VersionedClass | undefined
   readonly validateRanges: RangeValidator['validate']
 }
 

@@ -8,16 +8,21 @@
 //   that version needs no conversion.
 // - [undeclared-work-waits] Work with arguments or results of another version runs only after `migrateWork` has converted
 //   them. Until then the work stays where it is, keeps its number, and uses up no attempt.
+// - [references-know-their-version] A reference may lie in a state for years before it creates its actor. So the arguments for
+//   the constructor carry a version of their own, and the host that makes the object converts them, or fails the call.
 
 import { types } from 'node:util'
-import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeArguments, decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { bytes, count, object, optional, tryRead } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { StoredWork } from '../../api/migrations.ts'
 
-const UNCHANGED = 'unchanged'
+export const UNCHANGED = 'unchanged'
+/** The encoded `undefined`: the result of a method that returns nothing, of a sleep, and of an `until` that has timed out. */
+export const UNDEFINED = encodeUser(undefined, 'result').slice()
 const EMPTY_LIST_BYTES = encode([]).length
 
 export const UNFIT_WORK = 'UNFIT_WORK'
@@ -79,6 +84,31 @@ export function argumentsFor(
   return converted(reader, { method, args, results: new Map() }, version, makeRef).args
 }
 
+/** The arguments of a constructor, with their version if the maker of the reference had the class. */
+type VersionedInit = Pick<StoredCall, 'args' | 'version'>
+
+const versionedInit = object<VersionedInit>({ args: bytes, version: optional(count) })
+
+/** The `init` of a reference: `args` alone if the version is unknown [references-know-their-version]. */
+export const withVersion = (args: Uint8Array, version: number | undefined): Uint8Array =>
+  version === undefined ? args : encode({ args, version })
+
+/** Reads the result of {@link withVersion}. Unreadable bytes count as arguments, so the actor's start refuses them. */
+export const splitVersion = (init: Uint8Array): VersionedInit =>
+  tryRead(() => versionedInit(decodeArguments(init, undefined)), init) ?? { args: init }
+
+/** The constructor's arguments, converted for `reader`. `ofSend` applies if `init` has no version. Throws UnfitWork. */
+export function constructorArgumentsFor(
+  reader: WorkReader,
+  init: Uint8Array,
+  makeRef: MakeRef,
+  ofSend?: number,
+): Uint8Array {
+  if (!hasArguments(init)) return init
+  const { args, version = ofSend } = splitVersion(init)
+  return argumentsFor(reader, { method: 'constructor', args, version }, makeRef)
+}
+
 /** For a call that creates its actor: also converts the arguments of the constructor. Throws UnfitWork. */
 export function creatingCallFor<Call extends StoredCall>(
   reader: WorkReader,
@@ -86,10 +116,10 @@ export function creatingCallFor<Call extends StoredCall>(
   makeRef: MakeRef,
 ): Call {
   const { init, version } = call
-  if (!needsConversion(reader, version) || !hasArguments(init)) return call
+  if (!hasArguments(init)) return call
   return {
     ...call,
-    init: argumentsFor(reader, { method: 'constructor', args: init, version }, makeRef),
+    init: constructorArgumentsFor(reader, init, makeRef, version),
     args: argumentsFor(reader, call, makeRef),
     version: undefined,
   }

@@ -13,6 +13,7 @@ import { type MethodKinds, methodKindsOf, optionsOf } from './class-options.ts'
 import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
+import { type VersionRange, versionsOf } from './releases.ts'
 import { BUILT_IN, isReserved, RECEIPTS_TYPE, SYSTEM_CALLS } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { workVersionOf } from './stored-work.ts'
@@ -26,6 +27,8 @@ export interface TypeInfo extends TypeEntry, MethodKinds, TypeDurability {
   readonly version: number
   /** The version that new alarms, sends and other stored work of the class are marked with [work-knows-its-version]. */
   readonly workVersion: number
+  /** The versions whose callers the class serves, and whose hosts it may call [calls-stay-in-their-version]. */
+  readonly versions: VersionRange
   readonly methods: ReadonlySet<string>
   /** `methods`, and also those that begin with `_`, which only the actor's own alarms may call. */
   readonly allMethods: ReadonlySet<string>
@@ -90,6 +93,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
   const options = registryOptions(name, input)
   const layout = layoutOf(name, options)
   const version = versionOf(name, type)
+  const workVersion = workVersionOf(name, type, version)
   return {
     name,
     type,
@@ -100,7 +104,8 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
     hasStandIns: !kinds.namesCreators && (layout === 'hashed' || isReserved(name)),
     version,
-    workVersion: workVersionOf(name, type, version),
+    workVersion,
+    versions: versionsOf(type, workVersion, version),
     methods,
     allMethods,
     hooks: new Set(all.filter((method) => HOOKS.has(method))),

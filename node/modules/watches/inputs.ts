@@ -15,7 +15,7 @@ import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { FollowedInput, WatchRelay } from './reader.ts'
 import { type Commits, LIVE_MS } from './subscription.ts'
-import { type InputValue, keyOfQuery, type WatchQuery } from './watch-frames.ts'
+import { type InputValue, keyOfWatch, type WatchQuery } from './watch-frames.ts'
 
 /** The pause before a refused watch is tried again. As long as a beat, so a refused input costs no more than a live one. */
 const AGAIN_MS = 2000
@@ -81,7 +81,7 @@ export class WatchInputs {
 
   ofActor(target: Target, query: WatchQuery): InputSource {
     return {
-      key: `${target.key.length}:${target.key}${keyOfQuery(query)}`,
+      key: keyOfWatch(target, query),
       title: `${target.key}.${query.method}`,
       cut: query.cut,
       at: (cut) => this.ofActor(target, { ...query, cut }),

@@ -274,6 +274,7 @@ export class Subscription {
             actor: target.key,
             epoch: shard.epoch,
             init: target.init,
+            ...(target.versions && { versions: target.versions }),
             ...(this.#digest && { digest: this.#digest }),
             ...(this.#isSuspect && { isSuspect: true as const }),
             ...(trace && !this.#state.hasValue && { trace }),

@@ -24,7 +24,7 @@ import {
   type WatchFollower,
 } from './subscription.ts'
 import {
-  keyOfQuery,
+  keyOfWatch,
   readWatchFrame,
   type ToHost,
   type ToWatcher,
@@ -118,7 +118,7 @@ export class Subscriptions {
 
   #subscription(wanted: Pick<SubscriptionInit, 'target' | 'query' | 'trace'>): Subscription {
     const { target, query } = wanted
-    const key = `${target.key.length}:${target.key}${keyOfQuery(query)}`
+    const key = keyOfWatch(target, query)
     const known = this.#all.get(key)
     if (known !== undefined) return known
     const subscription = new Subscription({

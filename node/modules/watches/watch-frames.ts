@@ -1,10 +1,13 @@
 // The messages between a peer that watches an actor and its host. A stream is one watch between two peers, for one
 // incarnation and epoch. Decoding never throws, and returns undefined for any other frame.
 
+import { numberRange } from '../../../checkpoint/records/call-table.ts'
 import { bytes, count, oneOf, optional, record, text, tryRead, variants } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import type { Target } from '../../kernel/call/target.ts'
 import { errorFrame, MAX_HEADER } from '../../kernel/messages/frames.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import type { VersionRange } from '../../kernel/type/releases.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 
 export const WATCH_SERVICE = 'watch'
@@ -34,6 +37,10 @@ export const runsMethod = (query: WatchQuery): boolean => query.method !== CHANG
 export const keyOfQuery = ({ method, args, depth = 0, cut = 0, isSynced }: WatchQuery): string =>
   `${depth} ${cut} ${isSynced ? 1 : 0} ${method.length}:${method}${Buffer.from(args).toString('latin1')}`
 
+/** The same text for watches that may share a stream. Those of two releases may not [calls-stay-in-their-version]. */
+export const keyOfWatch = ({ key, versions }: Target, query: WatchQuery): string =>
+  `${versions} ${key.length}:${key}${keyOfQuery(query)}`
+
 interface WatcherFrameFields {
   /** Names the stream. */
   readonly token: string
@@ -53,6 +60,8 @@ export interface WatchFrame extends WatcherFrameFields, WatchQuery {
   readonly actor: ActorKey
   /** If the actor may not exist: the encoded arguments of the constructor. */
   readonly init?: Uint8Array | undefined
+  /** Those of the watcher's class, if it has the class [calls-stay-in-their-version]. */
+  readonly versions?: VersionRange | undefined
   /** The digest of the value that the watcher has from an earlier stream. */
   readonly digest?: string | undefined
   /** An earlier host was lost before it answered this watch, so the method may have crashed that host. */
@@ -146,6 +155,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     cut: optional(count),
     isSynced: yes,
     init: optional(bytes),
+    versions: optional(numberRange),
     digest: optional(text()),
     isSuspect: yes,
     trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),

@@ -5,12 +5,14 @@ import { isEnding, isKept, isTaken, isTombstone } from '../../../checkpoint/reco
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
+import { RECORD } from '../../api/watch.ts'
 import { workOf } from '../../kernel/activation/poison-checks.ts'
 import { notFound, standInsLost, wasStopped } from '../../kernel/call/call-errors.ts'
 import { type Host, isValidKey } from '../../kernel/host/host.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { type ActorEntry, entryIn, isStandIn, NO_INCARNATION } from '../../kernel/type/actor-entry.ts'
+import { isOfOtherRelease, otherRelease } from '../../kernel/type/releases.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { Feed } from './feed.ts'
 import type { WatchWork } from './live-query.ts'
@@ -34,6 +36,11 @@ export async function admit(parts: WatchableParts, frame: WatchFrame): Promise<A
   const shard = isValidKey(actor) ? host.openShard(actor, epoch) : undefined
   if (shard === undefined) return NOT_HERE
   const info = types.find(typeOfActor(actor))!
+  if (runsMethod(frame) && method !== RECORD && isOfOtherRelease(info, frame.versions)) {
+    const moves = elsewhere.moveToNewer(shard, info, frame.versions[0])
+    if (moves !== undefined) return moves
+    throw otherRelease(actor, info, frame.versions, 'no') // [calls-stay-in-their-version]
+  }
   const resident = await host.residents.withSettled(actor, (found) => found).catch(reasonOf)
   if (typeof resident === 'string') return resident
   const { last, activation } = resident

@@ -23,6 +23,8 @@ export interface WorkerStart {
   readonly context: ContextData
   /** Encoded arguments of the constructor. */
   readonly init: Uint8Array
+  /** The `workVersion` of each class of the peer, for references that the thread makes from a type name. */
+  readonly workVersions: ReadonlyMap<string, number>
   readonly maxBytes: number
   /** The thread runs only reads and watches, beside the actor's own thread (reader.ts). */
   readonly isReader: boolean

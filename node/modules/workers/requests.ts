@@ -2,13 +2,14 @@
 // Each runs in the scope of its run. That gives calls their IDs, gates and limits, as if the method ran here.
 
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
-import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
+import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { type AlarmTime, outside } from '../../api/running-call.ts'
 import type { Watch } from '../../api/watch.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
+import type { VersionedReferent } from '../../kernel/call/target.ts'
 import type { Context } from '../../kernel/execute/context.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import type { RunConnections } from '../connections/actor-side.ts'
@@ -21,9 +22,9 @@ import { RelayedWatch } from './watches.ts'
 
 /** Makes calls from this peer, with encoded arguments and results, in the current scope. */
 export interface PeerCalls {
-  call(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<Uint8Array>
-  send(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<void>
-  watch(target: Referent, method: string, args: Uint8Array, options: CallOptions): Watch<unknown>
+  call(target: VersionedReferent, method: string, args: Uint8Array, options: CallOptions): Promise<Uint8Array>
+  send(target: VersionedReferent, method: string, args: Uint8Array, options: CallOptions): Promise<void>
+  watch(target: VersionedReferent, method: string, args: Uint8Array, options: CallOptions): Watch<unknown>
   index(type: string, name: string): InvokeIndex
   states(type: string, names: readonly string[], options: QueryOptions): Promise<unknown>
   changes(type: string, options: ChangesOptions): AsyncIterable<RelayedBatch>
@@ -50,7 +51,7 @@ export interface Querying {
 }
 
 export interface Calling extends Omit<Querying, 'type'> {
-  readonly target: Referent
+  readonly target: VersionedReferent
   readonly method: string
   readonly args: Uint8Array
 }

@@ -29,6 +29,7 @@ import {
   toFrame,
 } from '../../kernel/messages/remote-error.ts'
 import type { Isolation } from '../../kernel/type/isolation.ts'
+import type { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
@@ -63,6 +64,8 @@ export interface WorkerExecutorSettings {
   readonly pause: () => Promise<void>
   readonly maxBytes: number
   readonly calls: PeerCalls
+  /** The classes of this peer. */
+  readonly types: Pick<ActorTypes, 'all'>
   readonly isReader?: boolean
 }
 
@@ -150,6 +153,7 @@ class WorkerExecutor implements Executor {
         type: info.name,
         context: { meshId, key, peer, restarts, restored, epoch },
         init: own(init.init),
+        workVersions: new Map(settings.types.all.map(({ name, workVersion }) => [name, workVersion])),
         maxBytes,
         isReader,
       },

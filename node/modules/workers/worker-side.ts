@@ -65,7 +65,7 @@ export class WorkerSide {
     const types = new ActorTypes(classes, [declaredIndexes])
     const info = findClass(types, start.type, module)
     this.#info = info
-    this.#peer = new PeerProxy({ types, info, post, ask, clock })
+    this.#peer = new PeerProxy({ types, info, workVersions: start.workVersions, post, ask, clock })
     const { actor, kv, index, states, changes, makeRef } = this.#peer
     const needsObject = (): never => {
       const chain = currentScope()?.chain

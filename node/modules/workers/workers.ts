@@ -1,7 +1,6 @@
 // Runs the actors of classes with the option `isolation` in worker threads. See README.md.
 
-import type { Referent } from '../../../checkpoint/records/reference.ts'
-import type { Target } from '../../kernel/call/target.ts'
+import type { Target, VersionedReferent } from '../../kernel/call/target.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import type { ConnectionsModule } from '../connections/connections.ts'
@@ -23,7 +22,7 @@ export function workers(
 ): Module {
   const { clock, pause, limits, client, types, checkOpen } = kernel.parts
   const { startThread = startWorkers(clock) } = options
-  const target = (referent: Referent): Target => {
+  const target = (referent: VersionedReferent): Target => {
     checkOpen()
     return kernel.targetOf(referent)
   }
@@ -36,6 +35,6 @@ export function workers(
     changes: (type, options) => queries.relayedChanges(type, options),
     connections: (scope, context) => connections.ofRun(scope, context),
   }
-  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls }
+  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls, types }
   return { provides: { openIsolated: (wanted, isolation) => openWorkerExecutor(wanted, isolation, parts) } }
 }

@@ -86,7 +86,7 @@ export class StepAttempt {
     isLast: () => boolean,
   ): Promise<void> {
     const { entry, info, log, taskQueue, services } = this.#parts
-    const { key, method, trace, restored } = head
+    const { key, method, trace } = head
     const { name, attempts: attempt } = step
     this.id = `${closure} ${attempt}`
     const { n, lowWaterMark } = taskQueue.numberOf(step)
@@ -102,7 +102,6 @@ export class StepAttempt {
       root: id,
       seed,
       ofStep: true,
-      restored,
       isLast: () => this.#mayCleanUp(isLast()),
     })
     const waits = services.waits(entry.key)

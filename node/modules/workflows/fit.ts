@@ -3,15 +3,21 @@
 // `Fit` detects non-determinism in a replay. Unchanged code asks for all stored names (steps, turns and waits) before a new
 // one. Code that does not may have renamed a payment step, and would pay twice.
 
-import { encodeUser } from '../../../checkpoint/records/codec.ts'
+import { decode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { MeshError } from '../../api/errors.ts'
-import { converted, hasArguments, needsConversion, type WorkReader } from '../../kernel/type/stored-work.ts'
+import { errorFrame } from '../../kernel/messages/frames.ts'
+import { hasOwnData } from '../../kernel/messages/remote-error.ts'
+import { meansTheSame, type VersionedClass } from '../../kernel/type/releases.ts'
+import {
+  converted,
+  hasArguments,
+  needsConversion,
+  UNDEFINED,
+  type WorkReader,
+} from '../../kernel/type/stored-work.ts'
 import type { NameRequest } from './flow-requests.ts'
 import type { StepEntry, WorkflowStart } from './workflow-table.ts'
-
-/** The encoded `undefined`: the result of a sleep, and of an `until` that has timed out. */
-export const UNDEFINED = encodeUser(undefined, 'result').slice()
 
 export class Fit {
   /** The stored names that the code has not asked for. A race has no effect of its own, so only the names in it count. */
@@ -84,4 +90,16 @@ export function workflowFor<Head extends WorkflowStart>(
     head: { ...head, args, version: reader.workVersion },
     steps: done.map((step) => ({ ...step, end: { ...step.end!, value: results.get(step.name)! } })),
   }
+}
+
+/** A step whose stored error has data of another version. `migrateWork` gets only results [errors-keep-their-version]. */
+export function stepWithOutdatedError(
+  reader: VersionedClass,
+  { version }: WorkflowStart,
+  steps: Iterable<StepEntry>,
+): StepEntry | undefined {
+  if (meansTheSame(reader, version)) return undefined
+  return [...steps].find(
+    ({ kind, end }) => kind !== 'race' && end?.how === 'failed' && hasOwnData(errorFrame(decode(end.value))),
+  )
 }

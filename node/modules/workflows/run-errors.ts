@@ -65,3 +65,9 @@ export const winnerIsGone = (name: string, key: string): Error =>
     'BAD_INPUT',
     `the branch "${key}" has won the race "${name}" of this workflow, but the code no longer has it. Keep it while workflows have it. Then retry`,
   )
+
+export const outdatedError = (name: string, stored: number, running: number): Error =>
+  new MeshError(
+    'UNFIT_WORK',
+    `"${name}" has thrown an error with data under version ${stored} of the class, and nothing converts that data for version ${running}. Check that the workflow's code does not misread it. Then retry the dead letter, which gives the code the error as it is, or drop it`,
+  )

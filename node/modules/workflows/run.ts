@@ -35,6 +35,8 @@
 // - [bug-is-no-outcome] A mistake in the program is no outcome that the code could catch. It fails the workflow.
 // - [compensation-waits] A name that follows an error may compensate concurrent steps, so it waits for them.
 // - [changed-code-must-fit] Code that does not fit the stored names begins no new one (fit.ts).
+// - [errors-keep-their-version] Nothing converts the data of a stored error. So a workflow with such data of another version
+//   becomes a dead letter, and only its retry gives the error to the new code.
 // - [race-ends-losers] The first branch of a race that ends is stored as its winner, which cancels the others. The code
 //   gets the winner when they have no open names left.
 // - [only-names-are-awaited] No later run could repeat what a timer or a socket has done. So code that waits without an
@@ -54,14 +56,14 @@ import { Footprint, overlap } from '../../kernel/draft/footprint.ts'
 import { versionOf } from '../../kernel/execute/executor.ts'
 import { errorFrame } from '../../kernel/messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../../kernel/messages/remote-error.ts'
-import { causeOf, deadLetter } from '../../kernel/task-queue/failed-work.ts'
+import { broughtBack, causeOf, deadLetter } from '../../kernel/task-queue/failed-work.ts'
 import { MOVE_PAUSE_MS } from '../../kernel/task-queue/limits.ts'
 import { pauseAfter } from '../../kernel/type/retry-policy.ts'
-import { needsConversion } from '../../kernel/type/stored-work.ts'
+import { needsConversion, UNDEFINED } from '../../kernel/type/stored-work.ts'
 import { sleep } from '../../ports/timing.ts'
 import { type CodeOutcome, isMistake, StepAttempt, seedOfName } from './attempt.ts'
 import { Branches, type FlowBranch, type Fork } from './branches.ts'
-import { Fit, UNDEFINED, workflowFor } from './fit.ts'
+import { Fit, stepWithOutdatedError, workflowFor } from './fit.ts'
 import { type BranchId, type FlowRequest, FlowScope, type NameRequest } from './flow-requests.ts'
 import { beginPoisonCheck, blamedFor, invoke, NOTED, runGuards, type TurnChange } from './invoke.ts'
 import {
@@ -71,6 +73,7 @@ import {
   mayHaveLost,
   notAwaited,
   otherKind,
+  outdatedError,
   skipped,
   tooLarge,
   tooManyNames,
@@ -211,6 +214,7 @@ export class WorkflowRun {
   async start(isResumed: boolean): Promise<void> {
     const { entry, info, services } = this.#parts
     const { id, method } = this.#head
+    if (this.#head.isRestored) return this.#parts.takeTurn(async () => this.#failAsRestored())
     // The class here may lack the method. Then the actor moves to a peer that has it.
     while (!this.#isOver && services.elsewhere.moveFor(entry, info, method))
       await sleep(services.clock, MOVE_PAUSE_MS)
@@ -247,11 +251,10 @@ export class WorkflowRun {
 
   /** Converts the stored arguments and results to the class's version, before the code adds more [work-knows-its-version]. */
   #convert(): Promise<void> {
-    const { entry, info, services, takeTurn, commit } = this.#parts
+    const { entry, info, services, takeTurn } = this.#parts
     const convert = () => workflowFor(info, this.#head, this.#steps.values(), services.makeRef)
     const store = async (): Promise<void> => {
       if (this.#isOver) return
-      const { id, method } = this.#head
       let converted: ReturnType<typeof convert>
       try {
         converted = convertFor(services, entry, blamedFor(this.#head), convert)
@@ -259,14 +262,24 @@ export class WorkflowRun {
         this.#phase = 'held'
         return this.#freeInherited()
       }
+      const { version } = this.#head
+      const outdated = stepWithOutdatedError(info, this.#head, this.#steps.values())
       this.#head = converted.head
-      commit(
-        undefined,
-        [storeHead(converted.head), ...storeSteps(id, converted.steps)],
-        `#workflow ${method}`,
-      )
+      for (const step of converted.steps) this.#changedSteps.set(step.name, step)
+      if (outdated === undefined) return this.#commit([storeHead(converted.head)])
+      this.#isUnfit = true
+      this.#fail(toFrame(outdatedError(outdated.name, version, info.version))) // [errors-keep-their-version]
+      this.stop()
     }
     return new Promise((resolve) => takeTurn(() => store().then(resolve)))
+  }
+
+  /** Makes the dead letter of a workflow that a restore has brought back. None of its code runs [restored-work-is-parked]. */
+  #failAsRestored(): void {
+    if (this.#isOver) return
+    this.#isUnfit = this.#head.isUnfit === true
+    this.#head = { ...this.#head, isRestored: undefined }
+    this.#fail(toFrame(broughtBack('workflow')))
   }
 
   /** Whether this run belongs to that entry. Compares `steps`, because a restore brings back the same key with other steps. */

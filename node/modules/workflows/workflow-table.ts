@@ -2,7 +2,6 @@
 
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { Section, SectionChange, SectionType } from '../../../checkpoint/records/sections.ts'
-import { type RestoreAge, restored } from '../../../checkpoint/records/seed.ts'
 import type { TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import {
   bytes,
@@ -43,15 +42,16 @@ export interface WorkflowStart {
   readonly version: number
   readonly startedAt: number
   readonly trace?: Readonly<Record<string, string>> | undefined
+  /** A restore has brought the workflow back, and its next steps may have run already. It fails instead of running them. */
+  readonly isRestored?: boolean | undefined
 }
 
 export interface WorkflowHead extends WorkflowStart {
-  readonly restored?: RestoreAge | undefined
   readonly isCancelled?: boolean | undefined
   /** A workflow that was started under the same ID after the cancellation. It begins when this one has ended. */
   readonly next?: WorkflowStart | undefined
   readonly failure?: WorkflowErrorNote | undefined
-  /** The workflow failed because its code does not match its recorded steps. A retry leaves them as they are. */
+  /** No step is to blame for the failure, but changed code or a restore. So a retry leaves the steps as they are. */
   readonly isUnfit?: boolean | undefined
   /** A retry has left errors, and a dry run has to find out whether the code has reacted to them. */
   readonly needsDryRun?: boolean | undefined
@@ -109,6 +109,7 @@ const start = {
   version: count,
   startedAt: number,
   trace: optional(record(name, name)),
+  isRestored: optional(flag),
 }
 const workflowHead = object<WorkflowHead>({
   ...start,
@@ -117,7 +118,6 @@ const workflowHead = object<WorkflowHead>({
   failure: optional(setback),
   isUnfit: optional(flag),
   needsDryRun: optional(flag),
-  restored,
 })
 const stepEntry = object<StepEntry>({
   name,
@@ -177,6 +177,7 @@ export class WorkflowTable implements Section {
     return this.#all.size + this.#steps
   }
   get dueAt(): number | undefined {
+    if (this.heads.some(({ isRestored }) => isRestored)) return 0 // The dead letter must not wait for the next call.
     const open = this.openSteps()
     return open.length === 0 ? undefined : open.reduce((at, { dueAt = at }) => Math.min(at, dueAt), Infinity)
   }

@@ -109,8 +109,7 @@ export class WorkflowsDraft implements WorkflowsView {
     if (workflow.head.isUnfit) return this.#set(head)
     const steps = [...workflow.steps.values()]
     const failed = failedAfter(steps, begunAmong(steps).at(-1)?.tick ?? 0) // [retry-keeps-handled-errors]
-    // Clear `restored`: an operator who retries has checked what the workflow did before [step-calls-outlast-restore].
-    this.#set({ ...head, restored: undefined, needsDryRun: failedAfter(steps, 0).length > failed.length })
+    this.#set({ ...head, needsDryRun: failedAfter(steps, 0).length > failed.length })
     const isStuck = (step: StepEntry): boolean => (step.end ? failed.includes(step) : step.kind === 'step')
     const again = steps.filter((step) => isStuck(step) || (head.isCancelled && isSkipped(step)))
     this.#init.changes.push(...storeSteps(id, again.map(reopened)))

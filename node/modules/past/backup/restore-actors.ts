@@ -23,7 +23,7 @@ import type { NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { isKept } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
-import type { SendEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import type { SendEntry } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
@@ -38,26 +38,19 @@ import type {
   SendBetween,
 } from '../../../api/restoring.ts'
 import { checkHost } from '../../../driver/rights.ts'
-import { KEY_MS } from '../../../kernel/activation/keyed-calls.ts'
 import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/system-calls.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
+import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import { MAX_NAME, type Target } from '../../../kernel/call/target.ts'
-import { setTo } from '../../../kernel/task-queue/alarms.ts'
 import { KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
-import { CONNECTION_SECTION, closedByRestore } from '../../connections/connection-table.ts'
-import {
-  removeWorkflow,
-  storeHead,
-  storeSteps,
-  WORKFLOW_SECTION,
-  workflowsIn,
-} from '../../workflows/workflow-table.ts'
+import { closedByRestore } from '../../connections/connection-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import type { PastParts } from '../parts.ts'
 import type { PastActor } from './backed-up-actors.ts'
 import { type ActorBlocks, namesIn, type PastActorLookup, PastActors } from './past-actors.ts'
 import { PastSources, type RestoreSource, wholeMomentIn } from './past-sources.ts'
+import { scheduledWorkOf } from './scheduled-work.ts'
 
 /** A batch of actors has about `bytes` of records. The sizes of the actors are not known before, so the first batch is small. */
 const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
@@ -319,9 +312,9 @@ class Restore {
     }
     const wanted = await this.#inPresentShape(then)
     const isSameLife = exists(now) && now.entry.incarnation === then.entry.incarnation
-    const { past, present } = this.#init
+    const { present } = this.#init
     const alarms =
-      isSameLife || now instanceof Error ? [] : scheduledWorkOf(then, past.moment.at, present.moment.at)
+      isSameLife || now instanceof Error ? [] : scheduledWorkOf(then.taskQueue, present.moment.at)
     const tasks = [...alarms, ...closedByRestore(then.taskQueue)]
     const sent = { ...toSend(then), alarms: tasks, record: this.#init.options.record }
     if (now instanceof Error) return { kind: 'changed', name, sent }
@@ -470,9 +463,10 @@ class Restore {
   }
 
   async #sendAgain(send: SendEntry & SendBetween): Promise<void> {
-    const { from, to, method, args, init } = send
+    const { from, to, method, args, init, version } = send
+    const options = { maxRetries: -1, [STORED_FOR]: { version } }
     try {
-      await this.#init.parts.client.callBytes({ ...this.#target(to), init }, method, args, { maxRetries: -1 })
+      await this.#init.parts.client.callBytes({ ...this.#target(to), init }, method, args, options)
       this.#tallies.sentAgain.add(between(send))
     } catch (error) {
       this.#fail(to, error, `it has its earlier state, but the send ${method} from ${from} has failed: `)
@@ -540,26 +534,6 @@ function isAwaited({ sender, n, incarnation }: PendingSend, target: PastActorLoo
   if (target instanceof Error) return false
   if (incarnation !== 0 && !(exists(target) && target.entry.incarnation === incarnation)) return false
   return (target?.calls.lookup({ caller: callerOf(sender), n, path: '' }).kind ?? 'new') === 'new'
-}
-
-/** The changes that give a new incarnation the alarms and workflows which the old one had at the time `at`. */
-function scheduledWorkOf({ taskQueue }: PastActor, at: number, now: number): readonly TaskQueueChange[] {
-  const changes = [...taskQueue.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
-  // Throws if the actor has any other section, which this function would silently drop.
-  taskQueue.sections.readAll([WORKFLOW_SECTION, CONNECTION_SECTION])
-  // Steps lose their numbers, which belong to the old incarnation. A failed workflow fails again, and gets a new dead letter.
-  for (const { head, steps } of workflowsIn(taskQueue).all()) {
-    const open = [...steps.values()].filter(({ end }) => end === undefined)
-    const hasSlept = open.length > 0 && open.every(({ kind, dueAt = 0 }) => kind === 'sleep' && dueAt > now)
-    // `restored` tells an open step whether its calls may have run before, and whether their keys still show that
-    // [step-calls-outlast-restore].
-    const restored =
-      hasSlept || head.restored === 'long ago' ? head.restored : now - at < KEY_MS ? 'lately' : 'long ago'
-    const unnumbered = Array.from(steps.values(), (step) => ({ ...step, n: 0 }))
-    changes.push(removeWorkflow(head.id), storeHead({ ...head, failure: undefined, restored }))
-    changes.push(...storeSteps(head.id, unnumbered))
-  }
-  return changes
 }
 
 function fieldsOf(name: string, now: object, then: object): readonly RestoredField[] {
