@@ -305,8 +305,11 @@ describe.each<[string, ActorOptions]>([
     await mesh.clock.run(layout.resources ? 70_000 : 0)
     await withFiles(restore('a'))
     await mesh.clock.run(2000)
-    const { state } = await mesh.await(runtime.past.stateOf(at.key('a'), undefined))
-    expect(state).toMatchObject({ tokens: ['x', 'x.rung'] })
+    const letters = await mesh.await(runtime.deadLetters.list())
+    expect([await tokens('a'), letters]).toMatchObject([['x'], [{ kind: 'alarm' }]]) // [restored-work-is-parked]
+    await mesh.await(runtime.deadLetters.end('retry', [letters[0]!.id]))
+    await mesh.clock.run(2000)
+    expect(await tokens('a')).toEqual(['x', 'x.rung'])
   })
 })
 

@@ -13,6 +13,7 @@ import { Ledger, type LedgerState, WideLedger } from './ledger.ts'
 class NewerLedger extends Ledger {
   static readonly actorName = 'Ledger'
   static readonly version = 1
+  static readonly migrateWork = { 0: 'unchanged' } as const
   static migrate({ life, tokens }: LedgerState): LedgerState {
     return { life, tokens: [...tokens, 'migrated'] }
   }

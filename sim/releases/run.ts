@@ -312,7 +312,13 @@ class ReleasesRun extends Fleet {
       if (++attempts > 1) this.#abandoned.add(name)
       if (changes === undefined) return void (await unless('NOT_FOUND', runtime.delete('Account', name)))
       const call = runtime.ref('Account', name, ...args)['change']!(changes, replaces) as Promise<Answer>
-      return (await unless('INDEX_NOT_READY', unless('TAKEN', call))) ?? 'refused'
+      const got = await unless('INDEX_NOT_READY', unless('TAKEN', call))
+      const { version } = runtime.parts.types.find('Account')!
+      if (got && got.version !== version)
+        model.wrong.push(
+          `[calls-stay-in-their-version]: version ${got.version} has answered a call of ${version}`,
+        )
+      return got ?? 'refused'
     })
     this.say(`${name} is ${JSON.stringify(answer)} after ${JSON.stringify(changes)}`)
     if (typeof answer === 'object') model.see(`the answer of ${name}`, answer.state, answer.version)

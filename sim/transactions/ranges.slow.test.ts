@@ -298,6 +298,7 @@ describe('a transaction runs again', () => {
   test('if a migration has moved a row', async () => {
     class InCents extends Row {
       static readonly version = 1
+      static readonly migrateWork = { 0: 'unchanged' } as const
       static migrate = (state: RowState): RowState => ({ ...state, value: state.value! * 100 })
     }
     const { mesh, row, runsOf } = await stage('a')

@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import {
   Actor,
+  type ActorRef,
   type ActorClass,
   type ActorOptions,
   type StoredWork,
@@ -97,7 +98,8 @@ async function stage(First: ActorClass = Job, peers = 3) {
   const log = (line: string) => lines.push(line)
   const mesh = await createTestMesh({ actors: { Job: First, Tally }, peers, patienceMs: 1, log })
   onTestFinished(() => mesh.close())
-  const [job, tally] = [mesh.actor(First as typeof Job, 'a'), mesh.actor(Tally, 't')]
+  const job = mesh.actor('Job', 'a') as unknown as ActorRef<Job> // By name, so that every version serves it.
+  const tally = mesh.actor(Tally, 't')
   return {
     mesh,
     job,

@@ -86,14 +86,14 @@ describe('versions of a state', () => {
     await mesh.add('d', [Third])
     await mesh.add('e', [Third])
     await moved(mesh, 'd')
-    expect(await call(mesh, 'a', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King'] })
-    expect(await call(mesh, 'b', 'add', 'Byron')).toBe(4)
+    expect(await call(mesh, 'e', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King'] })
+    expect(await call(mesh, 'd', 'add', 'Byron')).toBe(4)
     expect(migrations).toEqual([0])
     // The actor is passivated and loaded in its new version.
     await mesh.untilTrue(() => mesh.node('d').runtime.host.passive === 1)
-    expect(await call(mesh, 'a', 'add', 'Countess')).toBe(5)
+    expect(await call(mesh, 'e', 'add', 'Countess')).toBe(5)
     await moved(mesh, 'e')
-    expect(await call(mesh, 'a', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King', 'Byron', 'Countess'] })
+    expect(await call(mesh, 'e', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King', 'Byron', 'Countess'] })
     expect(migrations).toEqual([0])
   })
 

@@ -6,6 +6,7 @@ import {
   type FirstSend,
   firstSend,
   callId as id,
+  type NumberRange,
   numberRange,
 } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
@@ -29,7 +30,6 @@ import {
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
-import type { VersionRange } from '../type/releases.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 import { attempt, type ParticipantReport, report, type TransactionAttempt } from './transaction-frames.ts'
 
@@ -56,7 +56,7 @@ export interface CallFrame {
   /** For a send or an alarm with arguments: the class version that `args` and `init` are for [work-knows-its-version]. */
   readonly version?: number | undefined
   /** Instead of `version`, if a caller waits for the result and has the class [calls-stay-in-their-version]. */
-  readonly versions?: VersionRange | undefined
+  readonly versions?: NumberRange | undefined
   /** The method is a system call (system-calls.ts), which no app can name. */
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if the type asks for less. */
