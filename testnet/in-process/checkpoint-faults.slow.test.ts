@@ -3,9 +3,9 @@
 import { expect, onTestFinished, test } from 'vitest'
 import {
   Actor,
-  type ActorRef,
   type ActorClass,
   type ActorOptions,
+  type ActorRef,
   type StoredWork,
   unique,
   type Workflow,

@@ -46,6 +46,14 @@ describe('packed frames', () => {
     )
   })
 
+  test("a caller's versions come back, and a single one takes no more room", () => {
+    const { version: _, ...plain } = fc.sample(call, 1)[0] as CallFrame
+    const single = { ...plain, versions: [3, 3] }
+    const range = { ...plain, versions: [0, 2] }
+    expect([readBody(pack(single)), readBody(pack(range))]).toEqual([single, range])
+    expect(pack(single)).toHaveLength(pack(plain)!.length)
+  })
+
   test('all other frames stay plain data', () => {
     const [usual] = fc.sample(call, 1)
     for (const more of [

@@ -401,7 +401,7 @@ test('an actor that was being deleted at the consistent cut of a backup delivers
   }, 20_000)
 })
 
-test('a workflow goes on in a restored mesh, and in a deleted actor that is restored twice', async () => {
+test('a workflow goes on in a restored mesh, and by a retry in a deleted actor that is restored twice', async () => {
   const done: string[] = []
   class Order extends Actor<{ isApproved: boolean }> {
     override state = { isApproved: false }
@@ -430,6 +430,13 @@ test('a workflow goes on in a restored mesh, and in a deleted actor that is rest
   await node.deleteActor('Order', 'a')
   await restoreOne(node, 'Order', 'a', { source: file })
   await restoreOne(node, 'Order', 'a', { source: file })
+  await vi.waitFor(async () => {
+    const letters = await node.admin.deadLetters.list()
+    await node.admin.deadLetters.retry(letters.map(({ id }) => id))
+    const { workflows } = await node.admin.actors.explain('Order', 'a')
+    expect(workflows).toMatchObject([{ status: 'running' }])
+    expect(await node.admin.deadLetters.list()).toEqual([])
+  }, 20_000)
   const dataDir = tempDir()
   await restoreMesh(file, dataDir)
   for (const each of [node, await start({ dataDir, actors: { Order } })]) {
