@@ -208,6 +208,7 @@ export const GRANTS = {
   /** Who may call and watch the mesh's own actors. Checked in node/kernel/call/plain-calls.ts. */
   builtIn: {
     'mesh:kv': CALLERS,
+    'mesh:outbox': CALLERS,
     'mesh:rechecks': CALLERS,
     'mesh:dead-letters': HOSTS,
     'mesh:jobs': HOSTS,

@@ -18,7 +18,7 @@ import {
   SUMMARY,
   TRACES,
 } from '../node/kernel/storage/inventory/journal-requests.ts'
-import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../node/kernel/type/reserved.ts'
+import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE, OUTBOX_TYPE } from '../node/kernel/type/reserved.ts'
 import type { ArchiveInit } from '../node/modules/past/index.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
 import { Runtime } from '../node/runtime.ts'
@@ -88,7 +88,7 @@ export class ActorMesh {
       (self) =>
         new SimMesh({
           seed: options.seed ?? 1,
-          types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'WideLedger'],
+          types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, OUTBOX_TYPE, 'Ledger', 'WideLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
           ...(options.aheadMs && { aheadMs: options.aheadMs }),
           describe: (id) => ({

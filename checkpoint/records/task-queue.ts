@@ -58,7 +58,7 @@ export interface CallIssuer {
    * The call ID of the last run, if that run was interrupted. The next run derives its nested calls from the same ID (ADR 0051).
    */
   readonly resumes?: CallId | undefined
-  /** The first sender and its task number, if the call was a send of an actor. */
+  /** The first sender and its task number, if the call was a send. */
   readonly send?: FirstSend | undefined
 }
 
@@ -141,8 +141,6 @@ export interface CallProgress {
   readonly call: CallId
   /** In wall-clock milliseconds. Left out if the caller has set no time-out. */
   readonly deadline?: number | undefined
-  /** The call is a send of the app, so nobody needs its result. */
-  readonly dropsResult?: true | undefined
   /** If the call is the run of an alarm: the change of that alarm that is committed when the method returns. */
   readonly ofAlarm?: TaskQueueChange | undefined
   /** A restore has replaced the state of the checkpoint, so the next run fails at once. */
@@ -337,7 +335,6 @@ const progress = object<CallProgress>({
   seedId: text(MAX_SEED_ID),
   call: callId,
   deadline: optional(time),
-  dropsResult: trueIfSet,
   ofAlarm: optional((value) => taskQueueChange(value)),
   isReplaced: trueIfSet,
 })

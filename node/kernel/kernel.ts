@@ -52,6 +52,7 @@ import { BlockCache } from './storage/read/block-cache.ts'
 import { JournalReader } from './storage/read/journal-reader.ts'
 import { serveRestores } from './storage/read/journal-service.ts'
 import { RecordCache } from './storage/read/record-cache.ts'
+import { AppOutbox } from './task-queue/app-outbox.ts'
 import type { HoldAlarm } from './task-queue/services.ts'
 import { AppTransactions, Receipt } from './transaction/app-transactions.ts'
 import { Coordinator } from './transaction/coordinator.ts'
@@ -146,7 +147,7 @@ export class Kernel {
     this.#clock = clock
     this.services = init.services
     this.culprits = new Culprits(mesh, clock)
-    const builtIn = [Receipt, deadLetterStoreOn({ mesh, clock })]
+    const builtIn = [Receipt, AppOutbox, deadLetterStoreOn({ mesh, clock })]
     this.#types = new ActorTypes(init.types, declarations, builtIn, init.harness)
     const storage = this.#openStorage({ limits, pause, logger })
     const exchange = new Exchange(mesh, {
@@ -173,7 +174,6 @@ export class Kernel {
       makeRef,
       closed: () => this.#closed,
       checkOpen: () => this.#checkOpen(),
-      sendFailed: (...send) => this.deadLetters.keepSend(...send),
     }
     this.client = new CallClient(services, limits)
     this.#coordinator = new Coordinator({
@@ -351,7 +351,7 @@ export class Kernel {
   }
 
   /**
-   * The first step of a leave. Waits for the app's calls and sends, and for the reads and steps that run here.
+   * The first step of a leave. Waits for the app's calls, for the storing of its sends, and for the reads and steps that run here.
    * The app may still begin calls meanwhile, because a request often needs several in a row. `LAST_CALLS_MS` later
    * the client refuses new ones, or a busy app would never let the peer leave.
    */

@@ -10,7 +10,7 @@ import { majority } from '../../mesh/quorum.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import { occupantOf } from '../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../mesh/registry/types.ts'
-import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE } from '../../node/kernel/type/reserved.ts'
+import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE, OUTBOX_TYPE } from '../../node/kernel/type/reserved.ts'
 import { nameOf, SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import type { Fate } from '../../testnet/in-process/network.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -131,6 +131,7 @@ export class World {
         KV_TYPE,
         LIMITS_TYPE,
         DEAD_LETTERS_TYPE,
+        OUTBOX_TYPE,
         'Ledger',
         'WideLedger',
         KEYED_TYPE,

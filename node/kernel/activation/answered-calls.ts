@@ -122,8 +122,8 @@ export function storedError(log: CallTables | undefined, frame: CallFrame): Answ
 }
 
 /** The error that a repeat gets if an erasure has removed its result. Undefined for a send, whose result nobody reads. */
-export function ifErased(result: Uint8Array, { actor, id, dropsResult }: CallFrame): Answer | undefined {
-  if (!isErased(result) || isSend(id) || dropsResult) return undefined
+export function ifErased(result: Uint8Array, { actor, id }: CallFrame): Answer | undefined {
+  if (!isErased(result) || isSend(id)) return undefined
   const message = `${actor} has answered this call, and was deleted. The answer is erased, and the call does not run again`
   return errorAnswer(new MeshError('CALL_EXPIRED', message, { executed: 'unknown' }))
 }

@@ -33,7 +33,7 @@ import {
   UnfitState,
 } from '../execute/migration.ts'
 import { quarantinedState } from '../execute/shapes.ts'
-import type { Answer, CallFrame } from '../messages/frames.ts'
+import type { Answer } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
@@ -294,9 +294,9 @@ export function convertFor<Converted>(
   }
 }
 
-/** For work that cannot be converted. A send of the app gets an error, so that it is stored and outlives the app's process. */
-export const heldAnswer = ({ dropsResult }: CallFrame, error: unknown): Answer => ({
+/** For work that cannot be converted, which waits for another release. */
+export const heldAnswer = (error: unknown): Answer => ({
   kind: 'error',
   error: toFrame(error),
-  ...(!dropsResult && { isPostponed: true }),
+  isPostponed: true,
 })

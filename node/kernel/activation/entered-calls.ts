@@ -205,7 +205,7 @@ export class EnteredCalls {
   ): EnteredCallEnd | undefined {
     if (rule.retry === 'wait') return void this.finisher.postpone(entry)
     // Release the number: a dead letter may wait for days, and meanwhile no target of this actor could drop a stored result.
-    const makesNewCalls = rule.answer === 'error' && (isSend(frame.id) || frame.dropsResult)
+    const makesNewCalls = rule.answer === 'error' && isSend(frame.id)
     const n = makesNewCalls ? 0 : progress.n
     const released: TaskQueueChange[] =
       n === progress.n ? [] : [['checkpoint', entry.id, this.#until(undefined), { ...progress, n }]]

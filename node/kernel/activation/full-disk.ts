@@ -36,7 +36,6 @@ export function permitFor(frame: CallFrame, quota: Quota): FullDiskPermit {
   if (id.path !== '') return quota.hadBegun(seed.at) && quota.hasAllowance ? 'finish' : 'no change' // [full-disk-splits-no-work]
   // Allow a deleted actor's last sends and the calls of `onActivate`. Otherwise deletions and reads would hang.
   if ((isLastSend || chain.length > 0) && !quota.isExhausted) return 'any'
-  // The sends of the app are calls without a time limit.
   if (isSend(id) || leftMs > NO_LIMIT_MS / 2) return 'wait' // [promised-work-awaits-room]
   return quota.isSuperseded ? 'no change' : 'shrink' // [superseded-mesh-takes-no-writes]
 }

@@ -114,13 +114,13 @@ function resume(
 function continuing(
   parts: ProgressParts,
   call: PendingCall,
-  checkpoint: Omit<CallProgress, 'call' | 'deadline' | 'dropsResult'>,
+  checkpoint: Omit<CallProgress, 'call' | 'deadline'>,
 ): readonly TaskQueueChange[] {
   const { clock } = parts.services
-  const { id, isTimed, dropsResult } = call.frame
+  const { id, isTimed } = call.frame
   const entering = parts.entered().enter(call.frame, nestedOf(call).init.seed())
   const deadline = isTimed && Math.ceil(clock.wall() + call.deadline - clock.now())
-  const progress = { ...checkpoint, call: entering.by ?? id, deadline, dropsResult }
+  const progress = { ...checkpoint, call: entering.by ?? id, deadline }
   continueFrom(parts, call, progress)
   return [...entering.changes, ['checkpoint', entering.id, entering.until, progress]]
 }
@@ -184,7 +184,7 @@ async function store(
   const { log, services, taskQueue } = parts
   const { clock, mesh } = services
   const before = parts.entered().entryOf(frame)
-  const isPromised = before !== undefined || isSend(frame.id) || frame.dropsResult || frame.ofStep
+  const isPromised = before !== undefined || isSend(frame.id) || frame.ofStep
   if (mesh.quota.isFull && !isPromised) throw mesh.quota.error()
   const { changes, ofAlarm } = draft.takeChanges(call.alarm?.id)
   const outputs = call.outputs?.splice(0) ?? []

@@ -56,7 +56,7 @@ export function isForReader(frame: CallFrame, info: TypeInfo, shard: ShardEntry)
   // These classes would show the difference: they run code at a start or a stop, or have asked to stay awake.
   if (info.hooks.size > 0 || info.ownState || info.isolation || info.staysAwake || isReserved(info.name))
     return false
-  const isStoredWork = frame.alarm || frame.resumes || frame.dropsResult || isSend(frame.id)
+  const isStoredWork = frame.alarm || frame.resumes || isSend(frame.id)
   if (isStoredWork || frame.version !== undefined || frame.incarnation !== undefined) return false
   // After a crash, work needs poison checks (suspects.ts). A move has to drain the calls (drain.ts).
   return (

@@ -9,7 +9,6 @@
 
 import { createHash } from 'node:crypto'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallIssuer } from '../../../checkpoint/records/task-queue.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
@@ -22,7 +21,7 @@ import type {
   DeadLetterQuery,
   DeadLetterRetryOptions,
 } from '../../api/dead-letters.ts'
-import { ActorError, CodedError, hasCode, MeshError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import { checkOptions, FLAG, TEXT } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { snapshot } from '../../api/snapshot.ts'
@@ -30,25 +29,15 @@ import type { ActorName } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { checkHost, isHost } from '../../driver/rights.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { reportSend } from '../../ports/runtime-events.ts'
-import { Debounce, NO_LIMIT_MS, sleep, within } from '../../ports/timing.ts'
-import type { CallServices } from '../call/call-init.ts'
+import { Debounce, sleep, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { currentScope } from '../call/scope.ts'
 import { argumentsIn, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
-import {
-  causeOf,
-  DEAD_LETTERS,
-  type FailedWork,
-  isForDeleted,
-  NOT_KEPT,
-  retryInMs,
-} from '../task-queue/failed-work.ts'
+import { DEAD_LETTERS, type FailedWork } from '../task-queue/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
-import { DEFAULT_RETRY } from '../type/retry-policy.ts'
 import { groupLetters } from './letter-groups.ts'
 
 /** `['retry' | 'drop', id, key]`: the system method that gets the decision about the dead letter of a workflow. */
@@ -160,12 +149,6 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#updateNotice(id)
   }
 
-  /** Takes over the retries of a failed send of the app, which has no task queue of its own. */
-  adopt(work: FailedWork, pauseMs: number): void {
-    if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#peer.clock.wall() + pauseMs }))
-      this.keep(work)
-  }
-
   list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly StoredLetter[] {
     const isAbout = ({ target, origin }: StoredLetter): boolean => target === actor || origin.from === actor
     const wanted = ids && new Set(ids)
@@ -185,7 +168,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   drop(ids: readonly number[]): void {
-    for (const letter of this.#take(ids)) if (letter.origin.workflow) this.#send(letter, {}, 'drop')
+    for (const letter of this.#take(ids)) if (letter.origin.workflow) this.#send(letter, 'drop')
     this.#updateNotice()
   }
 
@@ -274,11 +257,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     if (alarm !== undefined) this.state.alarms.delete(alarm)
   }
 
-  #send(
-    { origin, seed, target, incarnation, method, args, init, version }: FailedWork,
-    later = {},
-    how = 'retry',
-  ): void {
+  #send({ origin, seed, target, incarnation, method, args, init, version }: FailedWork, how = 'retry'): void {
     const call = origin.workflow
       ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
       : { method, args, version }
@@ -289,14 +268,13 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       incarnation: incarnation ?? 0,
       ...call,
       init,
-      ...later,
     })
   }
 
   /** Like `#send`, but returns false if the store's task queue is full. */
-  #trySend(work: FailedWork, later = {}): boolean {
+  #trySend(work: FailedWork): boolean {
     try {
-      this.#send(work, later)
+      this.#send(work)
       return true
     } catch (error) {
       if (hasCode(error, 'TASK_QUEUE_FULL')) return false
@@ -462,47 +440,6 @@ export class DeadLetters {
         await sleep(clock, ERASE_AGAIN_MS)
       }
     }
-  }
-
-  /** Passes a failed send of the app to the store, as a letter or for retries. If that fails, logs that the send is lost. */
-  keepSend(
-    { target, method, args, version }: Parameters<CallServices['sendFailed']>[0],
-    error: unknown,
-    seed: Seed | undefined,
-    wasInterrupted: boolean,
-  ): void {
-    const { logger, events, closed } = this.#init
-    const { key, type, name, info, init } = target
-    const hadNoEffect =
-      error instanceof ActorError || (error instanceof CodedError && error.executed === 'no')
-    // Retry only after a throw or a refusal, because a retry has a new ID, and makes new calls [new-calls-only-after-throw].
-    const pauseMs =
-      hadNoEffect && !wasInterrupted ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
-    const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
-    const report = (follows: string): void => reportSend(logger, events, event, follows)
-    if (hasCode(error, 'CALL_CANCELLED')) return report('is not kept, because the app has cancelled it')
-    if (isForDeleted(key, error)) return report(NOT_KEPT)
-    const lost = 'is lost unless its method has run'
-    if (closed()) return report(`${lost}, because this node was closed first`)
-    const work: FailedWork = {
-      origin: {},
-      seed: seed && afterThrow(seed),
-      target: key,
-      method,
-      args,
-      init,
-      version,
-      attempts: 1,
-      ...causeOf(error),
-    }
-    const kept =
-      pauseMs === undefined
-        ? this.#call('keep', [work], NO_LIMIT_MS)
-        : this.#call('adopt', [work, pauseMs], NO_LIMIT_MS)
-    kept.catch((why: unknown) =>
-      report(`${lost}, because the mesh could not keep it (${causeOf(why).cause})`),
-    )
-    reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
   }
 
   #call(method: string, args: readonly unknown[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<unknown> {

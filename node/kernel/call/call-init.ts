@@ -6,7 +6,6 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { CallFrame } from '../messages/frames.ts'
-import type { StoredCall } from '../type/stored-work.ts'
 import type { CallIdentity, CallNumbers } from './call-numbers.ts'
 import type { Exchange } from './exchange.ts'
 import type { UnusedShards } from './locate.ts'
@@ -26,20 +25,13 @@ export interface CallServices {
   readonly closed: () => boolean
   /** Throws if the node is closed. */
   readonly checkOpen: () => void
-  /** Stores a failed send of the app as a dead letter. `seed` is undefined if the send never got an ID. */
-  readonly sendFailed: (
-    send: StoredCall & { readonly target: Target },
-    error: unknown,
-    seed: Seed | undefined,
-    wasInterrupted: boolean,
-  ) => void
 }
 
 /** The fields that `frameOf` copies into each frame of the call. `CallFrame` explains them. */
 // biome-ignore format: a list
 type CopiedFields =
   | 'method' | 'args' | 'chain' | 'isTimed' | 'incarnation' | 'version' | 'system' | 'durability' | 'key' | 'owner' | 'mustExist'
-  | 'dropsResult' | 'isLastSend' | 'ofStep' | 'restored' | 'retryOf' | 'resumes' | 'transaction' | 'trace' | 'failures' | 'after'
+  | 'isLastSend' | 'ofStep' | 'restored' | 'retryOf' | 'resumes' | 'transaction' | 'trace' | 'failures' | 'after'
   | 'alarm' | 'versions'
 
 export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
@@ -66,6 +58,8 @@ export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly lost?: number
   /** Called whenever a host is lost while it has this call. */
   readonly onLost?: () => void
+  /** For a send of the app, which may have misspelled the type: the send fails if no peer has that class, and does not wait. */
+  readonly needsKnownType?: boolean
   /** The call began after `Client.shut`, so it is never sent, and fails when the node closes. */
   readonly isTooLate?: true
 }
@@ -100,7 +94,6 @@ export function frameOf(call: OutgoingCallInit, sending: Sending): CallFrame {
     ...(call.key && { key: call.key }),
     ...(call.owner && { owner: call.owner }),
     ...(call.mustExist && { mustExist: true }),
-    ...(call.dropsResult && { dropsResult: true }),
     ...(call.isLastSend && { isLastSend: true }),
     ...(call.ofStep && { ofStep: true }),
     ...(call.restored && { restored: call.restored }),

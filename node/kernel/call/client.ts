@@ -10,13 +10,13 @@ import type { PeerId } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { type Executed, hasCode } from '../../api/errors.ts'
+import { CodedError, type Executed, hasCode } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Reachability } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
 import { NO_LIMIT_MS, PacedDebounce, sleep } from '../../ports/timing.ts'
-import { tracing } from '../../ports/tracing.ts'
+import { traceForLater, tracing } from '../../ports/tracing.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import { typeOfError } from '../messages/remote-error.ts'
 import { isBookkeeping, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
@@ -39,7 +39,7 @@ import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
 import { asNode, type CallScope, currentScope, isTransactingMethod, withoutScope } from './scope.ts'
-import { type Arguments, encodedWithin, type Target, versionOfSend } from './target.ts'
+import { type AppSend, type Arguments, encodedWithin, outboxFor, type Target, versionOfSend } from './target.ts'
 import { Bypass, through } from './through.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type SendCall } from './window.ts'
@@ -252,7 +252,7 @@ export class CallClient {
     const leftMs = bounds === undefined ? timeoutMs : bounds.deadline - this.#services.clock.now()
     const limitMs = options.timeoutMs === undefined ? Number.POSITIVE_INFINITY : timeoutMs
     const isRenewable = how === 'call' && scope?.transaction === undefined // [only-computations-run-long]
-    // The runtime's own calls still pass after `shut`: they store dead letters, for example.
+    // The runtime's own calls still pass after `shut`: they erase dead letters, for example.
     const isTooLate = this.#isShut && scope === undefined && !isForRuntime(target.type)
     return {
       target,
@@ -278,57 +278,43 @@ export class CallClient {
   }
 
   /**
-   * Makes a one-way call, which has no time limit. A send of a method goes into its actor's task queue, and any other send leaves
-   * at once. `ended` is called when the send is in the task queue, has been answered, or has failed.
+   * Makes a one-way call. A send of a method or a transaction joins its change, and is stored with that. Any other send resolves
+   * once it is stored (task-queue/app-outbox.ts), and its `options` apply only until then.
    */
-  async send(
-    target: Target,
-    method: string,
-    args: Arguments,
-    options: CallOptions = {},
-    ended = nothing,
-  ): Promise<void> {
-    const { mesh, clock, sendFailed } = this.#services
+  async send(target: Target, method: string, args: Arguments, options: CallOptions = {}): Promise<void> {
     const scope = currentScope()
-    if (scope !== undefined && target.isOfNode && scope.chain.length > 0)
-      return withoutScope(() => this.send(target, method, args, options, ended)) // [node-is-never-undone]
-    if (scope !== undefined)
-      return scope.sending((taskQueue) => {
-        checkSendOptions(options, `${target.key}.${method}`)
-        this.#checkMethod(target, method, 'call')
-        const encoded = encodedWithin(target, method, args, this.#limits.maxBytes)
-        taskQueue.send(target, method, encoded, versionOfSend(target, encoded, mesh.registry))
-        ended()
-      })
-    Bypass.note(target.key)
-    checkSendOptions(options, `${target.key}.${method}`)
-    const prepared = this.#prepare(undefined, 'call', target, method, args, {
-      ...options,
-      timeoutMs: NO_LIMIT_MS,
-    })
-    if (prepared.isTooLate) throw isLeaving('Send')
-    // Sends wait while the disks are full. They may take only half of the limit, so that reads and deletions still get through.
-    if (mesh.quota.isFull && this.#pendingBytes >= this.#limits.pendingBytes / 2) {
-      const error = mesh.quota.error()
-      await sleep(clock, REFUSAL_PAUSE_MS)
-      throw about(target.key, error)
-    }
-    if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
-    const version = versionOfSend(target, prepared.args, mesh.registry)
-    const call = {
-      trace: tracing.tracer?.later(),
-      ...prepared,
-      version,
-      versions: undefined,
-      dropsResult: true as const,
-    }
-    this.#start(undefined, call, ended, (error, sent) => {
-      sendFailed(call, about(target.key, error), sent?.seed, sent?.failure?.isInterrupted === true)
-      ended()
+    if (scope === undefined)
+      return this.#post(target, this.#checkedSend(target, method, args, options), options)
+    if (target.isOfNode && scope.chain.length > 0)
+      return withoutScope(() => this.send(target, method, args, options)) // [node-is-never-undone]
+    scope.sending((taskQueue) => {
+      const send = this.#checkedSend(target, method, args, options)
+      taskQueue.send(target, method, send.args, send.version)
     })
   }
 
-  /** Whether a call of the app has to be refused. The runtime's own calls never are: they store dead letters, for example. */
+  /** Throws if the send is invalid. */
+  #checkedSend(target: Target, method: string, values: Arguments, options: CallOptions): AppSend {
+    checkSendOptions(options, `${target.key}.${method}`)
+    this.#checkMethod(target, method, 'call')
+    const args = encodedWithin(target, method, values, this.#limits.maxBytes)
+    const version = versionOfSend(target, args, this.#services.mesh.registry)
+    return { target: target.key, init: target.init, method, args, version }
+  }
+
+  /** Stores a send of the app. */
+  async #post(target: Target, send: AppSend, options: CallOptions): Promise<void> {
+    if (this.#isShut) throw isLeaving('Send')
+    Bypass.note(target.key)
+    try {
+      await this.#begin(outboxFor(target), 'post', [{ ...send, ...traceForLater() }], options, 'call') // [awaited-send-is-stored]
+    } catch (error) {
+      if (error instanceof CodedError) error.actor = target.key // The app does not know the outbox.
+      throwHere(error)
+    }
+  }
+
+  /** Whether a call of the app has to be refused. The runtime's own calls never are: they erase dead letters, for example. */
   #isFull({ target, timeoutMs }: OutgoingCallInit): boolean {
     if (isForRuntime(target.type)) return false
     return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
@@ -374,7 +360,11 @@ export class CallClient {
         this.#send(call, this.#deliveries, false, (result, error) => {
           waited?.()
           if (result !== undefined) resolve({ error: undefined })
-          else if (call.isFinal || hasCode(error, 'BAD_INPUT'))
+          else if (
+            call.isFinal ||
+            hasCode(error, 'BAD_INPUT') ||
+            (init.needsKnownType && hasCode(error, 'UNKNOWN_TYPE'))
+          )
             resolve({
               error: about(init.target.key, error),
               isInterrupted: call.failure?.isInterrupted === true,

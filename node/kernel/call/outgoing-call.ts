@@ -63,7 +63,6 @@ import { cancelled, halted, repeatedTooLate, retriesUsedUp, timedOut } from './c
 import { type CallServices, frameOf, type OutgoingCallInit } from './call-init.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { AnswerListener } from './exchange.ts'
-import { nameOfCall } from './keys.ts'
 import { isQueuedForRoom, locate, notConnected } from './locate.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from './long-calls.ts'
 import { Outage, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './retries.ts'
@@ -182,10 +181,6 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   /** The host that had the call when its caller abandoned it. Undefined if the call was answered, or never sent. */
   get givenUpAt(): BootId | undefined {
     return this.isFinal || this.#attempt?.isDelivered !== true ? undefined : this.#attempt.boot
-  }
-  /** Undefined until the call is sent, because the seed follows from the call's ID. */
-  get seed(): Seed | undefined {
-    return this.#identity && { ...this.#seed, id: this.#seed.id || nameOfCall(this.#identity.id) }
   }
   get awaited(): AwaitedAnswer | undefined {
     if (!this.#attempt?.isDelivered || !this.#identity || this.#answer) return undefined

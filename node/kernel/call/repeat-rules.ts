@@ -24,7 +24,7 @@ import { invariant } from '../../../mesh/invariant.ts'
 export type CallKind =
   /** A call of the app. */
   | 'plain'
-  /** A send of the app, or a call of it without a time limit. */
+  /** A call of the app without a time limit. */
   | 'patient'
   /** A nested call that is of none of the kinds below, or any nested read. */
   | 'nested'

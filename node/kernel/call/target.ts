@@ -5,13 +5,16 @@ import { isBytes } from '../../../checkpoint/realms.ts'
 import { decodeArguments, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
+import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
 import { versionAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
+import { hash53 } from '../../../mesh/placement/hash.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { VersionRange } from '../type/releases.ts'
+import { OUTBOX_TYPE } from '../type/reserved.ts'
 import { hasArguments, withVersion } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -143,4 +146,18 @@ export function versionOfSend(
   const owners = hosts.filter(({ boot }) => boot === shard?.owner)
   const versions = (owners.length > 0 ? owners : hosts).map((host) => versionAt(host, type))
   return versions.length > 0 ? Math.min(...versions) : shard && (shard.version ?? 0)
+}
+
+/** Enough to spread the sends to one type over the hosts, and few enough that they share their records. */
+const OUTBOXES_PER_TYPE = 16
+/** The name of an outbox has at most this much of its type's name, to stay below `MAX_NAME`. */
+const TYPE_LENGTH = 256
+
+/** What the app posts to an outbox. */
+export type AppSend = Pick<SendEntry, 'target' | 'init' | 'method' | 'args' | 'version' | 'trace'>
+
+/** The actor that makes the app's sends to `target` (task-queue/app-outbox.ts) [one-outbox-per-target]. */
+export function outboxFor({ key, type }: Target): Target {
+  const name = `${type.slice(0, TYPE_LENGTH).toWellFormed()}-${hash53(key) % OUTBOXES_PER_TYPE}`
+  return makeTarget(OUTBOX_TYPE, name, undefined, [])
 }

@@ -49,8 +49,6 @@ export interface CallFrame {
   readonly owner?: string | undefined
   /** The call neither creates its actor, nor goes to a stand-in. */
   readonly mustExist?: true | undefined
-  /** A send of the app. Nobody reads its result, so the host neither keeps nor returns the result. */
-  readonly dropsResult?: true | undefined
   readonly method: string
   readonly args: Uint8Array
   /** For a send or an alarm with arguments: the class version that `args` and `init` are for [work-knows-its-version]. */
@@ -294,7 +292,6 @@ const frame = variants<CallProtocolFrame, 'kind'>('kind', {
     restored,
     owner: optional(text(64)),
     mustExist: yes,
-    dropsResult: yes,
     resumes: optional(id),
     retryOf: optional(firstSend),
     failures: optional(count),

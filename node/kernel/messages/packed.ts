@@ -17,13 +17,12 @@ const CALL_AFTER = 4
 const CALL_KEYED = 5
 
 /** The bits of a call's flags. */
-const DROPS_RESULT = 1
-const IS_TIMED = 2
-const HAS_RANGE = 4
+const IS_TIMED = 1
+const HAS_RANGE = 2
 /** The count for `version` has the lowest of the call's `versions` instead. */
-const HAS_VERSIONS = 8
+const HAS_VERSIONS = 4
 /** The highest of `versions` is another one, and has a count of its own. */
-const HAS_HIGHEST = 16
+const HAS_HIGHEST = 8
 
 /** Reads a frame as it arrived, packed or not. Undefined if the frame is malformed. */
 export const readBody = (body: unknown): CallProtocolFrame | undefined =>
@@ -47,8 +46,7 @@ export function pack(body: unknown): Uint8Array | undefined {
       Math.ceil(leftMs),
       frame.asOf ?? 0,
       seed.at,
-      (frame.dropsResult ? DROPS_RESULT : 0) |
-        (frame.isTimed ? IS_TIMED : 0) |
+      (frame.isTimed ? IS_TIMED : 0) |
         (lowWaterMarks.confirmed ? HAS_RANGE : 0) |
         (versions ? HAS_VERSIONS : 0) |
         (hasHighest ? HAS_HIGHEST : 0),
@@ -129,7 +127,6 @@ function unpack(bytes: Uint8Array): CallProtocolFrame | undefined {
     leftMs,
     seed,
     ...(asOf > 0 && { asOf }),
-    ...((flags & DROPS_RESULT) !== 0 && { dropsResult: true }),
     ...((flags & IS_TIMED) !== 0 && { isTimed: true }),
     ...(version >= 0 &&
       ((flags & HAS_VERSIONS) === 0 ? { version } : { versions: [version, highest] as const })),

@@ -5,7 +5,7 @@ import type { CallEntry, CallProgress } from '../../../checkpoint/records/task-q
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { Backoff, NO_LIMIT_MS } from '../../ports/timing.ts'
+import { Backoff } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, toFrame } from '../messages/remote-error.ts'
@@ -109,12 +109,11 @@ export class Finisher {
   }
 
   /** A call that continues from a checkpoint keeps its original ID, so the caller's retry joins the rerun, and can cancel it. */
-  #ofCaller({ call, deadline, dropsResult }: CallProgress): Partial<CallFrame> {
-    const leaseMs = dropsResult ? NO_LIMIT_MS : DEFAULT_TIMEOUT_MS
-    const storedMs = deadline === undefined ? leaseMs : deadline - this.#init.services.clock.wall()
+  #ofCaller({ call, deadline }: CallProgress): Partial<CallFrame> {
+    const storedMs = deadline === undefined ? DEFAULT_TIMEOUT_MS : deadline - this.#init.services.clock.wall()
     // The deadline of a nested call may have been only the end of a lease, which was renewed after the checkpoint.
-    const leftMs = call.path === '' ? storedMs : Math.max(storedMs, leaseMs)
-    return { id: call, leftMs, isTimed: deadline === undefined ? undefined : true, dropsResult, alarm: true }
+    const leftMs = call.path === '' ? storedMs : Math.max(storedMs, DEFAULT_TIMEOUT_MS)
+    return { id: call, leftMs, isTimed: deadline === undefined ? undefined : true, alarm: true }
   }
 
   #answered(pending: UnfinishedCall, answer: Answer): void {

@@ -1,6 +1,7 @@
 // Numbers an actor's own calls. A number is open while its call may be repeated. The lowest open number is the low-water mark,
 // below which a target may forget the results of this actor's calls.
 
+import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import { openNumberOf, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
@@ -99,6 +100,13 @@ export class OpenNumbers {
 
   lowestTo(target: ActorKey): number {
     return this.#byTarget.get(target)?.lowest ?? this.#aboveAll()
+  }
+
+  /** The closed numbers right below `lowestTo(target)`, if a lower one is open. Only for an actor whose tasks are all sends. */
+  closedBefore(target: ActorKey): Pick<CallLowWaterMarks, 'confirmed'> {
+    const to = this.lowestTo(target)
+    const lower = this.#sends.get(to)?.amongAll.lower
+    return lower !== undefined && lower.n + 1 < to ? { confirmed: [lower.n + 1, to] } : {}
   }
 
   #aboveAll(): number {

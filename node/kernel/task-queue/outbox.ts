@@ -24,7 +24,7 @@
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow } from '../../../checkpoint/records/seed.ts'
-import type { SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type { CallIssuer, SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { hasCode } from '../../api/errors.ts'
@@ -33,6 +33,7 @@ import type { DeliveryOutcome } from '../call/client.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import { attemptOf } from '../messages/frames.ts'
+import { isAppOutbox } from '../type/reserved.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import {
   causeOf,
@@ -82,12 +83,11 @@ const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to
 /** The key of one FIFO queue, or "line": usually the target, or the number of a send that has a line to itself. */
 type SendQueueKey = ActorKey | number
 
-/**
- * A failed send of the app needs no order, so it gets a line to itself; otherwise thousands would be retried one by one. The run
- * of a job gets one, too, so that it does not wait for another job's retries.
- */
-const lineOf = ({ n, target, origin, failures }: SendEntry): SendQueueKey =>
-  origin && (failures || origin.job) ? n : target
+/** The run of a job gets a line to itself, so that it does not wait for another job's retries. */
+const lineOf = ({ n, target, origin }: SendEntry): SendQueueKey => (origin?.job ? n : target)
+
+/** The sender that events and dead letters name. */
+const senderOf = (actor: ActorKey): Pick<CallIssuer, 'from'> => (isAppOutbox(actor) ? {} : { from: actor })
 
 export class Outbox {
   readonly #init: OutboxInit
@@ -171,7 +171,8 @@ export class Outbox {
   /** Delivers and retries the line's first send, until it succeeds or fails for good. Rejects if the actor has left this peer. */
   async #carryOut(queue: SendQueue, entry: SendEntry): Promise<void> {
     const { services, actor } = this.#init
-    const { n, target, init, method, origin = { from: actor } } = entry
+    const { n, target, init, method } = entry
+    const origin: CallIssuer = entry.origin ?? senderOf(actor)
     const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
     // A resumed run gets one attempt: the results of its earlier nested calls may be gone, and only an operator may repeat them.
     const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
@@ -247,11 +248,15 @@ export class Outbox {
   }
 
   readonly #attempt: Deliver = (entry, { after, isSuspect, onLost, isAbandoned }) => {
-    const { services, caller, open, deliveredUpTo } = this.#init
+    const { services, actor, caller, open, deliveredUpTo } = this.#init
     const { n, target, incarnation, method, args, init, version, trace, failures, origin, seed } = entry
     // Dead letters are not numbered in order, so their mark is the lowest number of all [failed-send-is-dead-letter].
     const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target))
-    const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
+    const isOfApp = isAppOutbox(actor)
+    // Unrelated targets share the app's outbox. Without the range, one that is stuck would make the actors that the others call
+    // keep all their results.
+    const range = () => isOfApp && target !== DEAD_LETTERS && open.closedBefore(target)
+    const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest(), ...range() }) // [send-open-until-removed]
     // While the sender slept, it could not see whether this send crashed the target's host.
     const mayHaveCrashed = n <= (this.#init.sleptWith ?? 0) && services.hasCrashed(target)
     const call = {
@@ -264,6 +269,7 @@ export class Outbox {
       identity: { id: { caller, n, path: '' }, lowWaterMarks }, // [sender-is-incarnation]
       timeoutMs: NO_LIMIT_MS,
       retries: -1,
+      needsKnownType: isOfApp,
       signal: undefined,
       lost: mayHaveCrashed || isSuspect || n <= deliveredUpTo ? 1 : 0,
       onLost,
@@ -299,7 +305,7 @@ function deadLetterOf(
   keepsCalls: boolean,
 ): TaskQueueChange {
   const { n, target, incarnation, method, args, init, version, seed } = entry
-  const { origin = { from: actor, send: { caller, n } } } = entry
+  const origin: CallIssuer = entry.origin ?? { ...senderOf(actor), send: { caller, n } }
   const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
   const id = { caller, n, path: '' }
   const { cause, code } = causeOf(error)

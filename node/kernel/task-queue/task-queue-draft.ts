@@ -27,7 +27,7 @@ import type { AlarmTime, WorkflowsView } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import { checkNotInSeconds } from '../../api/times.ts'
 import { MAX_AHEAD_MS } from '../../ports/timing.ts'
-import { traceForLater } from '../../ports/tracing.ts'
+import { type TraceHeaders, traceForLater } from '../../ports/tracing.ts'
 import { hashOf } from '../call/keys.ts'
 import { Occurrences } from '../call/nested-calls.ts'
 import type { TaskQueueLists } from '../call/scope.ts'
@@ -131,11 +131,26 @@ export class TaskQueueDraft {
     return { changes: all.filter((change) => !isOfAlarm(change)), ofAlarm }
   }
 
-  send(target: Pick<Target, 'key' | 'init'>, method: string, args: Uint8Array, version?: number): void {
+  send(
+    target: Pick<Target, 'key' | 'init'>,
+    method: string,
+    args: Uint8Array,
+    version?: number,
+    trace?: TraceHeaders,
+  ): void {
     const { key, init } = target
     const { nameOf, take, wall } = this.#init
     const seed = { id: this.#seedFor(`send ${method} ${key}`) ?? nameOf(take()), at: Math.floor(wall()) }
-    this.add({ target: key, incarnation: 0, method, args, init, version, seed, ...traceForLater() })
+    this.add({
+      target: key,
+      incarnation: 0,
+      method,
+      args,
+      init,
+      version,
+      seed,
+      ...(trace ? { trace } : traceForLater()),
+    })
   }
 
   /** The undelivered sends from before this call. */

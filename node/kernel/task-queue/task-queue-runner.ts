@@ -18,7 +18,7 @@ import { hashOf } from '../call/keys.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
-import { isReserved } from '../type/reserved.ts'
+import { isAppOutbox, isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Alarms, afterRun, seedOfAlarm } from './alarms.ts'
 import { JOBS } from './failed-work.ts'
@@ -89,8 +89,7 @@ export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: numbe
 const MAX_FAILED_CHECKPOINTS = 100
 
 /** Whether the checkpoint is that of a send or an alarm, which may return under another ID, as the retry of a dead letter. */
-const isOfSend = ({ call, dropsResult }: CallProgress): boolean =>
-  dropsResult || (call.path === '' && !isBoot(call.caller))
+const isOfSend = ({ call }: CallProgress): boolean => call.path === '' && !isBoot(call.caller)
 
 export class TaskQueueRunner {
   readonly #init: TaskQueueDelegate
@@ -410,7 +409,18 @@ export class TaskQueueRunner {
     if (this.#stopped) return Promise.reject(new Error(`${entry.key} has left this peer`))
     const durable = this.record(changes, () => log.commitTaskQueue(changes))
     if (changesAlarms(changes)) this.#init.services.observers.tell(entry.key, 'invalidated')
+    // An empty outbox of the app may fall asleep, and a backup could then not ask it for a snapshot.
+    if (isAppOutbox(entry.key) && log.taskQueue.sendCount === 0) this.snapshotWithoutDelivered()
     return durable
+  }
+
+  /** A backup has the app's outboxes from their last snapshots on. A delivered send may have the data of a deleted target. */
+  snapshotWithoutDelivered(): void {
+    const { log } = this.#init
+    const answered = this.#outbox?.settled() ?? []
+    const ended = (): void => {} // The actor has ended here.
+    if (answered.length > 0) this.record(answered, () => log.commitTaskQueue(answered)).catch(ended)
+    log.writeSnapshot().catch(ended)
   }
 
   get #services(): TaskQueueServices {

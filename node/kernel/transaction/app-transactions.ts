@@ -47,7 +47,7 @@ type Send = readonly [
   to: Pick<Target, 'key' | 'init'>,
   method: string,
   args: Uint8Array,
-  version: number | undefined,
+  version?: number | undefined,
 ]
 type Returned = { readonly value: unknown }
 
@@ -242,10 +242,7 @@ export class AppTransactions {
     const { calls } = transaction
     const sends: Send[] = []
     const scope = transaction.scope({
-      outbox: {
-        send: ({ key, init }, method, args, version) =>
-          void sends.push([{ key, init }, method, args, version]),
-      },
+      outbox: { send: ({ key, init }, ...call) => void sends.push([{ key, init }, ...call]) },
     })
     const enter: EnterScope = (request) => running.run(scope, request)
     const ask = (method: keyof Receipt, ...args: unknown[]) =>

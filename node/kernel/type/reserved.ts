@@ -14,15 +14,20 @@ export const DEAD_LETTERS_TYPE = builtIn('mesh:dead-letters')
 export const JOBS_TYPE = builtIn('mesh:jobs')
 export const KV_TYPE = builtIn('mesh:kv')
 export const LIMITS_TYPE = builtIn('mesh:limits')
+export const OUTBOX_TYPE = builtIn('mesh:outbox')
 export const RECEIPTS_TYPE = builtIn('mesh:receipts')
 export const RECHECKS_TYPE = builtIn('mesh:rechecks')
 
 /** Not a real actor: the `Origin` of a gateway's callbacks has this key, so that they can be blamed for a crash. */
 export const GATEWAY = actorKey(`${PREFIX}gateway`, 'all')
 
+/** Whether the actor makes the sends of the app (task-queue/app-outbox.ts). */
+export const isAppOutbox = (actor: ActorKey): boolean => actor.startsWith(`${OUTBOX_TYPE}/`)
+
 /** These actors delete an item by changing their state, so the item stays in their history. An erasure removes that history. */
 export const erasesHistory = (actor: ActorKey): boolean =>
-  actor.startsWith(PREFIX) && [KV_TYPE, DEAD_LETTERS_TYPE, RECEIPTS_TYPE].includes(typeOfActor(actor))
+  actor.startsWith(PREFIX) &&
+  [KV_TYPE, DEAD_LETTERS_TYPE, OUTBOX_TYPE, RECEIPTS_TYPE].includes(typeOfActor(actor))
 
 /** Marks the mesh's own classes. Apps cannot name this symbol. */
 export const BUILT_IN: unique symbol = Symbol('built-in')

@@ -14,7 +14,7 @@ import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { type VersionRange, versionsOf } from './releases.ts'
-import { BUILT_IN, isReserved, RECEIPTS_TYPE, SYSTEM_CALLS } from './reserved.ts'
+import { BUILT_IN, isReserved, OUTBOX_TYPE, RECEIPTS_TYPE, SYSTEM_CALLS } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { workVersionOf } from './stored-work.ts'
 
@@ -133,9 +133,14 @@ export const capabilityOf = (info: TypeInfo): Capability => ({
   options: info.options,
 })
 
+/** The built-in types whose number of actors grows with the app. */
+const MANY_BUILT_IN = [OUTBOX_TYPE, RECEIPTS_TYPE]
+
 /** An actor with `resources` needs a shard of its own to reserve them. So do the few built-in actors, to spread evenly. */
 const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
-  placement.resources !== undefined || (isReserved(name) && name !== RECEIPTS_TYPE) ? 'dedicated' : 'hashed'
+  placement.resources !== undefined || (isReserved(name) && !MANY_BUILT_IN.includes(name))
+    ? 'dedicated'
+    : 'hashed'
 
 function checkIsActor(type: ActorClass, given: string | undefined): void {
   if (typeof type === 'function' && type.prototype instanceof Actor) return

@@ -11,8 +11,10 @@ import { shardsOfType } from '../../../mesh/registry/migrations.ts'
 import { hasCode } from '../../api/errors.ts'
 import { makeTarget } from '../../kernel/call/target.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
+import { SETTLE_MS } from '../../kernel/task-queue/limits.ts'
 import { hasResult, type Receipt } from '../../kernel/transaction/app-transactions.ts'
-import { KV_TYPE, RECEIPTS_TYPE } from '../../kernel/type/reserved.ts'
+import { KV_TYPE, OUTBOX_TYPE, RECEIPTS_TYPE } from '../../kernel/type/reserved.ts'
+import { sleep } from '../../ports/timing.ts'
 import { shardNames } from '../kv/limits.ts'
 import type { Queries } from '../queries/queries.ts'
 
@@ -20,7 +22,7 @@ import type { Queries } from '../queries/queries.ts'
 const CALLS_AT_A_TIME = 64
 
 /** Rejects like a call. */
-export async function eraseKeptData({ mesh, client, types }: KernelParts, queries: Queries): Promise<void> {
+export async function eraseKeptData({ mesh, client, clock, types }: KernelParts, queries: Queries): Promise<void> {
   const erase = (type: string, names: readonly string[]): Promise<unknown> =>
     Promise.all(
       names.map((name) =>
@@ -30,6 +32,8 @@ export async function eraseKeptData({ mesh, client, types }: KernelParts, querie
       ),
     )
   await mesh.catchUp()
+  // The app's outboxes keep a delivered send for this long, and its target may be a deleted actor.
+  if (shardsOfType(mesh.registry!, OUTBOX_TYPE).length > 0) await sleep(clock, SETTLE_MS)
   await erase(
     KV_TYPE,
     shardNames.filter((name) => mesh.registry!.shards.has(actorKey(KV_TYPE, name))),

@@ -20,7 +20,7 @@ import { blockAppended } from '../../../api/channels.ts'
 import { Fenced, type MeshHandle, type OpenJournal, registryOf } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Backoff, NO_LIMIT_MS, sleep, within } from '../../../ports/timing.ts'
-import { erasesHistory } from '../../type/reserved.ts'
+import { erasesHistory, isAppOutbox } from '../../type/reserved.ts'
 import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
 import { isExpired } from '../read/passive.ts'
 import type { RecordCache } from '../read/record-cache.ts'
@@ -382,5 +382,6 @@ export class JournalWriter {
 /** The copy of a tombstone counts too, as long as a later erasure has to remove its answers or its name. */
 function needsErasure({ actor, tags }: RecordPart, clock: Clock): boolean {
   if (tags?.absence === 'stopped') return !isExpired(tags, clock.wall())
+  if (isAppOutbox(actor)) return false // A delivered send needs an erasure only when its target is deleted, which asks for one.
   return isFreed(tags) || (erasesHistory(actor) && tags?.changedAt === undefined) // [copies-are-no-changes]
 }

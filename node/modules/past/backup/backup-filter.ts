@@ -23,6 +23,7 @@ import { counted } from '../../../../mesh/registry/shards.ts'
 import type { RegistryTable } from '../../../../mesh/registry/state.ts'
 import { isExpired } from '../../../kernel/storage/read/passive.ts'
 import { DEAD_LETTERS } from '../../../kernel/task-queue/failed-work.ts'
+import { isAppOutbox } from '../../../kernel/type/reserved.ts'
 import type { PlacedBlock } from './backed-up-actors.ts'
 
 type RecordVersion = Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>
@@ -56,7 +57,7 @@ export class BackupFilter {
   readonly #table: RegistryTable
   readonly #wall: number
   readonly #incarnations = new Map<ActorKey, number>()
-  /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters. */
+  /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters or an outbox. */
   readonly #firsts = new Map<ActorKey, RecordVersion>()
   /** The parts of tombstones whose last part is still to come. */
   readonly #begun = new Map<ActorKey, readonly RecordPart[]>()
@@ -73,7 +74,7 @@ export class BackupFilter {
     for (const { actor, incarnation, epoch, sequence, kind, tags } of countActors(this.#table, placed)) {
       if (kind === 'delta') continue
       this.#incarnations.set(actor, Math.max(incarnation, this.#incarnations.get(actor) ?? 0))
-      if (!isTombstone(tags) && actor !== DEAD_LETTERS) continue
+      if (!isTombstone(tags) && actor !== DEAD_LETTERS && !isAppOutbox(actor)) continue
       const version = { incarnation, epoch, sequence }
       if (compare(version, this.#firsts.get(actor) ?? version) >= 0) this.#firsts.set(actor, version)
     }

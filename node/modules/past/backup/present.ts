@@ -13,6 +13,7 @@ import { lacksText } from '../../../api/archive.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import { requestType } from '../../../driver/mesh-handle.ts'
 import { DEAD_LETTERS } from '../../../kernel/task-queue/failed-work.ts'
+import { isAppOutbox } from '../../../kernel/type/reserved.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
 import { type Moment, MomentGone, momentAt, pastOfMesh } from '../archive/moment.ts'
 import { ACKNOWLEDGED_MS, takeWatermark, watermarkBeyond } from '../archive/watermark.ts'
@@ -34,6 +35,8 @@ export function serveFlushes({ mesh, hosting }: PastParts): void {
     // letters of a deleted actor [backup-omits-deleted].
     const letters = type === undefined ? host.awake(DEAD_LETTERS) : undefined
     if (letters?.isLeaving === false) letters.live?.log.writeSnapshot().catch(() => {})
+    for (const [actor, { isLeaving, live }] of type === undefined ? host.residents.awake : [])
+      if (isAppOutbox(actor) && !isLeaving) live?.taskQueue.snapshotWithoutDelivered()
     await host.written(type)
     return true
   })

@@ -1,0 +1,72 @@
+// A send of an actor is stored with that actor's state. The app has no state, so it asks a built-in actor, an `AppOutbox`, to make
+// the send. From then on it is a send like any other (outbox.ts), with the same order, retries and dead letters.
+//
+//     await mailer.send.mail(…)  ── post ──▶  mesh:outbox/Mailer-3  ── mail ──▶  Mailer/main
+//                                ◀─ stored ──
+//
+// - [awaited-send-is-stored] A send of the app resolves only when the record of its `AppOutbox` is durable.
+// - [one-outbox-per-target] All sends of the app to one actor go through the same `AppOutbox`, which keeps their order.
+// - [stuck-target-leaves-room] No `AppOutbox` serves two types, and a target gets no more room than is still free. So neither a
+//   type without a host nor a halted actor takes the room that the sends to others need.
+
+import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
+import { bytes, count, object, optional, record, text, tryRead, where } from '../../../checkpoint/shapes.ts'
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
+import { Actor } from '../../api/actor.ts'
+import { MeshError } from '../../api/errors.ts'
+import { singleActor } from '../../driver/registry-shapes.ts'
+import { currentScope } from '../call/scope.ts'
+import type { AppSend } from '../call/target.ts'
+import { BUILT_IN, isReserved, OUTBOX_TYPE } from '../type/reserved.ts'
+import { MAX_SEND_BYTES, MAX_SENDS } from './limits.ts'
+import type { TaskQueueDraft } from './task-queue-draft.ts'
+
+/** A peer with the role `call` may post too. Its send leaves from a host, and so must not reach the mesh's own actors. */
+const appSend = object<AppSend>({
+  target: where(
+    (value) => !isReserved(singleActor(value)) && (value as string).isWellFormed(),
+    'an actor of an app',
+  ),
+  init: bytes,
+  method: text(2000),
+  args: bytes,
+  version: optional(count),
+  trace: optional(record(text(), text())),
+})
+
+export class AppOutbox extends Actor {
+  static readonly actorName = OUTBOX_TYPE
+  static readonly [BUILT_IN] = true
+
+  /** Throws TASK_QUEUE_FULL or BAD_INPUT. */
+  post(given: AppSend): void {
+    const send = tryRead(appSend, given)
+    if (send === undefined) throw new MeshError('BAD_INPUT', 'this is no send of an app', { executed: 'no' })
+    const { target, init, method, args, version, trace } = send
+    // An outbox never runs in a worker, so the scope has the draft itself.
+    const tasks = must(currentScope(), 'the scope of a call').changing('send') as TaskQueueDraft
+    checkRoom(tasks.sends(), target, args.length + init.length)
+    tasks.send({ key: target, init }, method, args, version, trace)
+  }
+}
+
+/** Throws TASK_QUEUE_FULL unless a send of `size` bytes to `target` may join those that wait [stuck-target-leaves-room]. */
+function checkRoom(waiting: Iterable<SendEntry>, target: ActorKey, size: number): void {
+  const own = { sends: 0, bytes: 0 }
+  const free = { sends: MAX_SENDS, bytes: MAX_SEND_BYTES }
+  for (const send of waiting) {
+    const sendBytes = send.args.length + send.init.length
+    free.sends--
+    free.bytes -= sendBytes
+    if (send.target !== target) continue
+    own.sends++
+    own.bytes += sendBytes
+  }
+  if (own.sends < free.sends && own.bytes + size <= free.bytes) return
+  throw new MeshError(
+    'TASK_QUEUE_FULL',
+    `there is no room for a send of ${size} bytes to ${target}. ${own.sends} sends of the app with ${own.bytes} bytes wait for that actor, and ${MAX_SENDS - free.sends - own.sends} for others of the type ${typeOfActor(target)} or for room among the dead letters. Send less at a time, or call and await the answers. If the sends are stuck, "mesh explain ${target}" says why`,
+    { executed: 'no' },
+  )
+}
