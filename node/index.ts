@@ -38,6 +38,8 @@ export type {
   RetryOptions,
 } from './api/actor-options.ts'
 export type { ArchiveOptions } from './api/archive.ts'
+/** @internal For the adapter of Better Auth, which repeats the attempts of its own transactions. */
+export { Bypass } from './api/bypass.ts'
 export type { CallOptions } from './api/call-options.ts'
 export type {
   ActorSocket,

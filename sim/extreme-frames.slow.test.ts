@@ -115,28 +115,21 @@ test.each<[string, (n: number) => object]>([
   expect((await survive()).tokens.length).toBeGreaterThan(30)
 })
 
-test('each field of a failed send that is handed in', async () => {
-  const { a, attack, call, survive } = await stage()
-  const work = {
-    origin: {},
-    seed: { id: 'a', at: 1, throws: 1 },
-    target: a,
-    method: 'addThenThrow',
-    args: encode(['x']),
-    init: BYTES[0],
-    attempts: 1,
-    cause: 'c',
-    code: 'C',
-  }
-  for (const method of ['keep', 'adopt'])
-    await attack(
-      'call',
-      DEAD_LETTERS,
-      () => [work, 0],
-      (args) => ({ ...call(DEAD_LETTERS, method, args), lowWaterMarks }),
-    )
+test('each field of a send that is posted', async () => {
+  const { at, a, attack, call, survive } = await stage()
+  const [runtime] = at.runtimes.values()
+  const target = runtime!.target(typeOfActor(a), nameOfActor(a))
+  await at.mesh.await(runtime!.client.send(target, 'size', []))
+  const outbox = outboxFor(target).key
+  const send = { target: a, method: 'addThenThrow', args: encode(['x']), init: BYTES[0], trace: optional.trace }
+  await attack(
+    'call',
+    outbox,
+    () => [send],
+    (args) => ({ ...call(outbox, 'post', args), lowWaterMarks }),
+  )
   const { letters } = await survive()
-  expect(letters.length).toBeGreaterThan(10)
+  expect(letters.length).toBeGreaterThan(0)
   expect(letters.filter(({ attempts, cause }) => attempts > 5 || cause.length > 2000).length).toBe(0)
 })
 

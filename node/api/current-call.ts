@@ -1,7 +1,8 @@
 // What a library needs to know about the actor's method that has called it, since nobody passes it `this.context`.
 
 import type { ActorContext } from './actor.ts'
-import { outside, type RunningCall, runningCall } from './running-call.ts'
+import { Bypass } from './bypass.ts'
+import { type RunningCall, runningCall } from './running-call.ts'
 
 /** One run of a method, a hook or a step. It is the same object throughout that run. */
 export interface CurrentCall {
@@ -22,7 +23,7 @@ export function currentCall(): CurrentCall | undefined {
   if (running === undefined) return undefined
   const { context } = running.owner as { readonly context?: ActorContext }
   if (context === undefined) return undefined // The requests of a `node.transaction` belong to no actor.
-  const call = known.get(running) ?? Object.freeze({ context, outside })
+  const call = known.get(running) ?? Object.freeze({ context, outside: Bypass.outside })
   known.set(running, call)
   return call
 }

@@ -75,7 +75,7 @@ export const ERRORS = catalogue({
     when: 'only inside a transaction: this attempt is over. [Let the error pass](transactions.md#errors)',
   },
   AMBIGUOUS_RERUN: {
-    when: 'the mesh cannot tell which calls of [interrupted work](calls.md#repeats) have taken effect',
+    when: 'the mesh cannot tell which calls of [interrupted work](calls.md#repeats) have taken effect, or a transaction cannot run again because it has [written through the node](transactions.md#the-node-beside-a-transaction)',
     executed: 'unknown',
   },
   KEY_REUSED: {

@@ -27,10 +27,11 @@ import { CLOSE_SERVICES_MS, type OpenServices, openServices } from '../api/servi
 import { MESH } from '../driver/mesh-handle.ts'
 import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
 import { ActorTypes } from '../kernel/type/known-types.ts'
-import { RECHECKS_TYPE } from '../kernel/type/reserved.ts'
+import { KV_TYPE, RECHECKS_TYPE } from '../kernel/type/reserved.ts'
 import { memoryBudget } from '../limits/memory-budget.ts'
 import { declaredIntervals } from '../modules/intervals/declaration.ts'
 import { checkJobs } from '../modules/jobs/declared-jobs.ts'
+import { KvShard } from '../modules/kv/shard.ts'
 import { declaredIndexes } from '../modules/queries/rows/indexes.ts'
 import { RecheckLog } from '../modules/rechecks/recheck-log.ts'
 import { decodeInvite, loadLibp2p } from '../net/transport/index.ts'
@@ -125,10 +126,14 @@ export class Tenancy {
   /** Throws BAD_INPUT. */
   constructor(options: NodeOptions, init: TenancyInit) {
     this.checked = readOptions(options)
-    this.types = new ActorTypes(options.actors ?? {}, [declaredIndexes, declaredIntervals], [RecheckLog])
+    this.types = new ActorTypes(
+      options.actors ?? {},
+      [declaredIndexes, declaredIntervals],
+      [RecheckLog, KvShard],
+    )
     // Otherwise a broken release would attach, and fail only when the working one has gone.
     checkJobs(options.jobs ?? {}, this.types)
-    const { [RECHECKS_TYPE]: _, ...classes } = this.types.capabilities
+    const { [RECHECKS_TYPE]: _, [KV_TYPE]: __, ...classes } = this.types.capabilities
     this.#options = options
     this.#init = init
     this.#hello = {

@@ -201,6 +201,25 @@ test('[auth-no-drafted-login] one of many sign-ups with an address wins, and the
   expect([welcomed, await census(mesh.node)]).toEqual([1, { user: 1, account: 1, session: 1 }])
 })
 
+test('[write-beside-forbids-retry] a sign-up whose hook has written does not run again', async () => {
+  const { mesh } = await start()
+  const bothDrafted = Promise.withResolvers<void>()
+  let drafted = 0
+  const before = async (): Promise<void> => {
+    await mesh.node.kv.put(`seat ${++drafted}`, true)
+    if (drafted === 2) bothDrafted.resolve()
+    await bothDrafted.promise
+  }
+  const auth = betterAuth({ ...optionsOn(mesh.node), databaseHooks: { session: { create: { before } } } })
+  const outcomes = await times(2, () =>
+    auth.api.signUpEmail({ body: person('ada') }).then(
+      () => 'signed up',
+      (error) => error.code,
+    ),
+  )
+  expect([outcomes.sort(), drafted]).toEqual([['AMBIGUOUS_RERUN', 'signed up'], 2])
+})
+
 test('a changed address, a linked account, a reservation and a code each go to one request', async () => {
   const { auth, adapter, internalAdapter: store } = await start()
   const users = await times(4, (n) => signUp(auth, `user${n}`))

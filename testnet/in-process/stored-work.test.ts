@@ -5,7 +5,7 @@ import { Actor, type ActorClass, type StoredWork, type Workflow } from '../../no
 import { createTestMesh, type TestMeshOptions } from './index.ts'
 
 const HOUR = 3_600_000
-const WAYS = ['alarm', 'interval', 'send', 'constructor', 'workflow', 'result', 'app']
+const WAYS = ['alarm', 'interval', 'send', 'constructor', 'workflow', 'result', 'app', 'transaction']
 
 /** The bank is down until the test opens it. `unit`: the amount for one euro. */
 function release(bank: { isOpen: boolean }, unit: number, statics: object = {}): ActorClass {
@@ -94,6 +94,7 @@ async function stage(peers: TestMeshOptions['peers'] = 1, unit = 1, statics: obj
     async orderAll() {
       for (const way of WAYS) await call(['send', 'constructor'].includes(way) ? 'shop' : way, 'order', way)
       await mesh.node.actor('Account', 'app').send['charge']!(20 * unit)
+      await mesh.node.transaction((tx) => tx.actor('Account', 'transaction').send['charge']!(20 * unit))
       await mesh.advance('1 minute')
     },
   }

@@ -16,7 +16,7 @@ import {
   type ModelTarget,
 } from '@better-auth/core/db/adapter'
 import { APIError } from '@better-auth/core/error'
-import { MeshError, type MeshNode } from '../../index.ts'
+import { Bypass, MeshError, type MeshNode } from '../../index.ts'
 import { AuthRecord, AuthSequence, AuthUser, type Stored } from './actors.ts'
 import { type Fields, oneOf, type RecordPatch, type Sorting, type Where } from './conditions.ts'
 import { AuthCounters, countersOn } from './counters.ts'
@@ -215,7 +215,7 @@ function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAut
   const read = (query: AdapterQuery) => translate(schema, models, query)
   const newId = async ({ name }: Model): Promise<string | number> =>
     options.advanced?.database?.generateId === 'serial'
-      ? scope.node().then((node) => asApp(() => node.actor(AuthSequence, name).next()))
+      ? scope.node().then((node) => asApp(() => Bypass.ignoring(() => node.actor(AuthSequence, name).next())))
       : randomUUID()
   const tableOf = (model: Model): RecordTable =>
     model.name === 'rateLimit' ? counterTable(scope, model, options) : recordTable(scope, model)

@@ -16,7 +16,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ActorError, currentCall, MeshError, type MeshNode, type Transaction } from '../../index.ts'
+import { ActorError, Bypass, currentCall, MeshError, type MeshNode, type Transaction } from '../../index.ts'
 import {
   AuthUser,
   CONFLICT,
@@ -125,6 +125,12 @@ export async function untilDone<Result>(attempt: () => Promise<Result | false>):
   throw conflict()
 }
 
+const hookHasWritten = (target: string): Error =>
+  new MeshError(
+    'AMBIGUOUS_RERUN',
+    `a transaction of Better Auth had to run again, but one of its hooks has written to ${target}, and would do that twice. That write stays, and the transaction has changed nothing. Make the write in an after hook. If the called method only reads, give it read: true`,
+  )
+
 /** Runs `work` on a new draft and commits that, again after a conflict. */
 export async function atomically<Result>(
   node: MeshNode,
@@ -132,8 +138,11 @@ export async function atomically<Result>(
 ): Promise<Result> {
   const { result } = await untilDone(async () => {
     const draft = new AuthDraft(node)
-    const result = await work(draft)
-    return (await asApp(() => draft.commit())) && { result }
+    const bypass = new Bypass()
+    const result = await bypass.watchFunction(() => work(draft))
+    if (await asApp(() => draft.commit())) return { result }
+    if (bypass.written !== undefined) throw hookHasWritten(bypass.written) // [write-beside-forbids-retry]
+    return false
   })
   return result
 }

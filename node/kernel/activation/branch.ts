@@ -265,15 +265,18 @@ export class Branch {
     const { changes } = this
     const { frame, alarm } = call
     this.#runs.set(call, calls)
-    if (this.#phase !== 'open') calls.fail(CONFLICT)
     let [outcome, writes]: [MethodOutcome | undefined, number] = [undefined, 0]
     try {
+      const scope = calls.begin(deadline)
+      const earlier = frame.system ? undefined : services.coordinator.earlierRuns.writtenBefore(this.attempt)
+      if (earlier !== undefined) await calls.awaitEarlier(earlier)
+      if (this.#phase !== 'open') calls.fail(CONFLICT)
       if (calls.failure) return undefined
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
       const draft = isRead ? undefined : taskQueue.draft(alarm, stored)
       if (draft) this.#writerTasks = draft
       call.outputs = [] // A failed attempt may have left some.
-      const [base, scope] = [changes.version, calls.begin(deadline)]
+      const base = changes.version
       const own = this.#withoutMethod(frame, calls, draft?.changes)
       outcome = own ?? (await execution.runJoined(call, { calls, base, stored, draft, scope }))
       if (this.#phase !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
@@ -428,7 +431,7 @@ export class Branch {
   end(hasCommitted: boolean): void {
     if (this.isOver) return
     const isCommitted = hasCommitted || this.#phase === 'decided'
-    const { log, pending, delegate } = this.parts
+    const { log, pending, delegate, services } = this.parts
     if (this.#phase === 'prepared') delegate.preparedChanged()
     this.#phase = 'ended'
     this.#timer?.cancel()
@@ -439,6 +442,7 @@ export class Branch {
     for (const [call, calls] of this.#runs) {
       calls.isCommitted = isCommitted
       if (call.runsSince !== undefined) calls.fail(CONFLICT)
+      if (!isCommitted) services.coordinator.earlierRuns.add(this.attempt, calls.bypass, calls.code)
     }
     pending.drop(this.#turn)
     this.#unlock()
@@ -452,8 +456,14 @@ const answerOf = (outcome: MethodOutcome, calls: TransactionCalls): Answer =>
 
 /** The answer for a call whose attempt cannot commit. */
 export function failed({ setback, obstacle, error }: AttemptFailure, calls?: TransactionCalls): Answer {
-  const { participants = [], workMs = 0 } = calls?.report() ?? {}
-  const report = { participants, workMs, setback, ...(obstacle && { obstacle }) }
+  const { participants = [], workMs = 0, writtenBeside } = calls?.report() ?? {}
+  const report = {
+    participants,
+    workMs,
+    setback,
+    ...(obstacle && { obstacle }),
+    ...(writtenBeside && { writtenBeside }),
+  }
   return { kind: 'error', error: toFrame(error ?? aborted()), report }
 }
 

@@ -18,12 +18,13 @@ test.each([1, 0])(
 )
 
 test.each(['add', 'addAtomically'] as const)(
-  'the sends of the app to %s all run at once, because their results are not kept',
+  'the sends of the app to %s all run, because their results are not kept',
   async (method) => {
     const { mesh, doc, outcomes } = await docs(kernelMesh(), Doc, { pendingBytes: 12 * LARGE })
     const sends = () => times(20, (n) => doc(0).send[method](n % 2))
     const calls = [...sends(), ...times(4, () => doc(0)[method](100)), ...sends(), doc(0).fill(2)]
     expect(await outcomes(calls)).toEqual([...firstOf(23, 24), ...firstOf(21, 21)])
+    await mesh.clock.run(1000)
     expect(await mesh.await(doc(0).count())).toBe(320)
   },
 )

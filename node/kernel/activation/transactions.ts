@@ -16,7 +16,7 @@ import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { BoundedMap } from '../call/cancellation.ts'
 import { seedOf } from '../call/keys.ts'
 import type { MethodOutcome } from '../execute/executor.ts'
-import type { CallFrame } from '../messages/frames.ts'
+import { type CallFrame, errorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { nameOfAttempt, report } from '../messages/transaction-frames.ts'
 import { CONFLICT, TransactionCalls } from '../transaction/calls.ts'
@@ -225,14 +225,17 @@ export class Transactions {
       const { failure } = calls
       if (failure !== undefined) branch?.abort()
       if (failure === undefined || isSkipped || !pending.has(call)) return
+      // The caller repeats a call that is told to move, or that meets a full disk [write-beside-forbids-retry].
+      const { objection } = calls
       // A stop waits only for an attempt that has the lock. Any other attempt must record nothing now [nothing-after-hand-over].
       if (!isActive() && (branch === undefined || failure.setback === 'conflict'))
-        return pending.answer(call, MOVING)
+        return pending.answer(call, objection ? errorAnswer(objection.error) : MOVING)
       // A call without a time limit waits for an unavailable participant, however long that takes [outage-uses-no-attempt].
       const isOutage = hasCode(failure.error, 'ACTOR_UNAVAILABLE') && isPatient()
-      const final = isOutage ? undefined : transaction.verdict(failure)
-      if (hasCode(final?.error, 'DISK_FULL') || hasCode(final?.error, 'ARCHIVE_TAKEN_OVER'))
-        return pending.answer(call, diskFullAnswer(services.mesh.quota))
+      const verdict = isOutage ? undefined : transaction.verdict(failure)
+      const isDiskFull = hasCode(verdict?.error, 'DISK_FULL') || hasCode(verdict?.error, 'ARCHIVE_TAKEN_OVER')
+      const final = isDiskFull ? objection : (verdict ?? objection)
+      if (isDiskFull && final === undefined) return pending.answer(call, diskFullAnswer(services.mesh.quota))
       if (final !== undefined) return execution.conclude(call, { error: frameOf(final.error) })
       call.isRetrying = true
       await transaction.retry(failure, ({ waits }) => Object.assign(call, { waits }))

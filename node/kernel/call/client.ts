@@ -9,6 +9,7 @@ import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import type { AnyRef } from '../../api/actor.ts'
+import { Bypass } from '../../api/bypass.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CodedError, type Executed, hasCode } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
@@ -39,8 +40,15 @@ import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
 import { asNode, type CallScope, currentScope, isTransactingMethod, withoutScope } from './scope.ts'
-import { type AppSend, type Arguments, encodedWithin, outboxFor, type Target, versionOfSend } from './target.ts'
-import { Bypass, through } from './through.ts'
+import {
+  type AppSend,
+  type Arguments,
+  encodedWithin,
+  outboxFor,
+  type Target,
+  versionOfSend,
+} from './target.ts'
+import { through } from './through.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type SendCall } from './window.ts'
 
@@ -175,7 +183,8 @@ export class CallClient {
   ): Promise<Pick<ResultAnswer, 'result'>> {
     try {
       const scope = currentScope()
-      if (scope === undefined) Bypass.note(target.key)
+      if (scope?.transaction === undefined)
+        Bypass.note(target.key, target.info?.readOnly.has(method) ? 'read' : 'write')
       else if (target.isOfNode && isTransactingMethod(scope))
         return withoutScope(() => this.#begin(target, method, args, options, how)) // [node-is-never-undone]
       if (scope?.interceptor && how === 'call')
@@ -305,7 +314,7 @@ export class CallClient {
   /** Stores a send of the app. */
   async #post(target: Target, send: AppSend, options: CallOptions): Promise<void> {
     if (this.#isShut) throw isLeaving('Send')
-    Bypass.note(target.key)
+    Bypass.note(target.key, 'write')
     try {
       await this.#begin(outboxFor(target), 'post', [{ ...send, ...traceForLater() }], options, 'call') // [awaited-send-is-stored]
     } catch (error) {

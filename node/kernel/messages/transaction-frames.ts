@@ -70,6 +70,8 @@ export interface ParticipantReport {
   readonly setback?: AbortReason | undefined
   /** The actor for whose lock these calls have waited in vain. */
   readonly obstacle?: ActorKey | undefined
+  /** The target of a write that one of these calls has made through the node [write-beside-forbids-retry]. */
+  readonly writtenBeside?: string | undefined
 }
 
 type ParticipantVersion = Pick<Participant, 'token' | 'writes'>
@@ -137,6 +139,7 @@ export const report = object<ParticipantReport>({
   workMs: amount(),
   setback: optional(oneOf('wounded', 'conflict', 'phantom', 'expired', 'error')),
   obstacle: optional(actor),
+  writtenBeside: optional(name),
 })
 
 export const step = variants<TransactionStep, 'kind'>('kind', {

@@ -8,6 +8,7 @@ import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { type ActorKey, actorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { Actor } from '../../api/actor.ts'
+import { Bypass } from '../../api/bypass.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { hasCode, MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
@@ -21,7 +22,6 @@ import { checkedOptions } from '../call/ref.ts'
 import { currentScope } from '../call/scope.ts'
 import { encodeArguments, type Target } from '../call/target.ts'
 import type { EnterScope } from '../call/through.ts'
-import { Bypass } from '../call/through.ts'
 import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 import { ifResultOutdated } from '../type/releases.ts'
 import { BUILT_IN, COMMIT, isReserved, RECEIPTS_TYPE } from '../type/reserved.ts'
@@ -173,7 +173,7 @@ export class AppTransactions {
         'BAD_INPUT',
         `${caller} used node.transaction, which could not include its own state. Make the calls through this.context.actor, and give the method transaction: true in options.methods`,
       )
-    Bypass.note('node.transaction')
+    Bypass.note('node.transaction', 'read')
     checkHost(mesh, 'a transaction of the app')
     client.checkTakesWork()
     const deadline = clock.now() + timeoutOf(options)
@@ -225,7 +225,7 @@ export class AppTransactions {
       calls.fail(failure)
       // The function may share variables with its next run, so the next attempt waits until this run's `finally` is over.
       if (returned && !transaction.verdict(failure)) await within(clock, returned, deadline - clock.now(), 0)
-      const final = transaction.verdict(failure)
+      const final = transaction.verdict(failure) ?? calls.objection
       if (final !== undefined) throw final.error
       await transaction.retry(failure)
     }
@@ -250,7 +250,7 @@ export class AppTransactions {
     try {
       const first = key && ((await ask('open')) as KeptResult | undefined)
       if (first) return repeated(first, key, classOf)
-      const value = await runWithTx(work, this.#parts, enter, scope.signal)
+      const value = await runWithTx(work, this.#parts, enter, scope.signal, calls.bypass)
       const kept = key && {
         digest: key.digest,
         returned: { value },
@@ -279,6 +279,7 @@ export class AppTransactions {
     transaction.isVoting = true
     if (thrown) return new Voting(steps, calls).refuse(thrown.error)
     if (primary === undefined) return new Voting(steps, calls).validate()
+    Bypass.note('node.transaction', 'write') // For an outer transaction, in whose code this one runs.
     const args = encode({ participants, ranges: calls.ranges, workMs: 0 })
     const timeoutMs = deadline - init.clock.now()
     return this.#commit({ primary: primary.actor, args, attempt: calls.attempt, timeoutMs }).catch(fatal)

@@ -9,6 +9,7 @@
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { Bypass } from '../../api/bypass.ts'
 import { hasCode } from '../../api/errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { hashOf } from '../call/keys.ts'
@@ -32,6 +33,7 @@ import {
   notAwaited,
   tooManyActors,
   tooManyQueries,
+  wroteBeside,
 } from './limits.ts'
 import type { Steps } from './steps.ts'
 
@@ -65,6 +67,10 @@ export class TransactionCalls implements InTransaction {
   readonly participants = new Map<ActorKey, Participant>()
   readonly ranges: Uint8Array[] = []
   readonly cancellation = new Cancellation()
+  /** Also learns from the reports what the calls below have written beside the transaction. */
+  readonly bypass = new Bypass()
+  /** Defined while the code runs, which it may go on doing after the attempt has failed. Never rejects. */
+  code: Promise<void> | undefined
   /** Once the attempt has failed, its code has no effect any more, and nobody waits for that code. */
   failure: AttemptFailure | undefined
   /** The error of a call that threw after a change below it. It replaces the code's result [no-half-call-commits]. */
@@ -98,6 +104,12 @@ export class TransactionCalls implements InTransaction {
     return this.#waitedMs
   }
 
+  /** The failure that has to replace any further attempt [write-beside-forbids-retry]. */
+  get objection(): AttemptFailure | undefined {
+    const { written } = this.bypass
+    return written === undefined ? undefined : fatal(wroteBeside(written))
+  }
+
   /** Call it when code begins to run. `deadline`: on the monotonic clock. Returns the transaction's part of its scope. */
   begin(deadline: number): Partial<CallScopeInit> {
     this.#began = this.#init.steps.clock.now()
@@ -107,10 +119,22 @@ export class TransactionCalls implements InTransaction {
     return { transaction: this, cancellation: this.cancellation, deadline, seed, waits }
   }
 
+  /** Waits for the code of earlier attempts (earlier-runs.ts), and fails this attempt if that code has written beside. */
+  async awaitEarlier(writtenBefore: Promise<string | undefined>): Promise<void> {
+    const ended = await this.#awaitEnd(this.waitFor(writtenBefore).then((target) => ({ target })))
+    if (ended?.target !== undefined) this.fail(fatal(wroteBeside(ended.target))) // [write-beside-forbids-retry]
+  }
+
   /** The outcome of the code, once its calls have ended. Undefined as soon as the attempt has failed. */
   outcomeOf<Outcome extends object>(
     returned: Outcome | Promise<Outcome>,
   ): Outcome | undefined | Promise<Outcome | undefined> {
+    if (returned instanceof Promise) {
+      const ended = (): void => {
+        this.code = undefined
+      }
+      this.code = returned.then(ended, ended)
+    }
     if (returned instanceof Promise || this.#open.size > 0) return this.#awaitEnd(returned)
     return this.failure ? undefined : returned
   }
@@ -175,7 +199,15 @@ export class TransactionCalls implements InTransaction {
     const { setback, obstacle } = this.failure ?? {}
     const participants = [...this.participants.values()]
     const ranges = this.ranges.length > 0 && { ranges: [...this.ranges] }
-    return { participants, ...ranges, workMs, ...(setback && { setback }), ...(obstacle && { obstacle }) }
+    const writtenBeside = this.bypass.written
+    return {
+      participants,
+      ...ranges,
+      workMs,
+      ...(setback && { setback }),
+      ...(obstacle && { obstacle }),
+      ...(writtenBeside && { writtenBeside }),
+    }
   }
 
   join(call: NestedCall): JoinedCall {
@@ -236,10 +268,11 @@ export class TransactionCalls implements InTransaction {
   }
 
   #take(
-    { participants, ranges = [], setback, obstacle }: ParticipantReport,
+    { participants, ranges = [], setback, obstacle, writtenBeside }: ParticipantReport,
     hasThrown: boolean,
     error: unknown,
   ): void {
+    this.bypass.written ??= writtenBeside
     for (const each of participants) this.add(each)
     for (const each of ranges) this.addRange(each)
     if (setback !== undefined) this.fail({ setback, obstacle, ...(setback === 'error' && { error }) })

@@ -38,6 +38,7 @@ import type { Waits } from '../call/waits.ts'
 import { IS_RUNNING, type TransactionAttempt } from '../messages/transaction-frames.ts'
 import { LOCK } from '../type/reserved.ts'
 import { type AttemptFailure, fatal, TransactionCalls } from './calls.ts'
+import { EarlierRuns } from './earlier-runs.ts'
 import { ATTEMPT_MS, notInTime, rangeKeptChanging, tookTooLong } from './limits.ts'
 import { Steps, type StepsInit } from './steps.ts'
 
@@ -58,12 +59,15 @@ export interface CoordinatorInit extends StepsInit {
 export class Coordinator {
   readonly init: CoordinatorInit
   readonly steps: Steps
+  /** The methods that have run at this peer in attempts that are over. */
+  readonly earlierRuns: EarlierRuns
   /** The transactions that this peer coordinates, by the names of their present attempts. */
   readonly running = new Map<string, CoordinatedTransaction>()
 
   constructor(init: CoordinatorInit) {
     this.init = init
     this.steps = new Steps(init)
+    this.earlierRuns = new EarlierRuns(init.clock)
     init.mesh.answer(IS_RUNNING, ({ attempt, wound }) => {
       const transaction = this.running.get(attempt)
       if (wound && transaction?.isVoting === false) transaction.calls.fail({ setback: 'wounded' }) // [wound-wait]

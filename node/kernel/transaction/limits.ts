@@ -80,6 +80,12 @@ export const notAwaited = (actor: ActorKey, method: string): Error =>
     `a transaction did not await its call of ${actor}.${method}, so nothing was changed. Await the call, or use ref.send`,
   )
 
+export const wroteBeside = (target: string): Error =>
+  new MeshError(
+    'AMBIGUOUS_RERUN',
+    `the transaction had to run again, but its code has written through the node, to ${target}, and would do that twice. That write stays, and the transaction has changed nothing. Make the write through tx, or through this.context in a method, also in helpers. Or make it after the transaction. If the called method only reads, give it read: true`,
+  )
+
 export const keyReused = (): Error =>
   new MeshError(
     'KEY_REUSED',

@@ -8,18 +8,12 @@
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { AnyRef } from '../../api/actor.ts'
+import type { Bypass } from '../../api/bypass.ts'
 import type { IndexOf } from '../../api/indexes.ts'
 import type { Transaction, TransactionWork } from '../../api/transactions.ts'
 import { madeThrough } from '../call/ref.ts'
 import { lateCall } from '../call/scope.ts'
-import {
-  Bypass,
-  type EnterScope,
-  indexThrough,
-  kvThrough,
-  methodsThrough,
-  type OwnerScope,
-} from '../call/through.ts'
+import { type EnterScope, indexThrough, kvThrough, methodsThrough, type OwnerScope } from '../call/through.ts'
 
 export interface TxParts {
   readonly node: Omit<Transaction, 'signal'>
@@ -32,8 +26,8 @@ export async function runWithTx<Result>(
   parts: TxParts,
   enter: EnterScope,
   signal: AbortSignal,
+  bypass: Bypass,
 ): Promise<Result> {
-  const bypass = new Bypass()
   let isOver = false
   const enterOpen: EnterScope = (start) => {
     if (isOver) throw lateCall()
@@ -42,7 +36,7 @@ export async function runWithTx<Result>(
   }
   let result: Result
   try {
-    result = await bypass.watch(() => work(makeTx(parts, enterOpen, signal)))
+    result = await bypass.watchFunction(() => work(makeTx(parts, enterOpen, signal)))
   } catch (error) {
     throw bypass.error(error) ?? error
   } finally {

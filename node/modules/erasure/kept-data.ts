@@ -22,7 +22,10 @@ import type { Queries } from '../queries/queries.ts'
 const CALLS_AT_A_TIME = 64
 
 /** Rejects like a call. */
-export async function eraseKeptData({ mesh, client, clock, types }: KernelParts, queries: Queries): Promise<void> {
+export async function eraseKeptData(
+  { mesh, client, clock, types }: KernelParts,
+  queries: Queries,
+): Promise<void> {
   const erase = (type: string, names: readonly string[]): Promise<unknown> =>
     Promise.all(
       names.map((name) =>

@@ -195,7 +195,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
         actor: actorKey(`mesh:${type}`, 'all'),
       })),
       () => ({ actor: DEAD_LETTERS, method: 'list', args: encode([{}]) }),
-      () => ({ actor: DEAD_LETTERS, method: 'adopt', args: encode([alarm, 0]) }),
+      () => ({ actor: DEAD_LETTERS, method: 'keep', args: encode([alarm]) }),
     ]
     for (const change of changes)
       await expect(
@@ -315,17 +315,17 @@ test('a host that was misled passes on nothing that its author may not write', a
   expect([victim.pointer!.key === next.key, victim.roleOf(command.peer)]).toEqual([false, 'host'])
 })
 
-test('a caller cannot hide the dead letters with one that is unreadable', async () => {
+test('a caller cannot send to the dead letters, nor hide them with one that is unreadable', async () => {
   const [a, b] = await meshWith('call')
   const args = Uint8Array.of(255)
-  const work = { origin: {}, target: 'Counter/c', method: 'fail', args, init: args, attempts: 1, cause: '' }
-  await withFrames(
-    ({ method }) => (method === 'adopt' ? { method: 'keep', args: encode([work]) } : {}),
-    async () => {
-      await counterAt(b).send.fail()
-      await soon(async () => expect(await a.admin.deadLetters.list()).toMatchObject([{ args: [args] }]))
-    },
-  )
+  const post = (target: string) =>
+    withFrames(
+      () => ({ args: encode([{ target, method: 'fail', args, init: args }]) }),
+      () => counterAt(b).send.fail(),
+    )
+  await expect(post(DEAD_LETTERS)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await post('Counter/c')
+  await soon(async () => expect(await a.admin.deadLetters.list()).toMatchObject([{ args: [args] }]))
 })
 
 test('a host manages actors, and cannot decide who belongs', async () => {

@@ -173,6 +173,16 @@ test('what a method wants for later has a trace of its own, with a link to it', 
   }
 })
 
+test('a send of the app has a link to the span that made it, although an outbox delivers it', async () => {
+  const mesh = await peers('abc')
+  await traced(mesh, () => mesh.node('a').runtime.ref(Counter, 'x').send.increment())
+  await mesh.clock.run(10_000)
+  await tracers.forceFlush()
+  const named = (name: string) => spans.getFinishedSpans().filter((span) => span.name === name)
+  const { spanId } = named('request')[0]!.spanContext()
+  expect(named('Counter/increment')).toMatchObject([{ links: [{ context: { spanId } }] }])
+})
+
 test('an error is in both spans by its code, and not by its text', async () => {
   const mesh = await peers('ab')
   await traced(mesh, () =>

@@ -484,7 +484,9 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
   await node.actor(Profile, 'again').tell(secret)
   await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).toHaveLength(4), 20_000)
   await node.admin.actors.erase() // puts the blocks into tables and blob files
-  for (const name of ['keyed', 'again', 'stopped', 'large'])
+  await node.actor(Profile, 'sent').send.set(secret)
+  await vi.waitFor(async () => expect(await node.hasActor(Profile, 'sent')).toBe(true), { interval: 5 })
+  for (const name of ['keyed', 'again', 'stopped', 'large', 'sent'])
     await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
   await node.actor(Profile, 'again').set('new')
   const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
