@@ -5,7 +5,8 @@ import { expect, test, vi } from 'vitest'
 import { readPlain } from '../checkpoint/cbor-reader.ts'
 import { writePlain } from '../checkpoint/cbor-writer.ts'
 import { encode } from '../checkpoint/records/codec.ts'
-import { type ActorKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
+import { type ActorKey, nameOfActor, type PeerId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
+import { outboxFor } from '../node/kernel/call/target.ts'
 import { DEAD_LETTERS } from '../node/kernel/task-queue/failed-work.ts'
 import { meshOf } from './actor-stage.ts'
 import { extremesOf } from './extremes.ts'
@@ -121,7 +122,13 @@ test('each field of a send that is posted', async () => {
   const target = runtime!.target(typeOfActor(a), nameOfActor(a))
   await at.mesh.await(runtime!.client.send(target, 'size', []))
   const outbox = outboxFor(target).key
-  const send = { target: a, method: 'addThenThrow', args: encode(['x']), init: BYTES[0], trace: optional.trace }
+  const send = {
+    target: a,
+    method: 'addThenThrow',
+    args: encode(['x']),
+    init: BYTES[0],
+    trace: optional.trace,
+  }
   await attack(
     'call',
     outbox,

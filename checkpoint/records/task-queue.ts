@@ -58,7 +58,7 @@ export interface CallIssuer {
    * The call ID of the last run, if that run was interrupted. The next run derives its nested calls from the same ID (ADR 0051).
    */
   readonly resumes?: CallId | undefined
-  /** The first sender and its task number, if the call was a send. */
+  /** The first sender and its task number, if the call was a send of an actor. */
   readonly send?: FirstSend | undefined
 }
 

@@ -63,21 +63,40 @@ test('[awaited-send-is-stored]: it rejects if the mesh cannot store it', async (
   })
 })
 
-test('[one-outbox-per-target]: sends keep their order through retries, from whichever peer they come', async () => {
+test('[one-outbox-per-target]: sends keep their order through a failover, from whichever peer they come', async () => {
   const { mesh, mailer } = await stage(3)
   const later = Array.from({ length: 20 }, (_, n) => `${n}`)
-  down.add('ada')
-  await mailer.send.mail('ada')
-  for (const [n, to] of later.entries())
-    await mesh
-      .peer(n % 3)
-      .actor(Mailer, 'main')
-      .send.mail(to)
+  await mailer.mailed()
+  down.add('slow')
+  await mailer.send.mail('slow')
+  for (const [n, to] of later.entries()) {
+    const sender = mesh.peer(n % 3)
+    await sender.actor(Mailer, 'main').send.mail(to)
+  }
   await Promise.all(later.map((to) => mailer.send.mail(to)))
   down.clear()
-  await mesh.advance('5 seconds')
-  expect(await mailer.mailed()).toEqual(['ada', ...later, ...later])
+  await mesh.crash(mesh.hostOf(mailer))
+  await mesh.advance('1 minute')
+  expect(await mailer.mailed()).toEqual(['slow', ...later, ...later])
 })
+
+test.each(['stays', 'restarts'])(
+  '[failed-app-send-steps-aside], and takes effect once if its host %s',
+  async (host) => {
+    const { mesh, mailer } = await stage(1)
+    down.add('ada')
+    for (const to of ['ada', 'bob', 'cy']) await mailer.send.mail(to)
+    await mesh.advance(500)
+    expect(await mailer.mailed()).toEqual(['bob', 'cy'])
+    down.clear()
+    if (host === 'restarts') {
+      await mesh.crash(0)
+      await mesh.restart(0)
+    }
+    await mesh.advance('1 minute')
+    expect(await mailer.mailed()).toEqual(['bob', 'cy', 'ada'])
+  },
+)
 
 test('one that fails for good is a dead letter of the app, and keeps its idempotency key', async () => {
   const { mesh, node, mailer } = await stage(3)

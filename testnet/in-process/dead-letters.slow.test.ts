@@ -220,15 +220,16 @@ test('failed sends of the app do not wait for each other', async () => {
   expect(await node.admin.deadLetters.list()).toHaveLength(20)
 })
 
-test('a node that closes says which sends of its app are lost', async () => {
-  const { mesh, lines } = await stage()
+test('a send of the app outlives its node, which has closed while the target could not start', async () => {
+  const { mesh } = await stage()
   await mesh.peer(0).actor(Mailer, 'down').send.mail('ada')
   await mesh.peer(0)[CLOSE]()
-  await mesh.advance('1 second')
-  expect(lines.join()).toContain('is lost unless its method has run, because this node was closed first')
+  outside.isDown = false
+  await mesh.advance('2 minutes')
+  expect(await mesh.actor(Mailer, 'down').sent()).toEqual(['ada'])
 })
 
-test('a send of the app that fails late in a leave is kept', async () => {
+test('a leave stores the sends of the app, and one that fails afterwards is kept', async () => {
   const gates = new Map(['first', 'late'].map((to) => [to, Promise.withResolvers<void>()]))
   class Slow extends Mailer {
     override async mail(to: string) {
@@ -239,9 +240,9 @@ test('a send of the app that fails late in a leave is kept', async () => {
   const { mesh } = await stage({ Mailer: Slow, Order })
   const app = mesh.peer(2)
   await app.actor(Slow, 'main').send.mail('first')
+  const late = app.actor(Slow, 'main').send.mail('late')
   const left = app.leave()
-  await mesh.advance(100)
-  await app.actor(Slow, 'main').send.mail('late')
+  await late
   for (const gate of gates.values()) {
     gate.resolve()
     await mesh.advance('3 seconds')

@@ -195,7 +195,8 @@ test('a dead letter keeps its version', async () => {
   await mesh.advance('5 hours')
   await deploy(100, raised({ 0: times(100) }))
   bank.isOpen = true
-  await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
+  const ids = (await mesh.node.admin.deadLetters.list()).map(({ id }) => id)
+  await mesh.node.admin.deadLetters.retry(ids, { force: true }) // The actor that has sent for the transaction is gone.
   await mesh.advance('1 minute')
   expect(await charged()).toEqual(each(2000))
 })

@@ -1,11 +1,13 @@
 // A send of an actor is stored with that actor's state. The app has no state, so it asks a built-in actor, an `AppOutbox`, to make
-// the send. From then on it is a send like any other (outbox.ts), with the same order, retries and dead letters.
+// the send. From then on, outbox.ts delivers it, retries it, and makes it a dead letter, like any other.
 //
 //     await mailer.send.mail(…)  ── post ──▶  mesh:outbox/Mailer-3  ── mail ──▶  Mailer/main
 //                                ◀─ stored ──
 //
 // - [awaited-send-is-stored] A send of the app resolves only when the record of its `AppOutbox` is durable.
 // - [one-outbox-per-target] All sends of the app to one actor go through the same `AppOutbox`, which keeps their order.
+// - [failed-app-send-steps-aside] The app's sends come from unrelated requests. So later ones do not wait for the retries of one
+//   that has thrown. Otherwise twenty bad addresses would hold up all other mails for half an hour.
 // - [stuck-target-leaves-room] No `AppOutbox` serves two types, and a target gets no more room than is still free. So neither a
 //   type without a host nor a halted actor takes the room that the sends to others need.
 

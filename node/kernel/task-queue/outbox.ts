@@ -83,11 +83,12 @@ const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to
 /** The key of one FIFO queue, or "line": usually the target, or the number of a send that has a line to itself. */
 type SendQueueKey = ActorKey | number
 
-/** The run of a job gets a line to itself, so that it does not wait for another job's retries. */
-const lineOf = ({ n, target, origin }: SendEntry): SendQueueKey => (origin?.job ? n : target)
-
-/** The sender that events and dead letters name. */
-const senderOf = (actor: ActorKey): Pick<CallIssuer, 'from'> => (isAppOutbox(actor) ? {} : { from: actor })
+/**
+ * The run of a job gets a line to itself, so that it does not wait for another job's retries. So does a send of the app once it
+ * has failed [failed-app-send-steps-aside].
+ */
+const lineOf = (actor: ActorKey, { n, target, origin, failures }: SendEntry): SendQueueKey =>
+  origin?.job || (failures && isAppOutbox(actor) && target !== DEAD_LETTERS) ? n : target
 
 export class Outbox {
   readonly #init: OutboxInit
@@ -130,7 +131,7 @@ export class Outbox {
 
   /** Takes an entry whose record is acknowledged [send-after-commit]. */
   add(entry: SendEntry): void {
-    const line = lineOf(entry)
+    const line = lineOf(this.#init.actor, entry)
     const queue = this.#queues.get(line)
     if (queue === undefined) void this.#serve(line, entry)
     else queue.push(entry)
@@ -168,11 +169,11 @@ export class Outbox {
     this.#queues.delete(line)
   }
 
-  /** Delivers and retries the line's first send, until it succeeds or fails for good. Rejects if the actor has left this peer. */
+  /** Delivers and retries the line's first send, until it has ended or changed its line. Rejects if the actor has left this peer. */
   async #carryOut(queue: SendQueue, entry: SendEntry): Promise<void> {
     const { services, actor } = this.#init
     const { n, target, init, method } = entry
-    const origin: CallIssuer = entry.origin ?? senderOf(actor)
+    const origin: CallIssuer = entry.origin ?? (isAppOutbox(actor) ? {} : { from: actor })
     const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
     // A resumed run gets one attempt: the results of its earlier nested calls may be gone, and only an operator may repeat them.
     const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
@@ -209,6 +210,8 @@ export class Outbox {
       // Detached, so that a listener's error cannot stop the outbox.
       void Promise.resolve().then(() => services.sendFailed(event, isDropped ? NOT_KEPT : undefined))
       if (retryAt === undefined || this.#stopped) return
+      const retry = { ...entry, failures, retryAt, seed }
+      if (lineOf(actor, retry) !== lineOf(actor, entry)) return this.add(retry)
     }
     if (origin.job) return this.#commit(['answered', n], ...this.#reportOf(entry, undefined))
     this.#answered.push(n)
@@ -305,7 +308,7 @@ function deadLetterOf(
   keepsCalls: boolean,
 ): TaskQueueChange {
   const { n, target, incarnation, method, args, init, version, seed } = entry
-  const origin: CallIssuer = entry.origin ?? { ...senderOf(actor), send: { caller, n } }
+  const origin: CallIssuer = entry.origin ?? (isAppOutbox(actor) ? {} : { from: actor, send: { caller, n } })
   const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
   const id = { caller, n, path: '' }
   const { cause, code } = causeOf(error)

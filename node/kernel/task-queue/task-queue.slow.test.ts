@@ -224,12 +224,12 @@ describe('sends', () => {
     })
   })
 
-  test('outside of an actor, a send resolves at once, and a failure is reported', async () => {
+  test('outside of an actor, a send resolves when it is stored, and a failure is reported', async () => {
     const { mesh, sends, got } = await stage()
     const { runtime } = first(mesh)
-    await runtime.ref(Inbox, 'x').send.put('from the app')
-    await runtime.ref(Inbox, 'x').send.refuse('bad')
-    await mesh.untilTrue(() => runtime.client.pending === 0)
+    await mesh.await(runtime.ref(Inbox, 'x').send.put('from the app'))
+    await mesh.await(runtime.ref(Inbox, 'x').send.refuse('bad'))
+    await mesh.untilTrue(() => sends.length > 0)
     expect(await got('x')).toEqual(['from the app'])
     expect(sends).toEqual([expect.objectContaining({ from: undefined, method: 'refuse' })])
     expect(await failure(runtime.ref(Inbox, 'x').send.put((() => {}) as unknown as string))).toMatchObject({
