@@ -238,7 +238,7 @@ describe.each<[string, ActorOptions]>([
     const ref = runtime.ref('Ledger', 'a')
     const expectAbsent = async (): Promise<void> => {
       await call('sender', 'post', 'x', 'Ledger', 'a')
-      await ref.send.add!('sent')
+      await mesh.await(ref.send.add!('sent'))
       const asked = [ref.add!('x'), ref.all!(), ref.watch.all!().fresh()].map(code)
       expect(await mesh.await(Promise.all(asked))).toEqual(Array(3).fill('NOT_FOUND'))
       await mesh.clock.run(2000)
@@ -247,8 +247,8 @@ describe.each<[string, ActorOptions]>([
     }
     await call('sender', 'open', 's')
     await expectAbsent()
-    await ref.send.open!('opened')
-    await ref.send.add!('behind')
+    await mesh.await(ref.send.open!('opened'))
+    await mesh.await(ref.send.add!('behind'))
     await mesh.until('it has an owner', () => at.entry('a')?.owner != null)
     await crash('a')
     const watched = ref.watch.all!()

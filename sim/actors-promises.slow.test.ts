@@ -78,7 +78,7 @@ async function stage() {
   }
   const promise = (kind: string, method: string): Promise<unknown> =>
     kind === 'send of the app'
-      ? runtime.ref('Ledger', 'b').send[method]!()
+      ? mesh.await(runtime.ref('Ledger', 'b').send[method]!())
       : at.call(app, kind === 'alarm' ? 'b' : 'a', 'promise', kind, method)
   const letters = () => mesh.await(runtime.deadLetters.list())
   return { at, app, mesh, runtime, world, crashIn, promise, letters }

@@ -285,7 +285,7 @@ test.each(['restart', 'kill'] as const)(
         /"mesh actors restart Ledger\/.*admin.actors.restart.*"mesh actors delete /,
       ),
     })
-    await ref(zero, one).send.work('sent')
+    await at.mesh.await(ref(zero, one).send.work('sent'))
     // A send that is on its way when the host dies may have run, and this class allows no second attempt.
     await at.mesh.clock.run(3000)
     await at.mesh.until('its state is copied', () => at.entry(one)!.segments.length === 0)

@@ -12,7 +12,8 @@ test('sends of an app wait behind slow ones for as long as it takes, and none is
   const { at, ref, done, place, aborted } = await meshWithJobs(3)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await place('a', one)
-  for (const job of ['x', 'y', 'z']) await ref(zero, 'a').with({ timeoutMs: 1000 }).send.work(job, 40_000)
+  for (const job of ['x', 'y', 'z'])
+    await at.mesh.await(ref(zero, 'a').with({ timeoutMs: 1000 }).send.work(job, 40_000))
   await at.mesh.clock.run(2 * MINUTE + 1000)
   expect([await done(zero, 'a'), aborted, at.failed]).toEqual([['x', 'y', 'z'], [], []])
 })
@@ -70,7 +71,7 @@ test('the sends that wait for an actor do not fill its mailbox by being repeated
   const [only] = at.ids as [PeerId]
   const late = at.runtimes.get(only)!.ref(Late, 'a')
   const tokens = Array.from({ length: 100 }, (_, n) => `t${n}`)
-  for (const token of tokens) await late.send.add(token)
+  for (const token of tokens) await at.mesh.await(late.send.add(token))
   await at.mesh.clock.run(6 * 60_000)
   isBroken = false
   await at.mesh.clock.run(20_000)

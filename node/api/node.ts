@@ -226,7 +226,7 @@ export interface NodeEvents {
   readonly 'head:changed': { readonly head: PeerRef | null; readonly term: number }
   /** The others considered this peer lost: it dropped its actors and continues as if newly started. */
   readonly fenced: { readonly boot: string }
-  /** A one-way call by an actor on this peer, or by this app, failed. */
+  /** A one-way call failed, which an actor on this peer has made, or which this peer was delivering for the app. */
   readonly 'send:failed': SendFailure
   /** The method of an alarm threw, for an actor on this peer. */
   readonly 'alarm:failed': AlarmFailure
@@ -242,7 +242,7 @@ export interface SendFailure extends ActorName {
   readonly method: string
   /** Counts from 1. */
   readonly attempt: number
-  /** False: it has failed for good. It becomes a dead letter, unless the app sent it and has cancelled it, or its node has stopped. */
+  /** False: it has failed for good. It becomes a dead letter, unless its target was deleted. */
   readonly willRetry: boolean
   /** The error of the method, or the reason why it was not called. */
   readonly error: unknown
@@ -338,7 +338,7 @@ export interface MeshNode {
   /** For operators: the status, members, backups, dead letters, and all else that the command `mesh` does. */
   readonly admin: Admin
   /**
-   * Finishes the calls and sends that this peer makes and runs, hands the actors over to other peers, and
+   * Finishes the calls that this peer makes and runs, stores its app's sends, hands the actors over to other peers, and
    * closes, after at most `settings.leaveTimeoutMs` and a few seconds. Calls that the app makes too late reject with
    * MESH_UNAVAILABLE and `executed: 'no'`. The last peer, and peers that all leave at once, keep everything on their disks, including the changes of
    * `onDeactivate`. The peer keeps its vote and its replicas, so two of three have to run; see `admin.members.remove`.

@@ -478,7 +478,7 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
   await keyed(node)
   for (const name of ['large', 'again', 'stopped'])
     await node.actor(Profile, name).set(secret + randomBytes(8000).toString('hex'))
-  await node.actor(Profile, 'large').send.refuse(secret)
+  await node.actor(Profile, 'keyed').send.refuse(secret)
   await node.actor(Profile, 'other').send.refuse('stays')
   await vi.waitFor(async () => expect(await node.admin.deadLetters.list()).toHaveLength(2), 10_000)
   await node.actor(Profile, 'again').tell(secret)
