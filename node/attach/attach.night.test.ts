@@ -158,9 +158,10 @@ function load(node: MeshNode, prefix = ''): () => Promise<void> {
   const counts = Promise.all([
     loop((n) =>
       Promise.all([
-        purse('list').note(3 * n),
-        purse('list').send.note(3 * n + 1),
-        purse('list').note(3 * n + 2),
+        purse('list').note(2 * n),
+        purse('list').note(2 * n + 1),
+        purse('inbox').send.note(2 * n),
+        purse('inbox').send.note(2 * n + 1),
       ]),
     ),
     loop(() => purse('outer').addTo(`${prefix}inner`, 20)),
@@ -177,7 +178,9 @@ function load(node: MeshNode, prefix = ''): () => Promise<void> {
   return async () => {
     isStopped = true
     const [notes, nested, transfers] = await counts
-    expect(await purse('list').tokens()).toEqual(Array.from({ length: 3 * notes }, (_, n) => n))
+    const tokens = Array.from({ length: 2 * notes }, (_, n) => n)
+    expect(await purse('list').tokens()).toEqual(tokens)
+    await expect.poll(() => purse('inbox').tokens(), { timeout: 20_000 }).toEqual(tokens)
     const coins = ['outer', 'inner', 'from', 'to'].map((name) => purse(name).coins())
     expect(await Promise.all(coins)).toEqual([nested, nested, -transfers, transfers])
   }

@@ -1,5 +1,6 @@
 // What the suites of Better Auth do not try: costs, races, later releases, and the passing of time.
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { type BetterAuthOptions, betterAuth } from 'better-auth'
 import { admin, magicLink, organization, twoFactor, username } from 'better-auth/plugins'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -257,17 +258,20 @@ test('[auth-commit-checks] no increment is lost or passes its limit, in transact
   expect((await times(80, () => adapter.incrementOne(upTo(78)))).filter(Boolean)).toHaveLength(70)
 })
 
+/** Runs `work` like another request, outside of the running transaction's asynchronous context. */
+const asStranger = AsyncLocalStorage.snapshot()
+
 test('[auth-no-orphans] no session outlasts its user, whichever of the two commits first', async () => {
   const { mesh, auth, adapter, internalAdapter } = await start()
   const [ada, bob] = [await signUp(auth, 'ada'), await signUp(auth, 'bob')]
   let runs = 0
   await adapter.transaction(async (inside) => {
     await inside.delete({ model: 'user', where: byId(ada.id) })
-    if (++runs === 1) await internalAdapter.createSession(ada.id)
+    if (++runs === 1) await asStranger(() => internalAdapter.createSession(ada.id))
   })
   const late = adapter.transaction(async (inside) => {
     await inside.create({ model: 'session', data: { userId: bob.id, token: 't', expiresAt: inDays(1) } })
-    await internalAdapter.deleteUser(bob.id)
+    await asStranger(() => internalAdapter.deleteUser(bob.id))
   })
   await expect(late).rejects.toThrow('names no user')
   expect(await census(mesh.node)).toEqual({})
@@ -462,7 +466,7 @@ test('[auth-no-orphans] a record that a large cascade has yet to delete gets no 
   const parent = await add('folder', id)
   const late = adapter.transaction(async (inside) => {
     await inside.create({ model: 'file', data: { parent } })
-    await mesh.node.deleteActor(AuthUser, id) // as between the commit of a deletion and its sends
+    await asStranger(() => mesh.node.deleteActor(AuthUser, id)) // as between the commit of a deletion and its sends
   })
   await expect(late).rejects.toThrow('names no user')
 })

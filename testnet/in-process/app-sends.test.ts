@@ -23,6 +23,9 @@ class Mailer extends Actor {
   async forward(to: string) {
     await this.context.actor(Mailer, 'archive').mail(to)
   }
+  refuse(_text: string) {
+    throw new Error('no')
+  }
   ignore(_text: string) {}
   mailed() {
     return this.state.mailed
@@ -117,6 +120,20 @@ test('one that fails for good is a dead letter of the app, and keeps its idempot
   await mesh.settle()
   expect(await mailer.mailed()).toEqual(['ada'])
   expect(keys).toEqual(Array(4).fill(keys[0]))
+})
+
+test('one for which the dead letters have no room waits in its outbox', async () => {
+  const { mesh, node, mailer } = await stage(1)
+  const large = 'x'.repeat(6 * 1024 * 1024)
+  const ids = async () => (await node.admin.deadLetters.list()).map(({ id }) => id)
+  for (let n = 0; n < 3; n++) {
+    await mailer.send.refuse(large)
+    await mesh.advance('5 seconds')
+  }
+  expect(await ids()).toEqual([1, 2])
+  await node.admin.deadLetters.drop([1])
+  await mesh.advance('2 minutes')
+  expect(await ids()).toEqual([2, 3])
 })
 
 test('[stuck-target-leaves-room]: the sends to an actor that hangs are refused in the end, and no others', async () => {
