@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { MemoryTable } from '../../checkpoint/store/sorted-table.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { index } from '../../node/api/indexes.ts'
+import { outside } from '../../node/api/running-call.ts'
 import type { Transaction } from '../../node/api/transactions.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 
@@ -370,7 +371,7 @@ test('a transaction whose range never rests fails with advice', async () => {
   let writes = 0
   const disturbed = async (tx: Transaction): Promise<void> => {
     await values(tx).count()
-    await row('x').set(writes++)
+    await outside(() => row('x').set(writes++)) // like another request
   }
   const ended = runtime.transactions.run(disturbed, { timeoutMs: 2000 })
   await expect(mesh.await(ended)).rejects.toMatchObject({
