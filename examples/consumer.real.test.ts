@@ -1,7 +1,7 @@
 // The consumer on a test mesh, through crashes, outages and an expired cursor.
 
 import { Actor, type Change, defineMesh } from 'actor-mesh'
-import { createTestMesh } from 'actor-mesh/test'
+import { createTestMesh, everyCrash } from 'actor-mesh/test'
 import { expect, onTestFinished, test } from 'vitest'
 import { Consumer } from './consumer.ts'
 
@@ -102,4 +102,32 @@ test('the copy is made anew if the mesh has forgotten a deletion that the consum
   await mesh.deploy(app)
   await mesh.advance('5 seconds')
   expect([copy(), engine.resets]).toEqual([{ b: 'bread' }, 1])
+})
+
+test('a consumer that sends to an actor goes on through every crash', async () => {
+  class Copy extends Actor {
+    override state = { texts: {} as Record<string, string | undefined> }
+    put(name: string, text: string | undefined) {
+      this.state.texts[name] = text
+    }
+    texts() {
+      return this.state.texts
+    }
+  }
+  class Copier extends Consumer<Note['state']> {
+    protected _changes(after: string | undefined) {
+      return this.context.changes(Note, { after })
+    }
+    protected _handle({ name, state }: Change<Note['state']>) {
+      return this.context.actor(Copy, 'one').send.put(name, state?.text)
+    }
+    protected _reset() {}
+  }
+  const only = (crash: string) => /^(before|after) \d+$/.test(crash)
+  await everyCrash({ actors: { Note, Copy, Copier }, only }, async (mesh) => {
+    for (const name of ['a', 'b']) await mesh.actor(Note, name).write(name)
+    await mesh.actor(Copier, 'one').catchUp()
+    await mesh.advance('10 seconds')
+    expect(await mesh.actor(Copy, 'one').texts()).toEqual({ a: 'a', b: 'b' })
+  })
 })

@@ -15,12 +15,12 @@ export class ImmortalActor extends Actor {
   static readonly options = { isolation: 'worker', methods: { progress: { read: true } } }
   override state = { step: 0, weights: initialWeights() }
 
-  /** Trains until the model has had `steps` steps in all. After a crash, this runs again from the last checkpoint. */
-  async train(steps: number): Promise<number> {
+  /** Trains until the model has had `steps` steps in all. Each checkpoint stores the state, and calls `train` again. */
+  train(steps: number): number {
     while (this.state.step < steps) {
       learn(this.state.weights, this.state.step)
       this.state.step += 1
-      if (this.state.step % 100 === 0) await this.checkpoint()
+      if (this.state.step % 100 === 0) return this.checkpoint()
     }
     return lossOf(this.state.weights)
   }

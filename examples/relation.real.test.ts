@@ -21,7 +21,7 @@ class Article extends Actor {
     this.workflows.start('delete', this._delete)
   }
   async _delete(flow: Workflow) {
-    await flow.step('remove the pairs', () => removePairs(this.context, Favourite, 'byTo', this.context.name))
+    await removePairs(flow, this.context, Favourite, 'byTo', this.context.name)
     await flow.turn('delete the article', () => this.context.deleteSelf())
   }
 }

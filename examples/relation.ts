@@ -6,7 +6,7 @@
 //   await node.actor(Favourite, pair('ada', 'tea')).add()
 //   await node.index(Favourite, 'byTo').count({ prefix: ['tea'] })
 
-import { Actor, type ActorContext, type ActorOptions, index } from 'actor-mesh'
+import { Actor, type ActorContext, type ActorOptions, index, type Workflow } from 'actor-mesh'
 
 const escaped = (end: string) => end.replace(/[%:]/g, encodeURIComponent)
 const unescaped = (end: string) => end.replace(/%25|%3A/g, decodeURIComponent)
@@ -56,16 +56,20 @@ export abstract class Relation extends Actor<PairState> {
   }
 }
 
-/** Removes all pairs with one end. Call it in a step of a workflow, which goes on after a crash. */
+/** Removes all pairs with one end. Each page is a step of the workflow, so that the mesh stores the calls of only one. */
 export async function removePairs(
+  flow: Workflow,
   context: ActorContext,
   type: (new () => Relation) & Pick<typeof Relation, 'indexes'>,
   direction: 'byFrom' | 'byTo',
   end: string,
 ): Promise<void> {
-  for (;;) {
-    const { rows } = await context.index(type, direction).page({ prefix: [end] })
-    if (rows.length === 0) return
-    await Promise.all(rows.map(({ name }) => context.actor(type, name).remove()))
+  const removePage = async ({ key: idempotencyKey }: { key: string }) => {
+    const { rows } = await context.index(type, direction).page({ prefix: [end], limit: 1000 })
+    // Without a key, a step that throws after some of its calls would get no retry.
+    await Promise.all(rows.map(({ name }) => context.actor(type, name).with({ idempotencyKey }).remove()))
+    return rows.length
   }
+  let page = 1
+  while (await flow.step(`remove ${type.name} ${direction} ${page}`, removePage)) page++
 }

@@ -18,18 +18,15 @@ export const STEPS_PER_CHECKPOINT = 10
 
 export class Worker extends Actor {
   static readonly options = { isolation: 'worker' }
-  override state = { job: '', step: 0, weights: initialWeights() }
+  override state = { step: 0, weights: initialWeights() }
 
-  /** Trains `weights` on the batches that begin with `firstBatch`. */
-  async train(weights: Float64Array, firstBatch: number): Promise<Float64Array> {
-    // A call that goes on after a crash has the same key, and must keep its progress.
-    const job = this.context.idempotencyKey
-    if (this.state.job !== job) this.state = { job, step: 0, weights }
-
+  /** Trains `weights` on the batches that begin with `firstBatch`. A checkpoint leaves `weights` out, so only a new job resets. */
+  train(firstBatch: number, weights?: Float64Array): Float64Array {
+    if (weights) this.state = { step: 0, weights }
     while (this.state.step < STEPS_PER_ROUND) {
       learn(this.state.weights, firstBatch + this.state.step)
       this.state.step += 1
-      if (this.state.step % STEPS_PER_CHECKPOINT === 0) await this.checkpoint()
+      if (this.state.step % STEPS_PER_CHECKPOINT === 0) return this.checkpoint(firstBatch)
     }
     return this.state.weights
   }
@@ -41,20 +38,18 @@ export class Controller extends Actor {
 
   /** Trains until the model has had `rounds` rounds in all. */
   async train(rounds: number): Promise<Float64Array> {
-    while (this.state.round < rounds) {
-      const { round, weights } = this.state
-      // If this controller's host dies, the next one makes the same calls, and waits for the workers' first runs.
-      const results = await Promise.all(
-        Array.from({ length: WORKERS }, (_, n) => {
-          const worker = this.context.actor(Worker, `${this.context.name}-${n}`)
-          return worker.train(weights, (round * WORKERS + n) * STEPS_PER_ROUND)
-        }),
-      )
-      this.state.weights = weights.map((_, i) => results.reduce((sum, each) => sum + each[i]!, 0) / WORKERS)
-      this.state.round += 1
-      await this.checkpoint()
-    }
-    return this.state.weights
+    const { round, weights } = this.state
+    if (round >= rounds) return weights
+    // If this controller's host dies, the next one makes the same calls, and waits for the workers' first runs.
+    const results = await Promise.all(
+      Array.from({ length: WORKERS }, (_, n) => {
+        const worker = this.context.actor(Worker, `${this.context.name}-${n}`)
+        return worker.train((round * WORKERS + n) * STEPS_PER_ROUND, weights)
+      }),
+    )
+    this.state.weights = weights.map((_, i) => results.reduce((sum, each) => sum + each[i]!, 0) / WORKERS)
+    this.state.round += 1
+    return this.checkpoint() // Stores this round, and calls `train` again for the next.
   }
 
   /** The number of finished rounds. */

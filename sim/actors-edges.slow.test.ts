@@ -10,6 +10,8 @@ import { Ledger, WideLedger } from './ledger.ts'
 async function stage(options: ActorOptions = {}) {
   const app = nameOf(0)
   const pause = (ms: number) => new Promise<void>((resolve) => at.mesh.clock.set(ms, resolve))
+  /** The epochs in which an onActivate has got an answer from another actor. */
+  const asked: number[] = []
   class Account extends Ledger {
     static readonly actorName = 'Ledger'
     static override readonly options = { ...Ledger.options, ...options }
@@ -21,13 +23,14 @@ async function stage(options: ActorOptions = {}) {
       if (this.context.name === 'expired') this.context.deleteSelf()
       if (this.context.name === 'slow') await pause(3000)
       if (this.context.name !== 'asks' || restored) return
-      await this.context.actor('WideLedger', 'wide').add!('asked')
+      await this.context.actor('WideLedger', 'wide').all!()
+      asked.push(this.context.epoch)
       await pause(500)
       if (this.state.tokens.includes('bad')) throw new Error('no such plan')
       this.add('set up')
     }
     protected override async onDeactivate(): Promise<void> {
-      if (this.context.name === 'polite') this.add(await code(this.context.actor('Ledger', 'b').add!('bye')))
+      if (this.context.name === 'polite') this.add(await code(this.context.actor('Ledger', 'b').all!()))
     }
     async work(ms: number): Promise<void> {
       await pause(ms)
@@ -74,7 +77,7 @@ async function stage(options: ActorOptions = {}) {
     const to = at.others(app, at.owner('b'))[0]!
     return mesh.await(mesh.peers.get(app)!.driver.command({ kind: 'move', shard, epoch, to }))
   }
-  return { at, app, mesh, beginMove, runtime: at.runtimes.get(app)! }
+  return { at, app, asked, mesh, beginMove, runtime: at.runtimes.get(app)! }
 }
 
 test.each([
@@ -95,11 +98,11 @@ test.each([
 )
 
 test('[start-is-a-change] a first state that onActivate may have shown to others survives the loss of its host', async () => {
-  const { at, app, mesh } = await stage()
+  const { at, app, asked, mesh } = await stage()
   const { epoch } = at.entry('b')!
   const first = at.send(app, 'asks', 'add', ['x'])
   await mesh.clock.run(200)
-  expect(await at.tokens(app, 'wide')).toContain('asked')
+  expect(asked).toEqual([epoch])
   mesh.kill(at.owner('asks'))
   expect(await mesh.await(first)).toMatchObject({ life: epoch })
 })

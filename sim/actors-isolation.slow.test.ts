@@ -131,7 +131,7 @@ test('a call without retries fails with the reason why the thread ended, and ano
   expect(await at.tokens(zero, 'a')).toEqual(['first'])
 })
 
-test('[relaxed-only-to-caller]: checkpoint() in a thread: the saved changes survive the loss of the host', async () => {
+test('[relaxed-only-to-caller]: a synced method in a thread: the saved changes survive the loss of the host', async () => {
   const at = await meshOf(3, { types: [LooseLedger, Other] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -278,10 +278,10 @@ async function computation(seed: number) {
     }
     add(): void {}
     async train(steps: number): Promise<number> {
-      while (this.state.step < steps) {
+      if (this.state.step < steps) {
         this.state.step++
         await new Promise<void>((resolve) => rounds.push(resolve))
-        await this.checkpoint()
+        return this.checkpoint()
       }
       return this.state.step
     }

@@ -162,7 +162,7 @@ class Hooked extends Ledger {
   protected override async onActivate(restored: boolean): Promise<void> {
     hooked.starts++
     this.state.tokens.push(restored ? 'back' : 'born')
-    if (hooked.slow) await this.context.actor('Ledger', 'other').add!(`seen ${this.state.tokens.length}`)
+    if (hooked.slow) await this.context.actor('Ledger', 'other').all!()
     if (hooked.failing > 0) {
       hooked.failing--
       throw new Error(`not now: ${'and why '.repeat(10_000)}`)
@@ -213,6 +213,11 @@ test('[output-gate]: a host that is cut off during onActivate reveals nothing of
   await at.place('a', one, 'a1')
   await asleep(at, 'a')
   hooked.slow = true
+  const asked: PeerId[] = []
+  at.onFrame = ({ from, frame }) => {
+    if (frame.kind === 'call' && frame.actor === at.key('other')) asked.push(from)
+    return true
+  }
   at.split([one], at.others(one))
   const read = watch(at.send(one, 'a', 'all'))
   await at.mesh.clock.run(1000)
@@ -220,7 +225,7 @@ test('[output-gate]: a host that is cut off during onActivate reveals nothing of
   hooked.slow = false
   const tokens = await at.tokens(zero, 'a')
   expect(tokens.filter((token) => token === 'a1')).toEqual(['a1'])
-  expect((await at.tokens(zero, 'other')).filter((token) => token.startsWith('seen'))).toEqual([])
+  expect(asked).toEqual([])
   at.mesh.network.heal()
 })
 
@@ -314,13 +319,15 @@ test('kill: a running method can make no more calls', async () => {
   expect(await at.mesh.await(looping)).toBe('ACTOR_DIED')
 })
 
-const talkative = { is: false }
-/** When it ends, it tries to call another actor, and ignores errors. */
+const talkative = { is: false, answers: 0 }
+/** When it ends, it tries to read another actor, and ignores errors. */
 class Talkative extends Ledger {
   static readonly actorName = 'Ledger'
-  protected override async onDeactivate(reason: DeactivateReason): Promise<void> {
-    for (let n = 0; talkative.is && n < 5000 && this.context.key === 'Ledger/a'; n++)
-      await this.context.actor('Ledger', 'b').add!(`${reason} ${n}`).catch(() => {})
+  protected override async onDeactivate(): Promise<void> {
+    for (let n = 0; talkative.is && n < 5000 && this.context.key === 'Ledger/a'; n++) {
+      const answer = await this.context.actor('Ledger', 'b').all!().catch(() => undefined)
+      if (answer !== undefined) talkative.answers++
+    }
   }
 }
 test.each(['passivated', 'stopping', 'moving'] as const)(
@@ -328,11 +335,10 @@ test.each(['passivated', 'stopping', 'moving'] as const)(
   async (reason) => {
     const idleMs = reason === 'passivated' ? IDLE_MS : 0
     const at = await meshOf(5, { idleMs, types: [Talkative, WideLedger] })
-    const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
+    const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
     await at.place('a', one, 'a1')
     await at.place('b', two, 'b1')
-    const said = async () => (await at.tokens(three, 'b')).filter((token) => token.startsWith(reason)).length
-    talkative.is = true
+    Object.assign(talkative, { is: true, answers: 0 })
     if (reason === 'stopping')
       at.runtimes
         .get(zero)!
@@ -342,14 +348,14 @@ test.each(['passivated', 'stopping', 'moving'] as const)(
       const { key: shard, epoch } = at.entry('a')!
       await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', shard, epoch, to: two }))
     }
-    for (let waited = 0; waited < 50 && (await said()) === 0; waited++) await at.mesh.clock.run(100)
-    expect(await said()).toBeGreaterThan(0)
+    for (let waited = 0; waited < 50 && talkative.answers === 0; waited++) await at.mesh.clock.run(100)
+    expect(talkative.answers).toBeGreaterThan(0)
     const before = at.mesh.clock.now
     await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { force: true, keepName: true }))
     expect(at.mesh.clock.now - before).toBeLessThan(1000)
-    const then = await said()
+    const then = talkative.answers
     await at.mesh.clock.run(3000)
-    expect(await said()).toBe(then)
+    expect(talkative.answers).toBe(then)
     talkative.is = false
     expect(noticeOf(at, 'a')?.status).toBe('stopped')
     await at.mesh.await(at.runtimes.get(zero)!.create('Ledger', 'a'))
@@ -362,12 +368,12 @@ test('[output-gate]: a hook that took too long can make no more calls', async ()
   const [, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.place('b', two, 'b1')
-  talkative.is = true
+  Object.assign(talkative, { is: true, answers: 0 })
   await at.mesh.clock.run(IDLE_MS * 2 + 5000)
-  const { length } = await at.tokens(three, 'b')
-  expect(length).toBeGreaterThan(10)
+  const { answers } = talkative
+  expect(answers).toBeGreaterThan(10)
   await at.mesh.clock.run(3000)
-  expect((await at.tokens(three, 'b')).length).toBe(length)
+  expect(talkative.answers).toBe(answers)
   talkative.is = false
   expect(await at.tokens(three, 'a')).toEqual(['a1'])
 })

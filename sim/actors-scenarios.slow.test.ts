@@ -450,6 +450,11 @@ test('[output-gate]: nobody sees an unacknowledged change: no read, no error, no
   const far = outside.find((id) => id !== zero)!
   await at.place('b', far, 'b1')
   at.split([one], replicas) // its journal cannot grow, but all other peers still hear it
+  const asked: string[] = []
+  at.onFrame = ({ from, frame }) => {
+    if (from === one && frame.kind === 'call' && frame.actor === at.key('b')) asked.push(frame.method)
+    return true
+  }
   const lost = at.send(one, 'a', 'add', ['a2'])
   await at.mesh.clock.run(20)
   const calls = [
@@ -463,7 +468,7 @@ test('[output-gate]: nobody sees an unacknowledged change: no read, no error, no
   ].map((promise) => ({ promise, seen: watch(promise) }))
   await at.mesh.clock.run(900)
   expect(calls.map(({ seen }) => seen.settled)).toEqual(calls.map(() => false))
-  expect(await at.tokens(far, 'b')).toEqual(['b1'])
+  expect(asked).toEqual([])
   const boot = at.boot(one)
   at.split([one], at.others(one))
   await at.recovered(boot)

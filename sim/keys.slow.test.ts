@@ -9,7 +9,7 @@ import { restoreOne } from '../node/modules/past/backup/test-support/restore-one
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { around, cutPairs } from './cuts.ts'
-import { Ledger as PlainLedger, WideLedger } from './ledger.ts'
+import { type Listed, Ledger as PlainLedger, WideLedger } from './ledger.ts'
 import { SIM_ISOLATION } from './sim-thread.ts'
 
 const MINUTE_MS = 60_000
@@ -58,8 +58,10 @@ async function stage(options: ActorOptions = {}, idleMs = 0) {
     has(token: string): boolean {
       return this.state.tokens.includes(token)
     }
-    look(token: string): Promise<unknown> {
-      return this.context.actor('Ledger', 'b').put!(token)
+    async look(token: string): Promise<number> {
+      const { tokens } = (await this.context.actor('Ledger', 'b').all!()) as Listed
+      await step(`look ${token}`)
+      return tokens.length
     }
   }
   const at = await meshOf(5, { types: { Ledger, WideLedger }, idleMs })
@@ -385,11 +387,12 @@ describe('a key', () => {
     expect(await call(other, KEY, 'has', 'x')).toBe('false')
   })
 
-  test('[keyed-read-stores-nothing]: of a read leaves nothing, but what the read calls takes effect once', async () => {
-    const { other, gateway, call, tokens } = await stage()
-    for (const from of [gateway, other]) expect(await call(from, KEY, 'look', 'x')).toBe('2')
-    await call(other, { idempotencyKey: 'another' }, 'look', 'x')
-    expect([await call(other, KEY, 'put', 'y'), await tokens('b')]).toEqual(['2', ['x', 'x']])
+  test('[keyed-read-stores-nothing]: of a read leaves nothing, so a repeat reads again', async () => {
+    const { at, other, gateway, call } = await stage()
+    expect(await call(gateway, KEY, 'look', 'x')).toBe('1')
+    await at.call(other, 'b', 'add', 'x')
+    expect(await call(other, KEY, 'look', 'x')).toBe('2')
+    expect(await call(other, KEY, 'put', 'y')).toBe('2')
   })
 
   test('works for a call from inside a method, and belongs to one actor', async () => {
@@ -535,7 +538,7 @@ describe('[keyed-call-survives-fencing]: a keyed call whose peer is cut off and 
     const made = await stage()
     const { at, begin, hold, reached } = made
     const from = made[caller]
-    const step = method === 'order' ? 'put x after 1' : 'put x'
+    const step = method === 'order' ? 'put x after 1' : 'look x'
     const resume = hold(step)
     const called = begin(from, how, method, 'x')
     await reached(step)
@@ -560,10 +563,9 @@ describe('[keyed-call-survives-fencing]: a keyed call whose peer is cut off and 
   test.each(['gateway', 'host'] as const)(
     'also if it is a read that calls others: from the %s',
     async (caller) => {
-      const { called, mend, end, tokens } = await cutOff(caller, inSession(1), 'look')
+      const { called, mend, end } = await cutOff(caller, inSession(1), 'look')
       mend()
-      expect(await end(called)).toBe('2')
-      expect(await tokens('b')).toEqual(['x'])
+      expect(await end(called)).toBe('1')
     },
   )
 

@@ -32,7 +32,7 @@ export interface Tried extends Seen {
 
 export class Ledger extends Actor<LedgerState> {
   static readonly options: ActorOptions = {
-    methods: { all: { read: true }, watch: { read: true } },
+    methods: { all: { read: true }, watch: { read: true }, addAndSave: { durability: 'synced' } },
     retry: { attempts: 2, delayMs: 200 },
   }
   override state: LedgerState = { life: 0, tokens: [] }
@@ -46,10 +46,8 @@ export class Ledger extends Actor<LedgerState> {
     return this.#seen()
   }
   /** Always durable, even if the type's other answers can be lost. */
-  async addAndSave(token: string): Promise<Seen> {
-    await this.checkpoint() // A method that has taken one is answered only when its last record is durable.
-    this.state.tokens.push(token)
-    return this.#seen()
+  addAndSave(token: string): Seen {
+    return this.add(token)
   }
   all(): Listed {
     return { ...this.#seen(), tokens: [...this.state.tokens] }
@@ -90,9 +88,9 @@ export class Ledger extends Actor<LedgerState> {
     const base = JSON.stringify([this.context.key, life, tokens.length, brief(tokens.at(-1) ?? '')])
     return (await this.context.actor(type, name).add!(`${token} saw ${base}`)) as Seen
   }
-  /** The same in a read-only method, which runs alongside writes. */
-  async watch(token: string, type: string, name: string): Promise<Seen> {
-    return this.mirror(token, type, name)
+  /** Reads another ledger from a read-only method, which runs alongside writes. */
+  async watch(_token: string, type: string, name: string): Promise<Seen> {
+    return (await this.context.actor(type, name).all!()) as Seen
   }
   /** Writes and keeps running for a while, so that faults happen during the call. */
   async slowly(token: string, type: string, name: string, times: number): Promise<Seen> {

@@ -8,8 +8,6 @@ import { meshOf, watch } from './actor-stage.ts'
 import { Ledger } from './ledger.ts'
 import { SIM_ISOLATION } from './sim-thread.ts'
 
-type Failing = 'throws' | 'takes too long'
-
 class Asking extends Ledger {
   /** Changes nothing until `a` has the token a2. */
   ask(): Promise<unknown> {
@@ -19,16 +17,11 @@ class Asking extends Ledger {
     const b = this.context.actor('Ledger', 'b').with({ timeoutMs: 300 })
     return (await Promise.all([this.ask(), b.size!()]))[0]
   }
-  askInStep(first: Failing): void {
-    this.workflows.start('asking', this._ask, first)
+  askInStep(): void {
+    this.workflows.start('asking', this._ask)
   }
-  async _ask(flow: Workflow, first: Failing): Promise<void> {
-    const b = this.context.actor('Ledger', 'b')
-    const [answer] = await flow.step(
-      'ask',
-      ({ attempt }) => Promise.all([this.ask(), attempt === 1 && first === 'throws' && b.addThenThrow!('x')]),
-      { timeoutMs: 1000 },
-    )
+  async _ask(flow: Workflow): Promise<void> {
+    const answer = await flow.step('ask', () => this.ask(), { timeoutMs: 1000 })
     await flow.turn('note', () => this.add(`heard ${answer}`))
   }
   pay(): Promise<unknown> {
@@ -67,8 +60,8 @@ async function stage(kind: 'call' | 'answer', type = Asking) {
     await at.mesh.clock.run(10_000)
     expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
   }
-  const askInStep = async (first: Failing): Promise<void> => {
-    await at.call(zero, 'asking', 'askInStep', first)
+  const askInStep = async (): Promise<void> => {
+    await at.call(zero, 'asking', 'askInStep')
     await at.mesh.clock.run(2000)
     expect(await at.tokens(zero, 'asking')).toEqual(['first', 'heard false'])
   }
@@ -97,7 +90,7 @@ test.each([
   ['a step in a thread', AskingInThread],
 ])('[abandoned-run-stops-calling]: nor does the call of a failed attempt of %s', async (_, type) => {
   const { askInStep, expectNoEffect } = await stage('answer', type)
-  await askInStep('throws')
+  await askInStep()
   await expectNoEffect()
 })
 
@@ -113,17 +106,14 @@ test('[abandoned-run-stops-calling]: nor does the call of an interrupted run wit
   await expectNoEffect()
 })
 
-test.each<Failing>(['throws', 'takes too long'])(
-  '[cache-unwritten-answers]: the call of an attempt that %s does not run after that of the next attempt',
-  async (first) => {
-    const { at, one, held, askInStep, expectNoEffect } = await stage('call')
-    await askInStep(first)
-    await expectNoEffect(() => {
-      at.onFrame = () => true
-      at.repeat(held[0]!, one)
-    })
-  },
-)
+test('[cache-unwritten-answers]: the call of an attempt that takes too long does not run after that of the next attempt', async () => {
+  const { at, one, held, askInStep, expectNoEffect } = await stage('call')
+  await askInStep()
+  await expectNoEffect(() => {
+    at.onFrame = () => true
+    at.repeat(held[0]!, one)
+  })
+})
 
 test('[refusal-covers-one-frame]: a second run that cannot reach its target does not hear that nothing was executed', async () => {
   const { at, zero, one, held, kill } = await stage('answer')

@@ -39,11 +39,9 @@ class Worker extends Actor {
     throw new Error('no data')
   }
   async train(steps: number, stepMs: number): Promise<number> {
-    while (this.state.step < steps) {
-      await this.step(stepMs)
-      await this.checkpoint()
-    }
-    return this.state.step
+    if (this.state.step >= steps) return this.state.step
+    await this.step(stepMs)
+    return this.checkpoint()
   }
 }
 /** The class of the names that begin with `wide`. */

@@ -41,7 +41,7 @@ class Purse extends Actor<{ coins: number }> {
   async earnFor(hours: number): Promise<number> {
     while (this.state.coins < hours) {
       this.state.coins++
-      await this.checkpoint()
+      return this.checkpoint()
     }
     return this.state.coins
   }

@@ -28,10 +28,10 @@ export class Trainer extends Actor {
   static readonly options: ActorOptions = { isolation: { worker: import.meta.url } }
   override state = { step: 0, weights: new Float64Array(WEIGHTS) }
 
-  async train(training: Training): Promise<number> {
+  train(training: Training): number {
     while (this.state.step < training.steps) {
       takeStep(this.state.weights, this.state.step, training)
-      if (++this.state.step % CHECKPOINT_EVERY === 0) await this.checkpoint()
+      if (++this.state.step % CHECKPOINT_EVERY === 0) return this.checkpoint()
     }
     return sumOf(this.state.weights)
   }

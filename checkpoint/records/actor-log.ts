@@ -745,7 +745,8 @@ export class ActorLog implements RecordSource {
     const isBusy = this.#options.staysAwake || absence !== undefined || isHalted || !taskQueue.hasOnlyAlarms
     const wakeAt = this.wakeAt ?? (isBusy ? undefined : wakeTimeOf(taskQueue.dueAt)) // [record-says-when-due]
     const tally = this.#tally && this.#durable < this.#tally.sequence ? this.#tally.tally : undefined
-    if ((wakeAt ?? tally ?? absence ?? changedAt) === undefined && !isHalted) return undefined
+    const { hasQuotes } = taskQueue
+    if ((wakeAt ?? tally ?? absence ?? changedAt) === undefined && !isHalted && !hasQuotes) return undefined
     const hasWaitingWork = wakeAt !== undefined && taskQueue.sections.dueAt !== undefined
     return {
       wakeAt,
@@ -755,6 +756,7 @@ export class ActorLog implements RecordSource {
       ...(hasWaitingWork && { hasWaitingWork }),
       ...(isHalted && { isHalted }),
       ...(changedAt && { changedAt }),
+      ...(hasQuotes && { hasQuotes }),
     }
   }
 

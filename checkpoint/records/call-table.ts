@@ -8,10 +8,10 @@
 // - [call-table-replays] The table is part of the state: a `replay` of the records rebuilds the table that the live
 //   actor had. Otherwise the next host does not know which calls the state has.
 //
-// A caller numbers its calls across all actors. Direct calls to this actor (`path` is empty) have a low-water mark of
-// their own, which follows closely. Nested calls have the number of their root call, and share the low-water mark of
-// everything that the root caller has open. A call that computes for an hour holds that mark down, so the caller also
-// confirms a range of numbers above it, like the selective acknowledgements of TCP.
+// A caller numbers its calls across all actors. Calls without a `path` have a low-water mark for each target, which follows
+// closely. The nested writes of one run share a number, and the low-water mark of everything that their actor has open. A call
+// that computes for an hour holds that mark down, so the caller also confirms a range of numbers above it, like the selective
+// acknowledgements of TCP.
 
 import { isBoot } from '../../mesh/ids.ts'
 import { invariant } from '../../mesh/invariant.ts'
@@ -19,15 +19,12 @@ import type { CallerId } from '../mesh-types.ts'
 import { bytes, count, flag, list, number, object, optional, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
 import { kept } from './kept.ts'
-import { identityOf, placesOf } from './nested-path.ts'
 
 export interface CallId {
-  /**
-   * The boot that made the root call, or the actor whose task queue contained the root call. `n` is that caller's number for it.
-   */
+  /** A boot, or an actor's incarnation for its sends and nested writes. `n` is that caller's number for the call. */
   readonly caller: CallerId
   readonly n: number
-  /** Empty for the root call itself. Otherwise, says which nested call of the root call this is (nested-path.ts). */
+  /** Tells apart the calls that share `n`: the nested writes of a run, or the calls of a transaction. Otherwise empty. */
   readonly path: string
 }
 
@@ -98,8 +95,6 @@ interface Caller {
   /** The size of this caller's large results. */
   bytes: number
   readonly entries: Map<number | string, CallTableEntry>
-  /** The paths of the nested calls among `entries`, by call number and place. Undefined until the first nested call. */
-  places?: Map<number, Map<string, string>>
 }
 
 /** Callers with their low-water marks and entries, as a snapshot stores them. */
@@ -124,15 +119,7 @@ export const callTableData = list(
 )
 
 /** Most calls have no path, and a number is found faster than a new string. */
-const entryKey = ({ n, path }: Omit<CallId, 'caller'>): number | string =>
-  path === '' ? n : `${n} ${identityOf(path)}`
-
-function addPlaces(caller: Caller, n: number, path: string): void {
-  for (const place of placesOf(path)) {
-    caller.places ??= new Map()
-    caller.places.set(n, (caller.places.get(n) ?? new Map<string, string>()).set(place, path))
-  }
-}
+const entryKey = ({ n, path }: Omit<CallId, 'caller'>): number | string => (path === '' ? n : `${n} ${path}`)
 
 const NO_RANGES: readonly NumberRange[] = []
 
@@ -160,10 +147,7 @@ export class CallTable {
     const table = new CallTable()
     for (const [boot, own, all, entries, sent = 0, ranges = NO_RANGES] of data) {
       const caller: Caller = { own, all, ranges, sent, bytes: 0, entries: new Map() }
-      for (const [n, path, result, sequence] of entries) {
-        table.#put(caller, { n, path, result, sequence })
-        if (path !== '') addPlaces(caller, n, path)
-      }
+      for (const [n, path, result, sequence] of entries) table.#put(caller, { n, path, result, sequence })
       table.#callers.set(boot, caller)
     }
     return table
@@ -222,27 +206,21 @@ export class CallTable {
     return { kind: isConfirmed(caller, id.n, id.path !== '') ? 'expired' : 'new' } // [expired-never-runs]
   }
 
-  /** The path of the settled nested call that has `place` below the given root call (nested-path.ts). */
-  pathAt({ caller, n }: CallId, place: string): string | undefined {
-    return this.#callers.get(caller)?.places?.get(n)?.get(place)
-  }
-
   settle(call: Omit<SettledCall, 'result'> & { readonly result: LazyResult }, sequence: number): void {
     this.raise(call.caller, call.lowWaterMarks)
     const { n, path } = call
     const result = typeof call.result === 'function' ? call.result : kept(call.result)
     this.#put(this.#caller(call.caller), { n, path, result, sequence })
     this.#changes++
-    if (path !== '') return addPlaces(this.#caller(call.caller), n, path)
-    if (isBoot(call.caller)) return
+    if (path !== '' || isBoot(call.caller)) return
     const send = call.retryOf ?? call
     const sender = this.#caller(send.caller)
     sender.sent = Math.max(sender.sent, send.n)
   }
 
-  /** Whether the state contains a later send of the same sender. False once {@link forget} has removed that sender. */
-  isOvertaken({ caller, n }: FirstSend): boolean {
-    return (this.#callers.get(caller)?.sent ?? 0) > n
+  /** The highest number among the sends of `caller` that the state contains. 0 once {@link forget} has removed that sender. */
+  lastSendOf(caller: CallerId): number {
+    return this.#callers.get(caller)?.sent ?? 0
   }
 
   /** Raises a caller's low-water marks, and removes the results that they confirm [keep-result-until-confirmed]. */
@@ -258,8 +236,6 @@ export class CallTable {
     if (caller.ranges.length > 0) caller.ranges = caller.ranges.filter(([, to]) => to > caller.all)
     for (const [key, entry] of caller.entries)
       if (isConfirmed(caller, entry.n, entry.path !== '')) this.#remove(caller, key)
-    if (caller.places)
-      for (const n of caller.places.keys()) if (isConfirmed(caller, n, true)) caller.places.delete(n)
   }
 
   /** {@link raise} for a table that is no part of a state, and so need not keep the low-water marks of unknown callers. */

@@ -32,7 +32,7 @@ const STEP_BYTES = 4 * 1024 * 1024
 const BLOCK_RECORDS = 4
 
 /** A journal's inventory entry for one incarnation and epoch of an actor, built from block headers alone. */
-export interface InventoryTrace extends Omit<Tags, 'tally' | 'changedAt'> {
+export interface InventoryTrace extends Omit<Tags, 'tally' | 'changedAt' | 'hasQuotes'> {
   readonly incarnation: number
   readonly epoch: number
   /** The sequence of the last record. */
@@ -43,9 +43,13 @@ export interface InventoryTrace extends Omit<Tags, 'tally' | 'changedAt'> {
 
 /**
  * What a journal has of a name. `incarnation`: null if there is no record, or the records are of several incarnations.
- * `onlySnapshot`: the sequence of the only record, if that is a snapshot.
+ * `onlySnapshot`: the sequence of the only record, if that is a snapshot. `hasQuotes`: some record has that tag.
  */
-export type NameInJournal = readonly [incarnation: number | null, onlySnapshot: number | null]
+export type NameInJournal = readonly [
+  incarnation: number | null,
+  onlySnapshot: number | null,
+  hasQuotes?: true,
+]
 
 type BlockHeader = ReadonlyMap<ActorKey, readonly BlockEntry[]>
 const headers = new WeakMap<Uint8Array, BlockHeader>()
@@ -182,10 +186,9 @@ export class JournalInventory {
     if (first === undefined || marks.some(({ incarnation }) => incarnation !== first.incarnation))
       return [null, null]
     const isOneRecord = marks.every(({ sequence }) => sequence === first.sequence)
-    return [
-      first.incarnation,
-      isOneRecord && first.beginsLink && first.base === undefined ? first.sequence : null,
-    ]
+    const onlySnapshot = isOneRecord && first.beginsLink && first.base === undefined ? first.sequence : null
+    const hasQuotes = marks.some((mark) => mark.hasQuotes)
+    return hasQuotes ? [first.incarnation, onlySnapshot, hasQuotes] : [first.incarnation, onlySnapshot]
   }
 
   tallies(actor: ActorKey, length: number): readonly ShardTally[] {

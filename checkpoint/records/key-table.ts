@@ -132,11 +132,6 @@ export class KeyTable {
     return this.#bytes
   }
 
-  /** `owner` is a result of {@link ownerIn}. */
-  hasKeysOf(owner: string): boolean {
-    return this.#bytesByOwner.has(owner)
-  }
-
   /** Undefined if the table is empty. */
   toData(): KeyTableData | undefined {
     return this.#lines.size === 0 ? undefined : [...this.#lines.values()]
@@ -158,7 +153,7 @@ export class KeyTable {
    */
   hasRoom(
     { name, floor }: CallKey,
-    unfinished: readonly { readonly key: CallKey | undefined }[],
+    unfinished: readonly { readonly key?: CallKey | undefined }[],
     mostBytes = MAX_ANSWER_BYTES,
   ): boolean {
     const answers = this.#lines.get(name)?.[3] ?? []

@@ -23,7 +23,8 @@ const BEGINS_LINK = 1
 const ENDS_RECORD = 2
 const WAITING_WORK = 4
 const HALTED = 8
-const ABSENCE_SHIFT = 4
+const QUOTES = 16
+const ABSENCE_SHIFT = 5
 
 const offsetOf = (row: number): number => (row % ROWS_PER_CHUNK) * COLUMNS
 const cell = (chunk: Float64Array, at: number): number => must(chunk[at], 'a cell of a row')
@@ -81,6 +82,7 @@ const flagsOf = ({ kind, part, parts, tags }: BlockEntry): number =>
   (part >= parts - 1 ? ENDS_RECORD : 0) |
   (tags?.hasWaitingWork ? WAITING_WORK : 0) |
   (tags?.isHalted ? HALTED : 0) |
+  (tags?.hasQuotes ? QUOTES : 0) |
   ((tags?.absence ? ABSENCES.indexOf(tags.absence) + 1 : 0) << ABSENCE_SHIFT)
 
 const tripleAt = (chunk: Float64Array, at: number): readonly [number, number, number] | undefined =>
@@ -98,6 +100,7 @@ function markAt(chunk: Float64Array, at: number): Mark {
     endsRecord: (flags & ENDS_RECORD) > 0,
     hasWaitingWork: (flags & WAITING_WORK) > 0,
     isHalted: (flags & HALTED) > 0,
+    hasQuotes: (flags & QUOTES) > 0,
     absence: absence === 0 ? undefined : ABSENCES[absence - 1],
     wakeAt: given(cell(chunk, at + 6)),
     endedAt: given(cell(chunk, at + 7)),

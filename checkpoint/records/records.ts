@@ -121,6 +121,8 @@ export interface Tags {
   readonly changedAt?: BlockPosition | undefined
   /** The record on which a delta builds, if that is not the actor's previous record in the same journal. */
   readonly base?: Base | undefined
+  /** The record may have answers of other actors, in a trail. Nothing shows whose, so an erasure removes it (trails.ts). */
+  readonly hasQuotes?: boolean | undefined
 }
 
 export interface RecordHead {
@@ -227,6 +229,7 @@ type HeaderLine = [
   isHalted?: boolean | null,
   changedAt?: BlockPosition | null,
   base?: Base | null,
+  hasQuotes?: boolean | null,
 ]
 const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
@@ -412,8 +415,19 @@ function lineOf(record: RecordPart): HeaderLine {
   const line: HeaderLine = [actor, incarnation, epoch, sequence, kindNumber, part, parts, bytes.length]
   if (tags !== undefined) {
     const { wakeAt = null, tally = null, hasWaitingWork = null, absence = null, endedAt = null } = tags
-    const { isHalted = null, changedAt = null, base = null } = tags
-    line.push(note ?? null, wakeAt, tally, hasWaitingWork, absence, endedAt, isHalted, changedAt, base)
+    const { isHalted = null, changedAt = null, base = null, hasQuotes = null } = tags
+    line.push(
+      note ?? null,
+      wakeAt,
+      tally,
+      hasWaitingWork,
+      absence,
+      endedAt,
+      isHalted,
+      changedAt,
+      base,
+      hasQuotes,
+    )
     while (line.at(-1) === null) line.pop()
   } else if (note !== undefined) line.push(note)
   return line
@@ -471,7 +485,8 @@ const headerLines = list(
     maybe(count),
     maybe(flag),
     maybe(tuple(count, count)),
-    optional(base),
+    maybe(base),
+    optional(flag),
   ),
 )
 const timed = tuple<[number, ...unknown[]]>(number)
@@ -528,6 +543,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
       isHalted,
       changedAt,
       base,
+      hasQuotes,
     ] = line
     const entry = {
       actor,
@@ -552,6 +568,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
               ...(isHalted && { isHalted }),
               ...(changedAt && { changedAt }),
               ...(base && { base }),
+              ...(hasQuotes && { hasQuotes }),
             },
       at,
     }

@@ -180,7 +180,11 @@ export function* restating(
   life: ActorEpoch,
   blocks: readonly Uint8Array[],
   { after, upTo }: { readonly after: number; readonly upTo: number },
-): Sliced<{ readonly deltas: readonly Restated[]; readonly tags: Tags | undefined }> {
+): Sliced<{
+  readonly deltas: readonly Restated[]
+  readonly tags: Tags | undefined
+  readonly hasQuotes: boolean
+}> {
   const records = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo).filter(
     ({ entry }) => entry.sequence > after,
   )
@@ -196,7 +200,7 @@ export function* restating(
     // Leave out empty deltas. Otherwise each compaction would add one more to those that are restated.
     if (!isEmpty(own)) deltas.push([record.entry.sequence, restated ? encodeDelta(own) : text])
   }
-  return { deltas, tags: last.tags }
+  return { deltas, tags: last.tags, hasQuotes: records.some(({ entry }) => entry.tags?.hasQuotes) }
 }
 
 const isEmpty = ({ patches, calls, taskQueue, key, unrecorded, fields }: DeltaBody): boolean =>

@@ -7,7 +7,7 @@
 // - [seed-outlasts-restore] A seed is stored with its work, or follows from the seed of the work that has caused it. It
 //   never depends on the owner that runs the work.
 
-import { count, object, oneOf, optional, text } from '../shapes.ts'
+import { count, object, optional, text } from '../shapes.ts'
 
 export interface Seed {
   /** A hash. Empty in a call of an app: most such calls never need a seed, and the others derive it from their call ID. */
@@ -29,9 +29,5 @@ export const seed = object<Seed>({
   throws: optional(count),
   key: optional(text(MAX_SEED_ID)),
 })
-
-/** A restore has brought the work back, so its further calls may have run before. `long ago`: their keys may have expired. */
-export type RestoreAge = 'lately' | 'long ago'
-export const restored = optional(oneOf<RestoreAge>('lately', 'long ago'))
 
 export const afterThrow = (before: Seed): Seed => ({ ...before, throws: (before.throws ?? 0) + 1 })

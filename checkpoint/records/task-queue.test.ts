@@ -14,12 +14,16 @@ const target = parseActorKey('T/y')
 const bytes = new Uint8Array([1, 2])
 const J = logKey('J')
 
-const progress = {
-  count: 1,
-  at: 1,
-  n: 5,
-  seedId: 's',
-  call: { caller: actorCaller(target, 1), n: 1, path: '' },
+const progress = { count: 1, at: 1, seedId: 's' }
+const entry = {
+  id: 'c',
+  n: 4,
+  waiter: { id: { caller: actorCaller(target, 1), n: 1, path: '' } },
+  seed: { id: 's', at: 1 },
+  method: 'm',
+  args: bytes,
+  until: 70,
+  isPaused: false,
 }
 const traces = fc.constantFrom<[] | [Readonly<Record<string, string>>]>([], [{ traceparent: '00-1-2-01' }])
 const change: fc.Arbitrary<TaskQueueChange> = fc.oneof(
@@ -46,15 +50,18 @@ const change: fc.Arbitrary<TaskQueueChange> = fc.oneof(
   fc.constantFrom('a', 'b', 'c').map((id): TaskQueueChange => ['gone', id]),
   fc.constantFrom<TaskQueueChange>(
     ['threw', 1, 50],
-    ['entered', 'c', 4, undefined, 'm', bytes, 70, { id: 's', at: 1 }],
-    ['checkpoint', 'c', 80, progress],
-    ['checkpoint', 'c', 90, { ...progress, n: 0 }],
-    ['interrupted', 'c'],
+    ['entered', entry],
+    ['updated', 'c', { n: 0, until: 80, progress }],
+    ['updated', 'c', { isPaused: true }],
     ['ended', 'c'],
     ['prepared', { attempt: 't', primary: target, tasks: [['gone', 'a']], method: 'm' }],
     ['health', { failures: 1, haltedBy: '', kills: 0, countedCrashes: 0 }],
   ),
 )
+
+/** A trail is stored only for work that exists. */
+const withTrail = (change: TaskQueueChange): TaskQueueChange[] =>
+  change[0] === 'entered' ? [change, ['trail', entry.n, [['asked', 'T/y.m', bytes, 'write', 1]]]] : [change]
 
 const makeLog = (): ActorLog =>
   new ActorLog(
@@ -64,7 +71,7 @@ const makeLog = (): ActorLog =>
 
 const contentsOf = (queue: TaskQueue) => [
   [...queue.sends(), ...queue.alarms(), ...queue.calls()],
-  [queue.last, queue.bytes, queue.sendBytes, queue.prepared, queue.health],
+  [queue.last, queue.bytes, queue.sendBytes, queue.prepared, queue.health, queue.trail(entry.n)],
 ]
 
 describe('taskQueue', () => {
@@ -77,7 +84,7 @@ describe('taskQueue', () => {
           void log.writeSnapshot().catch(() => {})
           const blocks = [encodeBlock(log.take(J).flatMap((record) => cut(record)))]
           for (const changes of records) {
-            void log.commitTaskQueue(changes).catch(() => {})
+            void log.commitTaskQueue(changes.flatMap(withTrail)).catch(() => {})
             blocks.push(encodeBlock(log.take(J).flatMap((record) => cut(record, 16))))
             expect(replay(life, blocks)!.taskQueue.toData()).toEqual(log.taskQueue.toData())
           }

@@ -12,7 +12,7 @@
 // - [due-time-from-tasks] When a passivated actor is due follows from its task queue alone. Whatever holds work back at
 //   one owner, such as a peer that leaves, is not stored.
 
-import type { ActorKey } from '../mesh-types.ts'
+import type { ActorKey, CallerId } from '../mesh-types.ts'
 import {
   anything,
   bytes,
@@ -34,6 +34,7 @@ import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
 import { type SectionChange, Sections, type SectionType } from './sections.ts'
 import { afterThrow, MAX_SEED_ID, type Seed, seed } from './seed.ts'
+import { erasedTrail, isQuote, keptLine, type TrailLine, trailLine } from './trails.ts'
 
 /** The caller's tracing context, as HTTP headers. */
 type TraceContext = Readonly<Record<string, string>>
@@ -54,10 +55,8 @@ export interface CallIssuer {
   readonly call?: string | undefined
   /** The idempotency key of the call that `call` names. */
   readonly key?: CallKey | undefined
-  /**
-   * The call ID of the last run, if that run was interrupted. The next run derives its nested calls from the same ID (ADR 0051).
-   */
-  readonly resumes?: CallId | undefined
+  /** The target has kept the trail or the last checkpoint of the call, and the retry must not run without those. */
+  readonly resumes?: true | undefined
   /** The first sender and its task number, if the call was a send of an actor. */
   readonly send?: FirstSend | undefined
 }
@@ -133,46 +132,55 @@ export interface CallProgress {
   readonly count: number
   /** When the checkpoint was taken, in wall-clock milliseconds. */
   readonly at: number
-  /** The task number of the nested calls after the checkpoint. 0 after a send or an alarm threw: its retry takes a new number. */
-  readonly n: number
   /** Replaces the ID of the call's seed after the checkpoint. */
   readonly seedId: string
-  /** The call ID under which the caller waits for the answer. */
-  readonly call: CallId
-  /** In wall-clock milliseconds. Left out if the caller has set no time-out. */
-  readonly deadline?: number | undefined
   /** If the call is the run of an alarm: the change of that alarm that is committed when the method returns. */
   readonly ofAlarm?: TaskQueueChange | undefined
   /** A restore has replaced the state of the checkpoint, so the next run fails at once. */
   readonly isReplaced?: true | undefined
 }
 
-/**
- * A call that is stored until it ends. It has taken a checkpoint; or it has an idempotency key or was made by a workflow's step,
- * and has begun to call others. Until the first checkpoint, its nested calls have the task number `n`.
- */
-export interface CallEntry {
-  readonly id: string
-  readonly n: number
-  readonly key: CallKey | undefined
-  /** The call's own ID, if it is a nested call. */
-  readonly by: CallId | undefined
-  readonly ofStep: true | undefined
-  readonly seed: Seed
-  readonly method: string
-  /** Encoded. */
-  readonly args: Uint8Array
-  /** The version of the class for which the arguments are meant. */
-  readonly version: number | undefined
-  /** When the entry expires, in wall-clock milliseconds. */
-  readonly until: number
-  /** The call runs again only if its caller retries it. */
-  readonly isInterrupted: boolean
-  readonly progress: CallProgress | undefined
+/** Who waits for a stored call. Its actor resumes the call in that name, so that the caller's retry joins the rerun. */
+export interface CallWaiter {
+  readonly id: CallId
+  /** In wall-clock milliseconds. Left out if the caller has set no time-out. */
+  readonly deadline?: number | undefined
+  /** The ID of the alarm, if the call is the run of an alarm. */
+  readonly alarm?: string | undefined
+  /** As in the call's frame. */
+  readonly failures?: number | undefined
+  readonly retryOf?: FirstSend | undefined
+  readonly sender?: CallerId | undefined
 }
 
-/** The task number under which the next run of `call` makes nested calls. That number has to stay open. 0 if there is none. */
-export const openNumberOf = (call: CallEntry | undefined): number => call?.progress?.n ?? call?.n ?? 0
+/** A call that is stored until it ends, because it has written to another actor, or has taken a checkpoint. */
+export interface CallEntry {
+  /** Follows from the call's key or seed, which its repeats share. */
+  readonly id: string
+  /** The task number of the call's trail, and of its nested writes. 0 if it has made none since its last checkpoint. */
+  readonly n: number
+  readonly waiter: CallWaiter
+  /** The call's first ID, if it is a nested call. That caller may ask again after the retry of a dead letter has taken over. */
+  readonly by?: CallId | undefined
+  readonly key?: CallKey | undefined
+  readonly ofStep?: true | undefined
+  readonly seed: Seed
+  readonly method: string
+  /** Encoded. A checkpoint may replace them. */
+  readonly args: Uint8Array
+  /** The version of the class for which the arguments are meant. */
+  readonly version?: number | undefined
+  /** When the entry expires, in wall-clock milliseconds. */
+  readonly until: number
+  /** The call runs again only if somebody repeats it. */
+  readonly isPaused: boolean
+  /** A dead letter may repeat the call at any time. */
+  readonly hasLetter?: true | undefined
+  readonly progress?: CallProgress | undefined
+}
+
+/** The fields of an entry that can change. */
+export type CallUpdate = Partial<Omit<CallEntry, 'id' | 'by' | 'key' | 'ofStep' | 'method'>>
 
 /** The change for which the actor has voted in a transaction. Nothing else changes the state until the vote is resolved. */
 export interface PreparedEntry {
@@ -236,11 +244,11 @@ export type TaskQueueChange =
   | readonly ['failed', id: string, at: number, wasInterrupted?: boolean]
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
-  /** Adds a call. It replaces a call with the same ID, but keeps that call's progress. Only a snapshot has the last two items. */
-  | readonly ['entered', ...entry: CallEntryLine]
-  | readonly ['checkpoint', id: string, until: number, progress: CallProgress]
-  | readonly ['interrupted', id: string]
+  | readonly ['entered', entry: CallEntry]
+  | readonly ['updated', id: string, fields: CallUpdate]
   | readonly ['ended', id: string]
+  /** Adds lines to the trail of the call or step with the task number `n`. A trail goes when no work has its number. */
+  | readonly ['trail', n: number, lines: readonly TrailLine[]]
   | readonly ['prepared', entry: PreparedEntry]
   /** Removes the prepared entry. If the transaction has committed, the entry's changes are in the same record. */
   | readonly ['resolved']
@@ -251,20 +259,6 @@ export type TaskQueueChange =
   | readonly ['deleted', keepsName?: boolean]
   | SectionChange
 
-type CallEntryLine = readonly [
-  id: string,
-  n: number,
-  key: CallKey | undefined,
-  method: string,
-  args: Uint8Array,
-  until: number,
-  seed: Seed,
-  by?: CallId | undefined,
-  ofStep?: true | undefined,
-  version?: number | undefined,
-  progress?: CallProgress | undefined,
-  isInterrupted?: boolean,
-]
 type SendLine = readonly [
   n: number,
   target: ActorKey,
@@ -299,7 +293,7 @@ const origin = object<CallIssuer>({
   job: optional(tuple<NonNullable<CallIssuer['job']>>(name, name, name)),
   isRequested: optional(flag),
   key: optional(callKey),
-  resumes: optional(callId),
+  resumes: trueIfSet,
   send: optional(firstSend),
   workflow: optional(tuple<readonly [string, string]>(name, name)),
 })
@@ -331,14 +325,42 @@ const rhythm: ShapeReader<Rhythm> = (value) => (typeof value === 'number' ? valu
 const progress = object<CallProgress>({
   count,
   at: time,
-  n: number,
   seedId: text(MAX_SEED_ID),
-  call: callId,
-  deadline: optional(time),
   ofAlarm: optional((value) => taskQueueChange(value)),
   isReplaced: trueIfSet,
 })
-const callExtras = [optional(callId), trueIfSet, optional(count), optional(progress), optional(flag)]
+const waiter = object<CallWaiter>({
+  id: callId,
+  deadline: optional(time),
+  alarm: optional(name),
+  failures: optional(count),
+  retryOf: optional(firstSend),
+  sender: optional(text<CallerId>()),
+})
+const optionalFields = { version: optional(count), hasLetter: trueIfSet, progress: optional(progress) }
+const callEntry = object<CallEntry>({
+  ...optionalFields,
+  id: name,
+  n: count,
+  waiter,
+  by: optional(callId),
+  key: optional(callKey),
+  ofStep: trueIfSet,
+  seed,
+  method: name,
+  args: bytes,
+  until: time,
+  isPaused: flag,
+})
+const callUpdate = object<{ readonly [Name in keyof CallUpdate]: CallUpdate[Name] | undefined }>({
+  ...optionalFields,
+  n: optional(count),
+  waiter: optional(waiter),
+  seed: optional(seed),
+  args: optional(bytes),
+  until: optional(time),
+  isPaused: optional(flag),
+})
 const prepared = object<PreparedEntry>({
   attempt: name,
   primary: text<ActorKey>(),
@@ -356,10 +378,10 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: ShapeReader<TaskQueueCha
   begun: tuple(name, name, number),
   failed: tuple(name, name, time, optional(flag)),
   gone: tuple(name, name),
-  entered: tuple(name, name, number, optional(callKey), name, bytes, time, seed, ...callExtras),
-  checkpoint: tuple(name, name, time, progress),
-  interrupted: tuple(name, name),
+  entered: tuple(name, callEntry),
+  updated: tuple(name, name, callUpdate),
   ended: tuple(name, name),
+  trail: tuple(name, count, list(trailLine)),
   prepared: tuple(name, prepared),
   resolved: tuple(name),
   decided: tuple(name, count, name, list(name), count),
@@ -384,6 +406,7 @@ export function sendLine({ n, target, incarnation, method, args, init, ...extras
 
 const NO_SECTIONS: readonly SectionType[] = []
 const NO_DECISIONS: readonly Decision[] = []
+const NO_LINES: readonly TrailLine[] = []
 
 export class TaskQueue {
   readonly sections: Sections
@@ -397,6 +420,7 @@ export class TaskQueue {
   #firstAlarm: AlarmEntry | undefined
   #alarmList: readonly AlarmEntry[] | undefined
   #calls: Map<string, CallEntry> | undefined
+  #trails: Map<number, { lines: TrailLine[]; hasQuotes: boolean }> | undefined
   #decisions = NO_DECISIONS
   #prepared: PreparedEntry | undefined
 
@@ -420,10 +444,9 @@ export class TaskQueue {
       const runs = { ...(n > 0 && { n }), ...(failures > 0 && { failures }) }
       changes.push(['set', id, at, every, method, args, 0, ...ending({ ...extras, ...runs })])
     }
-    for (const { id, n, key, method, args, until, seed, by, ofStep, version, ...call } of this.calls()) {
-      const ofSnapshot = [call.progress, call.isInterrupted] as const
-      changes.push(['entered', id, n, key, method, args, until, seed, by, ofStep, version, ...ofSnapshot])
-    }
+    for (const call of this.calls()) changes.push(['entered', call])
+    this.#dropUnusedTrails()
+    for (const [n, { lines }] of this.#trails ?? []) changes.push(['trail', n, [...lines]])
     for (const { sequence, attempt, participants, stamp } of this.#decisions)
       changes.push(['decided', sequence, attempt, participants, stamp])
     if (this.#prepared) changes.push(['prepared', this.#prepared])
@@ -489,12 +512,27 @@ export class TaskQueue {
   alarms(): Iterable<AlarmEntry> {
     return this.#alarms?.values() ?? []
   }
-  /** The oldest first. */
+  /** The call that was changed last comes last. */
   calls(): Iterable<CallEntry> {
     return this.#calls?.values() ?? []
   }
   call(id: string): CallEntry | undefined {
     return this.#calls?.get(id)
+  }
+  /** The stored lines of the trail with that task number, as a copy that later changes do not affect. */
+  trail(n: number): readonly TrailLine[] {
+    return this.#trails?.get(n)?.lines.slice() ?? NO_LINES
+  }
+  /** Whether a trail has answers of other actors; see `isQuote`. */
+  get hasQuotes(): boolean {
+    return this.#trails?.values().some(({ hasQuotes }) => hasQuotes) === true
+  }
+  /** Removes the answers of other actors from all trails, without a record. Returns whether there were any. */
+  eraseTrails(): boolean {
+    const { hasQuotes: hadQuotes } = this
+    for (const [n, { lines, hasQuotes }] of this.#trails ?? [])
+      if (hasQuotes) this.#trails?.set(n, { lines: erasedTrail(lines), hasQuotes: false })
+    return hadQuotes
   }
   send(n: number): SendEntry | undefined {
     return this.#sends?.get(n)
@@ -569,34 +607,31 @@ export class TaskQueue {
       }
       case 'gone':
         return this.#dropAlarm(change[1])
-      case 'entered': {
-        const [, id, n, key, method, args, until, seed, by, ofStep, version, ...ofSnapshot] = change
-        const [progress = this.call(id)?.progress, isInterrupted = false] = ofSnapshot
-        const call = { id, n, key, method, args: kept(args), until, seed, by, ofStep, version }
-        this.#calls ??= new Map()
-        this.#calls.delete(id) // Deleting first moves the call to the end of the Map's order.
-        this.#calls.set(id, { ...call, progress, isInterrupted })
-        this.#raiseLast(n)
-        break
-      }
-      case 'checkpoint': {
-        const [, id, until, progress] = change
+      case 'entered':
+        return this.#putCall({ ...change[1], args: kept(change[1].args) })
+      case 'updated': {
+        const [, id, fields] = change
         const entry = this.call(id)
-        // Drop the arguments if the checkpoint has no number: only a retry goes on from there, and a retry brings them again.
-        const args = progress.n === 0 && { args: new Uint8Array() }
-        if (entry) this.#calls?.set(id, { ...entry, ...args, until, progress })
-        this.#raiseLast(progress.n)
-        break
-      }
-      case 'interrupted': {
-        const entry = this.call(change[1])
-        // Drop the arguments: a retry brings them again.
-        if (entry) this.#calls?.set(entry.id, { ...entry, args: new Uint8Array(), isInterrupted: true })
+        if (entry === undefined) break
+        const { n = entry.n, waiter = entry.waiter, seed = entry.seed, until = entry.until } = fields
+        const { isPaused = entry.isPaused, hasLetter = entry.hasLetter, progress = entry.progress } = fields
+        const args = fields.args && { args: kept(fields.args), version: fields.version }
+        this.#putCall({ ...entry, ...args, n, waiter, seed, until, isPaused, hasLetter, progress })
         break
       }
       case 'ended':
+        this.#trails?.delete(this.call(change[1])?.n ?? 0)
         this.#calls?.delete(change[1])
         break
+      case 'trail': {
+        const [, n, added] = change
+        this.#trails ??= new Map()
+        const trail = this.#trails.get(n) ?? { lines: [], hasQuotes: false }
+        for (const line of added) trail.lines.push(keptLine(line))
+        trail.hasQuotes ||= added.some(isQuote)
+        this.#trails.set(n, trail)
+        break
+      }
       case 'prepared': {
         const { patches } = change[1]
         this.#prepared = { ...change[1], patches: patches && kept(patches) }
@@ -618,7 +653,25 @@ export class TaskQueue {
         break
       case 'section':
         this.sections.apply(change)
+        this.#dropUnusedTrails()
     }
+  }
+
+  #putCall(entry: CallEntry): void {
+    const before = this.call(entry.id)
+    if (before !== undefined && before.n !== entry.n) this.#trails?.delete(before.n)
+    this.#calls ??= new Map()
+    this.#calls.delete(entry.id) // Deleting first moves the call to the end of the Map's order.
+    this.#calls.set(entry.id, entry)
+    this.#raiseLast(entry.n)
+  }
+
+  /** Drops the trails of steps that have ended. Only their section knows of that, so an unread section keeps all trails. */
+  #dropUnusedTrails(): void {
+    if (!this.#trails?.size || this.sections.hasUnread) return
+    const used = new Set(this.sections.openNumbers)
+    for (const { n } of this.calls()) used.add(n)
+    for (const n of this.#trails.keys()) if (!used.has(n)) this.#trails.delete(n)
   }
 
   #dropSend(n: number): void {

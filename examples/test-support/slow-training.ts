@@ -8,11 +8,11 @@ export { Controller } from '../worker-controller.ts'
 
 export class Worker extends FastWorker {
   /** Blocks the thread as a larger model would, but leaves the processor to the peers. */
-  protected override checkpoint(): Promise<void> {
+  protected override checkpoint(firstBatch: number): never {
     const dir = process.env['TRAINING_DIR']!
-    appendFileSync(join(dir, this.context.name), `${this.state.job} ${this.state.step}\n`)
+    appendFileSync(join(dir, this.context.name), `${firstBatch} ${this.state.step}\n`)
     const pauseMs = Number(readFileSync(join(dir, 'pause-ms'), 'utf8'))
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs)
-    return super.checkpoint()
+    return super.checkpoint(firstBatch)
   }
 }

@@ -13,7 +13,7 @@ type Inferred = string & {}
  * - `{ everyMs, everyCalls }`, one of them or both: calls are answered at once, and written together after this time or
  *   this many calls. If the host is lost, so are the calls that it had not written. If the replicas are slow or out of
  *   reach, that can be twice as many, or all calls of twice this time. Beyond that, callers wait.
- * - `'manual'`: at `await this.checkpoint()`, and before the actor is passivated, moves or stops gracefully. If the
+ * - `'manual'`: with the next `'synced'` call, and before the actor is passivated, moves or stops gracefully. If the
  *   host is lost, so are all calls since then.
  *
  * The last two are called relaxed. Only the caller can know of a lost call. A call that calls another actor, sends or
@@ -51,7 +51,7 @@ export interface MethodOptions {
   /**
    * The method runs by itself at this interval in milliseconds, while the actor is in memory. It runs like a call, and gets
    * the milliseconds since its last run. Missed beats are skipped. An interval is not stored, and wakes no actor. It keeps
-   * the actor awake only while that is watched.
+   * the actor awake only while that is watched. It can read other actors, but has to send to change them.
    */
   readonly everyMs?: number
   /** Default: the `durability` of the class. */

@@ -13,6 +13,16 @@ export interface CurrentCall {
    * and its calls through the node are made anew if this call runs again.
    */
   outside<Result>(work: () => Result): Result
+  /**
+   * Await it before a write in `outside` that must not be made twice. If this call is interrupted from then on, it fails with
+   * `AMBIGUOUS_RERUN`, and if it throws, it is not retried. `name` stands for the write in that error.
+   */
+  forbidRerun(name: string): Promise<void>
+  /**
+   * For a library that resumes its own work, and skips what is done. At each request of this call, `partOf` names the part of
+   * that work to which the running code belongs, if any. A rerun may leave out the calls of a whole part.
+   */
+  splitTrail(partOf: () => string | undefined): void
 }
 
 const known = new WeakMap<RunningCall, CurrentCall>()
@@ -23,7 +33,14 @@ export function currentCall(): CurrentCall | undefined {
   if (running === undefined) return undefined
   const { context } = running.owner as { readonly context?: ActorContext }
   if (context === undefined) return undefined // The requests of a `node.transaction` belong to no actor.
-  const call = known.get(running) ?? Object.freeze({ context, outside: Bypass.outside })
+  const call =
+    known.get(running) ??
+    Object.freeze<CurrentCall>({
+      context,
+      outside: Bypass.outside,
+      forbidRerun: (name) => running.besideTrail(name, true),
+      splitTrail: (partOf) => running.splitTrail(partOf),
+    })
   known.set(running, call)
   return call
 }

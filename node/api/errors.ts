@@ -75,7 +75,7 @@ export const ERRORS = catalogue({
     when: 'only inside a transaction: this attempt is over. [Let the error pass](transactions.md#errors)',
   },
   AMBIGUOUS_RERUN: {
-    when: 'the mesh cannot tell which calls of [interrupted work](calls.md#repeats) have taken effect, or a transaction cannot run again because it has [written through the node](transactions.md#the-node-beside-a-transaction)',
+    when: 'work [cannot run again](calls.md#repeats), because it makes other calls than before, has used what no trail can store, or has thrown after it has changed another actor. Or a transaction cannot run again because it has [written through the node](transactions.md#the-node-beside-a-transaction)',
     executed: 'unknown',
   },
   KEY_REUSED: {

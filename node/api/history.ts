@@ -9,15 +9,14 @@ export interface HistoryOptions {
 }
 
 /**
- * The cause of a record: a call, the error of a call with a key or a session, a nested call without effect
- * that was followed by one with an effect (`tried`), a method's checkpoint, an alarm, a workflow, a hook, a step in the commit of a transaction,
- * the actor's task queue, `createActor`, `admin.actors.restart`, `deleteActor`, `admin.actors.restore` or `admin.actors.import`. A
- * snapshot or hand-over is written for the log, for a new class or for the next host.
+ * The cause of a record: a call, the error of a nested call or of one with a key or a session, a method's checkpoint, an alarm,
+ * a workflow, a hook, a step in the commit of a transaction, the actor's task queue, `createActor`, `admin.actors.restart`,
+ * `deleteActor`, `admin.actors.restore` or `admin.actors.import`. A snapshot or hand-over is written for the log, for a new
+ * class or for the next host.
  */
 export type HistoryKind =
   | 'call'
   | 'threw'
-  | 'tried'
   | 'checkpoint'
   | 'alarm'
   | 'workflow'

@@ -56,7 +56,11 @@ export interface RunningCall extends Attribution {
   /** The object whose method it runs. */
   readonly owner: object
   /** See `Actor.checkpoint`. */
-  checkpoint(): Promise<void>
+  checkpoint(args: readonly unknown[]): unknown
+  /** See `CurrentCall.splitTrail`. */
+  splitTrail(partOf: () => string | undefined): void
+  /** Keeps the call from running again, for a request that its trail cannot store. Resolves when the request may leave. */
+  besideTrail(title: string, writes: boolean): Promise<void>
   /** For a method that may change its actor; throws BAD_STATE_CHANGE in others. `what`: the intended action, for the error. */
   changing(what: string): AlarmsView
   /** Throws BAD_STATE_CHANGE if this call cannot see the task queue. */

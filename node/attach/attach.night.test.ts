@@ -491,7 +491,7 @@ test('[planned-move-is-free]: without retries, only the calls that a leave has n
   const left = holder.leave()
   while (!holds(node)) await purse('busy').add()
   await left
-  expect([await cut, await purse('sent').add()]).toEqual(['unknown', 1])
+  expect([await cut, await purse('sent').add()]).toEqual(['unknown', 2]) // A stored send is always finished.
 })
 
 test('a script of a newer release that has found the lock free makes way for the server', async () => {

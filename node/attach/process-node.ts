@@ -23,9 +23,9 @@ import { CULPRITS, type Culprits } from '../kernel/activation/culprits.ts'
 import { throwHere } from '../kernel/call/call-errors.ts'
 import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
 import { checkedOptions, makeRef } from '../kernel/call/ref.ts'
-import { asNode, currentScope, OF_NODE } from '../kernel/call/scope.ts'
+import { asNode, currentScope, kvOfNode, QUERY_OF_NODE } from '../kernel/call/scope.ts'
 import { encodedWithin, makeTarget, type Target } from '../kernel/call/target.ts'
-import { indexThrough, kvThrough } from '../kernel/call/through.ts'
+import { indexThrough } from '../kernel/call/through.ts'
 import { watchStrayErrors } from '../kernel/execute/stray-errors.ts'
 import { isBuiltIn, KV_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
 import { CLIENT_BYTES, memoryBudget } from '../limits/memory-budget.ts'
@@ -173,7 +173,7 @@ class ProcessNode {
       clock: realClock,
       closed: () => current.isClosed,
     })
-    this.kv = kvThrough(kv, OF_NODE)
+    this.kv = kvOfNode(kv)
   }
 
   // Its life
@@ -402,7 +402,7 @@ class ProcessNode {
           (relay) => (runtime, listener) => at(runtime).follow(selection, listener, relay),
         ),
     })
-    return indexThrough(ref, OF_NODE)
+    return indexThrough(ref, QUERY_OF_NODE)
   }) as IndexOf
 
   readonly states = ((given: Type, all: Iterable<string>, options: QueryOptions = {}) =>

@@ -440,8 +440,8 @@ export class Kernel {
     new Waits(actor, this.#mesh.boot, ++this.#runs, this.#clock, this.#lookForCycle)
 
   readonly #openExecutor: OpenExecutor = async (wanted) => {
-    const { limits, makeRef, clock } = this.parts
-    const local = { ...wanted, limits: { maxBytes: limits.maxBytes, makeRef, clock } }
+    const { limits, makeRef } = this.parts
+    const local = { ...wanted, limits: { maxBytes: limits.maxBytes, makeRef } }
     if (this.#init.harness) return this.#init.harness.executor(local)
     const { isolation } = wanted.info
     return isolation ? this.provided.openIsolated(wanted, isolation) : new LocalExecutor(local)

@@ -10,8 +10,8 @@ import { needed, type Services } from '../api/services.ts'
 import type { TransactionOptions, TransactionWork } from '../api/transactions.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { CULPRITS, type Culprits } from '../kernel/activation/culprits.ts'
-import { OF_NODE } from '../kernel/call/scope.ts'
-import { indexThrough, kvThrough } from '../kernel/call/through.ts'
+import { kvOfNode, QUERY_OF_NODE } from '../kernel/call/scope.ts'
+import { indexThrough } from '../kernel/call/through.ts'
 import { CopyProgress } from '../ops/observe/copy-progress.ts'
 import { type AnyPeerParts, addOperations, OF_ANY_PEER, type Operations } from '../ops/operations.ts'
 import { leave } from './leave.ts'
@@ -82,7 +82,7 @@ export abstract class BaseNode {
   }
 
   get kv(): KeyValueStore {
-    return kvThrough(this.#parts.runtime.kv, OF_NODE)
+    return kvOfNode(this.#parts.runtime.kv)
   }
 
   get services(): Services {
@@ -91,10 +91,11 @@ export abstract class BaseNode {
 
   get index(): IndexOf {
     return ((type: string, name: string) =>
-      indexThrough(this.#parts.runtime.index(type, name), OF_NODE)) as IndexOf
+      indexThrough(this.#parts.runtime.index(type, name), QUERY_OF_NODE)) as IndexOf
   }
   get states(): StatesOf {
-    return this.#parts.runtime.queries.states
+    const { states } = this.#parts.runtime.queries
+    return ((...args: Parameters<StatesOf>) => QUERY_OF_NODE.request(() => states(...args))) as StatesOf
   }
   changes<A extends AnyActor>(
     type: ActorClass<A>,

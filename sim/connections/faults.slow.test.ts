@@ -38,8 +38,9 @@ class Room extends Actor<
     const done = hooks.after?.(event, this)
     return done instanceof Promise ? done : undefined
   }
-  save(): Promise<void> {
-    return this.checkpoint()
+  /** A run that sends is stored at once. */
+  save(): void {
+    void this.context.actor(Room, 'till').send.who()
   }
   vanish(): void {
     this.context.deleteSelf()
@@ -122,23 +123,6 @@ test('a message that keeps ending hosts is quarantined, and closes no other conn
   expect([ada.code, await events()]).toEqual([undefined, expect.arrayContaining(['hello'])])
 })
 
-test('a hook that throws after its checkpoint keeps that part, and its connection gets one disconnect', async () => {
-  const { connect, run, events, who } = await begin()
-  hooks = {
-    after: async (event, room) => {
-      await room.save()
-      room.state.events.push(`${room.who()}`)
-      if (event.endsWith('bo')) throw new Error('too late')
-    },
-  }
-  const [ada, bo] = [connect('ada'), connect('bo')]
-  await run(1000)
-  ada.socket.close()
-  await run(1000)
-  expect([ada.heard, ada.code, bo.code]).toEqual([['+ada', '+bo', '-bo'], 1000, 1008])
-  expect([await events(), await who()]).toEqual([['+ada', 'ada', '+bo', '-bo', '-ada', ''], []])
-})
-
 test.each([
   ['+bo', ['+ada', '+bo'], 1001],
   ['end', ['+ada', '+bo', 'end'], 1001],
@@ -210,7 +194,7 @@ test('a release without hooks closes the sockets, and removes their connections'
   expect([ada.code, await who()]).toEqual([1008, 0])
 })
 
-test('ticks and messages under a watch and a socket are not written, unless a hook asks for that', async () => {
+test('ticks and messages under a watch and a socket are not written, unless a hook sends', async () => {
   const { at, host, holder, connect, run } = await begin({
     durability: 'manual',
     methods: { _tick: { everyMs: 100 } },
@@ -297,29 +281,7 @@ test.each(['a confirmation', 'its turn'])(
   },
 )
 
-test.each([
-  [3, undefined],
-  [Number.POSITIVE_INFINITY, 1011],
-])('a restart waits for a hook with %d checkpoints, within its time limit', async (count, code) => {
-  const { at, host, holder, connect, run } = await begin()
-  const { clock } = at.mesh.peers.get(host)!
-  hooks = {
-    after: async (event, room) => {
-      for (let n = 0; event === 'save' && n < count; n++) {
-        await new Promise<void>((done) => clock.setTimer(500, done))
-        await room.save()
-      }
-    },
-  }
-  const ada = connect('ada')
-  ada.socket.send('save')
-  await run(200)
-  await at.mesh.await(at.runtimes.get(holder)!.restart('Ledger', 'x', { timeoutMs: 50_000 }))
-  await run(3000)
-  expect(ada.code).toBe(code)
-})
-
-test('with a full disk, a hook can read another actor, but not write to it [full-disk-splits-no-work]', async () => {
+test('a hook can read another actor, also with a full disk, but never write to it', async () => {
   const { at, host, holder, connect, run } = await begin()
   await at.call(holder, 'y', 'note', 'made')
   const ada = connect('ada')
@@ -334,7 +296,7 @@ test('with a full disk, a hook can read another actor, but not write to it [full
   await run(2000)
   ada.socket.send('call')
   await run(1000)
-  expect(outcomes).toEqual(['DISK_FULL', ['made']])
+  expect(outcomes).toEqual(['BAD_STATE_CHANGE', ['made']])
 })
 
 test('a socket ends with its own code if the host dies before it has confirmed the close', async () => {

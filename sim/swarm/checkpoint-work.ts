@@ -1,4 +1,4 @@
-// Methods that save their progress with `await this.checkpoint()`. A job has a few rounds. Each makes the same call to a
+// Methods that save their progress with `return this.checkpoint()`. A job has a few rounds. Each makes the same call to a
 // tally, which answers with its count for that job, and sends the tally a note. Jobs are started in every way that a
 // method can be, and some throw, are cancelled or have a time limit.
 //
@@ -17,7 +17,7 @@ import { ActorError, CodedError } from '../../node/api/errors.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { Runtime } from '../../node/runtime.ts'
-import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
+import { NotInTime, type SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { pick } from '../app-run.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
 import { lastCall } from './last-calls.ts'
@@ -36,18 +36,8 @@ const MOST_OPEN = 3
 const MOST_KEPT = 3
 
 const STARTS = ['call', 'cancelled call', 'timed call', 'key', 'nested', 'step', 'send', 'alarm'] as const
-/**
- * In the last three, a call may be in flight when the method asks for a checkpoint. Slow branches pause before their calls, so a
- * rerun has its checkpoints at other places among those. Such calls need keys (docs/guarantees.md).
- */
-const SHAPES = [
-  'loop',
-  'loop that saves first',
-  'loop that throws',
-  'prefetch',
-  'branches',
-  'slow branches',
-] as const
+/** The calls of two branches are made at once. Slow branches pause first, so a rerun makes their calls in another order. */
+const SHAPES = ['loop', 'loop that saves first', 'loop that throws', 'branches', 'slow branches'] as const
 
 interface Plan {
   readonly job: number
@@ -99,7 +89,9 @@ type Runtimes = readonly (readonly [SimPeer, Runtime])[]
 
 const branchesOf = ({ shape }: Plan): number[] => (shape.endsWith('branches') ? [0, 1] : [0])
 const mayStop = ({ start }: Plan): boolean => start === 'cancelled call' || start === 'timed call'
-const isRetried = ({ start }: Plan): boolean => ['step', 'send', 'alarm'].includes(start)
+const isQueued = ({ start }: Plan): boolean => ['step', 'send', 'alarm'].includes(start)
+/** A step gets no retry if its call throws after a checkpoint, which has changed the trainer [throw-after-effect-is-final]. */
+const isRetried = ({ start }: Plan): boolean => start === 'send' || start === 'alarm'
 const hasRepeats = (items: readonly unknown[]): boolean => new Set(items).size < items.length
 
 export class CheckpointWork {
@@ -144,7 +136,8 @@ export class CheckpointWork {
       arm(plan: Plan): void {
         this.schedule.after(0, this.train, plan)
       }
-      async train(plan: Plan): Promise<number[]> {
+      /** `savedVersion`: that of the checkpoint from which this run goes on. */
+      async train(plan: Plan, savedVersion?: number): Promise<number[]> {
         const { job, shape, rounds } = plan
         const { state, context } = this
         const [witness, tally] = [jobs[job]!, context.actor(Tally, 'tally')]
@@ -162,38 +155,33 @@ export class CheckpointWork {
           witness.hasEnded ||= !isRetried(plan)
           throw error
         }
-        const increment = async (lane: number): Promise<void> => {
-          const key = shape === 'slow branches' && {
-            idempotencyKey: `${job} ${lane} ${progress.steps[lane]}`,
-          }
+        if (savedVersion !== undefined) {
+          saw(context.name, savedVersion)
+          witness.isOwed ||= !mayStop(plan)
+        }
+        const round = async (lane: number): Promise<void> => {
+          const step = progress.steps[lane]!
+          if (shape !== 'branches') await sleep(clock, random() ** 2 * PAUSE_MS)
+          // Without a key, a send or an alarm that throws after this call would not be retried.
+          const key = shape === 'loop that throws' && { idempotencyKey: `${job} ${step}` }
           const count = await tally
             .with({ ...key })
             .increment(job)
             .catch(failed)
           progress.counts.push(count)
+          progress.ids.push(context.randomUUID())
+          void tally.send.note(`${job} ${lane} ${step}`)
+          progress.steps[lane] = step + 1
+          if (key && witness.failures < 2 && random() < 0.4) failed(new Error('boom'))
         }
-        const branch = async (lane: number): Promise<void> => {
-          let next: Promise<void> | undefined
-          while (progress.steps[lane]! < rounds) {
-            if (shape === 'loop that saves first') await this.checkpoint()
-            state.isUnsaved = !shape.endsWith('branches') // The checkpoint of one branch finds the other anywhere.
-            if (shape !== 'branches') await sleep(clock, random() ** 2 * PAUSE_MS)
-            await next
-            if (shape !== 'prefetch' || progress.steps[lane] === 0) await increment(lane)
-            progress.ids.push(context.randomUUID())
-            void tally.send.note(`${job} ${lane} ${progress.steps[lane]!++}`)
-            if (shape === 'loop that throws' && witness.failures < 2 && random() < 0.4)
-              failed(new Error('boom'))
-            if (shape === 'prefetch' && progress.steps[lane]! < rounds) next = increment(lane)
-            next?.catch(() => {}) // It is awaited after the checkpoint.
-            state.isUnsaved = false
-            const version = ++state.version
-            await this.checkpoint()
-            saw(context.name, version)
-            witness.isOwed ||= !mayStop(plan)
-          }
+        if (shape === 'loop that saves first' && savedVersion === undefined)
+          return this.checkpoint(plan, ++state.version)
+        if (progress.steps[0]! < rounds) {
+          state.isUnsaved = true
+          await Promise.all(branchesOf(plan).map(round))
+          state.isUnsaved = false
+          return this.checkpoint(plan, ++state.version)
         }
-        await Promise.all(branchesOf(plan).map(branch))
         void tally.send.note(`${job} returns`)
         progress.returns++
         state.open = undefined
@@ -268,8 +256,11 @@ export class CheckpointWork {
     const [peer, runtime] = runtimes[0]!
     const isDue = ({ isOwed, plan, failures }: Witness): boolean =>
       isOwed && restarts === 0 && (isRetried(plan) || failures === 0)
-    const haveEnded = () => this.#jobs.every((witness) => witness.hasEnded || !isDue(witness))
-    await mesh.until('each job with a checkpoint has ended', () => haveEnded() && this.#open === 0, ms)
+    const unended = () => this.#jobs.filter((witness) => !witness.hasEnded && isDue(witness))
+    if (!(await mesh.clock.run(ms, () => unended().length + this.#open === 0))) {
+      const left = `${this.#open} calls and the jobs ${JSON.stringify(unended())}`
+      throw new NotInTime(`each job with a checkpoint ends, but not ${left}`, mesh.dump())
+    }
     const all = <Result>(type: string, name: string) =>
       lastCall(mesh, peer, () => runtime.call(type, name, 'all', [], { timeoutMs: ms })) as Promise<Result>
     // Sends may still be on their way, and a run that has ended may have been that of a deposed host.
@@ -326,7 +317,7 @@ export class CheckpointWork {
   /** The job to start or repeat. Undefined for a read. */
   #next(): Witness | undefined {
     const [random, draw] = [this.#random, this.#random()]
-    const queued = this.#jobs.filter(({ isOwed, hasEnded, plan }) => isOwed && !hasEnded && isRetried(plan))
+    const queued = this.#jobs.filter(({ isOwed, hasEnded, plan }) => isOwed && !hasEnded && isQueued(plan))
     if (draw < 0.4 || this.#open > MOST_OPEN) return undefined
     if (draw < 0.55) return this.#jobs.findLast(({ plan }) => plan.start === 'key')
     if (this.#open + queued.length >= MOST_OPEN) return undefined
@@ -354,7 +345,7 @@ export class CheckpointWork {
         ? runtime.call('Tally', 'boss', 'start', [plan], options)
         : runtime.call('Trainer', trainer, start === 'alarm' ? 'arm' : 'train', [plan], options))
       if (!isAlive()) return
-      if (isRetried(plan)) witness.isOwed = true
+      if (isQueued(plan)) witness.isOwed = true
       else witness.answers.push(String(counts))
     } catch (error) {
       let cause = error as Error
@@ -403,7 +394,7 @@ function problemsOf(
     Array.from({ length: done }, (_, step) => `${job} ${lane} ${step}`),
   )
   if (returns > 0) sent.push(`${job} returns`)
-  // Each run that ends early may leave a call of each branch, and a prefetch. So may one that has no checkpoint yet.
+  // Each run that ends early may leave a call of each branch. So may one that has no checkpoint yet.
   const lostRuns = failures + restarts + (returns === 0 ? 1 : 0)
   const mayEndEarly = failures + restarts > 0 || mayStop(plan)
   const checks: readonly (readonly [isBroken: boolean | undefined, text: string])[] = [

@@ -1,11 +1,14 @@
 // The effect of each kind of fault on a world. A function returns false if the fault is not possible at present. Faults
 // are counted. Those that last end by themselves, or when the world is healed.
 
-import { isAttached, type PeerId } from '../../mesh/ids.ts'
+import { isAttached, machineOf, type PeerId } from '../../mesh/ids.ts'
+import { MOST_LOST } from '../../mesh/registry/poison-checks.ts'
 import type { DeleteOptions } from '../../node/api/actor-options.ts'
+import type { SimPeer } from '../../testnet/in-process/mesh.ts'
 import { around, behindBridge, cutPairs, type Pairs, ring } from '../cuts.ts'
 import { slowLoop } from '../slow-loop.ts'
 import { type FaultKind, PROCESS_FAULT_KINDS } from './profile.ts'
+import type { RerunWork } from './rerun-work.ts'
 import { COPIES, type World } from './world.ts'
 
 type Inject = (world: World) => boolean | Promise<boolean>
@@ -252,6 +255,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   },
   'end-actor': onOne((world, id) => deleteOne(world, id, { force: true, keepName: true })),
   'delete-actor': onOne((world, id) => deleteOne(world, id, { force: world.random() < 0.3 })),
+  'kill-in-method': (world) => killInMethod(world, world.pick([1, 1, 1, 2, TO_QUARANTINE])!, BOOKING_MS),
   'lose-thread': (world) => {
     const threads = world.running.flatMap(({ id }) => world.work.threads.get(id) ?? [])
     return world.pick(threads.filter(({ size }) => size > 0))?.lose() === true
@@ -283,6 +287,39 @@ async function injectOnly(world: World, kind: FaultKind): Promise<void> {
   if (!(await FAULTS[kind](world))) return
   world.say(`fault: ${kind}`)
   world.counts[kind] = (world.counts[kind] ?? 0) + 1
+}
+
+/** How long a fault waits for a job to book an item. */
+const BOOKING_MS = 5000
+/** So many hosts in a row put work into quarantine. The first one has run it without a poison check. */
+const TO_QUARANTINE = MOST_LOST + 1
+/** Longer than the quarantine of work that has ended five hosts. */
+const QUARANTINED_MS = 200_000
+
+/** Ends the host of one job just after it has booked an item, `times` in a row. Any job will do if `job` is undefined. */
+async function killInMethod(world: World, times: number, waitMs: number, job?: number): Promise<boolean> {
+  const { mesh, reruns } = world
+  let kills = 0
+  for (; kills < times && reruns; kills++) {
+    let host: SimPeer | undefined
+    reruns.onBooked = (booked, peer) => {
+      job ??= booked
+      if (booked === job) host = peer
+    }
+    if (!(await mesh.clock.run(waitMs, () => host !== undefined))) break
+    await mesh.clock.run(world.between(0, 20))
+    const { id } = host!
+    world.crash(id, processEnds(world))
+    mesh.clock.set(moment(world), () => world.boot(machineOf(id)))
+  }
+  return kills > 0
+}
+
+/** Starts a send or an alarm, and ends its hosts until its quarantine makes it a dead letter. */
+export async function poisonJob(world: World, reruns: RerunWork): Promise<void> {
+  const peer = world.pick(world.live)!
+  const job = reruns.startTask(world.mesh, peer, world.work.runtimes.get(peer.id)!)
+  await killInMethod(world, 2 * TO_QUARANTINE, QUARANTINED_MS, job)
 }
 
 /** The longest wait for a whole mesh. Liveness is checked later. */

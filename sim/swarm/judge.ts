@@ -20,6 +20,8 @@ export interface SeedResult {
   readonly virtualMs: number
   /** Number of injected faults, by kind. */
   readonly faults: Readonly<Record<string, number>>
+  /** How often the work has met the situations that it is made for, such as a rerun. */
+  readonly met?: Readonly<Record<string, number>> | undefined
   /** Number of answered client calls. */
   readonly acknowledged: number
   /** The longest wait of a call that the mesh could have served, if this seed times its calls. */
@@ -40,6 +42,7 @@ interface Run {
   readonly mesh: SimMesh
   readonly history: Pick<LedgerHistory, 'operations'>
   readonly counts: SeedResult['faults']
+  readonly met?: SeedResult['met']
   readonly availability?: Availability | undefined
   /** All violations of safety. */
   wrong(): readonly string[]
@@ -92,6 +95,7 @@ export async function judge(
     steps: run.mesh.clock.events,
     virtualMs: run.mesh.clock.now,
     faults: run.counts,
+    met: run.met,
     acknowledged: run.history.operations,
     longestWaitMs: run.availability?.longestWaitMs,
   }

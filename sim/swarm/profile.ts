@@ -55,6 +55,8 @@ const NETWORK_FAULT_KINDS = ['cut', 'isolate', 'bridge', 'ring', 'grey', 'flap']
 const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower', 'stop', 'remove'] as const
 /** For seeds in which actors run in their own threads. */
 const THREAD_FAULT = 'lose-thread'
+/** For seeds with the jobs of rerun-work.ts. */
+const METHOD_FAULT = 'kill-in-method'
 /** For seeds with flipped bits. */
 const SHORT_FILE = 'short-file'
 /** For seeds with attached processes, beside the faults of the profile. */
@@ -72,6 +74,7 @@ export type FaultKind =
   | (typeof RARE_FAULT_KINDS)[number]
   | (typeof NETWORK_FAULT_KINDS)[number]
   | typeof THREAD_FAULT
+  | typeof METHOD_FAULT
   | typeof SHORT_FILE
 
 /**
@@ -116,6 +119,8 @@ export interface Profile {
   readonly nested: boolean
   /** Clients also repeat calls with keys through other peers. */
   readonly keys: boolean
+  /** With `keys`: in the end, one job ends its hosts until it is a dead letter. That takes a quarter of an hour. */
+  readonly hasPoison: boolean
   /** Clients also start and cancel workflows. */
   readonly workflows: boolean
   /** Clients also start methods that make checkpoints. */
@@ -197,6 +202,8 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
   if (faults.size === 0) faults.set('kill', 1)
   // A clock that is months ahead expires all idempotency keys, and makes waits as long.
   const hasRightClocks = !faults.has('clock-jump')
+  const keys = hasRightClocks && chance(0.4)
+  if (keys) faults.set(METHOD_FAULT, 1)
   const needsAllPeers = placing !== undefined
   return {
     peers: pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 6]),
@@ -220,7 +227,8 @@ function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
     taskQueue: chance(0.35),
     kv: chance(0.25),
     nested: true,
-    keys: hasRightClocks && chance(0.4),
+    keys,
+    hasPoison: !hasProcesses(seed) && chance(0.08),
     workflows: hasRightClocks && chance(0.4),
     checkpoints: hasRightClocks && seed % 5 < 2,
     wire: seed % WIRE_EVERY === 0,

@@ -11,6 +11,7 @@ const PROBLEMS_TOLD = 5
 export class Report {
   readonly #startedAt = performance.now()
   readonly #faults = new Map<string, number>()
+  readonly #met = new Map<string, number>()
   readonly #failed: SeedResult[] = []
   readonly #options: readonly string[]
   /** How many seeds timed their calls, and those in which one waited for longer than ANSWERED_MS. */
@@ -33,8 +34,8 @@ export class Report {
     this.#steps += result.steps
     this.#virtualMs += result.virtualMs
     this.#acknowledged += result.acknowledged
-    for (const [kind, count] of Object.entries(result.faults))
-      this.#faults.set(kind, (this.#faults.get(kind) ?? 0) + count)
+    addTo(this.#faults, result.faults)
+    addTo(this.#met, result.met ?? {})
     if (result.outcome === 'ok') return ''
     this.#failed.push(result)
     if (BY_WEIGHT.indexOf(result.outcome) > BY_WEIGHT.indexOf(this.#outcome)) this.#outcome = result.outcome
@@ -52,6 +53,9 @@ export class Report {
   get kinds(): number {
     return this.#faults.size
   }
+  get met(): ReadonlyMap<string, number> {
+    return this.#met
+  }
   get acknowledged(): number {
     return this.#acknowledged
   }
@@ -67,15 +71,14 @@ export class Report {
 
   summary(): string {
     const seconds = this.#seconds()
-    const width = Math.max(0, ...[...this.#faults.keys()].map((kind) => kind.length))
-    const faults = this.#sorted().map(([kind, count]) => `  ${kind.padEnd(width)}  ${count}`)
     return [
       `${this.#seeds} seeds, ${this.#failed.length} failed${this.#failedSeeds()}`,
       `${(this.#virtualMs / 3_600_000).toFixed(2)} virtual hours in ${seconds.toFixed(0)} s, ${this.#acknowledged} calls acknowledged`,
       `${(this.#seeds / seconds).toFixed(1)} seeds and ${Math.round(this.#steps / seconds)} simulated events per second`,
       ...(this.#waits.timed > 0 ? [this.#waitsText()] : []),
       'faults injected:',
-      ...faults,
+      ...linesOf(this.#faults),
+      ...(this.#met.size > 0 ? ['situations met:', ...linesOf(this.#met)] : []),
     ].join('\n')
   }
 
@@ -93,7 +96,8 @@ export class Report {
       seedsPerSecond: this.#seeds / seconds,
       eventsPerSecond: this.#steps / seconds,
       acknowledged: this.#acknowledged,
-      faults: Object.fromEntries(this.#sorted()),
+      faults: Object.fromEntries(sorted(this.#faults)),
+      met: Object.fromEntries(sorted(this.#met)),
       failed: this.#failed,
     }
   }
@@ -125,8 +129,16 @@ export class Report {
   #failedSeeds(): string {
     return this.#failed.length === 0 ? '' : `: ${this.#failed.map(({ seed }) => seed).join(' ')}`
   }
+}
 
-  #sorted(): [string, number][] {
-    return [...this.#faults].sort(([a], [b]) => (a < b ? -1 : 1))
-  }
+function addTo(sums: Map<string, number>, counts: Readonly<Record<string, number>>): void {
+  for (const [kind, count] of Object.entries(counts)) sums.set(kind, (sums.get(kind) ?? 0) + count)
+}
+
+const sorted = (counts: ReadonlyMap<string, number>): [string, number][] =>
+  [...counts].sort(([a], [b]) => (a < b ? -1 : 1))
+
+function linesOf(counts: ReadonlyMap<string, number>): string[] {
+  const width = Math.max(0, ...[...counts.keys()].map((kind) => kind.length))
+  return sorted(counts).map(([kind, count]) => `  ${kind.padEnd(width)}  ${count}`)
 }

@@ -7,7 +7,7 @@ import { CodedError } from '../../node/api/errors.ts'
 import { NotInTime, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { type Listed, NOBODY, type Seen } from '../ledger.ts'
 import { ONLY_THROWN } from '../lives.ts'
-import { inject } from './faults.ts'
+import { inject, poisonJob } from './faults.ts'
 import { judge, type SeedResult, type Shown } from './judge.ts'
 import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'
@@ -54,6 +54,10 @@ async function play(world: World): Promise<void> {
   if (world.workflows) world.workflows.running = false
   if (world.checkpoints) world.checkpoints.running = false
   world.oracle.running = false
+  if (world.reruns && profile.hasPoison) {
+    await poisonJob(world, world.reruns)
+    await world.recover(RECOVERED_MS)
+  }
   await swaps(world)
   const reader = world.live[0]!
   const runtimes = world.running.map((peer) => [peer, work.runtimes.get(peer.id)!] as const)
@@ -62,7 +66,7 @@ async function play(world: World): Promise<void> {
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.relaxed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.keyed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
-  await world.reruns?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
+  await world.reruns?.finish(mesh, runtimes, TASK_QUEUES_MS)
   await world.workflows?.finish(mesh, reader, work.runtimes.get(reader.id)!, TASK_QUEUES_MS)
   // Sends are repeated, and their methods may call other actors each time.
   const endsMs = profile.taskQueue ? TASK_QUEUES_MS : profile.callTimeoutMs + 10_000

@@ -29,7 +29,8 @@ import { NestedWork } from './nested-work.ts'
 import { offers } from './placing.ts'
 import type { FaultKind, Profile } from './profile.ts'
 import { Game, RELAXED_TYPE, RelaxedWork } from './relaxed-work.ts'
-import { BOOKKEEPER_TYPE, RerunWork } from './rerun-work.ts'
+import { BOOKKEEPER_TYPE } from './rerun-jobs.ts'
+import { RerunWork } from './rerun-work.ts'
 import { WORKFLOW_TYPE, WorkflowWork } from './workflow-work.ts'
 import { Workload } from './workload.ts'
 
@@ -211,6 +212,9 @@ export class World {
       ...(this.workflows?.actors ?? []),
       ...(this.checkpoints?.actors ?? []),
     ]
+  }
+  get met(): Readonly<Record<string, number>> | undefined {
+    return this.reruns?.met
   }
   get history(): LedgerHistory {
     return this.work.history

@@ -6,7 +6,7 @@ import { PublicError } from '../../node/api/errors.ts'
 import type { Step, Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
-import { isWithin, type Payment, type Program } from './program.ts'
+import { failsForGood, isWithin, type Payment, type Program } from './program.ts'
 
 const LIMIT = { name: 'bank', concurrency: 2 }
 
@@ -26,8 +26,8 @@ export interface Witness {
   readonly losers: string[]
   /** By the names in `ended` and `losers`: the stamp at which each was first noted. */
   readonly notedAt: Map<string, number>
-  /** By name: how often it may move its cent. A call without a key is a new one after each throw. */
-  readonly allowed: Map<string, number>
+  /** The names that have begun, each of which may move its cent once. */
+  readonly begun: Set<string>
   /** The attempts that have a slot under the concurrency limit. */
   readonly limited: Map<Step, SimPeer>
   /** By name: the IDs that it has shown to the outside, which a restore does not take back. */
@@ -40,7 +40,7 @@ export interface Witness {
 
 /** The classes for one process. `hasCheckpoints`: an account makes one before and after it passes money on. */
 export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolean) {
-  const { wrong, cancelled, ended, losers, allowed, limited, shown, notedAt } = witness
+  const { wrong, cancelled, ended, losers, begun, limited, shown, notedAt } = witness
   const noted = (name: string): string => {
     if (!notedAt.has(name)) notedAt.set(name, peer.driver.stamps.read())
     return name
@@ -69,19 +69,18 @@ export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolea
         bookings.push([name, cents])
         if (next === undefined) return
         bookings.push([name, -1])
-        await this.#reach(name, 'booked')
+        if (this.#reach(name, 'booked')) return this.checkpoint()
       }
       if (passing.get(name) === 'booked') {
         await this.context.actor(Account, next!).pass(name, 1, rest, this.context.time)
-        await this.#reach(name, 'passed')
+        if (this.#reach(name, 'passed')) return this.checkpoint()
       }
       passing.delete(name)
     }
-    async #reach(name: string, stage: 'booked' | 'passed'): Promise<void> {
+    /** True if a checkpoint is due. */
+    #reach(name: string, stage: 'booked' | 'passed'): boolean {
       this.state.passing.set(name, stage)
-      if (!hasCheckpoints) return
-      await this.checkpoint()
-      witness.saw(peer, `${this.context.name} has ${stage} ${name}`)
+      return hasCheckpoints
     }
     receive(name: string, sent: unknown): Promise<void> {
       show(name, this.context.idempotencyKey)
@@ -177,7 +176,7 @@ export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolea
           if (reach === 'anything' && cancelled.has(flow.id))
             wrong.push(`[cancellation-keeps-results]: ${name} began after its cancellation`)
           if (ended.has(flow.id)) wrong.push(`[outcome-is-final]: ${name} began after the last step`)
-          if (!allowed.has(name)) allowed.set(name, 1)
+          begun.add(name)
           return work(...args)
         }
       switch (program.kind) {
@@ -214,16 +213,14 @@ export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolea
       void this.context.actor(Account, 'a').send.receive(name, note())
     }
 
-    async #pay(
-      { name, route, ms, failures, failsFirst, hasKey, hasLimit }: Payment,
-      step: Step,
-    ): Promise<void> {
+    async #pay(payment: Payment, step: Step): Promise<void> {
+      const { name, route, ms, failures, failsFirst, hasKey, hasLimit } = payment
       if (
         hasLimit &&
         [...limited.set(step, peer).values()].filter(witness.isAlive).length > LIMIT.concurrency
       )
         wrong.push(`${name} began beyond its limit`)
-      const fails = step.attempt <= failures
+      const fails = step.attempt <= failures || failsForGood(payment)
       if (fails && failsFirst) throw new Error('down')
       const first = this.context.actor(Account, route[0]!).with(hasKey ? { idempotencyKey: step.key } : {})
       const id = this.context.randomUUID()
@@ -233,9 +230,7 @@ export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolea
       await first.pass(name, 0, route.slice(1), mayDiffer ? note() : { at: this.context.time, id })
       await sleep(peer.clock, ms)
       witness.saw(peer, `${name} ${fails ? 'throws' : 'returns'}`)
-      if (!fails) return
-      if (!hasKey) allowed.set(name, allowed.get(name)! + 1)
-      throw new Error('down')
+      if (fails) throw new Error('down')
     }
   }
 

@@ -55,6 +55,10 @@ export function generate(random: () => number, name: string, depth: number): Pro
   }
 }
 
+/** A step that throws after a call without a key gets no retry [throw-after-effect-is-final]. */
+export const failsForGood = ({ failures, failsFirst, hasKey }: Payment): boolean =>
+  failures > 0 && !failsFirst && !hasKey
+
 export const isWithin = (name: string, parts: readonly string[]): boolean =>
   parts.some((part) => `${name}.`.startsWith(`${part}.`))
 
@@ -77,6 +81,7 @@ export function model(program: Program, losers: readonly string[], done: string[
     case 'refuse':
       return false
     default:
+      if (program.kind === 'pay' && failsForGood(program)) return false
       done.push(program.name)
       return true
   }

@@ -43,7 +43,7 @@ class WorkflowsRun extends AppRun {
     ended: new Map(),
     notedAt: new Map(),
     losers: [],
-    allowed: new Map(),
+    begun: new Set(),
     limited: new Map(),
     shown: new Map(),
     random: () => this.random(),
@@ -174,25 +174,25 @@ class WorkflowsRun extends AppRun {
   }
 
   async #wrongMoney(): Promise<readonly string[]> {
-    const { allowed, ended } = this.#witness
+    const { begun, ended } = this.#witness
     const books = await Promise.all([
       ...ACCOUNTS.map((name) => this.call<Booking[]>('Account', name, 'bookings')),
       ...new Set(JOBS).values().map((name) => this.call<Booking[]>('Job', name, 'bookings')),
     ])
     const done = [...ended.values()].flat()
-    return [...allowed].flatMap(([name, most]) => {
+    return [...begun].flatMap((name) => {
       const own = books.map((book) => book.flatMap(([by, cents]) => (by === name ? cents : [])))
       const times = Math.max(...own.map((cents) => cents.filter((each) => each > 0).length))
       if (own.flat().reduce((sum, cents) => sum + cents, 0) !== 0)
         return `the money of ${name} does not add up: ${JSON.stringify(own)}`
-      return times > most || (times === 0 && done.includes(name)) ? `${name} has paid ${times} times` : []
+      return times > 1 || (times === 0 && done.includes(name)) ? `${name} has paid ${times} times` : []
     })
   }
 
   async #wrongEnd({ id, job, program, isCancelled }: Launch): Promise<readonly string[]> {
     const left = (await this.call<WorkflowStatus[]>('Job', job, 'list')).find((each) => each.id === id)
     if (left !== undefined) {
-      if (!left.error?.endsWith('refused')) return [`${id} is ${left.error ?? left.status}`]
+      if (!/(refused|down)$/.test(left.error ?? '')) return [`${id} is ${left.error ?? left.status}`]
       const letters = await this.ask(({ deadLetters }) => deadLetters.list())
       if (letters.filter(({ workflow }) => workflow === id).length !== 1)
         return [`${id} has failed, and has not one dead letter`]

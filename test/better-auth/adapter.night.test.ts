@@ -499,6 +499,30 @@ test('a method can call Better Auth, and a transaction of the mesh cannot', asyn
   expect(await internalAdapter.findUserById(id)).toMatchObject({ name: 'ada' })
 })
 
+test('after a crash, a method that has written through Better Auth fails, and one that has only read goes on', async () => {
+  let reached: PromiseWithResolvers<void> | undefined
+  class Desk extends Actor {
+    async serve(name: string, enrols: boolean): Promise<string> {
+      await (enrols ? signUp(auth, name) : internalAdapter.findUserByEmail(person(name).email))
+      if (reached === undefined) return name
+      reached.resolve()
+      reached = undefined
+      return new Promise(() => {})
+    }
+  }
+  const { mesh, auth, internalAdapter } = await start(5, { Desk })
+  const desk = mesh.actor(Desk, 'a')
+  await desk.serve('ada', true)
+  async function crashing(name: string, enrols: boolean) {
+    const host = mesh.hostOf(desk)
+    reached = Promise.withResolvers()
+    const crashed = reached.promise.then(() => mesh.crash(host)).then(() => mesh.restart(host))
+    return (await Promise.all([desk.serve(name, enrols).catch((error) => error.code), crashed]))[0]
+  }
+  expect(await crashing('ada', false)).toBe('ada')
+  expect(await crashing('bob', true)).toBe('AMBIGUOUS_RERUN')
+})
+
 // Apps bring such actors over by export and import. If this test fails, the change needs a migration.
 test('names and unique keys are those of release 0.4, and states have all that they had', async () => {
   const { mesh, adapter } = await start(1)

@@ -5,8 +5,11 @@ import { Actor } from '../../node/api/actor.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 class Cart extends Actor {
-  static readonly options = { methods: { merge: { transaction: true } } }
+  static readonly options = {
+    methods: { merge: { transaction: true }, total: { read: true, transaction: true } },
+  }
   add(): void {}
+  total(): void {}
   ship(): Promise<void> {
     return new Promise(() => {})
   }
@@ -36,7 +39,7 @@ class Lazy extends Actor<{ count: number }> {
 class Curious extends Actor<object> {
   override state = {}
   override async onActivate(): Promise<void> {
-    await this.context.actor(Cart, 'ada').add()
+    await this.context.actor(Cart, 'ada').total()
   }
   ping(): void {}
 }

@@ -47,17 +47,17 @@ class Job extends Actor {
   }
   async run(steps: number): Promise<number[]> {
     const tally = this.context.actor(Tally, 't')
-    while (this.state.step < steps) {
-      this.state.counts.push(await tally.increment())
-      this.state.ids.push(this.context.randomUUID())
-      void tally.send.note()
-      this.state.step++
-      await before(this)
-      await this.checkpoint()
-      await after(this)
+    if (this.state.step > 0) await after(this)
+    if (this.state.step >= steps) {
+      this.state.returns++
+      return this.state.counts
     }
-    this.state.returns++
-    return this.state.counts
+    this.state.counts.push(await tally.increment())
+    this.state.ids.push(this.context.randomUUID())
+    void tally.send.note()
+    this.state.step++
+    await before(this)
+    return this.checkpoint()
   }
   later(how: 'alarm' | 'send to itself' | 'step'): void {
     if (how === 'alarm') this.schedule.with({ id: 'job' }).after(0, this.run, 4)
@@ -138,10 +138,18 @@ function holdAt(step: number) {
   return { reached: reached.promise, goOn: released.resolve }
 }
 
-/** Each run throws after its first checkpoint, for so many runs. */
+/** Each try throws after its first checkpoint, for so many tries. */
 function throwTimes(times: number): void {
+  let hasWorked = false
+  const work = before
+  before = (job) => {
+    hasWorked = true
+    return work(job)
+  }
   after = () => {
-    if (times-- > 0) throw new Error('boom')
+    if (!hasWorked || times-- <= 0) return
+    hasWorked = false
+    throw new Error('boom')
   }
 }
 
@@ -224,11 +232,20 @@ test('workflows and alarms from before a checkpoint run once, after the method',
 })
 
 test.each(STARTS)('%s: its retry goes on from its checkpoint, with new calls and IDs', async (how) => {
-  const { start, expectDone } = await stage()
+  const { mesh, start, expectDone } = await stage()
   after = ({ state }) => {
-    if (state.step === 3) throw new Error('boom')
+    if (state.step !== 3) return
+    after = () => {}
+    throw new Error('boom')
   }
   await start(how)
+  if (how === 'step') {
+    // The call has changed its actor before it threw, so only a person retries the step [throw-after-effect-is-final].
+    await mesh.advance('1 minute')
+    const letters = await mesh.node.admin.deadLetters.list()
+    expect(letters).toMatchObject([{ method: '_ask' }])
+    await mesh.node.admin.deadLetters.retry([letters[0]!.id])
+  }
   await expectDone()
 })
 
@@ -398,34 +415,15 @@ test('under a relaxed policy, a checkpoint is durable with all calls before it',
   expect((await job.all()).marks).toBe(3)
 })
 
-test('[checkpoint-follows-calls]: a call that is still under way is in the checkpoint, with its answer', async () => {
-  const { job } = await stage()
-  before = ({ state, tools: { context } }) => {
-    void context
-      .actor(Tally, 'other')
-      .increment()
-      .then((marks) => Object.assign(state, { marks }))
-  }
-  const held = holdAt(2)
-  const running = job.run(2)
-  await held.reached
-  expect((await job.all()).marks).toBe(2)
-  held.goOn()
-  await running
-})
-
-test('the checkpoint of a branch does not resolve if the method throws before it is stored', async () => {
+test('a checkpoint is not stored if the method throws instead of returning it', async () => {
   const { mesh, job } = await stage()
-  let isSaved = false
   before = ({ tools }) => {
-    void tools.checkpoint().then(() => {
-      isSaved = true
-    })
+    tools.checkpoint()
     throw new Error('boom')
   }
   await expect(job.run(1)).rejects.toThrow('boom')
   await mesh.settle()
-  expect([isSaved, (await job.all()).step]).toEqual([false, 0])
+  expect((await job.all()).step).toBe(0)
 })
 
 test('a call without a caller goes on after a planned stop of the only peer, and nobody wakes its actor', async () => {
@@ -447,13 +445,13 @@ test('a call without a caller goes on after a planned stop of the only peer, and
   expect((await tally.all()).count).toBe(4)
 })
 
-test('checkpoints that nobody awaits lose nothing, and leave nothing to resume', async () => {
-  const { job, crash, expectDone, lines } = await stage()
-  before = after = ({ tools }) => void tools.checkpoint()
-  expect(await job.run(4)).toEqual(FOUR)
-  expect(lines).toEqual([])
+test('[checkpoint-ends-method]: a method that goes on after a checkpoint fails, and leaves nothing to resume', async () => {
+  const { mesh, job, tally, crash } = await stage()
+  before = ({ tools }) => tools.checkpoint()
+  await expect(job.run(4)).rejects.toThrow('Write "return this.checkpoint()"')
   await crash()
-  await expectDone()
+  await mesh.advance('1 minute')
+  expect([(await job.all()).step, await tally.all()]).toEqual([0, { count: 1, notes: [] }])
 })
 
 test('[progress-clears-blame]: a method that gets further on each host is never quarantined', async () => {

@@ -46,16 +46,17 @@ class Room extends Actor<{ events: string[] }, Chat> {
     if (message === 'throw') throw new Error('bad input')
     if (message === 'kick') connection.close(4000, 'kicked')
     if (message === 'delete') this.context.deleteSelf()
-    if (message === 'half') {
-      await this.checkpoint()
-      connection.send('never')
-      throw new Error('after the checkpoint')
-    }
+    if (message === 'checkpoint') return this.checkpoint()
     if (typeof message === 'string') this.state.events.push(message)
   }
   protected override onDisconnect({ user, data }: Connection<Chat>, { code, reason }: CloseReason): void {
     if (reason === 'throw') throw new Error('bad hook')
     this.state.events.push(`-${user} ${data?.seat} ${code}`)
+  }
+  half(hasCheckpoint = false): void {
+    this.connections.broadcast(hasCheckpoint ? 'never' : 'half')
+    if (!hasCheckpoint) return this.checkpoint(true)
+    throw new Error('after the checkpoint')
   }
   events(): string[] {
     return this.state.events
@@ -127,7 +128,7 @@ test.each([1, 3])(
   },
 )
 
-test('a hook that throws sends nothing since its checkpoint, and costs only its connection', async () => {
+test('a hook that throws sends nothing, and costs only its connection', async () => {
   const { mesh, room, warnings } = await begin()
   const mallory = room.connect({ user: 'mallory' })
   const ofMallory = heard(mallory)
@@ -146,16 +147,23 @@ test('a hook that throws sends nothing since its checkpoint, and costs only its 
     code: 1011,
     error: { message: expect.stringContaining('bad input') },
   })
-  bo.send('half')
-  await bo.ended
+  bo.send('checkpoint')
+  expect(await bo.ended).toMatchObject({ code: 1011, error: { code: 'BAD_STATE_CHANGE' } })
   cy.close(1000, 'throw')
   await cy.ended
-  expect([ofBo, ofCy]).toEqual([
-    ['welcome', 'half'],
-    ['welcome', 'half'],
-  ])
+  expect([ofBo, ofCy]).toEqual([['welcome'], ['welcome']])
   expect([await room.who(), warnings.length]).toEqual([[], 3])
   expect(await room.events()).toEqual(['+ada', '+bo', '+cy', '-ada 1 1011', '-bo 2 1011'])
+})
+
+test('a method that throws sends nothing since its checkpoint', async () => {
+  const { mesh, room } = await begin()
+  const ada = room.connect({ user: 'ada' })
+  const ofAda = heard(ada)
+  await ada.opened
+  await expect(room.half()).rejects.toThrow('after the checkpoint')
+  await mesh.settle()
+  expect(ofAda).toEqual(['welcome', 'half'])
 })
 
 test('reads, alarms, steps, turns and committed transactions send, and a watch only reads', async () => {
@@ -391,6 +399,7 @@ test('a message has the parts of the state as they are when it is sent', async (
       round.at.setTime(5)
       round.tiles[1] = 7
       connection.send(round)
+      delete teams.red // A stored state cannot have one object in two places.
     }
   }
   const { mesh } = await begin({ actors: { Board } })

@@ -133,6 +133,13 @@ class InProcessMesh implements TestMesh {
           actor: work.scope.chain.at(-1),
           msg: `${work.method} has waited ${patienceMs} ms for something outside the mesh, so time passes without it. If it needs longer, give createTestMesh a larger patienceMs`,
         }),
+      loops: ({ method, scope }, times) => {
+        const actor = scope.chain.at(-1)
+        const msg = `${method} has begun again from a checkpoint ${times} times. If it should have ended, check that its loop keeps its position in this.state, because no variable outlives a checkpoint`
+        // `everyCrash` shows its log only when a run has ended.
+        if (this.#saboteur) process.emitWarning(`${actor}: ${msg}`)
+        else this.#log({ actor, msg })
+      },
       isUnfinished: () => this.#running().some((node) => node.hasUnfinishedWork),
       gaveUp: () =>
         this.#log({
@@ -339,7 +346,6 @@ class InProcessMesh implements TestMesh {
         end: (how) => outside(() => this.#endAndReturn(machine, how)),
         soon: (work) => void this.#time.clock.setTimer(0, work),
       }),
-      onRun: this.#saboteur?.onRun,
       wrap: id === OWN_ID ? this.#saboteur : undefined,
       kill: () => {
         machine.node = undefined

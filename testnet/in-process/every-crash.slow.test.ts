@@ -102,17 +102,15 @@ async function balances(mesh: TestMesh): Promise<number[]> {
   return [await mesh.actor(Account, 'ada').cents(), await mesh.actor(Account, 'shop').cents()]
 }
 
-test('a call is left half done if its caller crashes with its host, unless it has a key', async () => {
+test('a call is finished if its caller crashes with its host', async () => {
   const transferring = (options: CallOptions, onError?: () => void) =>
     everyCrash({ actors: { Account }, only: (crash) => crash.endsWith('with caller') }, async (mesh) => {
       await mesh.actor(Account, 'ada').with(options).transfer('shop').catch(onError)
       const [ada, shop] = await balances(mesh)
       expect(ada! + shop!).toBe(200)
     })
-  await expect(transferring({}, () => {})).rejects.toThrow(/the caller and the host .*\n.*expected 230/)
-  await expect(transferring({})).rejects.toThrow(
-    'to Account/shop stays, and that to Account/ada is lost. Give its method transaction: true in options.methods',
-  )
+  await transferring({}, () => {})
+  await transferring({})
   await transferring({ idempotencyKey: 'k' }, () => {})
 })
 

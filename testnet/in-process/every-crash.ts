@@ -4,8 +4,7 @@
 
 import { types } from 'node:util'
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
-import { NO_PATCH } from '../../checkpoint/records/codec.ts'
-import type { CallProgress, TaskQueueChange } from '../../checkpoint/records/task-queue.ts'
+import type { CallUpdate, TaskQueueChange } from '../../checkpoint/records/task-queue.ts'
 import { type ActorKey, isBoot, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { Invoke } from '../../node/kernel/call/ref.ts'
@@ -14,8 +13,6 @@ import { isReserved } from '../../node/kernel/type/reserved.ts'
 import type { TestMesh, TestMeshOptions } from './api.ts'
 import { OWN_ID, startTestMesh } from './create.ts'
 import { shown } from './options.ts'
-import { Reruns } from './reruns.ts'
-import type { OnRun } from './runs.ts'
 import type { Saboteur, Victim } from './saboteur.ts'
 
 /**
@@ -48,10 +45,7 @@ export type Scenario = (mesh: TestMesh, crash: Crash | undefined) => unknown
  * have written. The others take over, and the peer returns. Resolves with a description of each fault.
  *
  * Rejects at the first run that throws. The error names the fault, and has that of the scenario as its `cause`. A scenario
- * may end with the error of a call whose caller has crashed, unless that call is left half done.
- *
- * It also rejects if a method or a step runs again, and replaces a call that had changed an actor by another. If it
- * only passes other arguments, the description of that fault says so.
+ * may end with the error of a call whose caller has crashed.
  */
 export async function everyCrash(options: EveryCrashOptions, scenario: Scenario): Promise<readonly string[]> {
   if (typeof scenario !== 'function')
@@ -71,7 +65,7 @@ export async function everyCrash(options: EveryCrashOptions, scenario: Scenario)
   const crashes: string[] = []
   for (const crash of typeof only === 'function' ? all.filter(only) : all) {
     // Updates that follow real time can make fewer records than in the first run.
-    const { happened } = await new CrashRun(crash, crash.includes('together'), calm).play(rest, scenario)
+    const { happened } = await new CrashRun(crash, crash.includes('together')).play(rest, scenario)
     if (happened !== undefined) crashes.push(happened)
   }
   if (crashes.length > 0) return crashes
@@ -114,29 +108,16 @@ class CrashRun implements Saboteur {
   /** Some actor has placement rules, so a single peer may be unable to host all actors. */
   hasPlacement = false
   happened: string | undefined
-  readonly reruns = new Reruns()
   readonly #crash: Crash | undefined
-  /** The run without a fault. */
-  readonly #calm: CrashRun | undefined
-  /** How many durable records each method has made, such as `calls of Cart/a.add`, or `checkpoints of Cart/a.add`. */
-  readonly #effects = new Map<string, number>()
-  /** The methods that have begun again from a checkpoint. */
-  readonly #resumed = new Set<string>()
-  /** The calls of the scenario that an actor finishes by itself, as the call's number and the actor. */
-  readonly #checkpointed = new Set<string>()
   /** One for each open call of the scenario. */
   readonly #calls = new Set<AbortController>()
   readonly #lost = new MeshError('MESH_UNAVAILABLE', 'the caller has crashed together with the host', {
     executed: 'unknown',
   })
-  /** By the number of a call of the scenario: the first actor that it has changed, at any depth. */
-  readonly #changed = new Map<number, ActorKey>()
-  #halfDone: string | undefined
   #isOver = false
 
-  constructor(crash: Crash | undefined, isTogether: boolean, calm?: CrashRun) {
+  constructor(crash: Crash | undefined, isTogether: boolean) {
     this.#crash = crash
-    this.#calm = calm
     this.isTogether = isTogether
   }
 
@@ -145,14 +126,9 @@ class CrashRun implements Saboteur {
     const mesh = await startTestMesh({ log: (line) => lines.push(line), ...options }, this)
     try {
       await scenario(mesh, this.#crash)
-      if (this.reruns.missed.length > 0) throw new Error('A rerun has made other calls')
     } catch (cause) {
-      const why = cause === this.#lost ? this.#halfDone : textOf(cause)
-      if (why !== undefined)
-        throw new Error(
-          [`${this.#failure}.`, why, ...this.#aboutResumed, ...this.reruns.missed, ...lines].join('\n'),
-          { cause },
-        )
+      if (cause !== this.#lost)
+        throw new Error([`${this.#failure}.`, textOf(cause), ...lines].join('\n'), { cause })
     } finally {
       this.#isOver = true
       await mesh.close()
@@ -167,24 +143,8 @@ class CrashRun implements Saboteur {
     return `The scenario passed at first, and then failed without any crash${this.#where}. Let it reset what it keeps outside the mesh`
   }
 
-  get #aboutResumed(): readonly string[] {
-    if (this.#resumed.size === 0) return []
-    const repeated = [...this.#effects].flatMap(([what, times]) => {
-      const usual = this.#calm ? (this.#calm.#effects.get(what) ?? 0) : times
-      return times > usual ? `${what}: ${times}, and ${usual} without the fault` : []
-    })
-    const start = `${[...this.#resumed].join(' and ')} began again at its first line, with the state of its last checkpoint. So keep the position of a loop in this.state, and let the state say whether the code before the loop is done`
-    return [start, ...repeated.map((line) => `- ${line}`)]
-  }
-
   get #where(): string {
     return this.isTogether ? ', with all actors on one peer' : ''
-  }
-
-  readonly onRun: OnRun = (work) => {
-    const { method, scope } = work
-    if (scope.calls?.isAfterCheckpoint) this.#resumed.add(`${scope.chain.at(-1)}.${method}`)
-    return this.reruns.onRun(work)
   }
 
   /** Aborting a call after its host has died simulates a crash of the caller, and keeps the references usable. */
@@ -217,36 +177,21 @@ class CrashRun implements Saboteur {
 
   onChange(host: Victim): OnChange {
     return (actor, change, onceDurable) => {
-      const { method, key, patches, taskQueue } = change
-      const checkpoint = checkpointIn(method, taskQueue)
-      const call = change.call ?? checkpoint?.call
-      if (call !== undefined) this.reruns.recorded(call)
+      const { method, key, taskQueue } = change
+      const entered = enteredIn(taskQueue)
+      const checkpoint = method.startsWith('#checkpoint') ? entered?.progress : undefined
+      const call = change.call ?? entered?.waiter?.id
       // The decision of the app's transaction may be a record of the mesh's own actor that keeps its key.
       const isOfTransaction = method.startsWith('#transaction')
       if (this.#isOver || (isReserved(typeOfActor(actor)) && !isOfTransaction)) return
       const n = this.records.push(this.records.length + 1)
       const isOwn = call !== undefined && isBoot(call.caller) && peerOfBoot(call.caller) === OWN_ID
-      if (this.#calls.size > 0 && (isOwn || key !== undefined || isOfTransaction || checkpoint))
+      const isNested = Boolean(call?.path) || taskQueue.some(([kind]) => kind === 'trail')
+      if (this.#calls.size > 0 && (isOwn || isNested || key !== undefined || isOfTransaction || checkpoint))
         this.awaited.push(n)
       this.hosts.add(host)
       this.hasPlacement ||= hasPlacement(host)
       const [kind, at] = this.#crash?.split(' ') ?? []
-      if (
-        isOwn &&
-        (patches !== NO_PATCH || taskQueue.length > 0) &&
-        !this.#checkpointed.has(`${call.n} ${actor}`)
-      ) {
-        const first = this.#changed.get(call.n)
-        if (first === undefined) this.#changed.set(call.n, actor)
-        else if (kind === 'before' && Number(at) === n)
-          this.#halfDone = halfDone(first, actor, checkpoint !== undefined)
-        if (checkpoint) this.#checkpointed.add(`${call.n} ${actor}`)
-      }
-      const did = `${actor}.${method.split(' ').at(-1)}`
-      const effect = checkpoint
-        ? `checkpoints of ${did}`
-        : /^(#alarm |[^#])/.test(method) && `calls of ${did}`
-      if (effect) onceDurable(() => this.#effects.set(effect, (this.#effects.get(effect) ?? 0) + 1))
       const afterwards = (work: () => unknown): void => onceDurable(() => host.soon(work))
       afterwards(() => host.node()?.runtime.host.awake(actor)?.mayRest(true) && this.idle.push(n))
       if (Number(at) !== n) return
@@ -281,12 +226,8 @@ const hasPlacement = (host: Victim): boolean =>
     ({ key, options }) => !isReserved(typeOfActor(key)) && Object.keys(options.placement ?? {}).length > 0,
   )
 
-const checkpointIn = (method: string, changes: readonly TaskQueueChange[]): CallProgress | undefined =>
-  method.startsWith('#checkpoint') ? changes.findLast((change) => change[0] === 'checkpoint')?.[3] : undefined
-
-function halfDone(changed: ActorKey, unchanged: ActorKey, isCheckpoint: boolean): string {
-  const mend = isCheckpoint
-    ? 'Let its method take a checkpoint before it calls others: from then on, it needs no caller'
-    : 'Give its method transaction: true in options.methods, so that both change or neither'
-  return `The call is left half done: its change to ${changed} stays, and that to ${unchanged} is lost. ${mend}. Or give it an idempotencyKey, so that the mesh finishes it, or use a send or a workflow. If half is harmless, catch the call's error in the scenario, and check what must hold`
+/** What a record stores of a call that has not ended. */
+function enteredIn(changes: readonly TaskQueueChange[]): CallUpdate | undefined {
+  const change = changes.findLast((each) => each[0] === 'entered' || each[0] === 'updated')
+  return change?.[0] === 'entered' ? change[1] : change?.[2]
 }

@@ -190,29 +190,25 @@ test.each(['send', 'alarm'])(
   },
 )
 
-test('if their results are gone, the letter comes back and says so', async () => {
+test('it finds them also after later calls of its actor', async () => {
   const { mesh, convict } = await hangingIn('ada', 6, false, 'send')
   await convict()
   await mesh.advance('2 minutes')
   await mesh.actor(Account, 'ada').later('send')
-  const before = await books(mesh)
+  expect(await books(mesh)).toEqual(['paid', 'paid,paid', 'paid,paid'])
   await retryLetter(mesh, { code: 'QUARANTINED' })
-  expect(await books(mesh)).toEqual(before)
-  await retryLetter(mesh, { cause: expect.stringContaining('another retry repeats its calls') })
-  expect((await books(mesh))[0]).toBe('paid,paid')
+  expect(await books(mesh)).toEqual(['paid,paid', 'paid,paid', 'paid,paid'])
 })
 
 test.each([false, true])(
-  'so does the retry of a workflow whose step was interrupted: results gone %s',
-  async (areGone) => {
+  'so does the retry of a workflow whose step was interrupted: after later calls %s',
+  async (hasLaterCalls) => {
     const { mesh } = await hangingIn('step', 2, false, 'workflow')
     await mesh.advance('2 minutes')
-    if (areGone) await mesh.actor(Account, 'ada').later('send')
+    if (hasLaterCalls) await mesh.actor(Account, 'ada').later('send')
     const before = await books(mesh)
     await retryLetter(mesh, { method: '_payOrFail', code: 'STEP_TIMEOUT' })
     expect(await books(mesh)).toEqual(before)
-    expect(await mesh.node.admin.deadLetters.list()).toMatchObject(
-      areGone ? [{ cause: expect.stringContaining('another retry repeats it') }] : [],
-    )
+    expect(await mesh.node.admin.deadLetters.list()).toEqual([])
   },
 )

@@ -42,13 +42,9 @@ class Plain extends Actor<{ done: string[] }> {
     return this.context.actor(Plain, 'other').with(options).work(second)
   }
   /** Makes a checkpoint before each piece of work. */
-  async train(names: string[]): Promise<number> {
-    for (const name of names) {
-      if (this.state.done.includes(name)) continue
-      await this.checkpoint()
-      await this.work(name)
-    }
-    return this.state.done.length
+  async train(names: string[], next?: string): Promise<number> {
+    if (next !== undefined) await this.work(next)
+    return names.length > 0 ? this.checkpoint(names.slice(1), names[0]) : this.state.done.length
   }
   delegate(names: string[]): Promise<number> {
     return this.context.actor(Threaded, 'worker').train(names)
@@ -357,18 +353,26 @@ describe('through faults', () => {
 
   test('[lease-needs-a-waiter] the computation is aborted when its caller has died', async () => {
     const mesh = await start()
-    await orphan(mesh, {})
+    const worker = mesh.actor(Threaded, 'worker')
+    await worker.note('placed')
+    const caller = mesh.peers.find((peer) => mesh.hostOf(worker) !== peer)!
+    open(mesh.peer(caller).actor(Threaded, 'worker').work('long'))
+    await mesh.advance('2 minutes')
+    await mesh.crash(caller)
     await mesh.advance('31 seconds')
     expect(aborted).toEqual(['long'])
   })
 
-  test('a keyed call that has called others is finished without its caller, however long that takes', async () => {
-    const mesh = await start()
-    await orphan(mesh, { idempotencyKey: 'job' })
-    await mesh.advance('20 minutes')
-    await finish(mesh, 'long')
-    expect([await mesh.actor(Plain, 'top').done(), begun]).toEqual([['placed', 'controlled'], ['long']])
-  })
+  test.each([{}, { idempotencyKey: 'job' }])(
+    'a call with %o that has called others is finished without its caller, however long that takes',
+    async (options) => {
+      const mesh = await start()
+      await orphan(mesh, options)
+      await mesh.advance('20 minutes')
+      await finish(mesh, 'long')
+      expect([await mesh.actor(Plain, 'top').done(), begun]).toEqual([['placed', 'controlled'], ['long']])
+    },
+  )
 
   test('[throw-frees-key] also if the call throws long after its first 30 s', async () => {
     const mesh = await start()

@@ -32,7 +32,7 @@ import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
 import { beginDates } from './actor-date.ts'
 import { driven, drivenSocket, drivenWatch, type RunUntilDone } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
-import { executorFor, type OnRun } from './runs.ts'
+import { executorFor } from './runs.ts'
 import type { MeshTime } from './time.ts'
 
 export interface AppWrappers {
@@ -51,7 +51,6 @@ export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
   readonly deployed: KernelHarness['deployed']
   readonly log: (line: LogLine) => void
   readonly onChange: OnChange | undefined
-  readonly onRun: OnRun | undefined
   readonly wrap: AppWrappers | undefined
   /** Ends the simulated process. Called once. */
   readonly kill: () => void
@@ -112,7 +111,6 @@ export class PeerNode extends BaseNode implements MeshNode {
     log,
     kill,
     onChange,
-    onRun,
     wrap,
   }: PeerNodeInit) {
     const { driver, store, clock } = peer
@@ -137,7 +135,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       events: events.ofActors,
       statusOf,
       harness: {
-        executor: (init) => executorFor(init, time, onRun),
+        executor: (init) => executorFor(init, time),
         invoke: (invoke) =>
           wrapped({
             ...driven(wait, invoke),

@@ -1,4 +1,4 @@
-// `await this.checkpoint()` inside a method: what survives, who goes on, and what ends such a call.
+// `return this.checkpoint()` in a method: what survives, who goes on, and what ends such a call.
 
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -15,7 +15,7 @@ class Tally extends Actor {
     return ++this.state[what]
   }
   start(steps: number) {
-    void this.context.actor(Job, 'one').send.run(steps)
+    void this.context.actor(Job, 'one').send.run(steps, true)
   }
   counts() {
     return this.state
@@ -26,29 +26,26 @@ class Job extends Actor {
   static readonly options: object = { methods: { progress: { read: true }, atomic: { transaction: true } } }
   static readonly indexes = { label: unique((state: { label: string }) => state.label) }
   override state = { step: 0, weights: new Float64Array(200), ids: [] as string[], label: '' }
-  async run(steps: number) {
+  /** With `hasKeys`, a send that throws is retried. */
+  async run(steps: number, hasKeys = false): Promise<number> {
     const tally = this.context.actor(Tally, 'all')
     const { state } = this
-    const { weights, ids } = state
-    while (state.step < steps) {
-      await tally.add('calls')
-      await compute(state.step)
-      void tally.send.add('sends')
-      weights[state.step++] = 1
-      ids.push(this.context.randomUUID())
-      await this.checkpoint()
-    }
-    return state.step
+    if (state.step >= steps) return state.step
+    await tally.with(hasKeys ? { idempotencyKey: this.context.randomUUID() } : {}).add('calls')
+    await compute(state.step)
+    void tally.send.add('sends')
+    state.weights[state.step++] = 1
+    state.ids.push(this.context.randomUUID())
+    return this.checkpoint()
   }
   async together() {
     const tally = this.context.actor(Tally, 'all')
     const branch = async (n: number) => {
-      if (this.state.weights[n] !== 0) return
       this.state.weights[n] = await tally.add('calls')
-      await this.checkpoint()
     }
+    if (this.state.weights[0] !== 0) return void (await compute(0))
     await Promise.all([0, 1, 2].map(branch))
-    await compute(0)
+    return this.checkpoint()
   }
   later(how: 'send' | 'alarm', steps: number) {
     if (how === 'alarm') this.schedule.after(0, this.run, steps)
@@ -58,16 +55,15 @@ class Job extends Actor {
     const { step, weights, ids } = this.state
     return { step, sum: weights.reduce((a, b) => a + b), ids: new Set(ids).size }
   }
-  async name(label: string) {
+  name(label: string) {
     this.state.label = label
-    await this.checkpoint().catch(() => {})
-    this.state.label = ''
+    if (label !== '') return this.checkpoint('')
   }
   take(label: string) {
     this.state.label = label
   }
-  async atomic() {
-    await this.checkpoint()
+  atomic() {
+    return this.checkpoint()
   }
 }
 
@@ -100,7 +96,7 @@ function diverge(): never {
   throw new Error('diverged')
 }
 
-describe('[checkpoint-renumbers-calls]: only the step since the last checkpoint runs again', () => {
+describe('[checkpoint-ends-method]: only the step since the last checkpoint runs again', () => {
   test.each([{}, { idempotencyKey: 'k' }])('for a call with %o', async (options) => {
     const { job, ran, reach, crash, expectDone } = await stage()
     const [reached, answer] = [reach(3), job.with(options).run(6)]
@@ -113,12 +109,16 @@ describe('[checkpoint-renumbers-calls]: only the step since the last checkpoint 
   })
 
   test.each(['send', 'alarm'] as const)(
-    'for the %s, whose retry after a throw makes new calls',
+    'for the %s, whose dead letter makes new calls after a throw',
     async (how) => {
-      const { job, ran, planned, reach, crash, expectDone } = await stage()
+      const { mesh, job, ran, planned, reach, crash, expectDone } = await stage()
       planned.set(4, diverge)
       await Promise.all([reach(2), job.later(how, 6)])
       await crash()
+      await expectDone(4, 5)
+      const letters = await mesh.node.admin.deadLetters.list()
+      expect(letters).toMatchObject([{ code: 'AMBIGUOUS_RERUN' }])
+      await mesh.node.admin.deadLetters.retry(letters.map(({ id }) => id))
       await expectDone(6, 7)
       expect(ran).toEqual([0, 1, 2, 2, 3, 4, 4, 5])
     },
@@ -147,7 +147,7 @@ test('the retry of a send that has thrown does not overtake the call that was ru
   expect(await answer).toBe(5)
 })
 
-test('[checkpoint-follows-calls]: the branches of a method save all that they have begun', async () => {
+test('a checkpoint after parallel branches saves what all of them have done', async () => {
   const { mesh, job, reach, crash } = await stage()
   const answer = job.together()
   await reach(0)
@@ -252,7 +252,7 @@ test('[progress-clears-blame]: crashes with a step between them never add up', a
   expect(await answer).toBe(7)
 })
 
-test('a checkpoint that an index refuses fails the call, even if the method catches that', async () => {
+test('a checkpoint that an index refuses fails the call', async () => {
   const { mesh, job } = await stage(1)
   await mesh.actor(Job, 'other').take('x')
   await expect(job.name('x')).rejects.toMatchObject({ code: 'TAKEN' })

@@ -118,8 +118,7 @@ describe('[calls-stay-in-their-version]', () => {
     const { mesh, call } = await duringRollOut(Account)
     for (const [way, use] of Object.entries(WAYS)) {
       const error = await use(mesh.peer(1)).catch((thrown) => thrown.cause ?? thrown)
-      // An earlier run of the calling method may have made the nested call.
-      expect(error, way).toMatchObject({ ...REFUSED, executed: way === 'a nested call' ? 'unknown' : 'no' })
+      expect(error, way).toMatchObject(REFUSED)
       await mesh.advance('1 minute')
     }
     expect(await call('charged')).toBe(0)

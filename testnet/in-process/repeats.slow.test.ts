@@ -69,16 +69,21 @@ test.each([{}, { timeoutMs: 29_900 }])('after a time limit, they keep them too: 
   expect(await balances(mesh)).toEqual([-30, 30])
 })
 
-test.each(['step', 'alarm', 'send'])('after a throw, the calls of a %s are new ones', async (by) => {
-  const mesh = await start()
-  let attempts = 0
-  work = async (self) => {
-    await transfer(self)
-    if (++attempts === 1) throw new Error('503')
-  }
-  await mesh.actor(Account, 'order').begin(by)
-  expect(await balances(mesh)).toEqual([-60, 60])
-})
+test.each(['step', 'alarm', 'send'])(
+  '[throw-after-effect-is-final]: after a throw, only a person retries a %s, and its calls are new ones',
+  async (by) => {
+    const mesh = await start()
+    let attempts = 0
+    work = async (self) => {
+      await transfer(self)
+      if (++attempts === 1) throw new Error('503')
+    }
+    await mesh.actor(Account, 'order').begin(by)
+    expect(await balances(mesh)).toEqual([-30, 30])
+    await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
+    expect(await balances(mesh)).toEqual([-60, 60])
+  },
+)
 
 test.each(['alarm', 'send', 'app'])('all attempts and the dead letter share a key: %s', async (by) => {
   const mesh = await start()

@@ -1,4 +1,4 @@
-// Work runs again, and makes the same calls or others [rerun-finds-first-call]. Or its time ends while it holds a lock.
+// Work runs again, and makes the same calls or others [rerun-follows-trail]. Or its time ends while it holds a lock.
 
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -170,7 +170,7 @@ describe.each(KINDS)('the rerun of a %s', (by) => {
     expect(seen[0]![1]).not.toBe(seen[0]![2])
   })
 
-  test('[ambiguous-rerun-fails]: fails for good if it goes on with other items, even if it catches that', async () => {
+  test('[rerun-follows-trail]: fails for good if it goes on with other items, even if it catches that', async () => {
     const ended = await crashing(by, async ({ actor }, run) => {
       for (const item of run === 1 ? 'ab' : 'c')
         await actor(Book, 'shop')
@@ -185,19 +185,21 @@ test.each<[string, typeof work]>([
   ['another item', ({ actor }, run) => actor(Book, 'shop').add(run === 1 ? 'a' : 'b', 30)],
   ['a later time', ({ actor }) => actor(Book, 'shop').add('a', new Date())],
   ['a random value two calls down', ({ actor }) => actor(Book, 'between').forward('shop', 'a', randomUUID())],
-  [
-    'another method, because it sees its own first call',
-    async ({ actor }) => {
-      const shop = actor(Book, 'shop')
-      await ((await shop.lines()).length === 0 ? shop.add('a') : shop.free())
-    },
-  ],
-])('[ambiguous-rerun-fails]: a rerun with %s fails', async (_, code) => {
+])('[rerun-follows-trail]: a rerun with %s fails', async (_, code) => {
   for (const peers of [1, 3])
     expect(await crashing('alarm', code, peers)).toMatchObject({ shop: 'a', errors: ['AMBIGUOUS_RERUN'] })
 })
 
-test('[ambiguous-rerun-fails]: also if the first call has deleted its actor, or only used its key', async () => {
+test('a rerun does not see its own first call', async () => {
+  const addOnce: typeof work = async ({ actor }) => {
+    const shop = actor(Book, 'shop')
+    await ((await shop.lines()).length === 0 ? shop.add('a') : shop.free())
+  }
+  for (const peers of [1, 3])
+    expect(await crashing('alarm', addOnce, peers)).toMatchObject({ shop: 'a', errors: [] })
+})
+
+test('[rerun-follows-trail]: also if the first call has deleted its actor, or only used its key', async () => {
   for (const method of ['end', 'charge'] as const) {
     const { errors } = await crashing('alarm', ({ actor }, run) => actor(Book, 'cart')[method](run))
     expect([errors, keys.length]).toEqual([['AMBIGUOUS_RERUN'], 1])
@@ -209,7 +211,7 @@ test('a call that has left no record does not pass its idempotency key on to ano
   expect(new Set(keys).size).toBe(2)
 })
 
-describe('[earlier-tries-are-stored]: after a crash of both actors, a call that was tried twice', () => {
+describe('[nested-write-leaves-record]: after a crash of both actors, a call that was tried twice', () => {
   const payTwice =
     (note: () => unknown): typeof work =>
     ({ actor }) => {
@@ -238,12 +240,12 @@ describe('[earlier-tries-are-stored]: after a crash of both actors, a call that 
   })
 })
 
-test('with a key for each item, a rerun may change the items and their order', async () => {
+test('even with a key for each item, a rerun may not change the items', async () => {
   const ended = await crashing('step', async ({ actor }, run) => {
     for (const item of run === 1 ? 'ab' : 'cb')
       await actor(Book, 'shop').with({ idempotencyKey: item }).add(item, new Date())
   })
-  expect(ended).toMatchObject({ shop: 'a,b,c', errors: [] })
+  expect(ended).toMatchObject({ shop: 'a,b', errors: ['AMBIGUOUS_RERUN'] })
 })
 
 test('the retry of an ambiguous step makes all its calls anew', async () => {
@@ -260,10 +262,10 @@ test('the retry of an ambiguous step makes all its calls anew', async () => {
   expect(await end('10s')).toMatchObject({ shop: 'run 1,run 3', errors: [] })
 })
 
-test('equal arguments are found in any order, at every depth', async () => {
+test('parallel calls may be made in another order', async () => {
   const ended = await crashing('call', async ({ actor }, run) => {
-    for (const to of run === 1 ? ['shop', 'lock'] : ['lock', 'shop'])
-      await actor(Book, 'between').forward(to, 'a')
+    const books = run === 1 ? ['shop', 'lock'] : ['lock', 'shop']
+    await Promise.all(books.map((to) => actor(Book, 'between').forward(to, 'a')))
   })
   expect(ended).toEqual({ shop: 'a', lock: 'a', errors: [] })
 })
@@ -320,28 +322,29 @@ describe('everyCrash', () => {
   test('rejects a rerun that calls another actor', async () => {
     work = ({ actor }) => actor(Book, randomUUID()).add('a')
     await expect(tryAll()).rejects.toThrow(
-      /The rerun of Clerk\/one.work does not repeat its call of Book\/.*randomUUID/,
+      /Clerk\/one.work was interrupted, and has run again, but calls Book\/.*randomUUID/,
     )
   })
 
-  test('accepts a rerun that skips what is done', async () => {
+  test('rejects a rerun that skips what is done', async () => {
     const seen = new Set<string>()
     work = async ({ actor }) =>
       seen.has('a') ||
       actor(Book, 'shop')
         .add('a')
         .then(() => seen.add('a'))
-    await everyCrash(options, (mesh) => {
+    const crashes = everyCrash(options, (mesh) => {
       seen.clear()
       return mesh.actor(Clerk, 'one').with({ idempotencyKey: 'k' }).work()
     })
+    await expect(crashes).rejects.toThrow('ends where its first run called Book/shop.add')
   })
 
   test('accepts names from the context, and rejects a random argument', async () => {
     work = (context) => context.actor(Book, context.randomUUID()).add('a', context.time)
     await tryAll()
     work = (context) => context.actor(Book, context.randomUUID()).add('a', Math.random())
-    await expect(tryAll()).rejects.toThrow(/context.time.*idempotencyKey.*transaction/)
+    await expect(tryAll()).rejects.toThrow(/calls Book.*add\(…, 0\.\d+\).*context.time/)
   })
 })
 
@@ -406,7 +409,7 @@ describe('a time limit', () => {
     expect(late).toBe(0)
   })
 
-  test.each(TASKS)('[new-calls-only-after-throw]: of a call in a %s doubles nothing', async (by) => {
+  test.each(TASKS)('[interrupted-call-keeps-number]: of a call in a %s doubles nothing', async (by) => {
     afterAdd = never
     const { end } = await start(by, payLate)
     expect(await end()).toMatchObject({ shop: 'paid', errors: [] })
@@ -431,6 +434,6 @@ describe('a time limit', () => {
   test.each(TASKS)('of a call doubles nothing if that %s then frees a lock', async (by) => {
     afterAdd = never
     const { end } = await start(by, locked(payLate))
-    expect(await end()).toEqual({ ...ONCE, errors: ['AMBIGUOUS_RERUN'] })
+    expect(await end()).toEqual({ ...ONCE, errors: [by === 'step' ? 'ACTOR_ERROR' : 'AMBIGUOUS_RERUN'] })
   })
 })

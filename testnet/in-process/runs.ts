@@ -20,6 +20,8 @@ export interface Runs {
   readonly running: Set<UnfinishedRun>
   /** Code of an actor is about to run, or has run. */
   stirred(): void
+  /** The method of `work` has returned a checkpoint so many times in one call. */
+  beginsAgain(work: Invocation, times: number): void
 }
 
 export function waitsOutside({ work }: UnfinishedRun): boolean {
@@ -28,31 +30,27 @@ export function waitsOutside({ work }: UnfinishedRun): boolean {
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
 }
 
-/** Hears of each run before it begins. Returns what to call if the run ends with a result, on a host that is alive. */
-export type OnRun = (work: Invocation) => (() => void) | undefined
-
 /** The mesh's own actors wait for nothing but its clock. */
-export const executorFor = (init: LocalExecutorInit, runs: Runs, onRun: OnRun | undefined): LocalExecutor =>
-  isReserved(init.info.name) ? new LocalExecutor(init) : new ReportingExecutor(init, runs, onRun)
+export const executorFor = (init: LocalExecutorInit, runs: Runs): LocalExecutor =>
+  isReserved(init.info.name) ? new LocalExecutor(init) : new ReportingExecutor(init, runs)
 
 class ReportingExecutor extends LocalExecutor {
   readonly #runs: Runs
-  #onRun: OnRun | undefined
   /** Each function reports the end of one run. */
   readonly #open = new Set<() => void>()
+  /** How many writes in a row have ended with a checkpoint. No other write comes between those of one call. */
+  #checkpoints = 0
 
-  constructor(init: LocalExecutorInit, runs: Runs, onRun: OnRun | undefined) {
+  constructor(init: LocalExecutorInit, runs: Runs) {
     runs.stirred()
     super(init)
     this.#runs = runs
-    this.#onRun = onRun
   }
 
   override run(work: Invocation): MethodOutcome | Promise<MethodOutcome> {
     this.#runs.stirred()
-    const returned = this.#onRun?.(work)
     const outcome = super.run(work)
-    if (returned) void Promise.resolve(outcome).then((done) => 'result' in done && this.#onRun && returned())
+    if (work.scope.mayCheckpoint) void Promise.resolve(outcome).then((done) => this.#count(work, done))
     // The method of a workflow waits only for the mesh.
     return outcome instanceof Promise && !work.scope.supervisor?.isLasting
       ? this.#during(work, outcome)
@@ -62,8 +60,12 @@ class ReportingExecutor extends LocalExecutor {
   /** The methods of a crashed peer continue in this process, but nobody waits for them. */
   override end(): void {
     super.end()
-    this.#onRun = undefined
     for (const takeBack of this.#open) takeBack()
+  }
+
+  #count(work: Invocation, outcome: MethodOutcome): void {
+    this.#checkpoints = 'result' in outcome && outcome.checkpoint ? this.#checkpoints + 1 : 0
+    if (this.#checkpoints > 0) this.#runs.beginsAgain(work, this.#checkpoints)
   }
 
   #during<T>(work: Invocation, result: Promise<T>): Promise<T> {

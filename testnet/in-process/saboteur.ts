@@ -2,14 +2,12 @@
 
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import type { AppWrappers, PeerNode } from './peer-node.ts'
-import type { OnRun } from './runs.ts'
 
 export interface Saboteur extends AppWrappers {
   /** Until the first fault, only the last peer takes actors. */
   readonly isTogether: boolean
   /** Makes the listener for the changes at one peer. */
   readonly onChange: (victim: Victim) => OnChange
-  readonly onRun: OnRun
 }
 
 /** A peer of the mesh. */

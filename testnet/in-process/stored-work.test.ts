@@ -43,11 +43,9 @@ function release(bank: { isOpen: boolean }, unit: number, statics: object = {}):
       await this._pay(flow, await flow.step('quote', () => 20 * unit))
     }
     async relay(amount: number) {
-      await this.context.actor('Account', 'gate')['wait']!()
-      this.charge(amount)
-    }
-    async wait() {
+      await this.context.kv.put('relayed', true)
       if (!bank.isOpen) await new Promise(() => {})
+      this.charge(amount)
     }
     cancel() {
       return [this.schedule.cancel('pay'), this.workflows.cancel('pay')]
@@ -203,7 +201,7 @@ test('a dead letter keeps its version', async () => {
 
 test('a keyed call that a crash has left half done waits, too', async () => {
   const { mesh, bank, call, deploy } = await stage()
-  for (const name of ['ada', 'gate']) await call(name, 'charged')
+  await call('ada', 'charged')
   mesh.node.call('Account', 'ada', 'relay', [20], { idempotencyKey: 'k' }).catch(() => {})
   await mesh.advance(100)
   await mesh.crash(...mesh.peers)

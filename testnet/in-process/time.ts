@@ -20,6 +20,7 @@ import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
 import { outside } from '../../node/api/running-call.ts'
 import { POLL_MS } from '../../node/kernel/call/long-calls.ts'
+import type { Invocation } from '../../node/kernel/execute/executor.ts'
 import type { Clock } from '../../node/ports/ports.ts'
 import { acts, rests } from './actor-date.ts'
 import { VirtualClock } from './clock.ts'
@@ -50,6 +51,8 @@ const LAST_WAIT_MS = 10_000
 const STUCK_MS = 250
 /** More than the rounding error of the wall clock, so that an alarm at the very end of `advance` comes before that. */
 const ROUNDING_MS = 0.001
+/** More than a test usually needs, and reached within a second by a loop that never ends. */
+const MANY_CHECKPOINTS = 1000
 /** A longer stall of this process, as at a breakpoint, does not count as time. */
 const LONGEST_PAUSE_MS = 50
 
@@ -74,6 +77,8 @@ export interface TimeInit {
   readonly leapt: () => void
   /** Called once for a method that `advance` does not wait for any more. */
   readonly leftBehind: (run: UnfinishedRun) => void
+  /** Called for a call that has begun again from a checkpoint {@link MANY_CHECKPOINTS} times, and at each tenfold of that. */
+  readonly loops: (work: Invocation, times: number) => void
   /** Whether a call or a send has not ended. */
   readonly isUnfinished: () => boolean
   /** Called when `advance` ends although actors are at work. */
@@ -150,6 +155,10 @@ export class MeshTime implements Runs {
     acts(this)
     this.#ranAt = this.#actors.now
     this.busy()
+  }
+
+  beginsAgain(work: Invocation, times: number): void {
+    if (times >= MANY_CHECKPOINTS && Number.isInteger(Math.log10(times))) this.#init.loops(work, times)
   }
 
   /** `isWhole`: all peers run, and reach each other. */

@@ -13,8 +13,8 @@ export class Sleeper extends Actor<{ notes: Map<string, Date> }> {
   static readonly options = { idleMs: 300, methods: { look: { read: true } } }
   override state = { notes: new Map<string, Date>() }
   /** Has its own record, so that earlier notes are written first. */
-  async note(text: string, at: number): Promise<void> {
-    await this.checkpoint()
+  note(text: string, at: number, hasRecord = false): void {
+    if (!hasRecord) return this.checkpoint(text, at, true)
     this.state.notes.set(text, new Date(at))
   }
   look(): Slept {

@@ -1,9 +1,12 @@
 import { Actor, index, MeshError, PublicError, type Workflow } from 'actor-mesh'
 import { AuthUser } from 'actor-mesh/better-auth'
 import { ifMissing, Member } from './members'
+import { inPages } from './pages'
 import { Team, Ticket } from './teams'
 
 const MAX_TEAMS = 20
+/** An actor's outbox has a limit, and sends leave it only once they are stored. */
+const SENDS_PER_CHECKPOINT = 100
 
 /**
  * What a user does across teams. Its name is the user's ID.
@@ -50,21 +53,18 @@ export class Person extends Actor {
   /** The memberships go first, so that no comment can follow. Tickets belong to their teams, and stay. */
   async _erase(flow: Workflow) {
     const id = this.context.name
-    const leaveTeams = async () => {
-      for (const team of await this.#teams())
-        await this.context.actor(Team, team).removeMember({ id }, id).catch(ifMissing)
-    }
-    const deleteComments = async () => {
-      for (;;) {
-        const { rows } = await this.context.index(Ticket, 'byCommenter').page({ prefix: [id] })
-        if (rows.length === 0) return
-        await Promise.all(
-          rows.map(({ name }) => this.context.actor(Ticket, name).eraseCommentsOf(id).catch(ifMissing)),
-        )
-      }
-    }
-    await flow.step('leave the teams', leaveTeams, { attempts: Infinity })
-    await flow.step('delete the comments', deleteComments, { attempts: Infinity })
+    await inPages(
+      flow,
+      'leave the teams',
+      () => this.#teams(),
+      (team, key) => this.context.actor(Team, team).with(key).removeMember({ id }, id),
+    )
+    await inPages(
+      flow,
+      'delete the comments',
+      async () => (await this.context.index(Ticket, 'byCommenter').page({ prefix: [id], limit: 1000 })).rows,
+      ({ name }, key) => this.context.actor(Ticket, name).with(key).eraseCommentsOf(id),
+    )
     await flow.turn('delete the person', () => this.context.deleteSelf())
   }
 
@@ -101,9 +101,13 @@ export class DeletedUsers extends Actor<{ cursor?: string }> {
     const { context } = this
     if (this.state.cursor === undefined) this.schedule.after(0, this.sweep)
     try {
+      let sent = 0
       for await (const { name, state, cursor } of context.changes(AuthUser, { after: this.state.cursor })) {
-        if (!state) await context.actor(Person, name).eraseIfDeleted()
         this.state.cursor = cursor
+        if (state) continue
+        // A send is stored together with the cursor. After a call, a crash would fail this run, because no feed can be repeated.
+        await context.actor(Person, name).send.eraseIfDeleted()
+        if (++sent === SENDS_PER_CHECKPOINT) return this.checkpoint()
       }
     } catch (error) {
       if (!(error instanceof MeshError && error.code === 'CURSOR_EXPIRED')) throw error

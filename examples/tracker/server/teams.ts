@@ -2,7 +2,8 @@
 
 import { randomBytes, randomUUID } from 'node:crypto'
 import { Actor, index, PublicError, type Workflow } from 'actor-mesh'
-import { ifMissing, Member, pair, requireMember, type User, withNames } from './members'
+import { Member, pair, requireMember, type User, withNames } from './members'
+import { inPages } from './pages'
 import { deliver, type Event, type Webhook } from './webhooks'
 
 const DAY = 24 * 3600_000
@@ -144,14 +145,12 @@ export class Team extends Actor<TeamState> {
   }
 
   async _erase(flow: Workflow) {
-    const deleteTickets = async () => {
-      for (;;) {
-        const { rows } = await this.#tickets.page({ prefix: [this.context.name] })
-        if (rows.length === 0) return
-        await Promise.all(rows.map(({ name }) => this.context.actor(Ticket, name).erase().catch(ifMissing)))
-      }
-    }
-    await flow.step('delete the tickets', deleteTickets, { attempts: Infinity })
+    await inPages(
+      flow,
+      'delete the tickets',
+      async () => (await this.#tickets.page({ prefix: [this.context.name] })).rows,
+      ({ name }, key) => this.context.actor(Ticket, name).with(key).erase(),
+    )
     await flow.turn('delete the team', () => this.context.deleteSelf())
   }
 

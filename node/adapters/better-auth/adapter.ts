@@ -20,7 +20,7 @@ import { Bypass, MeshError, type MeshNode } from '../../index.ts'
 import { AuthRecord, AuthSequence, AuthUser, type Stored } from './actors.ts'
 import { type Fields, oneOf, type RecordPatch, type Sorting, type Where } from './conditions.ts'
 import { AuthCounters, countersOn } from './counters.ts'
-import { type AuthDraft, asApp, atomically, falseIfBeaten, untilDone } from './draft.ts'
+import { type AuthDraft, asApp, atomically, changing, falseIfBeaten, untilDone } from './draft.ts'
 import { actorName, type Model, modelsOf } from './models.ts'
 import { type AuthRow, chunksOf, find, idsOf, sorted } from './queries.ts'
 import { AuthSweep, RECORDS_AT_ONCE } from './sweep.ts'
@@ -313,7 +313,7 @@ async function update(scope: Scope, model: Model, where: Where, patch: RecordPat
     if (another !== undefined || record.unique.flat().some(isChanged)) return inDraft()
     const actor = node.actor(model.type, actorName(model, record.fields['id']))
     const expected = { incarnation: record.incarnation, where }
-    return asApp(() => actor.patch(expected, { ...patch, defaults: model.defaults })).catch(falseIfBeaten)
+    return changing(() => actor.patch(expected, { ...patch, defaults: model.defaults })).catch(falseIfBeaten)
   })
 }
 

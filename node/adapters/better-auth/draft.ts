@@ -108,6 +108,12 @@ const isRestricting = ({ onDelete }: ForeignKey): boolean =>
 export const asApp = <Result>(write: () => Promise<Result>): Promise<Result> =>
   currentCall()?.outside(write) ?? write()
 
+/** Changes records. The mesh cannot tell a repeat of that, so a method that has called Better Auth must not run again. */
+export async function changing<Result>(write: () => Promise<Result>): Promise<Result> {
+  await currentCall()?.forbidRerun('Better Auth')
+  return asApp(write)
+}
+
 /** For a `catch`: gives false if another request was first, and passes other errors on. */
 export function falseIfBeaten(error: unknown): false {
   const code = error instanceof MeshError || error instanceof ActorError ? error.code : undefined
@@ -140,7 +146,7 @@ export async function atomically<Result>(
     const draft = new AuthDraft(node)
     const bypass = new Bypass()
     const result = await bypass.watchFunction(() => work(draft))
-    if (await asApp(() => draft.commit())) return { result }
+    if (!draft.hasWrites || (await changing(() => draft.commit()))) return { result }
     if (bypass.written !== undefined) throw hookHasWritten(bypass.written) // [write-beside-forbids-retry]
     return false
   })
@@ -157,6 +163,10 @@ export class AuthDraft {
 
   constructor(node: MeshNode) {
     this.#node = node
+  }
+
+  get hasWrites(): boolean {
+    return this.#writes.size > 0
   }
 
   async find(model: Model, where: Where, limit = Infinity, by?: Sorting): Promise<Stored[]> {
@@ -357,7 +367,6 @@ export class AuthDraft {
 
   /** Gives false, and changes nothing, if another request was first. */
   async commit(): Promise<boolean> {
-    if (this.#writes.size === 0) return true
     const node = this.#node
     const { now, later } = this.#divide()
     const parents = [...this.#parents].filter(([key]) => !this.#writes.has(key)).map(([, lock]) => lock)

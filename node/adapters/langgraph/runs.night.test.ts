@@ -2,13 +2,25 @@
 
 import { Command, entrypoint, interrupt, START, StateGraph, task } from '@langchain/langgraph'
 import { expect, onTestFinished, test } from 'vitest'
-import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { Actor, type Workflow } from '../../index.ts'
+import { createTestMesh, everyCrash } from '../../../testnet/in-process/index.ts'
+import { Actor, currentCall, type Workflow } from '../../index.ts'
 import { langGraphActors, MeshSaver } from './index.ts'
 import { all, Log, on } from './test-support/graphs.ts'
 
 const thread = on('t')
 const resume = (answer: unknown) => new Command<unknown, never, never>({ resume: answer })
+
+class Till extends Actor {
+  static readonly options = { methods: { paid: { read: true } } }
+  override state = { paid: [] as string[] }
+  pay(what: string) {
+    return this.state.paid.push(what)
+  }
+  paid() {
+    return this.state.paid
+  }
+}
+const till = () => currentCall()!.context.actor(Till, 'one')
 
 async function start() {
   const works: (() => Promise<unknown>)[] = []
@@ -23,7 +35,7 @@ async function start() {
       await flow.step('graph', ({ key }) => (works[n] as (key: string) => Promise<unknown>)(key))
     }
   }
-  const mesh = await createTestMesh({ peers: 4, actors: { ...langGraphActors, Agent } })
+  const mesh = await createTestMesh({ peers: 4, actors: { ...langGraphActors, Agent, Till } })
   onTestFinished(() => mesh.close())
   await mesh.node.createActor(Agent, 'a')
   const agent = mesh.actor(Agent, 'a')
@@ -229,6 +241,111 @@ test('an entrypoint keeps the results of its tasks, and a run from an earlier ch
   const { log } = await twice(() => saver.once(line).invoke({ log: ['other'] }, config))
   expect(log).toEqual(['one', ...TURN, 'other', ...TURN])
   expect(ran).toEqual(['pay', 'mail', 'mail', ...TURN, ...TURN, ...TURN, 'answer'])
+})
+
+test.each(['one', 'two', 'beside', 'inner', 'end'])(
+  '[task-has-its-own-trail] [part-is-followed-or-skipped] tasks call an actor once, through a crash in %s',
+  async (place) => {
+    const { mesh, saver, pass, crashAt, inMethod } = await start()
+    const paying = (name: string) => async () => {
+      await till().pay('same')
+      await pass(name)
+      return {}
+    }
+    const inner = new StateGraph(Log).addNode('inner', paying('inner')).addEdge(START, 'inner').compile()
+    const graph = new StateGraph(Log)
+      .addNode({ one: paying('one'), two: paying('two'), beside: paying('beside'), sub: inner })
+      .addEdge(START, 'one')
+      .addEdge('one', 'two')
+      .addEdge('one', 'beside')
+      .addEdge('two', 'sub')
+      .compile({ checkpointer: saver })
+    const work = async () => {
+      if ((await till().paid()).length > 0) return 'too late'
+      await saver.once(graph).invoke({ log: [] }, thread)
+      const count = await till().pay('last')
+      await pass('end')
+      return count
+    }
+    expect((await Promise.all([crashAt(place), inMethod(work)]))[1]).toBe(5)
+    expect(await mesh.actor(Till, 'one').paid()).toEqual(['same', 'same', 'same', 'same', 'last'])
+  },
+)
+
+test.each(['pay', 'mail', 'between'])(
+  'an entrypoint calls an actor once, through a crash in %s',
+  async (place) => {
+    const { mesh, saver, pass, crashAt, inMethod } = await start()
+    const pay = task('pay', (name: string) =>
+      till()
+        .pay(name)
+        .then(() => pass(name)),
+    )
+    const flow = entrypoint({ name: 'flow', checkpointer: saver }, async (text: string) => {
+      await till().pay(text)
+      await pay('pay')
+      await pass('between')
+      await pay('mail')
+    })
+    await Promise.all([crashAt(place), inMethod(() => saver.once(flow).invoke('hi', thread))])
+    expect(await mesh.actor(Till, 'one').paid()).toEqual(['hi', 'pay', 'mail'])
+  },
+)
+
+test.each([
+  ['through the node', 'later', 'done'],
+  ['through the node', 'paying', 'AMBIGUOUS_RERUN'],
+  ['at random', 'paying', 'AMBIGUOUS_RERUN'],
+])('a task that pays %s, with a crash in the task %s, ends with %s', async (how, place, expected) => {
+  const { mesh, saver, pass, step, crashAt, inMethod } = await start()
+  const paying = async () => {
+    await (how === 'at random' ? till().pay(`${Math.random()}`) : mesh.actor(Till, 'one').pay('once'))
+    return pass('paying').then(() => ({}))
+  }
+  const graph = new StateGraph(Log)
+    .addSequence({ paying, later: step('later') })
+    .addEdge(START, 'paying')
+    .compile({ checkpointer: saver })
+  const outcome = inMethod(() => saver.once(graph).invoke({ log: [] }, thread)).then(
+    () => 'done',
+    (error) => error.code,
+  )
+  expect((await Promise.all([crashAt(place), outcome]))[1]).toBe(expected)
+  expect(await mesh.actor(Till, 'one').paid()).toHaveLength(1)
+})
+
+test('[part-is-followed-or-skipped] a task that runs again and leaves out a call fails', async () => {
+  const { saver, ran, pass, crashAt, inMethod } = await start()
+  const paying = async () => {
+    await till().pay('always')
+    if (ran.length === 0) await till().pay('only at first')
+    return pass('paying').then(() => ({}))
+  }
+  const graph = new StateGraph(Log)
+    .addNode({ paying })
+    .addEdge(START, 'paying')
+    .compile({ checkpointer: saver })
+  const outcome = inMethod(() => saver.once(graph).invoke({ log: [] }, thread)).catch((error) => error.code)
+  expect((await Promise.all([crashAt('paying'), outcome]))[1]).toBe('AMBIGUOUS_RERUN')
+})
+
+test('a graph whose tasks call an actor goes on through a crash at each record', async () => {
+  let saver: MeshSaver
+  const paying = (name: string) => async () => ({ log: [`${name} ${await till().pay(name)}`] })
+  const steps = new StateGraph(Log)
+    .addSequence({ one: paying('one'), two: paying('two') })
+    .addEdge(START, 'one')
+  class Agent extends Actor {
+    async ask() {
+      return (await saver.once(steps.compile({ checkpointer: saver })).invoke({ log: [] }, thread)).log
+    }
+  }
+  const only = (crash: string) => /^after \d+ together$/.test(crash)
+  await everyCrash({ actors: { ...langGraphActors, Agent, Till }, only }, async (mesh) => {
+    saver = new MeshSaver(mesh.node)
+    expect(await mesh.actor(Agent, 'a').ask()).toEqual(['one 1', 'two 2'])
+    expect(await mesh.actor(Till, 'one').paid()).toEqual(['one', 'two'])
+  })
 })
 
 test('what could not be taken once is refused at its first attempt, and a deletion leaves no record of a run', async () => {

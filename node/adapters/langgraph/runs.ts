@@ -10,8 +10,11 @@
 // - [input-taken-with-its-effect] An input counts as taken in the transaction that stores the first record which has used it.
 // - [answer-is-used-once] LangGraph keeps the answer of a `Command` among the writes of a checkpoint, and would give it to the
 //   next `interrupt`, too. So an attempt that finds its input taken does not see that write.
+// - [task-has-its-own-trail] A graph that goes on skips its finished tasks, and so their calls to actors. The mesh would fail
+//   such a rerun of the method, unless it knows to which task each call belongs.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons'
 import { IterableReadableStream } from '@langchain/core/utils/stream'
 import { ERROR, INTERRUPT, RESUME } from '@langchain/langgraph-checkpoint'
 import { currentCall, MeshError } from '../../index.ts'
@@ -36,6 +39,8 @@ export interface RunAttempt {
   readonly token: string
   /** What the graph gets: an `answer` is for whichever task asks, and `answers` are for the interrupts with their IDs. */
   readonly input: 'values' | 'answer' | 'answers' | 'taken'
+  /** No task begins before the checkpoints of the steps before it are stored. */
+  readonly isSync: boolean
 }
 
 /** What the runs need of their saver. A result is a list with the run's last output, or an empty one if it had none. */
@@ -86,6 +91,16 @@ const runsOfCalls = new WeakMap<object, Set<string>>()
 export function attemptOn(thread: string): RunAttempt | undefined {
   const attempt = attempts.getStore()
   return attempt?.thread === thread ? attempt : undefined
+}
+
+/** Names the task of a graph to which the running code belongs, alike in each attempt [task-has-its-own-trail]. */
+function runningTask(): string | undefined {
+  const attempt = attempts.getStore()
+  const metadata = attempt?.isSync && AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata
+  if (!attempt || typeof metadata?.langgraph_checkpoint_ns !== 'string') return undefined
+  // The task's own ID stems from its checkpoint. The first one of a graph may not be stored yet, and then gets another ID.
+  const parents = metadata.langgraph_checkpoint_ns.split('|').slice(0, -1)
+  return hashOf([attempt.run, ...parents, JSON.stringify([metadata.langgraph_step, metadata.langgraph_path])])
 }
 
 /** Throws BAD_STATE_CHANGE before a write that a rerun of the method would repeat. */
@@ -173,15 +188,17 @@ export function runOnce(
         `this call has run a graph on the thread "${thread}" already. Give each run a name of its own: once(graph, { name: 'approval' })`,
       )
     ofCall.add(run)
+    call?.splitTrail(runningTask)
     return (async function* () {
       try {
         const begun = await store.begin(thread, run)
         if ('result' in begun) return yield* begun.result
         const { token, isTaken } = begun
-        const attempt: RunAttempt = { thread, run, token, input: isTaken ? 'taken' : kindOf(input) }
         // A run that began at an earlier checkpoint has made its fork already.
         const configurable = { ...config.configurable, ...(isTaken && { checkpoint_id: undefined }) }
         const given = { durability: 'sync', ...config, configurable }
+        const isSync = given.durability === 'sync'
+        const attempt: RunAttempt = { thread, run, token, input: isTaken ? 'taken' : kindOf(input), isSync }
         let result: unknown[] = []
         for await (const output of await attempts.run(
           attempt,

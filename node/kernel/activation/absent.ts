@@ -9,7 +9,7 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { isEnding, isKept, isTombstone } from '../../../checkpoint/records/records.ts'
 import { actorCaller, actorOfCaller } from '../../../mesh/ids.ts'
-import { calledBack, callerGone, notFound, recreated, wasStopped } from '../call/call-errors.ts'
+import { calledBack, callerGone, mayOnlyRead, notFound, recreated, wasStopped } from '../call/call-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply, refusal } from '../messages/frames.ts'
 import { CREATE, isReserved } from '../type/reserved.ts'
 import { splitVersion } from '../type/stored-work.ts'
@@ -22,7 +22,6 @@ import { diskFullAnswer, mayGrow, permitFor } from './full-disk.ts'
 import { answerOfKey } from './keyed-calls.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { type PendingCall, TOO_LATE, tell } from './pending-calls.ts'
-import { answerToRerun } from './reruns.ts'
 import { isAdminCall, optionsOfAdminCall } from './system-calls.ts'
 
 /** A token that changes whenever the name gets another actor, or loses its actor. */
@@ -44,11 +43,12 @@ export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
 
 type ClassParts = Pick<ActivationParts, 'info' | 'services' | 'modules'>
 
-/** The error for a call that neither the class nor a module has a method for. */
+/** The error for a call that neither the class nor a module has a method for, or whose caller may not use that method. */
 export function ifUnknownMethod({ info, modules }: ClassParts, frame: CallFrame): Answer | undefined {
   const kind = frame.system ? 'system' : frame.alarm ? 'alarm' : 'call'
   try {
     if (!systemMethodOf(modules, frame)) checkMethod(info, frame.method, kind)
+    if (frame.readsOnly && !info.readOnly.has(frame.method)) return refusal(mayOnlyRead(frame))
     return undefined
   } catch (error) {
     return errorAnswer(error)
@@ -57,11 +57,13 @@ export function ifUnknownMethod({ info, modules }: ClassParts, frame: CallFrame)
 
 /** Undefined if the call needs an object, or is an admin call. */
 export function answerWithoutObject(
-  { frame, deadline, own }: PendingCall,
+  { frame, deadline, source }: PendingCall,
   log: ActorLog | undefined,
   parts: ClassParts,
 ): Answer | 'stand in' | undefined {
-  const [{ actor, method, key, system }, { info, services }] = [frame, parts]
+  const { actor, method, key, system } = frame
+  const { info, services } = parts
+  const own = source === 'companion'
   if (isAdminCall(frame)) return undefined
   if (deadline <= services.clock.now()) return TOO_LATE
   const haltedBy = log?.taskQueue.health.haltedBy ?? ''
@@ -73,15 +75,15 @@ export function answerWithoutObject(
     rememberedAnswer(log, frame) ?? (key && answerOfKey(log?.keys, info, frame, key, services.clock.wall()))
   const first = own ? undefined : (known?.answer ?? storedError(log, frame))
   if (first !== undefined) return first // [repeat-outlives-actor]
-  const toRerun = info.readOnly.has(method) ? undefined : answerToRerun(log, frame)
-  if (toRerun !== undefined) return toRerun
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   if (isStopped) return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
   const unknown = own ? undefined : ifUnknownMethod(parts, frame)
   if (unknown !== undefined) return unknown
   if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
-  const isCallback = actorOfCaller(frame.id.caller)?.actor === actor // [own-sends-end-with-actor]
+  const isCallback = [frame.id.caller, frame.sender].some(
+    (each) => each && actorOfCaller(each)?.actor === actor,
+  ) // [own-sends-end-with-actor]
   if (mayCreate(info, frame)) {
     if (isCallback && !system) return refusal(calledBack(actor))
     const { quota } = services.mesh
@@ -129,7 +131,9 @@ function withAbsence(log: ActivationLog, { frame }: PendingCall, answer: Answer)
 export async function answerCallbacks(parts: AbsentParts, goesOn: () => boolean): Promise<void> {
   const { pending, log } = parts
   const self = actorCaller(log.entry.key, log.entry.incarnation)
-  const callbacks = [...pending.waiting].filter(({ frame }) => frame.id.caller === self)
+  const callbacks = [...pending.waiting].filter(
+    ({ frame }) => frame.id.caller === self || frame.sender === self,
+  )
   if (callbacks.length > 0) await log.confirmed() // [durable-before-output]
   for (const call of callbacks) {
     const answer = call.isQueued && goesOn() ? answerWithoutObject(call, log.now, parts) : undefined

@@ -248,8 +248,10 @@ export class ActivationLog {
   eraseAnswers(): boolean {
     const [log, { mesh, clock }] = [this.#log, this.#init.services]
     log?.keys?.forget(clock.wall()) // Otherwise an actor that gets no more calls would keep their results for ever.
-    if (log === undefined || !registryOf(mesh).erasure.answers) return false
-    return eraseAnswers(log, isTombstone(log) ? log.sequence : 0)
+    const { answers, left } = registryOf(mesh).erasure
+    if (log === undefined || !answers) return false
+    const hadTrails = left === undefined && log.taskQueue.eraseTrails() // Later compactions must spare later trails.
+    return eraseAnswers(log, isTombstone(log) ? log.sequence : 0) || hadTrails
   }
 
   /** See {@link ActorLog.vacate}. */

@@ -229,7 +229,7 @@ export class Activation {
       method === DELETE ? errorAnswer(killedForGood(actor)) : { kind: 'lost', why: 'the actor was killed' }
     // The reads that a reader has begun run without a live actor, so killing the live actor would miss them.
     for (const read of event === 'kill' ? this.pending.all() : [])
-      if (read.begun && !read.hasReturned) this.pending.answer(read, this.#killed)
+      if (read.source === 'caller' && read.begun && !read.hasReturned) this.pending.answer(read, this.#killed)
     this.#send(event)
   }
 

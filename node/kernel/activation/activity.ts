@@ -1,7 +1,13 @@
 // What the calls of one actor are doing, for diagnostics. It is computed on request, so calls pay nothing for it.
 
 import { type ActorKey, actorOfCaller, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import { isComputation, type PendingCall, type PendingCalls, type TransactionLock } from './pending-calls.ts'
+import {
+  checkpointsOf,
+  isComputation,
+  type PendingCall,
+  type PendingCalls,
+  type TransactionLock,
+} from './pending-calls.ts'
 
 export interface Activity {
   /** Calls that have not begun. */
@@ -56,7 +62,8 @@ export function activityOf(pending: PendingCalls): Activity | undefined {
   if (pending.size === 0) return undefined
   const now = pending.clock.now()
   const running = pending.running().map((call): RunningMethod => {
-    const { frame, runsSince, waits, lock } = call
+    const { frame, runsSince, waits } = call
+    const lock = call.source === 'lock' && call.lock
     const run = { method: frame.method, forMs: now - runsSince }
     const awaits = waits?.calls?.[0]?.actor
     return lock ? { ...run, lock } : { ...run, ...(awaits && { awaits }), ...progressOf(pending, call, now) }
@@ -71,7 +78,8 @@ export function activityOf(pending: PendingCalls): Activity | undefined {
 export function runsOf(pending: PendingCalls): readonly RunDetails[] {
   const now = pending.clock.now()
   const runs = pending.running().map((call): RunDetails => {
-    const { frame, runsSince, waits, lock } = call
+    const { frame, runsSince, waits } = call
+    const lock = call.source === 'lock' && call.lock
     const caller = actorOfCaller(frame.id.caller)?.actor ?? peerOfBoot(frame.id.caller as BootId)
     const run = { method: frame.method, forMs: now - runsSince, by: frame.chain.at(-1) ?? caller }
     if (!lock) return { ...run, waitsFor: waits?.actors ?? [], ...progressOf(pending, call, now) }
@@ -81,12 +89,12 @@ export function runsOf(pending: PendingCalls): readonly RunDetails[] {
 }
 
 function progressOf({ owner }: PendingCalls, call: PendingCall, now: number): Partial<RunningMethod> {
-  const { checkpoints: count, checkpointedAt = now } = call
+  const checkpoints = checkpointsOf(call)
   // Ask whether the thread is busy right now, because a method in a thread may also hang in an `await`.
-  const isComputing = isComputation({ ...call, isInThread: owner.isComputing === true }, now)
+  const isComputing = isComputation(call, now, owner.isComputing === true)
   return {
     ...(isComputing && { isComputing }),
-    ...(count !== undefined && { checkpoints: { count, agoMs: now - checkpointedAt } }),
+    ...(checkpoints && { checkpoints: { count: checkpoints.count, agoMs: now - checkpoints.at } }),
   }
 }
 

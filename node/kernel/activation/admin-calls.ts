@@ -7,7 +7,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
-import type { SettledKey } from '../../../checkpoint/records/key-table.ts'
 import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { CodedError, MeshError } from '../../api/errors.ts'
@@ -22,7 +21,6 @@ import { afterFailure, forgiven } from './health.ts'
 import type { LifePhase } from './life.ts'
 import type { PendingCall } from './pending-calls.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
-import { keyOfRestore } from './reruns.ts'
 import {
   deletionOf,
   EXISTS,
@@ -190,8 +188,7 @@ function replace(call: PendingCall, parts: Parts, replacement: Replacement, patc
     ...tasksOfRestore(target.taskQueue, replacement),
     ['health', forgiven(target.taskQueue.health)] as const,
   ]
-  const keyEntry = keyOfRestore(target, services)
-  commit(call, target, changes, label, target.state === stored.state ? undefined : patches, keyEntry)
+  commit(call, target, changes, label, target.state === stored.state ? undefined : patches)
   void services.reports.fit(entry)
   services.observers.tell(entry.key, 'hostingChanged') // The restore may have created the actor.
   services.observers.tell(entry.key, 'invalidated')
@@ -204,8 +201,7 @@ function commit(
   changes: readonly TaskQueueChange[],
   label = `${frame.method} `,
   patches?: Uint8Array,
-  keyEntry?: SettledKey,
 ): void {
   const settled = { ...frame.id, lowWaterMarks: frame.lowWaterMarks, result: encode(log.sequence + 1) }
-  log.commit(patches, settled, changes, false, label, keyEntry)
+  log.commit(patches, settled, changes, false, label)
 }

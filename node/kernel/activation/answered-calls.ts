@@ -4,6 +4,8 @@
 // - [cache-unwritten-answers] An error, or a result without a change, is remembered until the caller has it. So a duplicate
 //   of the call cannot run after its caller had an answer. Only a passivated actor has these answers in a record. At a new
 //   owner the call may run again, on a state that it did not change.
+// - [nested-write-leaves-record] The answer of a nested write is always recorded. Its caller may have gone on from that answer,
+//   while a former host of the caller still sends the call.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { type CallId, CallTable, LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
@@ -115,9 +117,9 @@ export function rememberedAnswer(
   return { answer: errorAnswer(new MeshError('CALL_EXPIRED', message, { executed: 'unknown' })) }
 }
 
-/** The recorded error of a nested call that has run before [step-calls-finish], [earlier-tries-are-stored]. */
+/** The recorded error of a nested write or an entered call that has run before. */
 export function storedError(log: CallTables | undefined, frame: CallFrame): Answer | undefined {
-  const threw = log?.calls.lookup(errorIdOf(frame.id))
+  const threw = log?.calls.lookup(errorIdOf(frame))
   return threw?.kind === 'settled' ? answerIn(threw.result, frame) : undefined
 }
 

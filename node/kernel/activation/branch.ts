@@ -55,7 +55,7 @@ import { takeClaims } from './guarded-changes.ts'
 import type { EndClaim } from './guards.ts'
 import type { HookParts } from './hooks.ts'
 import { release } from './output-gate.ts'
-import { attemptIn, type PendingCall } from './pending-calls.ts'
+import { attemptIn, type HeldLock, type ResumableCall } from './pending-calls.ts'
 import { deletionOf, optionsOfAdminCall } from './system-calls.ts'
 import { Tentative } from './tentative.ts'
 
@@ -68,7 +68,7 @@ const RIVAL_MS = 100
 export interface BranchParts extends HookParts {
   readonly execution: Execution
   /** Runs a call that has its turn, unless it was answered before or is quarantined. */
-  readonly run: (call: PendingCall) => MaybePending
+  readonly run: (call: ResumableCall) => MaybePending
   /** Lets the live actor run the calls that a transaction has held back. */
   readonly pump: () => void
   /** False once the object has begun to stop. */
@@ -85,15 +85,15 @@ export class Branch {
   readonly #token: string
   readonly #found: Participant['found']
   /** The placeholder for the branch among the actor's pending calls, so that moves and `mesh explain` see the lock. */
-  readonly #turn: PendingCall
+  readonly #turn: HeldLock
   readonly #unlock: () => void
   #phase: 'open' | 'voting' | 'prepared' | 'decided' | 'ended' = 'open'
   /** The one call that may change the actor now. */
-  #writer: PendingCall | undefined
+  #writer: ResumableCall | undefined
   /** The changes of the task queue that `#writer` has made so far. */
   #writerTasks: TaskQueueDraft | undefined
   /** All methods that have run here, or still do. */
-  readonly #runs = new Map<PendingCall, TransactionCalls>()
+  readonly #runs = new Map<ResumableCall, TransactionCalls>()
   /** The answers so far, for duplicates of a call that the network delivers late. */
   readonly #answers = new Map<string, Answer>()
   /** The number of calls that were taken from the mailbox, and are not over. */
@@ -120,15 +120,10 @@ export class Branch {
     this.#token = frame.absence ?? services.coordinator.steps.uniqueName()
     this.#found = isStandIn(entry) ? 'absent' : log.absence ? 'provisional' : 'present'
     this.#unlock = resolve
-    this.#turn = pending.hold({
-      ...frame,
-      id,
-      method: LOCK,
-      args: NO_ARGUMENTS,
-      chain: [root],
-      key: undefined,
-    })
-    this.#turn.lock = attempt.root ? { root: `${root}.${attempt.method}` } : {}
+    this.#turn = pending.hold(
+      { ...frame, id, method: LOCK, args: NO_ARGUMENTS, chain: [root], key: undefined },
+      attempt.root ? { root: `${root}.${attempt.method}` } : {},
+    )
     this.#turn.waits = waits ?? services.waits(entry.key)
     // Show the lock as waiting for the coordinator, so that a deadlock with plain calls can be detected.
     const awaited = { actor: entry.key, at: by, id, token: this.name }
@@ -173,7 +168,7 @@ export class Branch {
   }
 
   /** Whether the call's transaction is older, and may abort this one [wound-wait]. An equal age means a later attempt. */
-  #yieldsTo(call: PendingCall): boolean {
+  #yieldsTo(call: ResumableCall): boolean {
     return compareAges(attemptIn(call), this.attempt) <= 0
   }
 
@@ -189,7 +184,7 @@ export class Branch {
   }
 
   /** Call this when a call of any transaction has been queued. A call of an older transaction wounds this attempt. */
-  arrived(call: PendingCall): void {
+  arrived(call: ResumableCall): void {
     if (this.has(call.frame)) this.#pump()
     else if (this.#phase === 'open' && this.#yieldsTo(call)) this.#askCoordinator(true)
   }
@@ -197,7 +192,7 @@ export class Branch {
   // The calls
 
   /** Runs a call that has left the mailbox. */
-  take(call: PendingCall): void {
+  take(call: ResumableCall): void {
     const { pending, services, run } = this.parts
     const known = this.#answers.get(call.name)
     if (known !== undefined) pending.answer(call, known)
@@ -205,7 +200,7 @@ export class Branch {
   }
 
   /** Runs `work` for a nested call or for the root. If the call writes, no other write of the attempt begins meanwhile. */
-  async within(call: PendingCall, work: () => unknown): Promise<void> {
+  async within(call: ResumableCall, work: () => unknown): Promise<void> {
     if (!this.#isRead(call.frame)) this.#writer = call
     this.#busy++
     try {
@@ -219,7 +214,7 @@ export class Branch {
 
   #pump(): void {
     const { pending } = this.parts
-    const mayBegin = ({ frame }: PendingCall): boolean =>
+    const mayBegin = ({ frame }: ResumableCall): boolean =>
       this.has(frame) && (this.#writer === undefined || this.#isRead(frame))
     const call = this.#phase === 'open' ? pending.joining.find(mayBegin) : undefined
     if (call !== undefined) {
@@ -236,7 +231,7 @@ export class Branch {
   }
 
   /** Runs a nested call, and answers it at once: the vote will wait for all that the answer depends on. */
-  async join(call: PendingCall): Promise<void> {
+  async join(call: ResumableCall): Promise<void> {
     const { entry, pending, services } = this.parts
     const { frame } = call
     const calls = new TransactionCalls({
@@ -257,13 +252,14 @@ export class Branch {
 
   /** Runs the call on the tentative state, and adds the call's change to `changes`. Undefined if the attempt has failed. */
   async perform(
-    call: PendingCall,
+    call: ResumableCall,
     calls: TransactionCalls,
     deadline: number,
   ): Promise<MethodOutcome | undefined> {
     const { entry, log, taskQueue, execution, pending, services } = this.parts
     const { changes } = this
-    const { frame, alarm } = call
+    const { frame } = call
+    const alarm = call.source === 'alarm' ? call.alarm : undefined
     this.#runs.set(call, calls)
     let [outcome, writes]: [MethodOutcome | undefined, number] = [undefined, 0]
     try {

@@ -4,14 +4,12 @@
 //   among the ended senders. Both are committed and final, so the results that were kept for such a caller can go.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
-import { errorPath } from '../../../checkpoint/records/nested-path.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import type { CallKind } from '../call/repeat-rules.ts'
-import type { CallFrame } from '../messages/frames.ts'
-import { FROM_TASK_QUEUE } from '../task-queue/finisher.ts'
+import { attemptOf, type CallFrame } from '../messages/frames.ts'
 
 export type CallerStanding = 'live' | 'over' | 'unknown'
 
@@ -26,22 +24,29 @@ export function standingOf(registry: RegistryState, caller: CallerId): CallerSta
   return digests.size > 0 && digests.has(digestOfSender(caller)) ? 'over' : 'live'
 }
 
-/** Whether the call is an actor's send or alarm, and not a nested call of one. Nobody waits for its result. */
+/** Whether the call is an actor's send or alarm, and not one of its nested writes. Nobody waits for its result. */
 export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isBoot(caller)
 
-export const isFromTaskQueue = ({ path }: CallId): boolean => path === FROM_TASK_QUEUE
+/** The actor from whose send, alarm or step the call stems. Undefined if it stems from the app. */
+export const senderOf = ({ id, sender }: CallFrame): CallerId | undefined => (isSend(id) ? id.caller : sender)
+
+/** Whether the call is finished even if its caller gives it up, once it has written to another actor [enqueued-call-finishes]. */
+export const isInsistent = ({ key, ofStep }: Pick<CallFrame, 'key' | 'ofStep'>): boolean =>
+  key !== undefined || ofStep === true
 
 /** The row of a call in call/repeat-rules.ts. A read stores nothing, so its key or step makes no difference. */
-export function kindOf({ id, key, ofStep, leftMs }: CallFrame, isRead: boolean): CallKind {
-  if (ofStep && !isRead) return key ? 'keyed below step' : 'below step'
+export function kindOf({ id, key, ofStep, chain, leftMs }: CallFrame, isRead: boolean): CallKind {
+  if (ofStep && !isRead) return key ? 'keyed below step' : 'unattended'
   if (key && !isRead) return key.isSession ? 'session' : 'keyed'
-  if (isSend(id)) return 'task'
-  if (id.path !== '') return 'nested'
+  if (!isBoot(id.caller) || id.path !== '' || (isRead && chain.length > 0)) return 'retried'
   return leftMs > NO_LIMIT_MS / 2 ? 'patient' : 'plain'
 }
 
-/** The ID under which the call table stores the error of call `id` [step-calls-finish]. */
-export const errorIdOf = (id: CallId): CallId => ({ ...id, path: errorPath(id.path) })
+/** The ID under which the call table stores the error of this attempt. */
+export function errorIdOf(frame: CallFrame): CallId {
+  const id = attemptOf(frame)
+  return { ...id, path: `${id.path}!` }
+}
 
 /**
  * Whether a caller in a call table is refused for ever. A host's registry is at least as new as the one that its

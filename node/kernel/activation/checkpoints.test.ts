@@ -50,15 +50,14 @@ class Notes extends Actor<{ tokens: string[] }> {
   later(token: string, ms: number): void {
     this.schedule.after(ms, this.add, token)
   }
-  async save(): Promise<number> {
-    await this.checkpoint()
+  save(): number {
     return this.state.tokens.length
   }
 }
 class ManualNotes extends Notes {
   static override readonly options: ActorOptions = {
     durability: 'manual',
-    methods: { all: { read: true } },
+    methods: { all: { read: true }, save: { durability: 'synced' } },
     idleMs: IDLE_MS,
   }
 }

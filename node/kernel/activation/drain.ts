@@ -9,7 +9,6 @@
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Clock } from '../../ports/ports.ts'
 import type { CallFrame } from '../messages/frames.ts'
-import { isFromTaskQueue } from './callers.ts'
 
 /** When an actor has to leave, its running reads get this long to end. */
 export const LAST_READS_MS = 1000
@@ -46,8 +45,7 @@ export class Drain {
     return Math.max(runsSince, this.#since) + LAST_READS_MS - this.#clock.now()
   }
 
-  holds({ actor, id, chain }: CallFrame): boolean {
-    if (isFromTaskQueue(id)) return false // A half-done call runs before all others [enqueued-call-finishes].
+  holds({ actor, chain }: CallFrame): boolean {
     if (chain.some(this.#isMoving)) return false // [needed-calls-pass]
     const takesMs = this.#takesMs.get(actor) ?? 0
     const wouldBeInterrupted = this.#clock.now() + takesMs + LONG_CALL_MS >= this.#deadline

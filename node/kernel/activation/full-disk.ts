@@ -31,11 +31,11 @@ const RECORD_BYTES = 256
 
 export function permitFor(frame: CallFrame, quota: Quota): FullDiskPermit {
   if (!quota.isFull) return 'any'
-  const { id, actor, chain, seed, leftMs, isLastSend } = frame
+  const { id, actor, seed, leftMs, isLastSend } = frame
   if (isBookkeeping(typeOfActor(actor))) return 'any' // Deletions, deployments and revoking a login must still work.
   if (id.path !== '') return quota.hadBegun(seed.at) && quota.hasAllowance ? 'finish' : 'no change' // [full-disk-splits-no-work]
-  // Allow a deleted actor's last sends and the calls of `onActivate`. Otherwise deletions and reads would hang.
-  if ((isLastSend || chain.length > 0) && !quota.isExhausted) return 'any'
+  // Allow a deleted actor's last sends. Otherwise deletions would hang.
+  if (isLastSend && !quota.isExhausted) return 'any'
   if (isSend(id) || leftMs > NO_LIMIT_MS / 2) return 'wait' // [promised-work-awaits-room]
   return quota.isSuperseded ? 'no change' : 'shrink' // [superseded-mesh-takes-no-writes]
 }
@@ -89,7 +89,8 @@ export class FullDiskWrite {
     if (permit === 'finish')
       quota.spendAllowance(RECORD_BYTES + Math.max(frame.args.length, patches?.length ?? 0))
     if (mayGrow(permit)) return true
-    if (patches === undefined && tasks.length === 0) return !(frame.key && quota.isExhausted) // A key needs a record.
+    const needsRecord = frame.key !== undefined || frame.id.path !== '' // [nested-write-leaves-record]
+    if (patches === undefined && tasks.length === 0) return !(needsRecord && quota.isExhausted)
     if (hasCalledOut && quota.hadBegun(frame.seed.at) && permit === 'shrink') return true // Its calls may have changed others.
     if (permit === 'no change') return false
     if (tasks.some(([kind]) => kind === 'deleted')) return true

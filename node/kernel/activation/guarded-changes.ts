@@ -7,7 +7,7 @@ import { stateAfter } from '../draft/draft.ts'
 import { isSend } from './callers.ts'
 import type { Claimant, EndClaim, KeyClaim, ProposedChange } from './guards.ts'
 import type { ActorParts, HostedActor } from './live-actor-init.ts'
-import { hasCaller, type PendingCall } from './pending-calls.ts'
+import type { MethodCall } from './pending-calls.ts'
 import { blamedFor } from './poison-checks.ts'
 
 /** Undefined if the change needs no claim. Otherwise record the change once this resolves, within the same turn of the actor. */
@@ -72,7 +72,7 @@ export function checkChange(parts: ActorParts, change: UnrecordedChange): Pendin
 /** {@link checkChange} for the change of a call. Sets `call.endClaim`. */
 export function checkCall(
   parts: ActorParts & { readonly isOver: () => boolean },
-  call: PendingCall,
+  call: MethodCall,
   patches: Uint8Array | undefined,
   taskQueue: readonly TaskQueueChange[] = [],
   partners?: readonly string[],
@@ -82,8 +82,7 @@ export function checkCall(
     if (services.clock.now() >= call.deadline) call.cancellation.cancel() // [cancel-when-nobody-waits]
     return !isOver() && !call.cancellation.isCancelled
   }
-  const isPatient =
-    !hasCaller(call) || isSend(call.frame.id) || call.isEntered === true || call.checkpoints !== undefined
+  const isPatient = call.source !== 'caller' || isSend(call.frame.id) || call.isEntered === true
   const since = services.clock.now()
   try {
     return checkChange(parts, {

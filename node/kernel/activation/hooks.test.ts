@@ -19,7 +19,7 @@ class Hooked extends Actor<{ starts: string[]; ends: string[]; count: number }> 
   protected override async onActivate(restored: boolean): Promise<void> {
     seen.push(`start ${restored}`)
     this.state.starts.push(`${restored}`)
-    if (this.context.name.startsWith('calling')) await this.context.actor(Counter, 'side').increment(1)
+    if (this.context.name.startsWith('calling')) await this.context.actor(Counter, 'side').send.increment(1)
     if (failing-- > 0) throw new RangeError('not yet')
   }
   protected override async onDeactivate(reason: DeactivateReason): Promise<void> {
@@ -128,14 +128,15 @@ test('a host that dies during onDeactivate loses only the change of that hook', 
   })
 })
 
-test('an error in onActivate is a failed start, which is retried: its change is dropped, its calls remain', async () => {
+test('an error in onActivate is a failed start, which is retried: its change and its sends are dropped', async () => {
   const mesh = await peers('abc')
   const { runtime } = mesh.node('a')
   failing = 3
   await mesh.await(runtime.create(Hooked, 'calling'))
   expect((await mesh.await(runtime.ref(Hooked, 'calling').all())).starts.length).toBe(1)
   expect(seen.length).toBe(4)
-  expect(await mesh.await(runtime.ref(Counter, 'side').get())).toBe(4)
+  await mesh.clock.run(500)
+  expect(await mesh.await(runtime.ref(Counter, 'side').get())).toBe(1)
 })
 
 test('onActivate can schedule and send, which takes effect once its change is durable; onDeactivate cannot', async () => {

@@ -2,12 +2,14 @@
 // draft and without other calls beside it. But it has no caller, so nobody gets a result.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { within } from '../../ports/timing.ts'
 import { ActorHookTimeout } from '../call/call-errors.ts'
 import { Cancellation, unlessAborted } from '../call/cancellation.ts'
-import { ownScope, type RunOutput } from '../call/scope.ts'
+import { type CallScopeInit, ownScope, type RunOutput } from '../call/scope.ts'
+import { type AppSend, outboxFor } from '../call/target.ts'
 import { ACTIVATE_MS, type MethodOutcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
@@ -46,6 +48,8 @@ interface HookChange {
   readonly patches: Uint8Array | undefined
   readonly taskQueue: readonly TaskQueueChange[]
   readonly outputs: readonly RunOutput[]
+  /** The sends of `onDeactivate`. */
+  readonly sends: readonly AppSend[]
   /** When the hook's time is over, on the monotonic clock. */
   readonly deadline: number
 }
@@ -65,6 +69,29 @@ export async function runHook(parts: HookParts, hook: Hook, control: HookControl
   } finally {
     endClaim?.(log)
   }
+  if (change.sends.length > 0 && control.goesOn()) await postSends(parts, change)
+}
+
+/** The actor's own outbox would have to wake the actor again. So the sends of `onDeactivate` are stored like those of the app. */
+async function postSends({ log, gate, services }: HookParts, { sends, deadline }: HookChange): Promise<void> {
+  const { clock, taskQueue } = services
+  await gate.confirmed(log.sequence) // [output-gate]
+  const post = async (send: AppSend): Promise<void> => {
+    const target = outboxFor(taskQueue.target(send.target, send.init))
+    const timeoutMs = deadline - clock.now()
+    const call = {
+      target,
+      method: 'post',
+      args: encode([send]),
+      chain: [],
+      timeoutMs,
+      retries: -1,
+      signal: undefined,
+    }
+    const { error } = await taskQueue.deliver(call, () => false)
+    if (error !== undefined) throw error
+  }
+  await Promise.all(sends.map(post))
 }
 
 function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue, outputs }: HookChange): void {
@@ -86,12 +113,17 @@ async function invokeHook(
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
   const deadline = services.clock.now() + limitMs
-  // The task queue has stopped before `onDeactivate`, so that hook can add no tasks.
+  // The task queue has stopped before `onDeactivate`, so that hook can add no tasks, and its sends take another way.
   const draft = name === 'onActivate' ? taskQueue.draftOfStart() : undefined
   const waits = services.waits(entry.key)
   pending.hook = waits
   const cancellation = new Cancellation()
   const outputs: RunOutput[] = []
+  const sends: AppSend[] = []
+  const outbox: CallScopeInit['outbox'] = {
+    send: ({ key: target, init }, method, args, version) =>
+      void sends.push({ target, init, method, args: kept(args), version }),
+  }
   let isLate = false
   const done = async (): Promise<MethodOutcome> =>
     executor.run({
@@ -110,6 +142,7 @@ async function invokeHook(
         // A hook that has timed out keeps running, but can make no more calls.
         goesOn: () => !isLate && goesOn(),
         taskQueue: draft,
+        outbox: draft ? undefined : outbox,
         emit: (output) => outputs.push(output),
         waits,
       },
@@ -126,5 +159,5 @@ async function invokeHook(
     throw late
   }
   if ('error' in outcome) throw plainError(outcome.error)
-  return { patches: outcome.patches, taskQueue: draft?.changes ?? [], outputs, deadline }
+  return { patches: outcome.patches, taskQueue: draft?.changes ?? [], outputs, sends, deadline }
 }

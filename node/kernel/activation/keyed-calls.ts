@@ -20,8 +20,7 @@
 //   changed nothing. Each write checks that table in its turn, so only one of a call and its repeats takes effect.
 // - [repeats-share-answer] Repeats that wait while a call runs get its answer, and it is not cancelled while one of
 //   them waits.
-// - [keyed-read-stores-nothing] A read stores nothing, and its repeat reads again. Its outgoing calls get keys derived from
-//   its own.
+// - [keyed-read-stores-nothing] A read stores nothing, and its repeat reads again.
 
 import { decode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, type KeptAnswer, KeyTable, ownerIn } from '../../../checkpoint/records/key-table.ts'

@@ -21,7 +21,7 @@ import { invariant, must } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { sleep, within } from '../../ports/timing.ts'
-import { recreated } from '../call/call-errors.ts'
+import { alarmIsGone, recreated } from '../call/call-errors.ts'
 import type { Executor } from '../execute/executor.ts'
 import { type Answer, type CallFrame, type Reply, refusal } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
@@ -34,7 +34,7 @@ import type { ActorModule, Companion, CompanionType } from './actor-module.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { tooManyAnswers } from './backlog.ts'
 import type { Branch } from './branch.ts'
-import { isFromTaskQueue, isSend } from './callers.ts'
+import { isSend } from './callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from './drain.ts'
 import { EnteredCalls } from './entered-calls.ts'
 import { Execution, type ExecutionInit, type MaybePending } from './execution.ts'
@@ -45,14 +45,18 @@ import { mayOvertake, Overtaking } from './mailbox.ts'
 import { OutputGate } from './output-gate.ts'
 import { frameOfRun, type OwnRun } from './own-runs.ts'
 import {
-  hasCaller,
+  checkpointsOf,
+  type IncomingCall,
+  isParked,
+  isResumedAlone,
+  type MethodCall,
   MOVING,
-  type PendingCall,
   type PendingCalls,
+  type ResumableCall,
   type StartedCall,
   TOO_LATE,
 } from './pending-calls.ts'
-import { answersRepeat } from './reruns.ts'
+import { answersRepeat } from './repeats.ts'
 import { isSuspect, registerSuspect } from './suspects.ts'
 import { deletionOf, isAdminCall } from './system-calls.ts'
 import { Transactions } from './transactions.ts'
@@ -61,6 +65,8 @@ import { Transactions } from './transactions.ts'
 const HANGING_MS = 10_000
 
 const INTERRUPTED: Answer = { kind: 'lost', why: 'the actor is moving' }
+
+const isResumed = (call: MethodCall): boolean => call.source !== 'companion' && call.resumedBy !== undefined
 
 const NO_COMPANIONS: readonly Companion[] = []
 
@@ -104,8 +110,8 @@ export class LiveActor {
   /** Work that needs a turn but is no call, such as that of companions. It takes turns with the calls. Made on demand. */
   #otherWork: (() => Promise<void>)[] | undefined
   #lastTurn: 'call' | 'between' = 'call'
-  /** The call that continues from a checkpoint, until it has had its turn. */
-  #resumed: PendingCall | undefined
+  /** The entered call that the actor resumes first, until it has had its turn. */
+  #resumed: ResumableCall | undefined
   /** After a crash of the shard's host: the methods that companions have run since. */
   #tried: Set<string> | undefined
 
@@ -129,6 +135,7 @@ export class LiveActor {
       entered: () => this.#entered,
       isMoving: () => this.#stage === 'draining' || this.#shardDrain !== undefined,
       parked: () => this.#leaveParked(),
+      create: () => this.#execution.createIfProvisional(),
       transact: (call) => this.#transactions.run(call),
       inTurn: (work) => this.#inTurn(work),
       readAgain: (call) => this.#readAgain(call),
@@ -145,10 +152,9 @@ export class LiveActor {
 
   get #entered(): EnteredCalls {
     this.#knownEntered ??= new EnteredCalls(this.#init, this.taskQueue, {
-      receive: (frame, reply, isFromCheckpoint) =>
-        isFromCheckpoint ? this.#resume(frame, reply) : this.receive(frame, reply),
+      resume: (frame, reply, alarm) => this.#resume(frame, reply, alarm),
       inTurn: (work) => this.#inTurn(work),
-      commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
+      commit: (changes, label) => this.#execution.recordOwn(undefined, changes, label),
     })
     return this.#knownEntered
   }
@@ -167,10 +173,10 @@ export class LiveActor {
   /** Undefined unless the reads of this class overtake a long method. */
   get #overtaking(): Overtaking | undefined {
     if (!mayOvertake(this.#init.info)) return undefined
-    this.#knownOvertaking ??= new Overtaking(
-      this.#init.services.clock,
-      () => this.isReadable && (this.executor.isComputing || this.#pending.turn?.checkpoints !== undefined),
-    )
+    this.#knownOvertaking ??= new Overtaking(this.#init.services.clock, () => {
+      const { turn } = this.#pending
+      return this.isReadable && (this.executor.isComputing || (turn !== undefined && !!checkpointsOf(turn)))
+    })
     return this.#knownOvertaking
   }
 
@@ -292,48 +298,61 @@ export class LiveActor {
     this.#advance('serving')
     pending.touch()
     const waiting = pending.takeAll()
-    const retries = [...this.log.taskQueue.calls()].flatMap(
-      ({ progress, isInterrupted }) => (!isInterrupted && progress && pending.find(progress.call)) || [],
-    )
-    for (const call of retries) this.#recheck(call)
     // Half-done calls have called other actors, so they run first, on the state that they saw [enqueued-call-finishes].
-    if (this.log.taskQueue.callCount > 0) this.#entered.finisher.resume()
+    const unfinished = [...this.log.taskQueue.calls()].filter(({ isPaused }) => !isPaused)
+    const retries = waiting.filter((call) =>
+      unfinished.some(({ waiter }) => pending.find(waiter.id) === call),
+    )
+    for (const call of retries) pending.queue(call)
+    if (unfinished.length > 0) this.#entered.finisher.resume()
     for (const call of waiting) if (!retries.includes(call)) this.#recheck(call)
     this.taskQueue.start()
     if (!this.log.taskQueue.hasOnlyAlarms) pending.owner.used?.() // Workflows and sends take memory, so weigh the actor again.
   }
 
   /** Deduplicates a call that was queued without an object [recheck-queued-calls]. An earlier call may have ended this object. */
-  #recheck(call: PendingCall): void {
+  #recheck(call: MethodCall): void {
     const pending = this.#pending
     const reply: Reply = (answer) => pending.answer(call, answer)
     if (!this.#isServing || isEnding(this.log)) pending.queue(call)
-    else if (call.own) this.#accept(call)
+    else if (call.source === 'companion') this.#accept(call)
     else if (pending.mayRun(call) && !this.#answersAtOnce(call.frame, reply)) this.#accept(call)
   }
 
-  /** Runs a call from its last checkpoint, whatever has become of its caller [checkpointed-call-outlives-caller]. */
-  #resume(frame: CallFrame, resumedBy: Reply): void {
+  /** Runs an entered call again, whatever has become of its caller [enqueued-call-finishes]. */
+  #resume(frame: CallFrame, resumedBy: Reply, alarmId: string | undefined): void {
+    const alarm = alarmId === undefined ? undefined : this.log.taskQueue.alarm(alarmId)
+    // The alarm was cancelled, or has become a dead letter [call-has-one-owner].
+    const isStale = alarmId !== undefined && alarm?.n !== frame.id.n
+    const refused = isStale ? refusal(alarmIsGone(frame)) : this.#refusalOf(frame)
     const retry = this.#pending.find(frame.id)
-    if (retry !== undefined) return void this.#prefer(retry, resumedBy)
-    const refused = this.#refusalOf(frame)
-    if (refused !== undefined) return resumedBy(refused)
-    const isOwn = ownSenderOf(frame) === this.#init.entry.incarnation
-    const alarm = isOwn ? this.log.taskQueue.alarmList.find(({ n }) => n === frame.id.n) : undefined
-    const call = this.#pending.insert(frame, resumedBy, alarm)
-    call.replies.clear()
-    this.#accept(this.#prefer(call, resumedBy))
+    if (refused !== undefined) {
+      if (retry?.isQueued) this.#pending.answer(retry, refused)
+      return resumedBy(refused)
+    }
+    const call = retry ?? this.#insertResumed(frame, alarm)
+    invariant(
+      call.source === 'caller' || call.source === 'alarm',
+      'only calls and alarms enter the task queue',
+    )
+    call.resumedBy = resumedBy
+    if (!call.isQueued) return // The caller's retry is running already.
+    call.deadline = Math.max(call.deadline, this.#init.services.clock.now() + frame.leftMs)
+    if (!this.#resumed?.isQueued) this.#resumed = call
+    outside(() => this.pump())
   }
 
-  #prefer(call: PendingCall, resumedBy: Reply): PendingCall {
-    call.resumedBy = resumedBy
-    this.#resumed = call
+  #insertResumed(frame: CallFrame, alarm: AlarmEntry | undefined): ResumableCall {
+    const pending = this.#pending
+    const call = alarm ? pending.insertAlarm(frame, () => {}, alarm) : pending.insert(frame, () => {})
+    call.replies.clear()
+    pending.queue(call)
     return call
   }
 
   /** Ends a drain that only a parked call holds up [call-moves-at-checkpoint]. Before the drain, that call keeps its turn. */
   #leaveParked(): void {
-    if (this.#stage === 'draining' && this.#pending.turn?.isParked) this.giveUp(MOVING, INTERRUPTED)
+    if (this.#stage === 'draining' && isParked(this.#pending.turn)) this.giveUp(MOVING, INTERRUPTED)
   }
 
   /** Takes a new call. The caller has made sure, by `PendingCalls.attach`, that the call is not pending yet. */
@@ -371,7 +390,8 @@ export class LiveActor {
   /** Stops taking calls. Queued runs without a caller are dropped: the next object has its own [own-run-ends-with-object]. */
   pause(): void {
     this.#advance(this.#stage === 'starting' ? 'stopped' : 'paused')
-    for (const call of [...this.#pending.waiting]) if (!hasCaller(call)) this.#pending.answer(call, MOVING)
+    for (const call of [...this.#pending.waiting])
+      if (call.source !== 'caller' || isResumedAlone(call)) this.#pending.answer(call, MOVING)
   }
 
   /** Ends an object in which nothing runs any more. */
@@ -417,7 +437,7 @@ export class LiveActor {
   giveUp(answer: Answer, begun: Answer, isLost = false): void {
     if (this.#isOver) return
     this.#advance('discarded')
-    this.isBlocked = this.executor.isComputing === true && !this.#pending.turn?.isParked
+    this.isBlocked = this.executor.isComputing === true && !isParked(this.#pending.turn)
     if (this.#execution.running > 0) this.#execution.spoil()
     this.taskQueue.stop(isLost)
     this.#knownEntered?.finisher.stop()
@@ -433,7 +453,7 @@ export class LiveActor {
   #answersAtOnce(frame: CallFrame, reply: Reply): boolean {
     this.#parts.answeredCalls.raise(frame)
     if (this.#parts.answeredCalls.answer(frame, reply)) return true
-    // A nested call's key is looked up in its turn. Only there can a rerun be told from a misuse [rerun-finds-first-call].
+    // A nested call's key is looked up in its turn. Only there can a rerun be told from a misuse [rerun-follows-trail].
     if (frame.key && frame.id.path === '' && answerByKey(this.#init, this.#gate, frame, frame.key, reply))
       return true
     const refused = this.#refusalOf(frame)
@@ -451,19 +471,19 @@ export class LiveActor {
   }
 
   /** Whether the stage lets the call begin. During a drain, only reads do [drain-before-leaving]. */
-  #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
+  #mayBegin(frame: CallFrame, source: MethodCall['source'] = 'caller'): boolean {
     if (this.branch?.has(frame)) return true // A move waits for the transaction, which needs this call.
-    return this.#stage === 'serving' || (this.#stage === 'draining' && this.#runsBeside(frame, alarm))
+    return this.#stage === 'serving' || (this.#stage === 'draining' && this.#runsBeside(frame, source))
   }
 
   /** Whether the call needs no turn: it only reads, and sees no fields that a running write may have half changed. */
-  #runsBeside(frame: CallFrame, alarm: AlarmEntry | undefined): boolean {
-    return !this.#init.info.ownState && this.#isPlainRead(frame, alarm)
+  #runsBeside(frame: CallFrame, source: MethodCall['source']): boolean {
+    return !this.#init.info.ownState && this.#isPlainRead(frame, source)
   }
 
-  #isPlainRead({ method, transaction }: CallFrame, alarm: AlarmEntry | undefined): boolean {
+  #isPlainRead({ method, transaction }: CallFrame, source: MethodCall['source']): boolean {
     const { readOnly, transactions } = this.#init.info
-    return readOnly.has(method) && !alarm && !transaction && !transactions.has(method)
+    return readOnly.has(method) && source === 'caller' && !transaction && !transactions.has(method)
   }
 
   /** An alarm runs like a call, but no caller retries it: it stays in the task queue until its run has a record. */
@@ -477,9 +497,10 @@ export class LiveActor {
     return new Promise((resolve) => {
       // `running` only renews a caller's lease. Taken for the answer, it would leave nobody to hear the real one.
       const reply: Reply = (answer) => void (answer.kind !== 'running' && resolve(answer))
-      if (!this.#mayBegin(frame, alarm)) reply(MOVING)
-      // The alarm is pending already if the actor has resumed it from a checkpoint.
-      else if (!this.#pending.attach(frame, reply)) this.#accept(this.#pending.insert(frame, reply, alarm))
+      if (!this.#mayBegin(frame, 'alarm')) reply(MOVING)
+      // The alarm is pending already if the actor has resumed its run.
+      else if (!this.#pending.attach(frame, reply))
+        this.#accept(this.#pending.insertAlarm(frame, reply, alarm))
     })
   }
 
@@ -494,15 +515,15 @@ export class LiveActor {
   }
 
   /** Starts a read, or queues any other call. `call` is undefined if the mailbox had no room. */
-  #accept(call: PendingCall | undefined): void {
+  #accept(call: MethodCall | undefined): void {
     if (call === undefined) return
     outside(() => {
-      if (this.#runsBeside(call.frame, call.alarm)) this.#read(call)
-      else if (call.frame.transaction === undefined || this.#transactions.admits(call)) {
+      if (call.source === 'caller' && this.#runsBeside(call.frame, call.source)) this.#read(call)
+      else if (call.source !== 'caller' || !call.frame.transaction || this.#transactions.admits(call)) {
         this.#pending.queue(call)
-        if (call.frame.transaction) this.branch?.arrived(call)
+        if (call.source === 'caller' && call.frame.transaction) this.branch?.arrived(call)
         this.pump()
-        if (call.isQueued && this.#isPlainRead(call.frame, call.alarm))
+        if (call.isQueued && call.source === 'caller' && this.#isPlainRead(call.frame, call.source))
           this.#overtaking?.add({
             isWaiting: () => call.isQueued && !this.#isOver,
             overtake: () => {
@@ -515,7 +536,7 @@ export class LiveActor {
     })
   }
 
-  #readAgain(call: PendingCall): void {
+  #readAgain(call: IncomingCall): void {
     call.overtakes = false
     if (!this.#pending.has(call)) return
     if (call.cancellation.isCancelled) this.#pending.answer(call, TOO_LATE)
@@ -524,7 +545,7 @@ export class LiveActor {
   }
 
   /** A read waits for a slice of the event loop like any call (turns.ts), but not for the actor's writes. */
-  #read(call: PendingCall): void {
+  #read(call: IncomingCall): void {
     const { turns, clock } = this.#init.services
     if (this.#execution.writing === 0 && this.#shardDrain?.holds(call.frame))
       return this.#pending.answer(call, MOVING)
@@ -592,18 +613,18 @@ export class LiveActor {
     return drains.get(tenureKey(registryOf(mesh).shards.keyOf(entry.key), entry.epoch))
   }
 
-  /** Whether `#resumed` runs next. No other work, and no drain, may come between a checkpoint and the rest of its method. */
+  /** Whether `#resumed` runs next. No other work, and no drain, may come between a half-done call and its rest. */
   get #resumesNext(): boolean {
     return this.#resumed?.isQueued === true && !this.#knownTransactions?.holds(this.#resumed.frame)
   }
 
   /** The next call while a drain or a transaction holds some back. In a drain, none overtakes a creating call. */
-  get #firstUnheld(): PendingCall | undefined {
+  get #firstUnheld(): MethodCall | undefined {
     if (this.#resumesNext) return this.#resumed
     if (!this.#holdsSome) return undefined
     const [drain, { first, waiting }] = [this.#shardDrain, this.#pending]
-    const mayPass = ({ frame }: PendingCall): boolean => !this.#knownTransactions?.holds(frame)
-    const isFree = (call: PendingCall): boolean => mayPass(call) && !drain?.holds(call.frame)
+    const mayPass = ({ frame }: MethodCall): boolean => !this.#knownTransactions?.holds(frame)
+    const isFree = (call: MethodCall): boolean => mayPass(call) && !drain?.holds(call.frame)
     const call = first && isFree(first) ? first : Iterator.from(waiting).find(isFree)
     return call && first && drain && this.log.absence === 'provisional' && mayPass(first) ? first : call
   }
@@ -631,36 +652,37 @@ export class LiveActor {
     // Skip calls whose callers have given up, so that a backlog clears quickly.
     // An alarm is not in the call table, where its ID could be taken for that of an expired send of the actor to itself.
     const isExpired =
-      !call.alarm && !call.own && !call.resumedBy && this.#parts.answeredCalls.isExpired(call.frame.id)
+      call.source === 'caller' && !call.resumedBy && this.#parts.answeredCalls.isExpired(call.frame.id)
     if (isExpired || this.#init.services.clock.now() > call.deadline) {
       this.#pending.answer(call, TOO_LATE)
       return undefined
     }
-    if (call.frame.transaction) return this.#transactions.lock(call)
+    if (call.source === 'caller' && call.frame.transaction) return this.#transactions.lock(call)
     return this.#run(call) // [one-write-at-a-time], [own-state-is-exclusive]
   }
 
   /** True if a call that has its turn is answered without running: it is a repeat, lacks room, or has to wait for another. */
-  #answersInTurn(call: PendingCall, reply: Reply): boolean {
+  #answersInTurn(call: ResumableCall, reply: Reply): boolean {
     if (answersRepeat(this.#parts, call, reply)) return true
-    const { frame, alarm } = call
+    if (call.source === 'alarm') return false
+    const { frame } = call
     if (this.#execution.lacksRoomFor(call)) {
       this.#gate.answerConfirmed(tooManyAnswers(frame), reply)
       return true
     }
-    const mayUndo = this.log.taskQueue.callCount > 0 && !alarm && (frame.ofStep || isSend(frame.id))
-    const why = mayUndo || isFromTaskQueue(frame.id) ? this.#entered.obstacleOf(frame) : undefined
-    if (why !== undefined) reply({ kind: 'retry', why })
-    return why !== undefined
+    const mayUndo = this.log.taskQueue.callCount > 0 && (frame.ofStep || isSend(frame.id))
+    if (!mayUndo || this.#entered.entryOf(frame) || !this.#entered.finisher.holdsBack(frame)) return false
+    reply({ kind: 'retry', why: 'an earlier call of its caller has to be finished first' }) // [step-calls-finish]
+    return true
   }
 
-  #run(call: PendingCall): MaybePending {
+  #run(call: MethodCall): MaybePending {
     const reply: Reply = (answer) => this.#pending.answer(call, answer)
-    if (this.#answersInTurn(call, reply)) return undefined
+    if (call.source !== 'companion' && this.#answersInTurn(call, reply)) return undefined
     const { frame } = call
     if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(call)
-    // A transaction sees its own creation of the actor.
-    const isProvisional = this.log.absence === 'provisional' && !this.branch?.has(frame)
+    // A transaction sees its own creation of the actor, and an interrupted first call has yet to create it.
+    const isProvisional = this.log.absence === 'provisional' && !this.branch?.has(frame) && !isResumed(call)
     const absent = isProvisional && refusalWhileProvisional(this.#init, frame)
     if (absent) return void this.#gate.answerConfirmed(refusal(absent), reply)
     if (this.#parts.answeredCalls.isInTurn(call.frame))
@@ -669,7 +691,7 @@ export class LiveActor {
     return undefined
   }
 
-  #makeWayFor(adminCall: PendingCall): void {
+  #makeWayFor(adminCall: MethodCall): void {
     this.pause()
     this.#pending.queue(adminCall)
     this.#init.delegate.administer(adminCall)
@@ -682,10 +704,10 @@ export class LiveActor {
     return createsAnother(this.#init, must(this.#pending.first, 'the first queued call'))
   }
 
-  async #runSuspect(call: PendingCall): Promise<void> {
+  async #runSuspect(call: MethodCall): Promise<void> {
     const refused = await registerSuspect(this.#init, call, this.#pending.waiting, () => this.#isOver)
     if (this.#isOver) return
-    if (!this.#mayBegin(call.frame, call.alarm)) this.#pending.answer(call, MOVING)
+    if (!this.#mayBegin(call.frame, call.source)) this.#pending.answer(call, MOVING)
     else if (refused === undefined) await this.#execution.run(call)
     else this.#pending.answer(call, refused)
   }

@@ -10,7 +10,7 @@ import type { ErrorFrame } from '../messages/remote-error.ts'
 import { typeOfFrame } from '../messages/remote-error.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import type { HostedActor } from './live-actor-init.ts'
-import type { PendingCall } from './pending-calls.ts'
+import type { MethodCall } from './pending-calls.ts'
 
 type ActorOnPeer = ActorName & { readonly peer: string }
 
@@ -40,7 +40,7 @@ export class RunMeter {
 
   /** Passes the method's outcome on, after ending its span and publishing its run. `since`: when the method began. */
   measure(
-    call: PendingCall,
+    call: MethodCall,
     since: number,
     span: RunSpan | undefined,
     outcome: MethodOutcome | Promise<MethodOutcome>,
@@ -59,21 +59,16 @@ export class RunMeter {
     )
   }
 
-  #publish(
-    { frame, alarm, own, arrivedAt }: PendingCall,
-    since: number,
-    span?: RunSpan,
-    error?: MethodFailure,
-  ): void {
+  #publish(call: MethodCall, since: number, span?: RunSpan, error?: MethodFailure): void {
     span?.end(error && errorType(error))
     const { peer, type, name } = this.#labels
     const run: MethodRan = {
       peer,
       type,
       name,
-      method: frame.method,
-      by: own?.by ?? (alarm === undefined ? 'call' : 'alarm'),
-      waitedMs: since - arrivedAt,
+      method: call.frame.method,
+      by: call.source === 'companion' ? call.run.by : call.source === 'alarm' ? 'alarm' : 'call',
+      waitedMs: since - call.arrivedAt,
       durationMs: this.#clock.now() - since,
     }
     publishRun(run, error)

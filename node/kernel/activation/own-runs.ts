@@ -5,8 +5,8 @@
 // The run waits in the mailbox, and takes the path of a call through execution.ts: a draft, the guards, the rules of a full disk,
 // the durability of its method, and one record with its sends and alarms. It has a call's default time limit.
 //
-// - [own-run-is-never-repeated] Nothing remembers such a run, and nobody retries it. So its record has no result, its calls to
-//   other actors have independent IDs as those of a hook do, and its checkpoints only store its change so far.
+// - [own-run-is-never-repeated] Nothing remembers such a run, and nobody retries it. So its record has no result, and it keeps
+//   no trail. Like a hook, it may read other actors and send, but neither write to them nor take a checkpoint.
 // - [own-run-ends-with-object] A run that is still queued when its object stops is refused, and never reaches the next object.
 //   Only `Activation.run` queues one while there is no object.
 
@@ -72,8 +72,8 @@ export function frameOfRun(
   }
 }
 
-/** Other activations use the same numbers, so the seed also has the actor and the time. Each checkpoint gives new IDs. */
-export const seedOfRun = ({ id, actor, seed }: CallFrame, checkpoints = 0): Seed => ({
+/** Other activations use the same numbers, so the seed also has the actor and the time. */
+export const seedOfRun = ({ id, actor, seed }: CallFrame): Seed => ({
   ...seed,
-  id: hashOf(`${id.caller} ${id.n} ${seed.at} ${checkpoints} ${actor}`),
+  id: hashOf(`${id.caller} ${id.n} ${seed.at} ${actor}`),
 })

@@ -12,7 +12,6 @@
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, ownerIn, placeOf } from '../../../checkpoint/records/key-table.ts'
-import { identityOf } from '../../../checkpoint/records/nested-path.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
@@ -33,7 +32,7 @@ import type { Answer, AnswerGate, CallFrame, CancelFrame, PollFrame, Reply } fro
 import { refusal } from '../messages/frames.ts'
 import { compareAges, type TransactionAttempt } from '../messages/transaction-frames.ts'
 import { overloadedAnswer } from './backlog.ts'
-import { isFromTaskQueue, isSend } from './callers.ts'
+import { isInsistent, isSend } from './callers.ts'
 import type { FullDiskWrite } from './full-disk.ts'
 import type { EndClaim } from './guards.ts'
 import { Mailbox } from './mailbox.ts'
@@ -53,10 +52,11 @@ export interface TransactionLock {
   readonly primary?: ActorKey
 }
 
-export interface PendingCall {
+/** What all work has that waits for the actor's turn, or holds it. */
+interface PendingWork {
   /** The call's ID as text. Stored, because a new string would be hashed again for each lookup. */
   readonly name: string
-  /** Replaced if the arguments are converted, or if a rerun's call takes over the first call's key [rerun-finds-first-call]. */
+  /** Replaced if the arguments are converted, or come from the call's entry. */
   frame: CallFrame
   /** The attempts that wait for the answer, by token. A caller's retry is another attempt at the same call. */
   readonly replies: Map<string, Reply>
@@ -66,86 +66,127 @@ export interface PendingCall {
   awaitedUntil: number
   /** When the call is cancelled. Later than `awaitedUntil` if the actor finishes the call without a caller. */
   deadline: number
-  /** Watches `deadline` while the method awaits something; see {@link PendingCalls.whileWanted}. */
-  timer?: { cancel(): void } | undefined
-  /** Set if this is the run of an alarm, which has no caller. */
-  readonly alarm: AlarmEntry | undefined
-  /** Set if a companion has asked for this run, which has no caller either. Its `gate` is set when the method has ended. */
-  own?: OwnRun
-  gate?: AnswerGate
-  /** What the method has emitted since its last checkpoint. */
-  outputs?: RunOutput[]
   isQueued: boolean
-  /** The run that a reader has begun while the call was queued (sleeping-reader.ts). */
-  begun?: MethodOutcome | Promise<MethodOutcome> | undefined
-  /** When the method began. Undefined before the method begins, and again after it has ended. */
+  /** When the work began. Undefined before it begins, and again after it has ended. */
   runsSince: number | undefined
-  /** The milliseconds that the method ran before it returned or awaited, plus the time of the guards. */
-  costMs: number
   /** What the call has added to the backlog. A conversion may give `frame` arguments of another size. */
   readonly weight: number
   /** The bytes that the call counts in the `Backlog` besides its arguments. */
   heldBytes: number
+  /** The calls for which the work waits, for the detection of deadlocks. Set once it has begun. */
+  waits?: Waits
+  /** The work cannot go on before the shard has another owner, so a move interrupts it at once. */
+  awaitsMove?: boolean
+}
+
+/** Work that runs a method. The optional fields are set as the method goes from its turn to its record (execution.ts). */
+interface MethodWork extends PendingWork {
+  /** The milliseconds that the method ran before it returned or awaited, plus the time of the guards. */
+  costMs: number
   /** The log has the call's record, which may not be durable yet. */
   isRecorded: boolean
-  isInThread?: boolean
-  /** The method has ended with a result, and no guard has refused its change. */
-  hasReturned?: boolean
   /** Set while the call is registered for a poison check (poison-checks.ts). */
-  endPoisonCheck?: EndPoisonCheck
-  /** Set once the claims of its change are taken (guards.ts). */
-  endClaim?: EndClaim
-  /** The call cannot go on before the shard has another owner, so a move interrupts the call at once. */
-  awaitsMove?: boolean
-  /** The calls for which the method waits, for the detection of deadlocks. Set once the method has begun. */
-  waits?: Waits
-  /** Numbers the calls that the method makes. Set once the method has begun. */
-  nested?: NestedCalls | undefined
-  /** The call is stored in the task queue, so its callers cannot cancel it any more [enqueued-call-finishes]. */
-  isEntered?: true
-  /** How many checkpoints the call has taken, also in earlier runs (progress.ts). */
-  checkpoints?: number
-  checkpointedAt?: number
-  /** Resolves when the last checkpoint of this run is durable. */
-  checkpointed?: Promise<void>
-  /** Why a checkpoint was refused. The run ends with this error, even if the method catches it. */
-  checkpointError?: unknown
-  /** The method has stopped at a checkpoint, so a move loses none of its work [call-moves-at-checkpoint]. */
-  isParked?: boolean
-  /** Set if the actor itself resumes the call from a checkpoint. Gets the answer, but does not count as a waiting caller. */
-  resumedBy?: Reply
-  /** Set if this is no real call, but the placeholder with which a transaction holds the actor's turn. */
-  lock?: TransactionLock
-  /** The call is a read that runs beside a write, although its class has `getState` (`Overtaking` in mailbox.ts). */
-  overtakes?: boolean
-  /** The call is a transaction that waits for its next attempt. */
-  isRetrying?: boolean
+  endPoisonCheck?: EndPoisonCheck | undefined
   /** Set if the call has begun while a disk was full. */
   fullDisk?: FullDiskWrite | undefined
+  isInThread?: boolean
+  /** Watches `deadline` while the method awaits something; see {@link PendingCalls.whileWanted}. */
+  timer?: { cancel(): void } | undefined
+  /** The calls of the method's latest run. A companion's run has none. */
+  nested?: NestedCalls | undefined
+  /** What the method's latest run has emitted. */
+  outputs?: RunOutput[]
+  /** The method has ended with a result, and no guard has refused its change. */
+  hasReturned?: boolean
+  /** Set once the claims of its change are taken (guards.ts). */
+  endClaim?: EndClaim | undefined
 }
+
+/** Work that can outlast its host, and its first run: it may be a transaction, or enter the task queue (entered-calls.ts). */
+interface ResumableWork extends MethodWork {
+  /** The call is a transaction that waits for its next attempt. */
+  isRetrying?: boolean
+  /** The task queue has the call. */
+  isEntered?: true
+  /** Set if the actor itself resumes the call. Gets the answer, but does not count as a waiting caller. */
+  resumedBy?: Reply
+  /** How many checkpoints the call has taken, also at other hosts, and when it took the last (checkpoints.ts). */
+  checkpoints?: CheckpointCount
+  /** The arguments that a checkpoint has given the next run. */
+  nextArgs?: Uint8Array
+  /** The call has stopped at a checkpoint, so a move loses none of its work [call-moves-at-checkpoint]. */
+  isParked?: boolean
+}
+
+interface CheckpointCount {
+  readonly count: number
+  readonly at: number
+}
+
+/** A call or a send from the app or another actor. Only these can be reads. */
+export interface IncomingCall extends ResumableWork {
+  readonly source: 'caller'
+  /** The run that a reader has begun while the call was queued (sleeping-reader.ts). */
+  begun?: MethodOutcome | Promise<MethodOutcome> | undefined
+  /** The call is a read that runs beside a write, although its class has `getState` (`Overtaking` in mailbox.ts). */
+  overtakes?: boolean
+}
+
+interface AlarmRun extends ResumableWork {
+  readonly source: 'alarm'
+  readonly alarm: AlarmEntry
+}
+
+/** A run that a companion has asked for, such as the tick of an interval or the message of a socket (own-runs.ts). */
+export interface CompanionRun extends MethodWork {
+  readonly source: 'companion'
+  readonly run: OwnRun
+  /** Set when the method has ended. */
+  gate?: AnswerGate
+}
+
+/** The placeholder with which a transaction holds the actor's turn. It is never queued. */
+export interface HeldLock extends PendingWork {
+  readonly source: 'lock'
+  lock: TransactionLock
+}
+
+export type ResumableCall = IncomingCall | AlarmRun
+export type MethodCall = ResumableCall | CompanionRun
+export type PendingCall = MethodCall | HeldLock
 
 export type StartedCall = PendingCall & { readonly runsSince: number }
 
 /** For a call that is known to belong to a transaction. */
-export const attemptIn = ({ frame }: PendingCall): TransactionAttempt =>
+export const attemptIn = ({ frame }: MethodCall): TransactionAttempt =>
   must(frame.transaction, 'the transaction of a call')
 
-/** False for an alarm, for the run of a companion, and for a call that the actor finishes by itself from its task queue. */
-export const hasCaller = ({ alarm, own, frame }: PendingCall): boolean =>
-  alarm === undefined && own === undefined && !isFromTaskQueue(frame.id)
+const isResumable = (call: PendingCall): call is ResumableCall =>
+  call.source === 'caller' || call.source === 'alarm'
+
+export const checkpointsOf = (call: PendingCall): CheckpointCount | undefined =>
+  isResumable(call) ? call.checkpoints : undefined
+
+export const isParked = (call: PendingCall | undefined): boolean =>
+  call !== undefined && isResumable(call) && call.isParked === true
+
+/** Whether the actor resumes the call by itself, and no attempt of its caller has joined it. */
+export const isResumedAlone = (call: ResumableCall): boolean =>
+  call.resumedBy !== undefined && call.replies.size === 0
 
 /** Sends the answer to every waiting attempt. */
-export function tell({ replies, resumedBy }: PendingCall, answer: Answer): void {
-  resumedBy?.(answer)
-  for (const reply of replies.values()) reply(answer)
+export function tell(call: PendingCall, answer: Answer): void {
+  if (isResumable(call)) call.resumedBy?.(answer)
+  for (const reply of call.replies.values()) reply(answer)
 }
 
 /** Whether a method that runs, or has just ended, makes progress and so may outlast the time-out [only-computations-run-long]. */
 export function isComputation(
-  { isInThread, checkpointedAt = -Infinity, waits }: PendingCall,
+  call: PendingCall,
   now: number,
+  isInThread = call.source !== 'lock' && call.isInThread,
 ): boolean {
-  const progressedAt = Math.max(checkpointedAt, waits?.computedAt ?? -Infinity)
+  const progressedAt = Math.max(checkpointsOf(call)?.at ?? -Infinity, call.waits?.computedAt ?? -Infinity)
   return isInThread === true || now - progressedAt < DEFAULT_TIMEOUT_MS
 }
 
@@ -153,30 +194,30 @@ export function isComputation(
  * Whether the call renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes].
  * A caller that has cancelled the call, or set a time-out, does not want it to go on for hours.
  */
-function outlivesCaller(
-  { frame, isEntered, replies, checkpoints }: PendingCall,
-  { isGone }: PendingCallServices,
-): boolean {
-  const { id, key, ofStep, isTimed } = frame
-  if (isFromTaskQueue(id)) return true
-  if (isTimed) return false
-  if (checkpoints) return key !== undefined || ofStep === true || isGone(id.caller) // [checkpointed-call-outlives-caller]
-  return isEntered === true && replies.size > 0
+function outlivesCaller(call: MethodCall, { isGone }: PendingCallServices): boolean {
+  if (call.source === 'companion' || !call.isEntered || call.frame.isTimed) return false
+  const { frame, checkpoints, resumedBy, replies } = call
+  if (isGone(frame.id.caller)) return true
+  if (checkpoints) return isInsistent(frame) // [checkpointed-call-outlives-caller]
+  return resumedBy !== undefined || (isInsistent(frame) && replies.size > 0)
 }
 
-function unwatch(call: PendingCall): void {
+function unwatch(call: MethodCall): void {
   call.timer?.cancel()
   call.timer = undefined
 }
 
-const nameOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${identityOf(path)}`
+const nameOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
 
 /** The `keyOwner` of an app's call. Empty for nested calls, which have to keep their order whoever owns them. */
 const userOf = ({ chain, key, owner = '' }: CallFrame): string =>
   chain.length > 0 ? '' : key ? ownerIn(key.name) : owner
 
-/** The mailbox's name for the caller. Each user of a gateway counts as a caller [users-take-turns]. */
-const callerOf = (frame: CallFrame): string => userOf(frame) + frame.id.caller
+/**
+ * The mailbox's name for the caller. Each user of a gateway counts as a caller [users-take-turns]. The reads and writes of a
+ * method have IDs of different callers, so they go by their actor, and keep their order.
+ */
+const callerOf = (frame: CallFrame): string => frame.chain.at(-1) ?? userOf(frame) + frame.id.caller
 
 /** With this many callers in the mailbox, a new user's call waits about as long as the first call in line has waited. */
 const CROWD = 100
@@ -184,7 +225,7 @@ const CROWD = 100
 /** The attempts kept for a send. A sender makes one each time it wakes, and only the latest counts, but frames may come late. */
 const SEND_ATTEMPTS = 4
 
-const NO_CALLS: readonly PendingCall[] = []
+const NO_CALLS: readonly IncomingCall[] = []
 
 type PendingCallServices = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
@@ -204,8 +245,8 @@ export class PendingCalls {
   /** Undefined while it is empty: a host has many idle actors. */
   #byName: Map<string, PendingCall> | undefined
   /** Calls with an idempotency key or a session, by `placeOf(key)`. Made on demand. */
-  #keyed: Map<string, readonly PendingCall[]> | undefined
-  readonly #mailbox = new Mailbox<PendingCall>()
+  #keyed: Map<string, readonly MethodCall[]> | undefined
+  readonly #mailbox = new Mailbox<MethodCall>()
   /** The queued calls of transactions, the oldest transaction first [wound-wait]. They wait apart from `#mailbox`. */
   #joining = NO_CALLS
   readonly #patience = new QueuePatience()
@@ -236,19 +277,19 @@ export class PendingCalls {
     return this.#mailbox.size + this.#joining.length
   }
   /** The calls in the mailbox, in the order of their turns. */
-  get waiting(): Iterable<PendingCall> {
+  get waiting(): Iterable<MethodCall> {
     return this.#joining.length === 0 ? this.#mailbox : this.#joiningFirst()
   }
-  *#joiningFirst(): Iterable<PendingCall> {
+  *#joiningFirst(): Iterable<MethodCall> {
     yield* this.#joining
     yield* this.#mailbox
   }
   /** The queued calls that belong to transactions, the oldest transaction first. */
-  get joining(): readonly PendingCall[] {
+  get joining(): readonly IncomingCall[] {
     return this.#joining
   }
   /** The next call. A transaction holds locks elsewhere, so its call goes before those that arrived after it began. */
-  get first(): PendingCall | undefined {
+  get first(): MethodCall | undefined {
     const oldest = this.#joining[0]
     const call = this.#mailbox.first
     if (oldest === undefined || call === undefined) return oldest ?? call
@@ -327,18 +368,51 @@ export class PendingCalls {
   }
 
   /** Adds a new call, but does not queue it. Undefined if there was no room: then `reply` has got the refusal. */
-  add(frame: CallFrame, reply: Reply): PendingCall | undefined {
+  add(frame: CallFrame, reply: Reply): IncomingCall | undefined {
     // An admin call gets in although the calls of a broken actor have filled the mailbox.
-    const refused = isFromTaskQueue(frame.id) || frame.system ? undefined : this.#admit(frame)
+    const refused = frame.system ? undefined : this.#admit(frame)
     if (refused === undefined) return this.insert(frame, reply)
     reply(this.#ifUnchecked(refused))
     return undefined
   }
 
-  /** Like {@link add}, for work that is never refused for lack of room, such as an alarm. */
-  insert(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): PendingCall {
+  /** Like {@link add}, for a call that is never refused for lack of room. */
+  insert(frame: CallFrame, reply: Reply): IncomingCall {
+    return this.#register(this.#newWork('caller', frame, reply))
+  }
+
+  insertAlarm(frame: CallFrame, reply: Reply, alarm: AlarmEntry): ResumableCall {
+    return this.#register(Object.assign(this.#newWork('alarm', frame, reply), { alarm }))
+  }
+
+  /** Queues a run without a caller, with its `frameOfRun`. */
+  queueRun(frame: CallFrame, run: OwnRun): void {
+    const ended: Reply = (answer) => {
+      if (answer.kind !== 'waiting') run.ended(answer, call.gate, call.costMs)
+    }
+    const call: CompanionRun = this.#register(
+      Object.assign(this.#newWork('companion', frame, ended), { run }),
+    )
+    call.deadline = Number.POSITIVE_INFINITY // The time limit begins with the run's turn.
+    this.queue(call)
+  }
+
+  /** Adds the placeholder of a transaction's lock, which has the turn until it is dropped. */
+  hold(frame: CallFrame, lock: TransactionLock): HeldLock {
+    const work = this.#newWork('lock', { ...frame, system: true }, () => {})
+    const held: HeldLock = this.#register(Object.assign(work, { lock, runsSince: work.arrivedAt }))
+    this.#turn = held
+    return held
+  }
+
+  #newWork<const Source>(
+    source: Source,
+    frame: CallFrame,
+    reply: Reply,
+  ): MethodWork & { readonly source: Source } {
     const arrivedAt = this.clock.now()
-    const call: PendingCall = {
+    return {
+      source,
       name: nameOf(frame.id),
       frame,
       replies: new Map<string, Reply>().set(frame.token, reply),
@@ -346,7 +420,6 @@ export class PendingCalls {
       arrivedAt,
       awaitedUntil: arrivedAt + frame.leftMs,
       deadline: arrivedAt + frame.leftMs,
-      alarm,
       isQueued: false,
       runsSince: undefined,
       costMs: 0,
@@ -354,24 +427,18 @@ export class PendingCalls {
       heldBytes: 0,
       isRecorded: false,
     }
-    this.#byName ??= new Map()
-    this.#byName.set(call.name, call)
-    this.#services.backlog.add(frame.actor, call.weight)
-    if (frame.key !== undefined) {
-      this.#setWithKey(frame.key, [...this.withKey(frame.key), call])
-      this.#extend(call, frame.leftMs)
-    }
-    return call
   }
 
-  /** Queues a run without a caller, with its `frameOfRun`. */
-  queueRun(frame: CallFrame, run: OwnRun): void {
-    const call: PendingCall = this.insert(frame, (answer) => {
-      if (answer.kind !== 'waiting') run.ended(answer, call.gate, call.costMs)
-    })
-    call.own = run
-    call.deadline = Number.POSITIVE_INFINITY // The time limit begins with the run's turn.
-    this.queue(call)
+  #register<Call extends PendingCall>(call: Call): Call {
+    const { actor, key, leftMs } = call.frame
+    this.#byName ??= new Map()
+    this.#byName.set(call.name, call)
+    this.#services.backlog.add(actor, call.weight)
+    if (key !== undefined && call.source === 'caller') {
+      this.#setWithKey(key, [...this.withKey(key), call])
+      this.#extend(call, leftMs)
+    }
+    return call
   }
 
   /** Counts the bytes in the backlog until the call ends [bounded-backlog]. */
@@ -382,45 +449,45 @@ export class PendingCalls {
   }
 
   /** The pending calls with this idempotency key, or with this number of a session. */
-  withKey(key: CallKey): readonly PendingCall[] {
+  withKey(key: CallKey): readonly MethodCall[] {
     return this.#keyed?.get(placeOf(key)) ?? []
   }
 
-  #setWithKey(key: CallKey, calls: readonly PendingCall[]): void {
+  #setWithKey(key: CallKey, calls: readonly MethodCall[]): void {
     this.#keyed ??= new Map()
     if (calls.length === 0) this.#keyed.delete(placeOf(key))
     else this.#keyed.set(placeOf(key), calls)
   }
 
   /** The other pending calls with the same key, method and arguments, whether they are queued or not. */
-  #twinsOf(call: PendingCall): readonly PendingCall[] {
+  #twinsOf(call: PendingCall): readonly MethodCall[] {
     const { key } = call.frame
     if (key === undefined) return []
     return this.withKey(key).filter((other) => other !== call && other.frame.key?.digest === key.digest)
   }
 
   /** The queued calls with the same key, method and arguments. */
-  repeatsOf(call: PendingCall): readonly PendingCall[] {
+  repeatsOf(call: PendingCall): readonly MethodCall[] {
     return this.#twinsOf(call).filter(({ isQueued }) => isQueued)
   }
 
   /** The first of `call` and its queued repeats for which a caller still waits. */
-  awaited(call: PendingCall): PendingCall | undefined {
+  awaited(call: MethodCall): MethodCall | undefined {
     return [call, ...this.repeatsOf(call)].find(({ frame, replies, awaitedUntil }) => {
-      if (isFromTaskQueue(frame.id) || replies.size === 0 || this.#services.isGone(frame.id.caller))
-        return false
+      if (replies.size === 0 || this.#services.isGone(frame.id.caller)) return false
       return this.clock.now() < awaitedUntil
     })
   }
 
   /** Dequeues the call's repeats, which share its answer. */
-  takeRepeats(call: PendingCall): readonly PendingCall[] {
+  takeRepeats(call: MethodCall): readonly MethodCall[] {
     const repeats = this.repeatsOf(call)
     for (const repeat of repeats) this.dequeue(repeat)
     return repeats
   }
 
   dequeue(call: PendingCall): void {
+    if (call.source === 'lock') return
     if (call.isQueued && call.frame.transaction)
       this.#joining = this.#joining.filter((other) => other !== call)
     else if (call.isQueued) this.#mailbox.remove(callerOf(call.frame), call)
@@ -444,7 +511,7 @@ export class PendingCalls {
   }
 
   /** The queued call whose wait so far predicts how long `frame` would wait. */
-  #firstBefore(frame: CallFrame): PendingCall | undefined {
+  #firstBefore(frame: CallFrame): MethodCall | undefined {
     const isInCrowd = this.#mailbox.callers >= CROWD && userOf(frame) !== ''
     return this.#mailbox.firstOf(callerOf(frame)) ?? (isInCrowd ? this.first : undefined)
   }
@@ -466,7 +533,10 @@ export class PendingCalls {
     if (frame.after !== undefined) return this.size < this.#services.limits.mailboxLimit / 2
     if (this.size < this.#services.limits.mailboxLimit) return true
     // A read that a reader has begun stays, because a refusal tells the caller that the method has not run.
-    const giving = this.#mailbox.giveWay(callerOf(frame), ({ begun }) => begun !== undefined)
+    const giving = this.#mailbox.giveWay(
+      callerOf(frame),
+      (call) => call.source === 'caller' && call.begun !== undefined,
+    )
     if (giving !== undefined) this.answer(giving, this.#ifUnchecked(this.#full(giving.frame)))
     return giving !== undefined
   }
@@ -479,32 +549,26 @@ export class PendingCalls {
     return this.#fullAnswer
   }
 
-  queue(call: PendingCall): void {
+  queue(call: MethodCall): void {
     invariant(!call.isQueued, '[retry-joins-call]: a call is in the mailbox at most once')
     call.isQueued = true
-    if (call.frame.transaction === undefined) this.#mailbox.push(callerOf(call.frame), call)
+    if (call.source !== 'caller' || !call.frame.transaction) this.#mailbox.push(callerOf(call.frame), call)
     else this.#joining = [...this.#joining, call].sort((a, b) => compareAges(attemptIn(a), attemptIn(b)))
     this.#tellProblem(call)
   }
 
-  /** Adds a placeholder without a caller, which has the turn until it is dropped. A transaction's lock is such a placeholder. */
-  hold(frame: CallFrame): PendingCall {
-    this.#turn = this.insert({ ...frame, system: true }, () => {})
-    this.#turn.runsSince = this.#turn.arrivedAt
-    return this.#turn
-  }
-
   /** Takes `chosen` out of the mailbox, or else the call whose turn it is. */
-  next(chosen?: PendingCall): PendingCall | undefined {
+  next(chosen?: MethodCall): MethodCall | undefined {
     if (this.#joining.length > 0 && this.first === this.#joining[0]) chosen ??= this.#joining[0]
     if (chosen !== undefined) this.dequeue(chosen)
-    this.#turn = chosen ?? this.#mailbox.shift()
-    if (this.#turn !== undefined) this.#turn.isQueued = false
-    return this.#turn
+    const call = chosen ?? this.#mailbox.shift()
+    if (call !== undefined) call.isQueued = false
+    this.#turn = call
+    return call
   }
 
   /** Empties the mailbox, in the order of the turns. */
-  takeAll(): readonly PendingCall[] {
+  takeAll(): readonly MethodCall[] {
     const all = [...this.#joining, ...this.#mailbox.takeAll()]
     this.#joining = NO_CALLS
     for (const call of all) call.isQueued = false
@@ -533,23 +597,22 @@ export class PendingCalls {
 
   cancel({ id, token }: CancelFrame): void {
     const call = this.find(id)
-    // Earlier attempts of a long call may come from lost hosts, and never time out. So its latest attempt cancels for all.
-    if (call?.checkpoints && [...call.replies.keys()].at(-1) === token) call.replies.clear()
-    else if (call?.replies.delete(token) !== true || call.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
+    if (call?.source !== 'caller') return
+    // Earlier attempts of an entered call may come from lost hosts, and never time out. So its latest attempt cancels for all.
+    if (call.isEntered && [...call.replies.keys()].at(-1) === token) call.replies.clear()
+    else if (!call.replies.delete(token) || call.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
     if (call.isQueued && !call.resumedBy) this.drop(call)
     for (const each of [call, ...this.#twinsOf(call)]) if (!this.#isWanted(each)) each.cancellation.cancel()
   }
 
   /**
    * Whether a cancellation has to leave the call running: an attempt or a repeat still waits [repeats-share-answer], or the call
-   * has entered the task queue [enqueued-call-finishes]. But a call with checkpoints stops at its next checkpoint.
+   * insists [enqueued-call-finishes]. But a call with checkpoints stops at its next checkpoint.
    */
-  #isWanted(call: PendingCall): boolean {
-    return (
-      call.replies.size > 0 ||
-      (call.isEntered === true && !call.checkpoints) ||
-      this.repeatsOf(call).length > 0
-    )
+  #isWanted(call: MethodCall): boolean {
+    const isEntered = call.source === 'caller' && (call.isEntered || call.resumedBy !== undefined)
+    const insists = isEntered && isInsistent(call.frame) && !call.checkpoints
+    return call.replies.size > 0 || insists || this.repeatsOf(call).length > 0
   }
 
   /** Answers a queued call. Does nothing if the call has begun, or is not pending. */
@@ -562,7 +625,7 @@ export class PendingCalls {
    * Settles like `run`, and cancels the call at its deadline [cancel-when-nobody-waits]. Resolves with undefined if the method
    * still runs {@link GRACE_MS} after a cancellation. The host watches the deadline, because a dead caller cancels nothing.
    */
-  whileWanted<T>(call: PendingCall, run: Promise<T>): Promise<T | undefined> {
+  whileWanted<T>(call: MethodCall, run: Promise<T>): Promise<T | undefined> {
     const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
     const leftMs = (): number => Math.min(Math.max(0, call.deadline - this.clock.now()), MAX_TIMEOUT_MS)
     // A lease is renewed long before its end, because nested calls have only the time that is left of it.
@@ -576,7 +639,7 @@ export class PendingCalls {
     }
     call.timer = this.clock.setTimer(pauseMs(), look)
     // Say `running` at once. If each level of nested calls waited for its caller's next poll, the first lease could expire.
-    if (call.waits && !call.alarm && !call.own)
+    if (call.waits && call.source === 'caller')
       call.waits.onLong = () => this.#computes(call) && tell(call, RUNNING)
     call.cancellation.listen(() => {
       if (call.timer === undefined) return
@@ -590,11 +653,13 @@ export class PendingCalls {
   /** Does nothing if the call was answered before. */
   answer(call: PendingCall, answer: Answer): void {
     if (!this.drop(call)) return
+    if (call.source === 'lock') return
     unwatch(call)
-    if (call.begun && !call.hasReturned) call.cancellation.cancel() // No live actor has taken the run over, so none would end it.
+    const isBegun = call.source === 'caller' && call.begun !== undefined
+    if (isBegun && !call.hasReturned) call.cancellation.cancel() // No live actor has taken the run over, so none would end it.
     call.endPoisonCheck?.()
     // `retry` says that the method has not begun, so the caller would repeat the call beyond its `maxRetries`.
-    tell(call, call.begun && answer.kind === 'retry' ? { kind: 'lost', why: answer.why } : answer)
+    tell(call, isBegun && answer.kind === 'retry' ? { kind: 'lost', why: answer.why } : answer)
   }
 
   /** Forgets the call without an answer. False if the call was not pending. */
@@ -608,17 +673,17 @@ export class PendingCalls {
     if (key !== undefined) this.#setWithKey(key, this.withKey(key).filter(isOther))
     this.dequeue(call)
     if (this.#turn === call) this.#turn = undefined
-    if (call.own?.isUse !== false) this.touch()
+    if (call.source !== 'companion' || call.run.isUse) this.touch()
     return true
   }
 
   /** Running calls get `begun`, others `answer`. Keeps queued calls that `stays` picks. `isLost`: a thread died. */
-  answerAll(answer: Answer, begun = answer, isLost = false, stays?: (call: PendingCall) => boolean): void {
+  answerAll(answer: Answer, begun = answer, isLost = false, stays?: (call: MethodCall) => boolean): void {
     for (const call of this.takeAll()) if (stays?.(call)) this.queue(call)
     for (const call of this.all()) {
       if (call.isQueued) continue
-      const isRunning = call.runsSince !== undefined && !call.isParked
-      call.endPoisonCheck?.(isRunning && isLost)
+      const isRunning = call.runsSince !== undefined && !isParked(call)
+      if (call.source !== 'lock') call.endPoisonCheck?.(isRunning && isLost)
       this.answer(call, isRunning ? begun : answer)
     }
   }
@@ -648,7 +713,8 @@ export class PendingCalls {
     const isTransaction = attempt !== undefined && !attempt.holdsNothing
     if (call?.isQueued)
       return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn, isTransaction }
-    const waits = call?.runsSince === undefined && !call?.isRetrying ? undefined : call.waits
+    const isAtWork = call?.runsSince !== undefined || (call && isResumable(call) && call.isRetrying)
+    const waits = isAtWork ? call.waits : undefined
     return waits && { waits, isQueued: false, isStart: false, isTransaction }
   }
 

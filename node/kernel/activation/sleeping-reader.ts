@@ -39,13 +39,13 @@ import type { TypeInfo } from '../type/type-info.ts'
 import type { Inheritance } from './activation-log.ts'
 import type { ActorModule } from './actor-module.ts'
 import { rememberedAnswer, storedError } from './answered-calls.ts'
-import { isSend, kindOf } from './callers.ts'
+import { isSend } from './callers.ts'
 import { answerOfKey } from './keyed-calls.ts'
 import { RunMeter } from './measured.ts'
 import { emittingBehind } from './output-gate.ts'
-import { MOVING, type PendingCall, PendingCalls } from './pending-calls.ts'
+import { type IncomingCall, MOVING, type PendingCall, PendingCalls } from './pending-calls.ts'
 import { workOf } from './poison-checks.ts'
-import { nestedCallsFor } from './reruns.ts'
+import { callsOfRead } from './repeats.ts'
 import type { HostServices } from './services.ts'
 
 const NO_TASKS = new TaskQueue()
@@ -147,7 +147,8 @@ export class SleepingReader {
   /** A read that has returned still gets its result, as it would at an output gate. */
   end(answer: Answer): void {
     const { pending, executor } = this.bequeath()
-    for (const call of pending.all()) if (!call.hasReturned) pending.answer(call, answer)
+    for (const call of pending.all())
+      if (call.source !== 'caller' || !call.hasReturned) pending.answer(call, answer)
     executor?.end()
   }
 
@@ -195,7 +196,7 @@ export class SleepingReader {
     await executor.begin(this.#state, false)
     if (this.#isGone) return
     this.#stage = 'serving'
-    for (const call of pending.all()) this.#readInTurn(call)
+    for (const call of pending.all()) if (call.source === 'caller') this.#readInTurn(call)
   }
 
   /** False if a start would have to wait, to pass a poison check, or to clear a notice (activator.ts). */
@@ -222,7 +223,7 @@ export class SleepingReader {
     })
   }
 
-  #readInTurn(call: PendingCall): void {
+  #readInTurn(call: IncomingCall): void {
     const failed = (): void => {
       this.#wake()
       if (this.pending.owner === this) this.pending.answer(call, MOVING) // The boot is over, so no activation has come.
@@ -230,7 +231,7 @@ export class SleepingReader {
     void this.#delegate.services.turns.take(() => this.#read(call).catch(failed))
   }
 
-  async #read(call: PendingCall): Promise<void> {
+  async #read(call: IncomingCall): Promise<void> {
     const [{ journals, slicing }, { pending, entry }] = [this.#delegate.services, this]
     if (this.#isGone || !pending.has(call) || !pending.mayRun(call)) return
     if (!this.#isNew(call)) return this.#wake()
@@ -248,7 +249,7 @@ export class SleepingReader {
   }
 
   /** Whether the call is known to have no stored answer, and is blamed for no crash. */
-  #isNew(call: PendingCall): boolean {
+  #isNew(call: IncomingCall): boolean {
     const [{ poisonChecks, clock }, { frame }, log] = [this.#delegate.services, call, this.#replayed]
     if (poisonChecks.lostWith(this.entry, () => workOf(frame)) > 0) return false
     if (log === undefined) return !mayBeAnswered(call)
@@ -257,18 +258,17 @@ export class SleepingReader {
   }
 
   /** Begins the method, in the scope that `Execution` gives to a read. */
-  #run(call: PendingCall, gate: () => Promise<void>): MethodOutcome | Promise<MethodOutcome> {
+  #run(call: IncomingCall, gate: () => Promise<void>): MethodOutcome | Promise<MethodOutcome> {
     const [{ services }, { entry, info, pending }] = [this.#delegate, this]
     const { frame, deadline, cancellation } = call
-    const { actor, method, args, lowWaterMarks, isTimed } = frame
+    const { actor, method, args, isTimed } = frame
     const span = tracing.tracer?.run({ type: info.name, method }, frame.trace)
     const goesOn = (): boolean => call.hasReturned === true || pending.has(call)
-    call.nested = nestedCallsFor(frame, kindOf(frame, true))
+    call.nested = callsOfRead(frame)
     call.waits = services.waits(actor)
     const scope = {
       calls: call.nested,
       seed: call.nested.init.seed,
-      lowWaterMarks,
       chain: [...frame.chain, actor],
       deadline,
       lease: call,
@@ -276,7 +276,6 @@ export class SleepingReader {
       cancellation,
       gate,
       goesOn,
-      isOver: () => !goesOn(),
       taskQueue: undefined,
       waits: call.waits,
       span,

@@ -11,14 +11,14 @@ import { toFrame } from '../messages/remote-error.ts'
 import { type ActorEntry, isStandIn } from '../type/actor-entry.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { HostedActor } from './live-actor-init.ts'
-import type { PendingCall } from './pending-calls.ts'
+import type { MethodCall } from './pending-calls.ts'
 import { quarantinedError, workOf } from './poison-checks.ts'
 import type { HostServices } from './services.ts'
 
 /** The most suspects in one registration: enough to save registry commits, and few enough to find the culprit after a crash. */
 const MAX_TRIED_TOGETHER = 32
 
-export function isSuspect(actor: HostedActor, call: PendingCall): boolean {
+export function isSuspect(actor: HostedActor, call: MethodCall): boolean {
   if (call.endPoisonCheck !== undefined || isReserved(actor.info.name)) return false
   return (
     (!isStandIn(actor.entry) && mayBeRetry(actor.entry, actor.services, call.frame)) || isBlamed(actor, call)
@@ -32,7 +32,7 @@ export const mayBeRetry = (
   { lost = 0, key }: CallFrame,
 ): boolean => lost > 0 || (key !== undefined && mesh.registry?.shards.of(entry.key)?.crashes !== undefined)
 
-const isBlamed = ({ entry, services }: HostedActor, { frame }: PendingCall): boolean =>
+const isBlamed = ({ entry, services }: HostedActor, { frame }: MethodCall): boolean =>
   services.poisonChecks.lostWith(entry, () => workOf(frame)) > 0
 
 /** Registers a suspect while its actor starts. Returns `reply`, wrapped so that the final answer ends the poison check. */
@@ -55,12 +55,12 @@ export function expectSuspect(
 /** Registers the call, in one batch with the suspects queued behind it. Resolves with a refusal if the call is quarantined. */
 export async function registerSuspect(
   actor: HostedActor,
-  call: PendingCall,
-  waiting: Iterable<PendingCall>,
+  call: MethodCall,
+  waiting: Iterable<MethodCall>,
   isOver: () => boolean,
 ): Promise<Answer | undefined> {
   const { entry, services } = actor
-  const tryIt = async (each: PendingCall): Promise<void> => {
+  const tryIt = async (each: MethodCall): Promise<void> => {
     const end = await services.poisonChecks.begin(entry, workOf(each.frame)).catch(() => undefined)
     if (isOver()) end?.()
     else if (end !== undefined) each.endPoisonCheck = end

@@ -169,9 +169,8 @@ export const replacing = (state: object): Patch => [VALUE, state]
 export function tasksOfRestore(taskQueue: TaskQueue, { alarms }: Replacement): readonly TaskQueueChange[] {
   const methods = new Set(alarms.flatMap((change) => (change[0] === 'set' ? change[4] : [])))
   const doubles = [...taskQueue.alarms()].filter(({ method }) => methods.has(method))
-  const replaced = [...taskQueue.calls()].flatMap(
-    ({ id, until, progress, isInterrupted }): TaskQueueChange[] =>
-      progress && !isInterrupted ? [['checkpoint', id, until, { ...progress, isReplaced: true }]] : [],
+  const replaced = [...taskQueue.calls()].flatMap(({ id, progress, isPaused }): TaskQueueChange[] =>
+    progress && !isPaused ? [['updated', id, { progress: { ...progress, isReplaced: true } }]] : [],
   )
   return [
     ...doubles.map(({ id }): TaskQueueChange => ['gone', id]),

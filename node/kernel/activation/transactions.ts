@@ -25,11 +25,12 @@ import { Voting } from '../transaction/voting.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { COMMIT } from '../type/reserved.ts'
 import { Branch, type BranchParts, failed } from './branch.ts'
+import { isSend } from './callers.ts'
 import type { MaybePending } from './execution.ts'
 import { diskFullAnswer } from './full-disk.ts'
 import { canTie, commitLocally, localWriters, register } from './local-commit.ts'
 import { actorHere } from './measured.ts'
-import { attemptIn, MOVING, type PendingCall } from './pending-calls.ts'
+import { attemptIn, MOVING, type ResumableCall } from './pending-calls.ts'
 
 /** So many ended attempts are remembered, so that their late calls, which come within moments, do not lock the actor in vain. */
 const ENDED_ATTEMPTS = 16
@@ -40,7 +41,7 @@ export class Transactions {
   /** The attempts that have had the lock. */
   readonly #locked = new BoundedMap(ENDED_ATTEMPTS)
   /** The calls of methods with `transaction: true`, from their first attempt to their end. */
-  readonly #roots = new Map<PendingCall, CoordinatedTransaction>()
+  readonly #roots = new Map<ResumableCall, CoordinatedTransaction>()
 
   constructor(parts: BranchParts) {
     this.#parts = parts
@@ -67,7 +68,7 @@ export class Transactions {
   }
 
   /** False, after answering the call, if its attempt has lost the lock here, or it asks to commit an attempt without the lock. */
-  admits(call: PendingCall): boolean {
+  admits(call: ResumableCall): boolean {
     const { frame } = call
     if (this.branch?.has(frame)) return true
     const isLost = frame.method === COMMIT || this.#locked.has(nameOfAttempt(attemptIn(call)))
@@ -76,7 +77,7 @@ export class Transactions {
   }
 
   /** Gives the lock to the attempt whose first call has its turn. Resolves when the turn is free again. */
-  lock(call: PendingCall): MaybePending {
+  lock(call: ResumableCall): MaybePending {
     if (!this.admits(call)) return undefined
     const branch = this.#open(new Branch(this.#parts, attemptIn(call), call.frame), call)
     branch.take(call)
@@ -84,7 +85,7 @@ export class Transactions {
     return branch.ended
   }
 
-  #open(branch: Branch, { arrivedAt }: PendingCall): Branch {
+  #open(branch: Branch, { arrivedAt }: ResumableCall): Branch {
     const { entry, services } = this.#parts
     invariant(this.branch === undefined, '[one-write-at-a-time]: only one transaction has the lock')
     if (!isStandIn(entry)) this.#locked.add(branch.name, true)
@@ -99,7 +100,7 @@ export class Transactions {
   }
 
   /** Runs a call that belongs to a transaction, or is one. */
-  run(call: PendingCall): MaybePending {
+  run(call: ResumableCall): MaybePending {
     const { frame } = call
     const { branch } = this
     if (frame.transaction === undefined)
@@ -114,7 +115,7 @@ export class Transactions {
   readonly #loseObject = (error: unknown): void =>
     this.#parts.lost(`a transaction could not go on: ${textOf(error)}`)
 
-  async #commitForApp(call: PendingCall, branch: Branch): Promise<void> {
+  async #commitForApp(call: ResumableCall, branch: Branch): Promise<void> {
     const { entry, pending, services } = this.#parts
     const { frame } = call
     const calls = new TransactionCalls({
@@ -135,7 +136,7 @@ export class Transactions {
   }
 
   /** Commits with this actor as the primary. Resolves with the failure, or with undefined once the call is concluded. */
-  async #commit(call: PendingCall, branch: Branch, calls: TransactionCalls, result: Uint8Array) {
+  async #commit(call: ResumableCall, branch: Branch, calls: TransactionCalls, result: Uint8Array) {
     const { entry, log, services, execution } = this.#parts
     const voting = new Voting(services.coordinator.steps, calls, entry.key)
     const own = calls.participants.get(entry.key)
@@ -158,7 +159,6 @@ export class Transactions {
     }
     const { patches, tasks, method } = branch.changes
     const outcome = { result, patches, hasCalledOut: true }
-    execution.recordEarlierTries(call)
     const stamp = services.mesh.stamps.read()
     const { ofCommits } = services.observers
     if (own.writes > 0) for (const observer of ofCommits) observer.committing(entry.key, stamp, log)
@@ -184,7 +184,7 @@ export class Transactions {
   // The root
 
   /** Begins a root's transaction in the call's turn. Resolves when that turn is free again, though more attempts may follow. */
-  #begin(call: PendingCall): MaybePending {
+  #begin(call: ResumableCall): MaybePending {
     const { entry, info, services } = this.#parts
     const { clock, coordinator } = services
     const { frame } = call
@@ -192,7 +192,7 @@ export class Transactions {
       since: Math.max(0, Math.floor(clock.wall() - (clock.now() - call.arrivedAt))),
       root: entry.key,
       method: frame.method,
-      ...(info.readOnly.has(frame.method) && !call.alarm && { isReadOnly: true }),
+      ...(info.readOnly.has(frame.method) && call.source !== 'alarm' && { isReadOnly: true }),
       chain: [...frame.chain, entry.key],
       seed: () => seedOf(frame),
       deadline: () => call.deadline,
@@ -211,7 +211,7 @@ export class Transactions {
     return branch.ended
   }
 
-  async #runAttempts(call: PendingCall, transaction: CoordinatedTransaction): Promise<void> {
+  async #runAttempts(call: ResumableCall, transaction: CoordinatedTransaction): Promise<void> {
     const { pending, services, execution, isActive } = this.#parts
     const isPatient = (): boolean => call.deadline - services.clock.now() > NO_LIMIT_MS / 2
     for (let run = (): MaybePending => this.#attempt(call); ; run = () => this.#parts.run(call)) {
@@ -236,14 +236,16 @@ export class Transactions {
       const isDiskFull = hasCode(verdict?.error, 'DISK_FULL') || hasCode(verdict?.error, 'ARCHIVE_TAKEN_OVER')
       const final = isDiskFull ? objection : (verdict ?? objection)
       if (isDiskFull && final === undefined) return pending.answer(call, diskFullAnswer(services.mesh.quota))
-      if (final !== undefined) return execution.conclude(call, { error: frameOf(final.error) })
+      // The sender of a send would retry any other error [write-beside-forbids-retry].
+      const reported = (final && isSend(call.frame.id) && calls.objection) || final
+      if (reported !== undefined) return execution.conclude(call, { error: frameOf(reported.error) })
       call.isRetrying = true
       await transaction.retry(failure, ({ waits }) => Object.assign(call, { waits }))
     }
   }
 
   /** Runs the root's method, and commits. A failure ends up in `transaction.calls.failure`. */
-  async #attempt(call: PendingCall): Promise<void> {
+  async #attempt(call: ResumableCall): Promise<void> {
     const { entry, services } = this.#parts
     const transaction = must(this.#roots.get(call), 'the transaction of a root call')
     const { calls } = transaction

@@ -140,6 +140,20 @@ export const notFound = (
     { wasDeleted },
   )
 
+export const alarmIsGone = ({ actor, method }: CallFrame): Error =>
+  new MeshError(
+    'CALL_CANCELLED',
+    `the alarm of ${actor} that has begun ${method} is gone, so its run is not resumed`,
+  )
+
+/** Only a run with a trail may write to other actors, because a crash would leave any other half done [trail-before-write]. */
+export const mayOnlyRead = ({ chain, actor, method }: CallFrame): Error =>
+  new MeshError(
+    'BAD_STATE_CHANGE',
+    `${chain.at(-1)} can't call ${actor}.${method} from a read, a hook or an interval, because that method may write, and a crash would repeat the write or leave it half done. If ${method} only reads, give it read: true in options.methods. Otherwise use ref.send in a hook or an interval, and take read: true from a method that writes`,
+    { executed: 'no' },
+  )
+
 /**
  * The error that a caller gets for an error that the method threw. If a call between this actor and another one failed,
  * that error must not look like one of the caller's own call. Only an error about a cycle concerns every call in the

@@ -31,12 +31,12 @@ export interface CallServices {
 // biome-ignore format: a list
 type CopiedFields =
   | 'method' | 'args' | 'chain' | 'isTimed' | 'incarnation' | 'version' | 'system' | 'durability' | 'key' | 'owner' | 'mustExist'
-  | 'isLastSend' | 'ofStep' | 'restored' | 'retryOf' | 'resumes' | 'transaction' | 'trace' | 'failures' | 'after'
+  | 'isLastSend' | 'ofStep' | 'sender' | 'readsOnly' | 'retryOf' | 'resumes' | 'transaction' | 'trace' | 'failures' | 'after'
   | 'alarm' | 'versions'
 
 export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly target: Target
-  /** Given for nested calls and the sends of actors. Any other call takes this peer's next number. */
+  /** Given for nested writes and the sends of actors. Any other call takes this peer's next number. */
   readonly identity?: CallIdentity
   /** If undefined, the seed follows from the call's ID and the present time. */
   readonly seed?: Seed | undefined
@@ -96,9 +96,10 @@ export function frameOf(call: OutgoingCallInit, sending: Sending): CallFrame {
     ...(call.mustExist && { mustExist: true }),
     ...(call.isLastSend && { isLastSend: true }),
     ...(call.ofStep && { ofStep: true }),
-    ...(call.restored && { restored: call.restored }),
+    ...(call.sender && { sender: call.sender }),
+    ...(call.readsOnly && { readsOnly: true }),
     ...(call.retryOf && { retryOf: call.retryOf }),
-    ...(call.resumes && { resumes: call.resumes }),
+    ...(call.resumes && { resumes: true }),
     ...(call.transaction && { transaction: call.transaction }),
     ...(call.trace && { trace: call.trace }),
     ...(call.failures ? { failures: call.failures } : {}),

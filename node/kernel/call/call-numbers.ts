@@ -13,6 +13,8 @@ export interface CallIdentity {
   readonly id: CallId
   /** Returns the current low-water marks. It is called for each frame, so a retry carries newer marks. */
   readonly lowWaterMarks: () => CallLowWaterMarks
+  /** Nobody has sent a call with this ID before, although the ID is not one of this peer's own numbers. */
+  readonly isNew?: boolean
   /** Call it when the call is answered or abandoned, to raise the low-water marks. Only for this peer's own numbers. */
   readonly settle?: () => void
 }
@@ -31,7 +33,7 @@ export class CallNumbers {
   }
 
   /** Opens the next number, for a call to `actor`. `now`: on the monotonic clock. */
-  take(actor: ActorKey, now: number): Required<CallIdentity> {
+  take(actor: ActorKey, now: number): CallIdentity & Required<Pick<CallIdentity, 'settle'>> {
     const n = this.#next++
     const own = this.#perActor.get(actor) ?? new Ascending()
     if (own.lowest === undefined) this.#perActor.set(actor, own)

@@ -1,10 +1,12 @@
-// Calls to actors from this peer: by its app (root calls), or from inside an actor that runs here (nested calls, which
-// belong to the root call they serve). `#prepare` checks a call. A root call then waits for room in the window (window.ts), and a
-// nested call for the output gate. From `#send` on, an `OutgoingCall` finds the actor, and the client only wakes it.
+// Calls to actors from this peer: by its app (root calls), or from inside an actor that runs here (nested calls).
+// `#prepare` checks a call. A root call then waits for room in the window (window.ts), and a nested call
+// for its trail and the output gate. From `#send` on, an `OutgoingCall` finds the actor, and the client only wakes it.
 
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { WriteEffect } from '../../../checkpoint/records/trails.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
@@ -36,6 +38,7 @@ import { anySignal, unlessAborted } from './cancellation.ts'
 import { type InternalOptions, ON_COST, STORED_FOR } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
+import { mayWrite, requestOf } from './nested-calls.ts'
 import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call.ts'
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
@@ -49,6 +52,7 @@ import {
   versionOfSend,
 } from './target.ts'
 import { through } from './through.ts'
+import type { TrailAnswer, TrailPlace } from './trail.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type SendCall } from './window.ts'
 
@@ -193,8 +197,8 @@ export class CallClient {
           (error: unknown) => Promise.reject(about(target.key, error)),
         )
       const prepared = this.#prepare(scope, how, target, method, args, options)
-      if (scope !== undefined && this.#isFullForNested(prepared)) return this.#refuseNested(scope, prepared)
-      const weight = scope === undefined ? 0 : weightOfCall(prepared.args)
+      const isRefused = scope !== undefined && this.#isFullForNested(prepared)
+      const weight = scope === undefined || isRefused ? 0 : weightOfCall(prepared.args)
       const span =
         how === 'call' && target.type !== LIMITS_TYPE
           ? tracing.tracer?.call({ type: target.type, method })
@@ -202,22 +206,20 @@ export class CallClient {
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
       const nested = this.#nested
       nested.bytes += weight
-      const answered = scope?.beginCall(target.info, method)
       return new Promise((resolve, reject) => {
-        const done = (result: ResultAnswer): void => {
+        const done = (result: Pick<ResultAnswer, 'result'>): void => {
           nested.bytes -= weight
-          answered?.()
           span?.end(undefined)
           resolve(result)
         }
         const failed = (error: unknown): void => {
           nested.bytes -= weight
-          answered?.()
           span?.end(typeOfError(error))
           reject(about(target.key, error))
         }
-        if (scope?.transaction) this.#startJoined(scope, call, done, failed)
-        else if (scope !== undefined) this.#startNested(scope, call, done, failed).catch(failed)
+        if (scope?.transaction && isRefused) this.#refuseNested().then(failed)
+        else if (scope?.transaction) this.#startJoined(scope, call, done, failed)
+        else if (scope !== undefined) this.#callNested(scope, call, isRefused).then(done, failed)
         else if (how === 'call' && this.#isFull(call)) this.#refuse().then(failed)
         else this.#start(scope, call, done, failed)
       })
@@ -241,10 +243,6 @@ export class CallClient {
     const chain = scope?.chain ?? []
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)
       throw tooDeep(chain, target.key)
-    if (scope?.isShortOfDisk && how === 'call' && !target.info?.readOnly.has(method)) {
-      const { quota } = this.#services.mesh
-      if (quota.isFull && !isBookkeeping(target.type)) throw quota.error() // [full-disk-splits-no-work]
-    }
     checkDurability(options.durability)
     const isAborted =
       scope !== undefined && (scope.signal.aborted || this.#services.clock.now() >= scope.deadline)
@@ -294,8 +292,11 @@ export class CallClient {
     const scope = currentScope()
     if (scope === undefined)
       return this.#post(target, this.#checkedSend(target, method, args, options), options)
-    if (target.isOfNode && scope.chain.length > 0)
-      return withoutScope(() => this.send(target, method, args, options)) // [node-is-never-undone]
+    if (target.isOfNode && scope.chain.length > 0) {
+      const send = this.#checkedSend(target, method, args, options)
+      if (scope.calls?.trail) await scope.besideTrail(`${target.key}.${method}`, true)
+      return withoutScope(() => this.#post(target, send, options)) // [node-is-never-undone]
+    }
     scope.sending((taskQueue) => {
       const send = this.#checkedSend(target, method, args, options)
       taskQueue.send(target, method, send.args, send.version)
@@ -342,14 +343,11 @@ export class CallClient {
     return this.#nested.bytes >= mostBytes && !system && !isForRuntime(target.type)
   }
 
-  /** The refused call is still numbered by `calls.begin`. Otherwise the method's later calls would get other IDs in a rerun. */
-  #refuseNested(scope: CallScope, init: OutgoingCallInit): Promise<never> {
-    const calls = scope.transaction ? undefined : scope.calls
-    const error = tooManyNestedCalls(this.#nested.bytes, executedBefore(scope))
-    calls?.begin(init)
-    calls?.failed(init, error, undefined)
-    const refusal = about(init.target.key, error)
-    return sleep(this.#services.clock, REFUSAL_PAUSE_MS).then(() => Promise.reject(refusal))
+  /** Resolves with the error for a nested call that is refused, after `REFUSAL_PAUSE_MS`. */
+  async #refuseNested(executed: Executed = 'no'): Promise<Error> {
+    const { bytes } = this.#nested
+    await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
+    return tooManyNestedCalls(bytes, executed)
   }
 
   /** Resolves with the error for a call of the app that is refused, after `REFUSAL_PAUSE_MS`. */
@@ -376,7 +374,7 @@ export class CallClient {
           )
             resolve({
               error: about(init.target.key, error),
-              isInterrupted: call.failure?.isInterrupted === true,
+              answer: call.failure,
             })
           else reject(error)
           ended()
@@ -422,24 +420,68 @@ export class CallClient {
     yield* this.#deliveries.keys()
   }
 
-  /** A nested call leaves only once others may see the state that its method has seen [output-gate]. */
-  async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
-    const { target, method, signal } = init
-    const { calls, isOver: isOrphan } = scope
-    const { ofStep, restored } = calls?.init ?? {}
-    // Two kinds of nested calls take a number of this peer. A hook has no ID from which its calls could derive theirs. And after
-    // an abort, the app has given up the root call's ID, so hosts might refuse a cleanup whose ID derives from it.
-    const named = calls?.hasCleanedUp && !ofStep ? undefined : calls?.begin(init)
-    const afterCheckpoint = calls?.lowWaterMark
-    await unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
-    // After a checkpoint, the call's ID has a number of its actor, to which the outer call's low-water marks do not apply.
-    const lowWaterMarks = afterCheckpoint
-      ? { own: 0, all: afterCheckpoint() }
-      : { ...scope.lowWaterMarks, own: 0 }
-    if (named === undefined) return this.#start(scope, init, done, failed)
-    const { id, seed, key } = named
-    const identity = { id, lowWaterMarks: () => lowWaterMarks }
-    this.#start(scope, { ...init, key, seed, isOrphan, ofStep, restored, identity }, done, failed)
+  /** Makes a call of a method, a step or a hook. If the run keeps a trail, that may have the answer already (trail.ts). */
+  async #callNested(
+    scope: CallScope,
+    init: OutgoingCallInit,
+    isRefused: boolean,
+  ): Promise<Pick<ResultAnswer, 'result'>> {
+    scope.supervisor?.check('call')
+    const { target, method } = init
+    const { calls } = scope
+    const trail = calls?.trail
+    const send = (call: OutgoingCallInit, place?: TrailPlace): Promise<TrailAnswer> =>
+      this.#sendNested(scope, call, place, isRefused)
+    let answer: TrailAnswer
+    if (target.isOfNode) {
+      if (!isBookkeeping(target.type))
+        await scope.besideTrail(`${target.key}.${method}`, mayWrite(target, method))
+      answer = await send(init)
+    } else {
+      const request = requestOf(init)
+      const { sender, ofStep } = calls?.init ?? {}
+      const isTracked = trail !== undefined && request.kind !== 'read'
+      const readsOnly = isTracked || init.system || isBookkeeping(target.type) ? undefined : true
+      const call = { ...init, seed: calls?.begin(init, request), sender, ofStep, readsOnly } as const
+      answer = await (trail?.ask(request, (place) => send(call, place)) ?? send(call))
+    }
+    if ('error' in answer) throw answer.error
+    return answer
+  }
+
+  /** A nested call leaves only once others may see the state that its method has seen [output-gate]. Never rejects. */
+  async #sendNested(
+    scope: CallScope,
+    init: OutgoingCallInit,
+    at: TrailPlace | undefined,
+    isRefused: boolean,
+  ): Promise<TrailAnswer> {
+    const { target, method, signal, key, seed } = init
+    const isWrite = at !== undefined && mayWrite(target, method)
+    const executed = isWrite && at.isRepeat ? 'unknown' : 'no'
+    const failure = (error: unknown, answer?: ErrorAnswer): TrailAnswer => {
+      scope.calls?.failed(error, answer)
+      return { error: about(target.key, error), hasEffect: isWrite && mayHaveEffect(error, answer, key) }
+    }
+    if (isRefused) return failure(await this.#refuseNested(executed))
+    try {
+      await unlessAborted(signal, scope.pass(at?.isConfirmed), () =>
+        cancelled(target, method, signal, executed),
+      )
+    } catch (error) {
+      return { error, hasEffect: executed === 'unknown' && effectWith(key) }
+    }
+    // Only a write needs the same ID in each run. The seed is a part of it, so that no other call can get its result.
+    const stored =
+      isWrite && scope.calls?.init.store?.identify(`${at.place}.${seed?.id.slice(0, 8)}`, target.key)
+    const call = stored
+      ? { ...init, identity: { ...stored, isNew: !at.isRepeat }, isOrphan: scope.isOver }
+      : init
+    return new Promise((resolve) => {
+      const returned: Resolve = ({ result, isUnchanged }) =>
+        resolve({ result, hasEffect: isWrite && !isUnchanged && effectWith(key) })
+      this.#start(scope, call, returned, (error, sent) => resolve(failure(error, sent?.failure)))
+    })
   }
 
   /** A call in a transaction needs no output gate, because nothing that the call does counts before the commit. */
@@ -473,10 +515,8 @@ export class CallClient {
         invariant(this.#pendingBytes >= 0, 'a call gives its weight back once')
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
-        if (result === undefined) {
-          scope?.calls?.failed(init, error, call.failure)
-          failed(error, call)
-        } else done(result)
+        if (result === undefined) failed(error, call)
+        else done(result)
         ended()
       })
     // Nested calls skip flow control, because their root call has passed it.
@@ -519,8 +559,26 @@ type SystemCall = Pick<
 type Resolve = (result: ResultAnswer) => void
 type Reject = (error: unknown, sent?: OutgoingCall) => void
 
-/** `executed` for a call that was not sent. If the calling method has a call ID, an earlier run may have sent the same call. */
-const executedBefore = (scope: CallScope | undefined): Executed => (scope?.calls ? 'unknown' : 'no')
+/** `executed` for a call that was not sent. If the calling method has a stored trail, an earlier run may have sent the call. */
+const executedBefore = (scope: CallScope | undefined): Executed =>
+  scope?.calls?.init.store?.lines.length ? 'unknown' : 'no'
+
+/**
+ * Whether a retry that makes a failed write again could change an actor twice. An unanswered write with a key is safe. One that
+ * has thrown is not, because that has freed its key.
+ */
+function mayHaveEffect(
+  error: unknown,
+  answer: ErrorAnswer | undefined,
+  key: CallKey | undefined,
+): WriteEffect {
+  if (answer !== undefined && !answer.isRefusal)
+    return !answer.isUnchanged && (!answer.isInterrupted || effectWith(key))
+  return !(error instanceof CodedError && error.executed === 'no') && effectWith(key)
+}
+
+/** The effect of a write that may have changed its actor. */
+const effectWith = (key: CallKey | undefined): WriteEffect => key === undefined || 'keyed'
 
 /** A reference that the app has got in a result is like one from `node.actor` [node-is-never-undone]. */
 export const ofNode = (ref: AnyRef): AnyRef =>
@@ -534,6 +592,6 @@ const nothing = (): void => {}
 /** How a send from an outbox has ended. `error` is undefined if its method has returned. */
 export interface DeliveryOutcome {
   readonly error: unknown
-  /** The method may be half done, so a retry has to make the same calls (repeat-rules.ts). */
-  readonly isInterrupted?: boolean
+  /** The host's answer, if there was one. It says whether the method is half done. */
+  readonly answer?: ErrorAnswer | undefined
 }

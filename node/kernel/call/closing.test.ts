@@ -23,7 +23,7 @@ class Buffer extends Actor<{ stored: number[]; ends: string[] }> {
   protected override async onDeactivate(reason: DeactivateReason): Promise<void> {
     this.state.stored.push(...this.#buffer.splice(0))
     this.state.ends.push(reason)
-    if (this.context.name === 'calling') await this.context.actor(Counter, 'told').increment(1)
+    if (this.context.name === 'calling') await this.context.actor(Counter, 'told').send.increment(1)
     if (this.context.name === 'hanging') await new Promise(() => {})
   }
 }
@@ -120,11 +120,12 @@ test('[stop-defers-nothing]: a call that is answered while its peer closes is du
   expect(await mesh.await(mesh.node('a').runtime.ref(Hanging, 'late').add())).toBe(6)
 })
 
-test('onDeactivate can call other actors on the same peer while that closes', async () => {
+test('onDeactivate can send to other actors on the same peer while that closes', async () => {
   const runtime = await alone()
   await mesh.await(runtime.ref(Counter, 'told').increment(1))
   await mesh.await(runtime.ref(Buffer, 'calling').report(1))
   await closeAndStart()
+  await mesh.clock.run(5000)
   expect(await mesh.await(mesh.node('a').runtime.ref(Counter, 'told').get())).toBe(2)
 })
 

@@ -18,7 +18,7 @@ class Account extends Actor<{ cents: number; starts: number }> {
   protected override async onActivate(): Promise<void> {
     const { name } = this.context
     this.state.starts++
-    if (name.startsWith('greets ')) await this.#other(name.slice('greets '.length)).put(0)
+    if (name.startsWith('greets ')) await this.context.actor(Exclusive, name.slice('greets '.length)).look()
   }
   put(cents: number): number {
     this.state.cents += cents
@@ -70,13 +70,35 @@ class Account extends Actor<{ cents: number; starts: number }> {
 }
 class Reader extends Account {
   static override readonly options: ActorOptions = { methods: { endless: { read: true } } }
+  override async endless(other: string): Promise<number> {
+    return await this.context.actor(Reader, other).endless(this.context.name)
+  }
+}
+/** Keeps its state in a field, so that its reads wait for its writes. */
+class Exclusive extends Actor<{ cents: number }> {
+  static readonly options: ActorOptions = { methods: { look: { read: true } } }
+  #cents = 100
+  getState(): { cents: number } {
+    return { cents: this.#cents }
+  }
+  loadState({ cents }: { cents: number }): void {
+    this.#cents = cents
+  }
+  async give(cents: number, to: string): Promise<number> {
+    this.#cents -= cents
+    await this.context.actor(Account, to).put(cents)
+    return this.#cents
+  }
+  look(): number {
+    return this.#cents
+  }
 }
 
 type Pair = [ActorRef<Account>, ActorRef<Account>]
 
 async function peers(seed = 1): Promise<KernelMesh> {
   const mesh = kernelMesh(seed)
-  for (const name of 'abc') await mesh.add(name, [Account, Reader])
+  for (const name of 'abc') await mesh.add(name, [Account, Reader, Exclusive])
   return mesh
 }
 const outcomes = (mesh: KernelMesh, ...calls: Promise<unknown>[]): Promise<PromiseSettledResult<unknown>[]> =>
@@ -127,11 +149,11 @@ test('an onActivate that calls its own caller: the caller gets the error, and th
   const mesh = await peers()
   const { runtime } = mesh.node('a')
   const began = mesh.clock.now
-  const [error] = refused(await outcomes(mesh, runtime.ref(Account, 'ada').give(10, 'greets ada')))
+  const [error] = refused(await outcomes(mesh, runtime.ref(Exclusive, 'ada').give(10, 'greets ada')))
   expect(error).toMatchObject({ name: 'MeshError', code: 'REENTRANT_CALL' })
   expect(mesh.clock.now - began).toBeLessThan(1000)
   expect(await mesh.await(runtime.ref(Account, 'greets ada').put(0))).toBe(100)
-  expect(await mesh.await(runtime.ref(Account, 'ada').give(10, 'greets ada'))).toBe(90)
+  expect(await mesh.await(runtime.ref(Exclusive, 'ada').give(10, 'greets ada'))).toBe(90)
 })
 
 test('calls that can be answered are: a read-only call back, and a write from an actor that only reads', async () => {

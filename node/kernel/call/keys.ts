@@ -4,8 +4,7 @@
 import { createHash, hash } from 'node:crypto'
 import { inspect } from 'node:util'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
-import { type CallKey, ownerIn } from '../../../checkpoint/records/key-table.ts'
-import { identityOf } from '../../../checkpoint/records/nested-path.ts'
+import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -19,8 +18,7 @@ const HASH_LENGTH = 22
 
 export const hashOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
 
-export const nameOfCall = ({ caller, n, path }: CallId): string =>
-  hashOf(`${n} ${identityOf(path)} ${caller}`)
+export const nameOfCall = ({ caller, n, path }: CallId): string => hashOf(`${n} ${path} ${caller}`)
 
 /** Completes the seed that a frame carries. A nested keyed call's arguments do not count, because a rerun may change them. */
 export function seedOf({
@@ -35,7 +33,7 @@ export function seedOf({
   return { ...seed, id: seed.id || nameOfCall(id), ...(shared && { key: shared }) }
 }
 
-/** New random IDs and nested calls follow from `id`, while the work's idempotency key stays [checkpoint-renumbers-calls]. */
+/** After a checkpoint, new random IDs and seeds follow from `id`, while the work's idempotency key stays. */
 export const seedAt = (seed: Seed, id: string): Seed => ({ ...seed, id, key: seed.key ?? seed.id })
 
 export const afterCheckpoint = (seed: Seed): Seed => seedAt(seed, hashOf(`checkpoint ${seed.id}`))
@@ -67,17 +65,6 @@ export function keyOf(options: InternalOptions, method: string, args: Uint8Array
     floor,
     digest: digestOf(method, args),
   }
-}
-
-/** The key for a nested call of a keyed read. A repeat of the read makes the same keys [keyed-read-stores-nothing]. */
-export function derivedKey(
-  place: string,
-  { name: nameOfRead, isSession }: CallKey,
-  method: string,
-  args: Uint8Array,
-): CallKey {
-  const name = ownerIn(nameOfRead) + hashOf(place)
-  return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }
 }
 
 /** Throws BAD_INPUT if the options have a key. */

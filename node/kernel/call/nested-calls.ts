@@ -1,27 +1,25 @@
-// The calls that one run of a method or a step makes: their IDs, by which a rerun finds the first results
-// (checkpoint/records/nested-path.ts), and how they have ended, which decides about a retry (repeat-rules.ts).
+// The calls that one run of a method or a step makes: their seeds, their trail (trail.ts), and how they have ended, which decides
+// about a retry (repeat-rules.ts).
 //
-// - [last-run-cleans-up] After an abort, a run may make calls only if no rerun follows, which would rely on their first
+// - [last-run-cleans-up] After an abort, a run may make calls only if no retry follows, which would go on from their first
 //   results. It may then call further methods of the actors that it has written to. So `finally` frees a lock, while a loop
 //   stops, and no work begins at other actors.
 
-import { hash } from 'node:crypto'
-import type { CallId } from '../../../checkpoint/records/call-table.ts'
-import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
-import { identityOf, readPath, siblingPlace, writePath } from '../../../checkpoint/records/nested-path.ts'
-import type { RestoreAge, Seed } from '../../../checkpoint/records/seed.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
-import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
-import type { ErrorAnswer } from '../messages/frames.ts'
+import { placeOf } from '../../../checkpoint/records/key-table.ts'
+import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
+import { CodedError } from '../../api/errors.ts'
+import type { CallFrame, ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
-import { derivedKey, hashOf } from './keys.ts'
+import { isBookkeeping } from '../type/reserved.ts'
+import { hashOf } from './keys.ts'
 import type { RunOutcome } from './repeat-rules.ts'
 import type { Target } from './target.ts'
+import { fingerprint, hashed, type Trail, type TrailRequest, type TrailStore } from './trail.ts'
+import { NO_PART, TrailParts } from './trail-parts.ts'
 
 /** An aborted run has this long to clean up. Then its actor goes on without it. */
 export const GRACE_MS = 5000
-/** 72 bits, in base64: paths have to differ only within one root call. */
-const PART_LENGTH = 12
 /** The codes of calls that have got no answer from their method. A later run may get one. */
 const TRANSIENT: ReadonlyMap<string | undefined, 'outage' | 'unanswered'> = new Map([
   ['ACTOR_UNAVAILABLE', 'outage'],
@@ -33,153 +31,119 @@ const TRANSIENT: ReadonlyMap<string | undefined, 'outage' | 'unanswered'> = new 
 ])
 
 export interface NestedCallsInit {
-  /** The ID of the running call, from which the IDs of its nested calls follow. */
-  readonly root: CallId
   readonly seed: () => Seed
+  /** Passed on as `CallFrame.sender`. */
+  readonly sender?: CallerId | undefined
   /** The run is a step of a workflow, or stems from one. */
   readonly ofStep?: true | undefined
-  /** Passed on as `CallFrame.restored`. */
-  readonly restored?: RestoreAge | undefined
-  /** For a keyed read: the key from which its calls derive theirs [keyed-read-stores-nothing]. */
-  readonly ofRead?: CallKey | undefined
-  /** Asked when an aborted run wants to clean up. True if no rerun follows. */
+  /** Undefined in a read, which keeps no trail. */
+  readonly store?: TrailStore | undefined
+  /** Asked when an aborted run wants to clean up. True if no retry follows. */
   readonly isLast?: (() => boolean) | undefined
 }
 
-/** After a checkpoint, these replace `root` and `seed` of `NestedCallsInit`, and the low-water mark of the scope. */
-interface AfterCheckpoint {
-  readonly root: CallId
-  readonly seed: Seed
-  readonly lowWaterMark: () => number
+export interface NestedCall extends Pick<CallFrame, 'method' | 'args' | 'key' | 'system'> {
+  readonly target: Target
 }
 
-export interface NestedCall {
-  readonly target: Target
-  readonly method: string
-  readonly args: Uint8Array
-  readonly key?: CallKey | undefined
-  readonly system?: true | undefined
+/** False for a read, and for the mesh's own bookkeeping, such as a rate limit. A method that this peer does not know may write. */
+export const mayWrite = ({ info, type }: Target, method: string): boolean =>
+  info?.readOnly.has(method) !== true && !isBookkeeping(type)
+
+/** A call with a key is known by that key, whatever its arguments are in a rerun. */
+export function requestOf({ target, method, args, key }: NestedCall): TrailRequest {
+  const request = { title: `${target.key}.${method}`, actor: target.key, version: target.versions?.[0] }
+  if (!mayWrite(target, method)) return { ...request, kind: 'read', args: fingerprint(args) }
+  if (key === undefined) return { ...request, kind: 'write', args: fingerprint(args) }
+  return { ...request, kind: 'keyed', args: hashed(placeOf(key)) }
 }
 
 export class NestedCalls {
   readonly init: NestedCallsInit
-  /** Lets a test mesh see each nested call. */
-  onCall: ((id: CallId, call: NestedCall) => void) | undefined
-  /** The run ends with this error, even if its code catches it, because the run may have got another call's result before. */
-  ambiguity: ErrorFrame | undefined
   hasCleanedUp = false
-  /** How often each call was made, and the writing methods that were called at each actor. Undefined until the first call. */
-  #made: { counts: Occurrences; readonly methods: Map<ActorKey, Set<string>> } | undefined
+  /** See `CurrentCall.splitTrail`. */
+  partOf: (() => string | undefined) | undefined
+  /** Made on demand, like the next two, because most methods call nobody. */
+  #trails: TrailParts | undefined
+  #counts: Occurrences | undefined
+  /** The writing methods that were called at each actor. */
+  #written: Map<ActorKey, Set<string>> | undefined
   /** How the mesh has failed the latest call that it failed. Undefined if a write has begun since. */
   #last: 'refused' | 'unanswered' | 'outage' | undefined
-  /** The actor and method of a write that may or may not have taken effect. */
-  #unknown: string | undefined
-  #afterCheckpoint: AfterCheckpoint | undefined
 
   constructor(init: NestedCallsInit) {
     this.init = init
+    if (init.store?.lines.length) this.#trails = new TrailParts(init.store)
   }
 
   get hasCalled(): boolean {
-    return this.#made !== undefined
+    return this.#counts !== undefined
   }
 
-  get isAfterCheckpoint(): boolean {
-    return this.#afterCheckpoint !== undefined
+  /** The trail of the running code. Undefined in a read. */
+  get trail(): Trail | undefined {
+    this.#trails ??= this.init.store && new TrailParts(this.init.store)
+    return this.#trails?.open(this.partOf?.() ?? NO_PART)
   }
 
-  get seed(): Seed {
-    return this.#afterCheckpoint?.seed ?? this.init.seed()
+  /** See `Trail.effects`. */
+  get effects(): string | undefined {
+    return this.#trails?.effects
   }
 
-  /** Undefined before the first checkpoint, while the calls carry the low-water mark of their scope. */
-  get lowWaterMark(): (() => number) | undefined {
-    return this.#afterCheckpoint?.lowWaterMark
+  get hasKeyedEffects(): boolean {
+    return this.#trails?.hasKeyedEffects === true
   }
 
-  /** Call it after a checkpoint [checkpoint-renumbers-calls]. How the earlier calls have ended no longer matters for a retry. */
-  continueWith(next: AfterCheckpoint): void {
-    const isRenumbered = next.root.n !== this.#afterCheckpoint?.root.n
-    if (this.#made !== undefined && isRenumbered) this.#made.counts = new Occurrences()
-    this.#afterCheckpoint = next
-    this.#last = this.#unknown = undefined
+  /** Defined once it is clear that the run cannot follow its trail. The run ends with this error, even if its code catches it. */
+  get mismatch(): ErrorFrame | undefined {
+    const error = this.#trails?.mismatch
+    return error && { ...toFrame(error), actor: undefined } // The error is about this run, whichever call has met it.
+  }
+
+  /** See `Trail.end`. Returns {@link mismatch}. */
+  end(isAborted: boolean): ErrorFrame | undefined {
+    this.#trails?.end(isAborted)
+    return this.mismatch
   }
 
   /** An aborted run may only call an actor that it has written to, and a `method` not called there before [last-run-cleans-up]. */
   mayCleanUp({ key }: Target, method: string): boolean {
-    const may = this.#made?.methods.get(key)?.has(method) === false && this.init.isLast?.() === true
+    const may = this.#written?.get(key)?.has(method) === false && this.init.isLast?.() === true
     this.hasCleanedUp ||= may
     return may
   }
 
-  /** Gives the run's next call its ID, its seed and its key. */
-  begin(call: NestedCall): { readonly id: CallId; readonly seed: Seed; readonly key: CallKey | undefined } {
-    const { target, method, key } = call
-    const { ofRead } = this.init
-    const root = this.#afterCheckpoint?.root ?? this.init.root
-    const mayWrite = target.info?.readOnly.has(method) !== true // A read can neither take a lock nor free one.
-    if (mayWrite) this.#last = undefined
-    this.#made ??= { counts: new Occurrences(), methods: new Map() }
-    const { counts, methods } = this.#made
-    if (mayWrite && !this.hasCleanedUp)
-      methods.set(target.key, (methods.get(target.key) ?? new Set()).add(method))
-    const to = JSON.stringify([target.key, method, key && placeOf(key)])
-    const what = key ? to : `${to} ${partOf(call.args)}` // [rerun-finds-first-call]
-    const which = `${counts.next(`equal ${what}`)} ${what}`
-    const identity = partOf(`${identityOf(root.path)} ${which}`)
-    const { id: own, at, throws = 0 } = this.seed
-    const above = readPath(root.path)
-    // Unlike the root's number, its seed outlasts a restore [step-calls-outlast-restore].
-    const parent = above ? siblingPlace(above) : `${own} ${root.path}`
-    // A keyed call gets a route of its own, so it is never ambiguous with another call of the same method.
-    const [route, position] = key ? [identity, 0] : [partOf(`${parent} ${to}`), counts.next(to)]
-    // Only plain writes are counted per actor. A read or a cleanup in the place of another run's write is not ambiguous.
-    const isCounted = mayWrite && !key && !this.hasCleanedUp
-    const slot = partOf(
-      isCounted ? `${parent} ${counts.next(target.key)} ${target.key}` : siblingPlace({ route, position }),
-    )
-    const id = {
-      caller: root.caller,
-      n: root.n,
-      path: writePath({ route, position, slot, throws, identity }),
+  /** Notes the run's next call, and returns its seed. The seed does not depend on the order of other calls [seed-outlasts-restore]. */
+  begin({ target, method }: NestedCall, { title, args, kind }: TrailRequest): Seed {
+    if (kind !== 'read') this.#last = undefined
+    // A read can neither take a lock nor free one.
+    if (kind !== 'read' && !this.hasCleanedUp) {
+      this.#written ??= new Map()
+      this.#written.set(target.key, (this.#written.get(target.key) ?? new Set()).add(method))
     }
-    this.onCall?.(id, call)
-    const derived =
-      ofRead && !call.system && derivedKey(`${own} ${throws} ${position} ${to}`, ofRead, method, call.args)
-    return { id, seed: { id: hashOf(`${own} ${throws} ${which}`), at }, key: key ?? (derived || undefined) }
+    this.#counts ??= new Occurrences()
+    const what = `${this.partOf?.() ?? NO_PART}${title} ${Buffer.from(args).toString('base64')}`
+    const { id, at, throws = 0 } = this.init.seed()
+    return { id: hashOf(`${id} ${throws} ${this.#counts.next(what)} ${what}`), at }
   }
 
-  /** Notes how a nested call has failed, which `threw` needs. */
-  failed({ target, method, key }: NestedCall, error: unknown, answer: ErrorAnswer | undefined): void {
-    if (hasCode(error, 'AMBIGUOUS_RERUN')) this.ambiguity ??= toFrame(error)
+  /** Notes how a nested call has failed, which {@link outcomeOf} needs. */
+  failed(error: unknown, answer: ErrorAnswer | undefined): void {
     if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // The called method has thrown.
-    const ofMesh = error instanceof CodedError ? error : undefined
-    const how = answer?.isPostponed
-      ? 'outage'
-      : answer?.isInterrupted
-        ? 'unanswered'
-        : TRANSIENT.get(ofMesh?.code)
-    this.#last = how ?? this.#last ?? 'refused'
-    const isHarmless = key !== undefined || target.info?.readOnly.has(method) === true
-    if (
-      how !== undefined &&
-      !isHarmless &&
-      (answer?.isInterrupted || answer?.isPostponed || ofMesh?.executed !== 'no')
-    )
-      this.#unknown = `${target.key}.${method}`
+    if (answer?.isPostponed) this.#last = 'outage'
+    else if (answer?.isInterrupted) this.#last = 'unanswered'
+    else
+      this.#last =
+        TRANSIENT.get(error instanceof CodedError ? error.code : undefined) ?? this.#last ?? 'refused'
   }
 
-  /** For a run that has thrown `error` before its time was over: its outcome for `ruleFor`, and the error to report. */
-  threw(error: ErrorFrame): readonly [RunOutcome, ErrorFrame] {
-    if (this.ambiguity !== undefined) return ['ambiguous', this.ambiguity]
-    const last = this.#last ?? 'threw'
-    if (last === 'outage' || last === 'unanswered') return [isTransient(error) ? last : 'gave up', error]
-    if (this.#unknown === undefined || !isTransient(error)) return [last, error]
-    const doubt = new MeshError(
-      'AMBIGUOUS_RERUN',
-      `${this.#unknown} has not answered, and may have taken effect. Its caller has made further calls and then failed, so a retry could repeat it. Check its effect before you retry. To have such work retried, give that call an idempotencyKey`,
-    )
-    return ['ambiguous', toFrame(doubt)]
+  /** The outcome for `ruleFor` of a run that has thrown `error` before its time was over. */
+  outcomeOf(error: ErrorFrame): RunOutcome {
+    if (this.#trails?.mismatch) return 'ambiguous'
+    if (this.#last === 'outage' || this.#last === 'unanswered')
+      return isTransient(error) ? this.#last : 'gave up'
+    return this.#last ?? 'threw'
   }
 }
 
@@ -193,8 +157,6 @@ export class Occurrences {
     return before
   }
 }
-
-const partOf = (data: string | Uint8Array): string => hash('sha256', data, 'base64url').slice(0, PART_LENGTH)
 
 const isTransient = ({ code, cause }: ErrorFrame): boolean =>
   TRANSIENT.has(code) || (cause !== undefined && isTransient(cause))

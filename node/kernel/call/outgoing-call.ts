@@ -684,7 +684,8 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   }
   /** Calls of actors get the same ID in each run of their method, so an earlier run may have made this call. */
   get #mayBeRepeat(): boolean {
-    return this.#init.identity !== undefined
+    const { identity } = this.#init
+    return identity !== undefined && !identity.isNew
   }
   get #executed(): Executed {
     return this.#attempts > 0 || this.#mayBeRepeat ? 'unknown' : 'no'

@@ -16,6 +16,7 @@ export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
     system ||
     alarm ||
     resumes ||
+    frame.sender ||
     frame.transaction ||
     chain.length > 0 ||
     id.path !== '' ||

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { InvariantError } from '../../../mesh/invariant.ts'
-import { type CallKind, isStoredFirst, OUTCOMES, RULES, ruleFor } from './repeat-rules.ts'
+import { type CallKind, OUTCOMES, RULES, ruleFor } from './repeat-rules.ts'
 
 const cells = (Object.keys(RULES) as CallKind[]).flatMap((kind) =>
   RULES[kind].flatMap((rule, column) => (rule ? { kind, outcome: OUTCOMES[column]!, ...rule } : [])),
@@ -9,7 +9,7 @@ type Cell = (typeof cells)[number]
 
 test.each<[string, (cell: Cell) => boolean, (cell: Cell) => boolean]>([
   [
-    '[new-calls-only-after-throw]',
+    'only a throw is followed by new calls',
     ({ retry }) => retry === 'new calls',
     ({ outcome }) => ['threw', 'unheard', 'refused'].includes(outcome),
   ],
@@ -25,14 +25,9 @@ test.each<[string, (cell: Cell) => boolean, (cell: Cell) => boolean]>([
     ({ record }) => record === 'nothing' || record === 'paused',
   ],
   [
-    'only an entry can be paused or finished',
-    ({ record, retry }) => record === 'paused' || retry === 'finish',
-    ({ kind }) => isStoredFirst(kind),
-  ],
-  [
     'no entry is left behind',
-    ({ kind, record }) => isStoredFirst(kind) && record === 'nothing',
-    ({ retry }) => retry === 'finish',
+    ({ record }) => record === 'nothing',
+    ({ retry }) => retry === 'finish' || retry === 'wait',
   ],
   [
     'a call that hangs does not block its actor again and again',

@@ -3,19 +3,17 @@
 //
 // `transfer` takes a lock, credits another account, and frees the lock in `finally`.
 //
-// - It throws. Its `finally` has run, so a retry must really take the lock again: its calls are new ones.
-// - Its time ends after the credit. A retry with new calls would credit twice, so it makes the same calls, and gets the
-//   first results. Those stay true, because a run that will be repeated can undo nothing after its time limit.
-// - The credit times out, and then `finally` frees the lock. New calls could credit twice, and the same calls would be
-//   told that they hold the lock. Neither is safe, so nothing is retried, and a person decides.
+// - It throws, because the lock is taken. Nothing has changed, so a retry begins anew, with new calls.
+// - Its time ends after the credit. A retry with new calls would credit twice, so it follows the trail (trail.ts), and makes the
+//   same calls. Their answers stay true, because a run that will be repeated can undo nothing after its time limit.
+// - It throws after the credit, and `finally` frees the lock. New calls would credit twice, and the same calls would be told that
+//   they hold the lock. So the mesh retries nothing, and a person decides [throw-after-effect-is-final].
 //
-// A crash or a move has no row: the run leaves no record, and whoever waits for it repeats it with the same calls.
+// A crash or a move has no column: the next owner finds the trail, and runs the call again with the same calls.
 //
-// - [new-calls-only-after-throw] A retry makes new calls only if the code has ended by itself, and no call of it has an
-//   unknown outcome.
 // - [throw-frees-key] A call that throws frees its key and its number. Retries under its call ID still get the error, at
 //   any owner. So do repeats in a session, which only a lost answer causes.
-// - [interrupted-call-keeps-number] Work that is repeated with the same calls keeps the number from which their IDs follow.
+// - [interrupted-call-keeps-number] Work that is repeated with the same calls keeps its trail, and the number of their IDs.
 // - [outage-uses-no-attempt] A send, an alarm or a step waits for an actor that the mesh cannot serve, however long that takes.
 // - [step-call-is-postponed] A step may get no further attempt, so the actor finishes an interrupted call below it.
 
@@ -26,13 +24,11 @@ export type CallKind =
   | 'plain'
   /** A call of the app without a time limit. */
   | 'patient'
-  /** A nested call that is of none of the kinds below, or any nested read. */
-  | 'nested'
-  /** A send or an alarm. */
-  | 'task'
+  /** A send, an alarm or a nested call. Whoever has made it may repeat it under its ID. */
+  | 'retried'
   | 'step'
-  /** A write that stems from a step. */
-  | 'below step'
+  /** A write that nobody may come back for: one that stems from a step, or a stored call whose caller has gone. */
+  | 'unattended'
   /** A write with an idempotency key. */
   | 'keyed'
   | 'keyed below step'
@@ -56,11 +52,14 @@ export type RunOutcome =
   | 'aborted'
   /** The time is over in a run that the actor itself had started, to finish an interrupted call. */
   | 'overran'
-  /** Nobody can tell which of the run's calls have taken effect. */
+  /** The run could not follow its trail. */
   | 'ambiguous'
 
 export interface RepeatRule {
-  /** What the actor stores of the call. `error for ID` frees the key. `paused` keeps its number until a caller repeats it. */
+  /**
+   * What the actor stores of the call. An `error` is stored only for a nested write, a session, or a call with an entry, which
+   * then ends. `error for ID` also frees the key. With `paused`, the entry waits for a repeat; with `nothing`, for the actor.
+   */
   readonly record: 'result' | 'result if changed' | 'error' | 'error for ID' | 'paused' | 'nothing'
   /** To its caller, an `interrupted` call is one without an answer. */
   readonly answer: 'result' | 'error' | 'interrupted'
@@ -70,17 +69,16 @@ export interface RepeatRule {
 
 const RESULT: RepeatRule = { record: 'result', answer: 'result', retry: 'none' }
 const CHANGE: RepeatRule = { record: 'result if changed', answer: 'result', retry: 'none' }
-const FAIL: RepeatRule = { record: 'nothing', answer: 'error', retry: 'none' }
-const ERROR: RepeatRule = { record: 'error', answer: 'error', retry: 'none' }
-const ANEW: RepeatRule = { record: 'nothing', answer: 'error', retry: 'new calls' }
-const END: RepeatRule = { record: 'error', answer: 'error', retry: 'new calls' }
+const FAIL: RepeatRule = { record: 'error', answer: 'error', retry: 'none' }
+const LOST: RepeatRule = { record: 'error', answer: 'interrupted', retry: 'none' }
+const ANEW: RepeatRule = { record: 'error', answer: 'error', retry: 'new calls' }
 const FREE: RepeatRule = { record: 'error for ID', answer: 'error', retry: 'new calls' }
-const LOST: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'none' }
-const AGAIN: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'same calls' }
-const WAIT: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'wait' }
-const FINISH: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'finish' }
-const PAUSE: RepeatRule = { record: 'paused', answer: 'interrupted', retry: 'same calls' }
+const AGAIN: RepeatRule = { record: 'paused', answer: 'interrupted', retry: 'same calls' }
 const KEEP: RepeatRule = { record: 'paused', answer: 'error', retry: 'same calls' }
+const WAIT: RepeatRule = { record: 'paused', answer: 'interrupted', retry: 'wait' }
+/** The app repeats the call, but may die during its pause. So the actor does not leave the call to the app alone. */
+const LINGER: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'wait' }
+const FINISH: RepeatRule = { record: 'nothing', answer: 'interrupted', retry: 'finish' }
 const _ = undefined
 
 export const OUTCOMES: readonly RunOutcome[] = [
@@ -100,14 +98,13 @@ export const OUTCOMES: readonly RunOutcome[] = [
 export const RULES: Readonly<Record<CallKind, readonly (RepeatRule | undefined)[]>> = {
   //                   returned   threw      unheard    refused    unanswered outage     gave up    aborted    overran    ambiguous
   plain:              [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LOST,      LOST,      LOST,      _,         FAIL],
-  patient:            [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      WAIT,      LOST,      LOST,      _,         FAIL],
-  nested:             [CHANGE,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         FAIL],
-  task:               [RESULT,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         FAIL],
-  step:               [RESULT,    ANEW,      _,         AGAIN,     AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         ERROR],
-  'below step':       [CHANGE,    END,       END,       END,       FINISH,    FINISH,    PAUSE,     FINISH,    PAUSE,     ERROR],
-  keyed:              [RESULT,    FREE,      KEEP,      KEEP,      PAUSE,     PAUSE,     PAUSE,     PAUSE,     PAUSE,     ERROR],
-  'keyed below step': [RESULT,    FREE,      KEEP,      KEEP,      FINISH,    FINISH,    PAUSE,     FINISH,    PAUSE,     ERROR],
-  session:            [RESULT,    ERROR,     ERROR,     ERROR,     ERROR,     ERROR,     ERROR,     PAUSE,     PAUSE,     ERROR],
+  patient:            [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LINGER,    LOST,      LOST,      _,         FAIL],
+  retried:            [RESULT,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     AGAIN,     AGAIN,     FAIL],
+  step:               [RESULT,    ANEW,      _,         AGAIN,     AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         FAIL],
+  unattended:         [RESULT,    ANEW,      ANEW,      ANEW,      FINISH,    FINISH,    AGAIN,     FINISH,    AGAIN,     FAIL],
+  keyed:              [RESULT,    FREE,      KEEP,      KEEP,      AGAIN,     AGAIN,     AGAIN,     AGAIN,     AGAIN,     FAIL],
+  'keyed below step': [RESULT,    FREE,      KEEP,      KEEP,      FINISH,    FINISH,    AGAIN,     FINISH,    AGAIN,     FAIL],
+  session:            [RESULT,    FAIL,      FAIL,      FAIL,      FAIL,      FAIL,      FAIL,      AGAIN,     AGAIN,     FAIL],
 }
 
 export function ruleFor(kind: CallKind, outcome: RunOutcome): RepeatRule {
@@ -115,7 +112,3 @@ export function ruleFor(kind: CallKind, outcome: RunOutcome): RepeatRule {
   invariant(rule !== undefined, 'each kind of call ends only in the ways that its row has')
   return rule
 }
-
-/** Whether such a call is stored in the task queue before it calls others, so that its actor can finish it. */
-export const isStoredFirst = (kind: CallKind): boolean =>
-  RULES[kind][OUTCOMES.indexOf('overran')] !== undefined

@@ -9,11 +9,10 @@ import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type Binary, type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
-import { invariant } from '../../../mesh/invariant.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
-import { areEqual, difference, encodePatch, isLargeBinary, isObject } from './diff.ts'
+import { areEqual, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
 import {
   type DraftContext,
@@ -50,8 +49,6 @@ const keptDates = new Freezer(() => {
 
 export class Draft implements CallState, DraftContext {
   readonly #base: StateCopy
-  /** The state of the last checkpoint. The views stay on `#base`, so the method may keep them. */
-  #saved: StateCopy | undefined
   #checks: (() => void)[] | undefined
   readonly #view: unknown
   #state: unknown
@@ -160,23 +157,15 @@ export class Draft implements CallState, DraftContext {
 
   #patch(): Patch | undefined {
     for (const check of this.#checks ?? []) check()
-    const stored = this.#stored
-    const patch = this.#saved ? difference(stored, plain(this.state)) : patchOf(stored, this.state)
+    const stored = this.#base.state
+    const patch = patchOf(stored, this.state)
     return this.#unknown ? this.#unknown.spare(stored, patch, this.#deleted) : patch // [keep-unknown-fields]
-  }
-
-  get #stored(): object {
-    return (this.#saved ?? this.#base).state
   }
 
   encodeResult(result: unknown): Uint8Array {
     this.shield.lift()
     if (isObject(result)) for (const check of this.#checks ?? []) check()
     return encodeResult(result)
-  }
-
-  changeSoFar(): Uint8Array | undefined {
-    return this.shield.without(() => this.#encodeChange())
   }
 
   #encodeChange(): Uint8Array | undefined {
@@ -186,12 +175,7 @@ export class Draft implements CallState, DraftContext {
         `state was set to ${String(this.state)}: it must stay an object`,
       )
     const patch = this.#patch()
-    return patch && encodePatch(this.#stored, patch)
-  }
-
-  saved(copy: StateCopy): void {
-    invariant(!this.isRead, 'a read takes no checkpoint')
-    this.#saved = copy
+    return patch && encodePatch(this.#base.state, patch)
   }
 
   finish(): Uint8Array | undefined {

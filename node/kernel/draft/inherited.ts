@@ -103,18 +103,6 @@ export class Shield {
     })
   }
 
-  /** Restores the real prototypes while `work` runs, and covers the containers again, because the method continues. */
-  without<Result>(work: () => Result): Result {
-    const covered = [...(this.#proxies?.values() ?? [])].flatMap((each) => each.covered)
-    this.lift()
-    try {
-      return work()
-    } finally {
-      this.#isLifted = false
-      for (const container of covered) this.cover(container)
-    }
-  }
-
   lift(): void {
     this.#isLifted = true
     if (this.#proxies === undefined) return

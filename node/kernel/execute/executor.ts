@@ -79,7 +79,7 @@ export interface Extension {
   changed(copy: StateCopy): void
 }
 
-/** The result of a method, and its change of the state. `hasCalledOut`: it called other actors, or asked for a checkpoint. */
+/** The result of a method, and its change of the state. `hasCalledOut`: it has called other actors. */
 export interface MethodSuccess {
   /** Encoded. Empty if a tracked read gets `value` instead. */
   readonly result: Uint8Array
@@ -89,8 +89,8 @@ export interface MethodSuccess {
   readonly reads?: FootprintNode | undefined
   readonly patches: Uint8Array | undefined
   readonly hasCalledOut: boolean
-  /** The method has used `callId`, `idempotencyKey` or `randomUUID`, so an outside service may know that ID now. */
-  readonly hasUsedId?: boolean
+  /** Set if the method has returned a checkpoint, and no result. `args`: the encoded arguments of the next run, if they are new. */
+  readonly checkpoint?: { readonly args: Uint8Array | undefined }
 }
 
 /** A method that threw has changed nothing. */

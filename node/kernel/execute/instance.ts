@@ -161,6 +161,7 @@ function draftOf(actor: AnyActor): Draft {
   // A hot loop reads `this.state` for each item. So try the current scope first: `actor.context` would double the cost.
   const current = currentScope()
   const scope = current?.owner === actor ? current : callOf(actor.context)
+  scope?.checkGoesOn()
   if (scope?.draft instanceof Draft) return scope.draft
   if (scope?.supervisor) throw scope.supervisor.cannot('use this.state')
   const { key, type, name } = actor.context

@@ -1,22 +1,20 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
-// `RunCheckpoints` is the method's side of `await this.checkpoint()`; activation/progress.ts has the host's side.
 //
-// - [checkpoint-follows-calls] A checkpoint waits until the method has the answers to all its writes, and has had the chance
-//   to put them into the state. A rerun could not tell whether a call that was still under way belongs before the checkpoint.
+// - [checkpoint-ends-method] `this.checkpoint()` ends the draft, and the method has to return what it gets. The host stores that
+//   change and calls the method again, with or without a fault (activation/checkpoints.ts). So no variable outlives a checkpoint,
+//   and a crash there changes nothing.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
-import { MeshError } from '../../api/errors.ts'
+import { hasCode, MeshError } from '../../api/errors.ts'
 import type { CodeOrigin, Strayed } from '../../api/running-call.ts'
-import type { Clock } from '../../ports/ports.ts'
-import { sleep } from '../../ports/timing.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { passedOn } from '../call/call-errors.ts'
-import { CallScope, type CallState, OWN_REF } from '../call/scope.ts'
+import { CallScope, type CallState, Checkpoint, checkpointNotReturned, OWN_REF } from '../call/scope.ts'
+import { encodeArguments } from '../call/target.ts'
 import { isObject } from '../draft/diff.ts'
 import { Draft, encodeResult } from '../draft/draft.ts'
 import { lasting } from '../draft/draft-part.ts'
@@ -45,7 +43,6 @@ import { loadOwn, OwnCallState } from './own-state.ts'
 interface ExecutorLimits {
   readonly maxBytes: number
   readonly makeRef: MakeRef
-  readonly clock: Clock
 }
 
 export interface LocalExecutorInit extends Omit<ExecutorInit, 'lost' | 'signal'> {
@@ -69,8 +66,6 @@ export class LocalExecutor implements Executor {
   #newest: Context
   #extensions: Map<ExtensionType, Extension> | undefined
   #unknown: UnknownFields | undefined
-  /** An entry for each running call that has asked for a checkpoint. Made on demand. */
-  #checkpoints: Map<CallScope, RunCheckpoints> | undefined
   #isOver = false
 
   /** Throws errors of the constructor, or UnserialisableValue if the initial state cannot be stored. */
@@ -132,22 +127,20 @@ export class LocalExecutor implements Executor {
     returned: PromiseLike<unknown>,
   ): Promise<MethodOutcome> {
     try {
-      const value = await returned
-      if (this.#checkpoints?.has(scope)) await this.#checkpoints.get(scope)?.end()
-      return this.#returned(work, scope, draft, value)
+      return this.#returned(work, scope, draft, await returned)
     } catch (error) {
-      if (this.#checkpoints?.has(scope)) await this.#checkpoints.get(scope)?.end()
       return this.#threw(work, scope, draft, error)
     }
   }
 
-  checkpoint(scope: CallScope): Promise<void> {
-    const changeSoFar = () => this.#withinLimit(runAppCode(scope, () => scope.draft?.changeSoFar?.()))
-    this.#checkpoints ??= new Map()
-    const checkpoints =
-      this.#checkpoints.get(scope) ?? new RunCheckpoints(scope, this.#limits.clock, changeSoFar)
-    this.#checkpoints.set(scope, checkpoints)
-    return checkpoints.request()
+  /** Gives `checkpoint` the change up to this moment, and the arguments of the next run. */
+  fill(checkpoint: Checkpoint, scope: CallScope, args: readonly unknown[]): void {
+    const { maxBytes } = this.#limits
+    if (args.length > 0)
+      checkpoint.args = kept(encodeArguments(args, `the checkpoint of ${this.#context.key}`))
+    if (checkpoint.args && checkpoint.args.length > maxBytes)
+      throw tooLarge('list of arguments', checkpoint.args.length, maxBytes)
+    checkpoint.patches = this.#withinLimit(scope.draft?.finish())
   }
 
   #withinLimit(patches: Uint8Array | undefined): Uint8Array | undefined {
@@ -156,40 +149,46 @@ export class LocalExecutor implements Executor {
     throw tooLarge('change of state', patches.length, maxBytes)
   }
 
-  #close(scope: CallScope): void {
-    closeCall(scope)
-    this.#checkpoints?.delete(scope)
-  }
-
   #returned(work: Invocation, scope: CallScope, draft: CallState, returned: unknown): MethodOutcome {
     if (scope.bypass?.error()) return this.#threw(work, scope, draft, undefined) // [bypassed-is-loud]
+    if (scope.taken !== undefined || returned instanceof Checkpoint)
+      return this.#checkpointed(scope, returned)
     const { kind, method } = work
     const { maxBytes } = this.#limits
     const isValue = kind === 'tracked' && draft instanceof Draft
     const value = isValue ? lasting(returned) : undefined
     const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
-    this.#close(scope)
+    closeCall(scope)
     // With `ownState`, `finish` runs the app's `getState`, whose stray errors belong to this call.
     const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish()
     if (isRead(kind)) refuseChange(this.#info, method, patches)
     this.#withinLimit(patches)
     const { hasCalledOut } = scope
-    if (!isValue) return { result, patches, hasCalledOut, hasUsedId: scope.drawn !== undefined }
+    if (!isValue) return { result, patches, hasCalledOut }
     return { result, value, reads: draft.reads?.root, patches, hasCalledOut }
+  }
+
+  #checkpointed(scope: CallScope, returned: unknown): MethodOutcome {
+    const { taken, hasCalledOut } = scope
+    if (taken === undefined || returned !== taken) throw checkpointNotReturned(this.#context.key)
+    closeCall(scope)
+    return { result: NOTHING, patches: taken.patches, hasCalledOut, checkpoint: { args: taken.args } }
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): MethodOutcome {
     const reported = scope.bypass?.error(error) ?? scope.supervisor?.explain(error) ?? error
-    const frame = this.#thrown(method, reported)
+    // After a checkpoint, any part of the state throws as if the method had returned. That error would hide the mistake.
+    const isMistake = scope.taken !== undefined && hasCode(reported, 'BAD_STATE_CHANGE')
+    const frame = this.#thrown(method, isMistake ? checkpointNotReturned(this.#context.key) : reported)
     draft.discard() // After `#thrown`, because the error may contain views of the draft.
-    this.#close(scope)
+    scope.hasThrown = true
+    closeCall(scope)
     return { error: frame }
   }
 
   changed({ copy }: StateVersion): void {
     if (this.#extensions) for (const extension of this.#extensions.values()) extension.changed(copy)
-    if (this.#checkpoints) for (const run of this.#checkpoints.values()) run.recorded(copy)
   }
 
   notify(isEnding: boolean): void {
@@ -236,7 +235,7 @@ export class LocalExecutor implements Executor {
       draft.call = scope
       draft.isRead = isRead(kind)
     }
-    if (kind === 'write' || kind === 'hook') scope.checkpointer = this
+    if (kind === 'write') scope.checkpointer = this
     if (kind !== 'stateless') openCall({ scope, kind, base: base.copy })
     return scope
   }
@@ -276,48 +275,6 @@ export class LocalExecutor implements Executor {
 
   #thrown(method: string, error: unknown): ErrorFrame {
     return toFrame(passedOn(explain(this.#info, method, error), this.#context.key, method))
-  }
-}
-
-/** The checkpoints of one running call: chooses the moment for each, and takes the change of the state so far. */
-class RunCheckpoints {
-  readonly #scope: CallScope
-  readonly #clock: Clock
-  readonly #changeSoFar: () => Uint8Array | undefined
-  /** Serialises checkpoints: branches of a method may ask at once, and each patch has to follow from the record before it. */
-  #last: Promise<unknown> = Promise.resolve()
-  #saving: Promise<void> | undefined
-  #isOver = false
-
-  constructor(scope: CallScope, clock: Clock, changeSoFar: () => Uint8Array | undefined) {
-    this.#scope = scope
-    this.#clock = clock
-    this.#changeSoFar = changeSoFar
-  }
-
-  request(): Promise<void> {
-    const saved = this.#last.then(() => this.#save())
-    this.#last = saved.catch(() => {})
-    return saved
-  }
-
-  recorded(copy: StateCopy): void {
-    this.#scope.draft?.saved?.(copy)
-  }
-
-  /** Call this when the method has ended. Waits for a checkpoint that is being stored; later requests never settle. */
-  async end(): Promise<void> {
-    this.#isOver = true
-    await this.#saving?.catch(() => {})
-  }
-
-  async #save(): Promise<void> {
-    const scope = this.#scope
-    await scope.writesAnswered(() => sleep(this.#clock, 0)) // [checkpoint-follows-calls]
-    // The method has ended meanwhile. Never settle: the branch must not continue as if saved, and nobody would catch an error.
-    if (this.#isOver || !scope.open) return new Promise(() => {})
-    this.#saving = scope.save(this.#changeSoFar())
-    await this.#saving
   }
 }
 

@@ -12,7 +12,6 @@ import { types } from 'node:util'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
-import { invariant } from '../../../mesh/invariant.ts'
 import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
@@ -35,7 +34,7 @@ export class OwnCallState implements CallState {
   readonly #type: string
   readonly #actor: OwnStateActor
   /** Needs no `hold`, because no other call changes the state before this one is recorded [own-state-is-exclusive]. */
-  #base: StateCopy
+  readonly #base: StateCopy
   readonly #isRead: boolean
   readonly #unknown: UnknownFields | undefined
 
@@ -51,16 +50,7 @@ export class OwnCallState implements CallState {
     return encodeUser(result, 'result')
   }
 
-  saved(copy: StateCopy): void {
-    invariant(!this.#isRead, 'a read takes no checkpoint')
-    this.#base = copy
-  }
-
   finish(): Uint8Array | undefined {
-    return this.changeSoFar()
-  }
-
-  changeSoFar(): Uint8Array | undefined {
     if (!this.#isRead) asLoaded.delete(this.#actor)
     const state = asLoaded.get(this.#actor) ?? this.#base.state
     const present = stateOf(this.#type, this.#actor)

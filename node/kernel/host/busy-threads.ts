@@ -12,7 +12,7 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { Activation } from '../activation/activation.ts'
 import { LONG_CALL_MS } from '../activation/drain.ts'
-import type { PendingCall } from '../activation/pending-calls.ts'
+import { checkpointsOf, type PendingCall } from '../activation/pending-calls.ts'
 import type { HostParts } from './residents.ts'
 
 const CHECK_MS = 1000
@@ -64,7 +64,10 @@ export class BusyThreads {
     const endsSoon = (activation: Activation, call: PendingCall): boolean => {
       const runsSince = must(call.runsSince, 'the start of a running call')
       const followsOthers = runsSince > (this.#work.get(activation)?.since ?? Number.POSITIVE_INFINITY)
-      return !!call.checkpoints || clock.now() - runsSince <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
+      return (
+        checkpointsOf(call) !== undefined ||
+        clock.now() - runsSince <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
+      )
     }
     return (
       this.#busyAmong(awake) >= (shard.busyThreads ?? 0) &&

@@ -10,7 +10,7 @@ import {
   numberRange,
 } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
-import { type RestoreAge, restored, type Seed, seed } from '../../../checkpoint/records/seed.ts'
+import { type Seed, seed } from '../../../checkpoint/records/seed.ts'
 import {
   amount,
   bytes,
@@ -27,7 +27,7 @@ import {
   variants,
   where,
 } from '../../../checkpoint/shapes.ts'
-import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import type { ActorKey, BootId, CallerId } from '../../../mesh/ids.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
@@ -63,15 +63,17 @@ export interface CallFrame {
   readonly key?: CallKey | undefined
   /** The call stems from a step. If it is interrupted after it has called others, its actor finishes it [step-calls-finish]. */
   readonly ofStep?: true | undefined
-  /** From the head of that step's workflow, to recognise calls from before a restore [step-calls-outlast-restore]. */
-  readonly restored?: RestoreAge | undefined
+  /** For a nested call: the actor from whose send, alarm or step it stems, if any [own-sends-end-with-actor]. */
+  readonly sender?: CallerId | undefined
+  /** A nested call that is in no trail as a write, so the host runs only a read [trail-before-write]. */
+  readonly readsOnly?: true | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have failed; missing if none [send-retry-keeps-number]. */
   readonly failures?: number | undefined
   readonly seed: Seed
-  /** In the retry of a dead letter: the ID of the interrupted run, from which the IDs of its calls follow. */
-  readonly resumes?: CallId | undefined
+  /** In the retry of a dead letter: the call is half done, and must not run without its entry. */
+  readonly resumes?: true | undefined
   /** In the retry of a dead letter: the original send [retry-keeps-order]. */
   readonly retryOf?: FirstSend | undefined
   /** The number of the caller's send that must have taken effect before this one begins [send-names-predecessor]. */
@@ -102,11 +104,13 @@ export interface CallFrame {
 export type Answer =
   /**
    * `costMs`: for the call option `ON_COST`. `report`: for a call of a transaction. `isComputed`: a nested call was a
-   * computation, which may have been too short for the answer `running`.
+   * computation, which may have been too short for the answer `running`. `isUnchanged`: a retry of the calling work may make this
+   * nested write again, because it has changed nothing at any depth [throw-after-effect-is-final].
    */
   | {
       readonly kind: 'result'
       readonly result: Uint8Array
+      readonly isUnchanged?: true
       readonly isComputed?: true
       readonly costMs?: number
       readonly report?: ParticipantReport
@@ -122,6 +126,9 @@ export type Answer =
       readonly isRefusal?: true
       readonly isInterrupted?: true
       readonly isPostponed?: true
+      /** The actor has kept the trail or the last checkpoint of a send or an alarm, from which a retry has to go on. */
+      readonly isHalfDone?: true
+      readonly isUnchanged?: true
       readonly isComputed?: true
       readonly costMs?: number
       readonly report?: ParticipantReport
@@ -256,10 +263,17 @@ function errorAt(depth: number): ShapeReader<ErrorFrame> {
 const executed = oneOf('no', 'unknown')
 export const errorFrame = errorAt(0)
 
-const extras = { costMs: optional(count), report: optional(report), isComputed: yes }
+const extras = { costMs: optional(count), report: optional(report), isComputed: yes, isUnchanged: yes }
 const answer = variants<Answer, 'kind'>('kind', {
   result: { result: bytes, ...extras },
-  error: { error: errorFrame, isRefusal: yes, isInterrupted: yes, isPostponed: yes, ...extras },
+  error: {
+    error: errorFrame,
+    isRefusal: yes,
+    isInterrupted: yes,
+    isPostponed: yes,
+    isHalfDone: yes,
+    ...extras,
+  },
   retry: { why: name, isHalted: yes, needsInit: yes },
   lost: { why: name },
   expired: { why: name, executed },
@@ -289,10 +303,11 @@ const frame = variants<CallProtocolFrame, 'kind'>('kind', {
     durability: optional(oneOf('synced')),
     key: optional(callKey),
     ofStep: yes,
-    restored,
+    sender: optional(text<CallerId>()),
+    readsOnly: yes,
     owner: optional(text(64)),
     mustExist: yes,
-    resumes: optional(id),
+    resumes: yes,
     retryOf: optional(firstSend),
     failures: optional(count),
     seed,

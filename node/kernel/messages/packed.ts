@@ -65,8 +65,10 @@ export function pack(body: unknown): Uint8Array | undefined {
     return packFields(kind, texts, counts, args)
   }
   if (frame.kind !== 'answer' || frame.answer.kind !== 'result') return undefined
-  const { result, costMs, report, isComputed } = frame.answer
-  return costMs || report || isComputed ? undefined : packFields(RESULT, [frame.token], [], result)
+  const { result, costMs, report, isComputed, isUnchanged } = frame.answer
+  return costMs || report || isComputed || isUnchanged
+    ? undefined
+    : packFields(RESULT, [frame.token], [], result)
 }
 
 /** Whether the call has only fields for which the packed form has room. */
@@ -74,6 +76,7 @@ function isUsual(call: CallFrame): boolean {
   if (call.id.path !== '' || call.chain.length > 0 || call.transaction) return false
   if (call.versions && call.version !== undefined) return false
   if (call.mustExist || call.owner || call.isLastSend || call.retryOf) return false
+  if (call.sender || call.ofStep || call.readsOnly) return false
   const { system, durability, trace, failures, seed, alarm, init, incarnation, resumes } = call
   if ((system ?? durability ?? trace ?? failures ?? alarm ?? init) !== undefined) return false
   return (seed.throws ?? seed.key ?? incarnation ?? resumes) === undefined

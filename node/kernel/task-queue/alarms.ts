@@ -1,7 +1,7 @@
 // The alarms of one actor at one owner. Each runs at its time, as a call of the actor to itself.
 //
 // - [alarm-start-is-recorded] A run begins with a record of its own, which gives it a number [alarm-numbered-at-start].
-//   So the calls of its method have the same IDs at every owner. The record's acknowledgement, or a confirmation, also
+//   So every owner knows the run by the same ID. The record's acknowledgement, or a confirmation, also
 //   proves that this owner was not replaced.
 // - [alarm-commits-once] The record with the method's change also removes the alarm from the task queue, or sets its next
 //   time. So it takes effect once, whatever else happens.
@@ -23,15 +23,24 @@ import {
   type TaskQueue,
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
-import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
+import { MeshError } from '../../api/errors.ts'
 import { hashOf } from '../call/keys.ts'
 import { postponedFor } from '../call/retries.ts'
-import { type Answer, attemptOf, errorAnswer } from '../messages/frames.ts'
+import { type Answer, type ErrorAnswer, errorAnswer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import { UNFIT_WORK } from '../type/stored-work.ts'
-import { broughtBack, causeOf, deadLetter, isQuarantined, nextAttemptAt, retryInMs } from './failed-work.ts'
+import {
+  broughtBack,
+  causeOf,
+  deadLetter,
+  type FailedWork,
+  isQuarantined,
+  nextAttemptAt,
+  retryInMs,
+} from './failed-work.ts'
 import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
@@ -155,8 +164,7 @@ export class Alarms {
     this.#postponed?.delete(alarm.n)
     if (answer.kind === 'result') return true
     if (answer.kind !== 'error') return false
-    if (isWanted(log.taskQueue, alarm))
-      await this.#failed(alarm, fromFrame(answer.error, services.makeRef), answer.isInterrupted === true)
+    if (isWanted(log.taskQueue, alarm)) await this.#failed(alarm, answer)
     return true
   }
 
@@ -169,8 +177,9 @@ export class Alarms {
   }
 
   /** Records the time of a retry, or ends the run with a dead letter [alarm-retry-is-new-call]. */
-  async #failed(alarm: AlarmEntry, error: unknown, isInterrupted: boolean): Promise<void> {
+  async #failed(alarm: AlarmEntry, answer: ErrorAnswer): Promise<void> {
     const { services, actor, retry, commit } = this.#init
+    const error = fromFrame(answer.error, services.makeRef)
     const { id, method, every, at, plannedAt = at } = alarm
     const attempt = alarm.failures + 1
     const wall = services.clock.wall()
@@ -178,26 +187,22 @@ export class Alarms {
     const willRetry = again !== undefined
     await commit(
       willRetry
-        ? [['failed', id, again, isInterrupted]]
-        : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error, isInterrupted || isQuarantined(error))],
+        ? [['failed', id, again, answer.isInterrupted === true]]
+        : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error, answer)],
     )
     const event = { actor, id, method, attempt, willRetry, error }
     void Promise.resolve(event).then(services.alarmFailed) // Detached, so that a listener's error cannot stop the alarms.
   }
 
   /** A repeating alarm adds no dead letter to a full outbox, which would otherwise grow without bound. */
-  #deadLetter(alarm: AlarmEntry, error: unknown, isInterrupted: boolean): readonly TaskQueueChange[] {
+  #deadLetter(alarm: AlarmEntry, error: unknown, answer: ErrorAnswer): readonly TaskQueueChange[] {
     const { id, n, every, method, args, version, failures } = alarm
     const { actor, incarnation, log } = this.#init
     if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
     const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
     const own = seedOfAlarm(actor, alarm)
-    const resumes = attemptOf({
-      id: { caller: actorCaller(actor, incarnation), n, path: '' },
-      failures: own.throws,
-    })
-    const origin = { from: actor, alarm: id, ...(isInterrupted && { resumes }) }
-    const seed = isInterrupted ? own : afterThrow(own)
+    const origin = { from: actor, alarm: id, ...(answer.isHalfDone && { resumes: true as const }) }
+    const seed = answer.isInterrupted || isQuarantined(error) ? own : afterThrow(own)
     return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 
@@ -218,6 +223,28 @@ export function seedOfAlarm(actor: ActorKey, { id, at, plannedAt = at, seedId, t
     at: Math.max(0, Math.floor(plannedAt)),
     throws,
   }
+}
+
+/**
+ * The dead letter for an alarm that is cancelled or replaced while it waits for a retry. Undefined unless its run has written to
+ * other actors. Without the letter, that work would stay half done, and nobody would know.
+ */
+export function halfDoneWork(
+  taskQueue: TaskQueue,
+  { actor, incarnation }: Pick<AlarmsInit, 'actor' | 'incarnation'>,
+  alarm: AlarmEntry,
+): FailedWork | undefined {
+  const { id, n, method, args, version, failures } = alarm
+  if (n === 0) return undefined
+  const seed = seedOfAlarm(actor, alarm)
+  if (!taskQueue.call(seed.id)?.n) return undefined
+  const error = new MeshError(
+    'AMBIGUOUS_RERUN',
+    'this alarm was interrupted after it had called other actors, and was then cancelled or replaced. Check those actors, because a new alarm makes its calls anew. Then retry the dead letter, which finishes the interrupted run, or drop it',
+  )
+  const origin = { from: actor, alarm: id, resumes: true } as const
+  const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
+  return { origin, seed, ...call, attempts: Math.max(failures, 1), ...causeOf(error) }
 }
 
 /** Whether the entry is still the one that began: neither cancelled nor replaced [cancelled-alarm-never-runs]. */

@@ -64,7 +64,7 @@ export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => (
   code: error instanceof CodedError ? error.code : undefined,
 })
 
-/** Quarantined work has not thrown, so its nested calls still stand, and a retry has to reuse their IDs (ADR 0051). */
+/** Quarantined work has not thrown, so its nested calls still stand, and a retry has to keep its seed. */
 export const isQuarantined = (error: unknown): boolean => causeOf(error).code === 'QUARANTINED'
 
 /** The cause in the dead letter of work that a restore has brought back [restored-work-is-parked]. */
@@ -76,9 +76,16 @@ export const broughtBack = (what: 'alarm' | 'workflow'): Error =>
 
 export const OVERTAKEN = 'OVERTAKEN'
 
+/**
+ * Whether the target has finished the send by itself, after the sender had given it up. Then its retry has nothing to do.
+ * `calls` is the target's table.
+ */
+export const isApplied = (send: FirstSend, calls: CallTable): boolean =>
+  calls.lastSendOf(send.caller) === send.n
+
 /** Throws OVERTAKEN if the retry of a dead letter could undo a later send [retry-keeps-order]. `calls` is the target's table. */
 export function checkOrder(send: FirstSend, calls: CallTable, isGone: (caller: CallerId) => boolean): void {
-  const isOvertaken = calls.isOvertaken(send)
+  const isOvertaken = calls.lastSendOf(send.caller) > send.n
   if (send.force || !(isOvertaken || isGone(send.caller))) return
   const why = isOvertaken
     ? 'a later send of its sender has taken effect'

@@ -1,19 +1,17 @@
-// Reruns the half-done calls in the task queue until each has returned or thrown: calls with a key [enqueued-call-finishes],
-// below a step [step-call-is-postponed], or with a checkpoint [checkpointed-call-outlives-caller].
+// Reruns the entered calls in the task queue until each has returned, has thrown, or is paused [enqueued-call-finishes]. A rerun
+// has the ID of the call that it resumes, so the caller's retry joins it, and can cancel it.
 
-import type { CallEntry, CallProgress } from '../../../checkpoint/records/task-queue.ts'
-import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
+import type { CallEntry } from '../../../checkpoint/records/task-queue.ts'
+import { actorOfCaller, isBoot } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
-import { Backoff } from '../../ports/timing.ts'
+import { Backoff, NO_LIMIT_MS } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, toFrame } from '../messages/remote-error.ts'
-import { ownCall, type TaskQueueDelegate } from './task-queue-runner.ts'
+import type { TaskQueueDelegate } from './task-queue-runner.ts'
 
-/** The path of a call that its actor finishes by itself [enqueued-call-finishes]. No nested call has such a path. */
-export const FROM_TASK_QUEUE = 'taskQueue'
-/** The time-out of a rerun. No caller waits for a rerun, so without a limit it could block its actor for ever. */
+/** The time-out of a rerun. No caller may wait for a rerun, so without a limit it could block its actor for ever. */
 export const FINISH_MS = 5 * 60_000
 /** The pauses between reruns. They grow, because each rerun may block the actor for as long as a nested call waits. */
 const AGAIN_FIRST_MS = 2000
@@ -27,41 +25,46 @@ interface FinisherDelegate extends Pick<TaskQueueDelegate, 'entry' | 'log'> {
 }
 
 interface UnfinishedCall {
-  readonly entry: CallEntry
+  readonly id: string
+  readonly method: string
   readonly pause: Backoff
   timer?: { cancel(): void }
 }
 
-export type ReceiveCall = (frame: CallFrame, reply: Reply, isFromCheckpoint: boolean) => void
+/** Runs the call before all others. `alarm`: the ID of the alarm, if the call is the run of one. */
+export type ResumeCall = (frame: CallFrame, reply: Reply, alarm: string | undefined) => void
 
 /** Reports that a call cannot run, for example because a new release has removed its method. */
 type ReportRefusal = (entry: CallEntry, error: ErrorFrame) => void
 
+/** Whether the call is a send or an alarm. Its sender repeats it without a time limit, or makes a dead letter of it. */
+const isTask = ({ waiter: { id } }: CallEntry): boolean => id.path === '' && !isBoot(id.caller)
+
 export class Finisher {
   readonly #init: FinisherDelegate
-  readonly #receive: ReceiveCall
+  readonly #resume: ResumeCall
   readonly #refused: ReportRefusal
-  /** The calls that are running or waiting for a rerun, by task number. */
-  readonly #pending = new Map<number, UnfinishedCall>()
+  /** The calls that are running or waiting for a rerun, by the IDs of their entries. */
+  readonly #pending = new Map<string, UnfinishedCall>()
 
-  constructor(init: FinisherDelegate, receive: ReceiveCall, refused: ReportRefusal) {
+  constructor(init: FinisherDelegate, resume: ResumeCall, refused: ReportRefusal) {
     this.#refused = refused
     this.#init = init
-    this.#receive = receive
+    this.#resume = resume
   }
 
   get isQuiet(): boolean {
     return this.#pending.size === 0
   }
 
-  /** Reruns the calls that the actor's previous object has left unfinished. */
+  /** Reruns the calls that the actor's previous object has left unfinished. The latest goes first: it has seen the present state. */
   resume(): void {
-    for (const entry of [...this.#init.log.taskQueue.calls()]) this.#run(this.#add(entry))
+    for (const entry of [...this.#init.log.taskQueue.calls()].reverse()) this.#run(this.#add(entry))
   }
 
   /** Reruns the call after a pause, unless its caller's retry has finished it by then. */
   postpone(entry: CallEntry): void {
-    if (!this.#pending.has(entry.n)) this.#runLater(this.#add(entry))
+    if (!this.#pending.has(entry.id)) this.#runLater(this.#add(entry))
   }
 
   stop(): void {
@@ -69,27 +72,27 @@ export class Finisher {
     this.#pending.clear()
   }
 
-  /** Undefined if the call with that number needs no further run. */
-  entryOf(n: number): CallEntry | undefined {
-    const pending = this.#pending.get(n)
-    const entry = pending && this.#init.log.taskQueue.call(pending.entry.id)
-    return entry?.n === n && !entry.isInterrupted ? entry : undefined
-  }
-
   /** Whether a new call has to wait for an unfinished one of its caller: a compensation must not overtake what it undoes. */
   holdsBack({ id, chain, actor }: CallFrame): boolean {
     // A call that has come back to this actor passes: the unfinished call may be waiting for it, which would be a deadlock.
     if (chain.length > 1 && chain.includes(actor)) return false
-    if (id.caller === this.#self && this.#pending.has(id.n)) return false
-    return this.#pending.keys().some((n) => {
-      const { by, ofStep } = this.entryOf(n) ?? {}
-      return ofStep && by?.caller === id.caller && by.n <= id.n
+    return this.#pending.keys().some((entryId) => {
+      const { by, ofStep } = this.#unfinished(entryId) ?? {}
+      if (!ofStep || by === undefined) return false
+      if (isBoot(id.caller)) return actorOfCaller(by.caller)?.actor === chain.at(-1) // A read has no number of its actor.
+      return by.caller === id.caller && by.n <= id.n
     })
   }
 
-  #add(entry: CallEntry): UnfinishedCall {
-    const pending = { entry, pause: new Backoff(AGAIN_FIRST_MS, AGAIN_MOST_MS) }
-    this.#pending.set(entry.n, pending)
+  /** Undefined if the call needs no further run. */
+  #unfinished(id: string): CallEntry | undefined {
+    const entry = this.#init.log.taskQueue.call(id)
+    return entry?.isPaused ? undefined : entry
+  }
+
+  #add({ id, method }: CallEntry): UnfinishedCall {
+    const pending = { id, method, pause: new Backoff(AGAIN_FIRST_MS, AGAIN_MOST_MS) }
+    this.#pending.set(id, pending)
     return pending
   }
 
@@ -98,60 +101,71 @@ export class Finisher {
   }
 
   #run(pending: UnfinishedCall): void {
-    const { n } = pending.entry
-    const entry = this.entryOf(n)
-    if (entry === undefined) return void this.#pending.delete(n)
-    const frame = { ...this.#frameOf(entry), ...(entry.progress && this.#ofCaller(entry.progress)) }
+    const entry = this.#unfinished(pending.id)
+    if (entry === undefined) return void this.#pending.delete(pending.id)
+    const frame = this.#frameOf(entry)
     const reply: Reply = (answer) => this.#answered(pending, answer)
-    if (frame.leftMs > 0) return this.#receive(frame, reply, entry.progress !== undefined)
+    if (frame.leftMs > 0) return this.#resume(frame, reply, entry.waiter.alarm)
     const late = `the time-out of ${frame.actor}.${frame.method} was over before the call could go on from its checkpoint`
     reply({ kind: 'error', error: toFrame(new MeshError('CALL_TIMEOUT', late, { executed: 'unknown' })) })
   }
 
-  /** A call that continues from a checkpoint keeps its original ID, so the caller's retry joins the rerun, and can cancel it. */
-  #ofCaller({ call, deadline }: CallProgress): Partial<CallFrame> {
-    const storedMs = deadline === undefined ? DEFAULT_TIMEOUT_MS : deadline - this.#init.services.clock.wall()
-    // The deadline of a nested call may have been only the end of a lease, which was renewed after the checkpoint.
-    const leftMs = call.path === '' ? storedMs : Math.max(storedMs, DEFAULT_TIMEOUT_MS)
-    return { id: call, leftMs, isTimed: deadline === undefined ? undefined : true, alarm: true }
-  }
-
   #answered(pending: UnfinishedCall, answer: Answer): void {
     const { entry: actor, services } = this.#init
-    const { n, method } = pending.entry
-    if (answer.kind === 'waiting' || answer.kind === 'running' || !this.#pending.has(n)) return
-    const unfinished = this.entryOf(n)
-    const goesOn = unfinished !== undefined && isTemporary(answer)
+    const { id, method } = pending
+    if (answer.kind === 'waiting' || answer.kind === 'running' || this.#pending.get(id) !== pending) return
+    const unfinished = this.#unfinished(id)
+    const goesOn = unfinished !== undefined && isTemporary(answer, unfinished)
     if (goesOn) this.#runLater(pending)
-    else this.#pending.delete(n)
+    else this.#pending.delete(id)
     if (answer.kind !== 'error') return
     if (unfinished !== undefined && !goesOn) this.#refused(unfinished, answer.error)
     const next = goesOn ? 'will be retried' : 'may stay half done'
     services.warn(actor, `an interrupted call of ${method} failed, and ${next}`, plainError(answer.error))
   }
 
-  #frameOf({ n, key, method, args, version, seed, ofStep }: CallEntry): CallFrame {
+  #frameOf(entry: CallEntry): CallFrame {
+    const { key, method, args, version, seed, ofStep, progress } = entry
+    const { id, deadline, failures, retryOf, sender } = entry.waiter
+    const { key: actor, incarnation, epoch } = this.#init.entry
     return {
-      ...ownCall(this.#init.entry, n, FROM_TASK_QUEUE),
+      kind: 'call',
+      token: '',
+      id,
       lowWaterMarks: { own: 0, all: 0 },
+      chain: [],
+      actor,
+      incarnation,
+      epoch,
       method,
       args,
       version,
       key,
       seed,
       ofStep,
+      failures,
+      retryOf,
+      sender,
+      alarm: true, // The method may be one that only the actor itself can call.
       lost: 1, // The call may have crashed its last host, so ask for a poison check.
-      leftMs: FINISH_MS,
+      leftMs: this.#leftMs(entry),
+      isTimed: progress && deadline !== undefined ? true : undefined,
     }
   }
 
-  get #self(): CallerId {
-    const { key, incarnation } = this.#init.entry
-    return actorCaller(key, incarnation)
+  /** A call without checkpoints is finished whatever its time-out was. A computation keeps its time-out, or its lease. */
+  #leftMs(entry: CallEntry): number {
+    const { id, deadline } = entry.waiter
+    if (isTask(entry)) return NO_LIMIT_MS
+    if (entry.progress === undefined) return FINISH_MS
+    const storedMs = deadline === undefined ? DEFAULT_TIMEOUT_MS : deadline - this.#init.services.clock.wall()
+    // The deadline of a nested call may have been only the end of a lease, which was renewed after the checkpoint.
+    return id.path === '' ? storedMs : Math.max(storedMs, DEFAULT_TIMEOUT_MS)
   }
 }
 
-const isTemporary = (answer: Answer): boolean =>
-  answer.kind === 'error'
-    ? answer.isInterrupted === true || answer.isPostponed === true || answer.error.code === 'QUARANTINED'
-    : answer.kind !== 'result'
+function isTemporary(answer: Answer, entry: CallEntry): boolean {
+  if (answer.kind !== 'error') return answer.kind !== 'result'
+  if (answer.isInterrupted || answer.isPostponed) return true
+  return answer.error.code === 'QUARANTINED' && !isTask(entry) // The sender makes a dead letter of it [call-has-one-owner].
+}

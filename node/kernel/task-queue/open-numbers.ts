@@ -2,7 +2,7 @@
 // below which a target may forget the results of this actor's calls.
 
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
-import { openNumberOf, type TaskQueue } from '../../../checkpoint/records/task-queue.ts'
+import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { Ascending, type AscendingNode } from '../call/call-numbers.ts'
@@ -45,7 +45,7 @@ export class OpenNumbers {
     this.#floor = () => numbersFrom(generation(), epoch)
     for (const { n, target } of [...taskQueue.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
     for (const { n } of taskQueue.alarms()) this.openRun(n)
-    for (const call of taskQueue.calls()) this.openRun(openNumberOf(call))
+    for (const { n } of taskQueue.calls()) this.openRun(n)
     for (const n of taskQueue.sections.openNumbers) this.openRun(n)
   }
 
@@ -92,21 +92,23 @@ export class OpenNumbers {
     return Math.min(this.#all.lowest ?? this.#aboveAll(), ...(this.#runs ?? []))
   }
 
-  /** Like {@link lowest}, but ignores `n`, whose nested calls will never be repeated. */
-  lowestBut(n: number): number {
-    const others = [...this.#sends.keys(), ...(this.#runs ?? [])].filter((other) => other !== n)
-    return others.reduce((a, b) => Math.min(a, b), this.#aboveAll())
+  /**
+   * The marks for a nested write with the number `n`. A paused call may keep its number for weeks. Without the `confirmed` range,
+   * every target would keep the results of all later calls for that long.
+   */
+  marksOfNested(n: number, target: ActorKey): CallLowWaterMarks {
+    const to = Math.min(n, this.lowestTo(target)) // The stored error of a send is confirmed by these marks too.
+    let all = to
+    let from = 0
+    for (const open of this.#runs ?? []) {
+      all = Math.min(all, open)
+      if (open < to) from = Math.max(from, open + 1)
+    }
+    return all < from && from < to ? { own: 0, all, confirmed: [from, to] } : { own: 0, all }
   }
 
   lowestTo(target: ActorKey): number {
     return this.#byTarget.get(target)?.lowest ?? this.#aboveAll()
-  }
-
-  /** The closed numbers right below `lowestTo(target)`, if a lower one is open. Only for an actor whose tasks are all sends. */
-  closedBefore(target: ActorKey): Pick<CallLowWaterMarks, 'confirmed'> {
-    const to = this.lowestTo(target)
-    const lower = this.#sends.get(to)?.amongAll.lower
-    return lower !== undefined && lower.n + 1 < to ? { confirmed: [lower.n + 1, to] } : {}
   }
 
   #aboveAll(): number {

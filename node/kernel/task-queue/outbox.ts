@@ -32,7 +32,6 @@ import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import type { DeliveryOutcome } from '../call/client.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
-import { attemptOf } from '../messages/frames.ts'
 import { isAppOutbox } from '../type/reserved.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import {
@@ -45,7 +44,6 @@ import {
   JOBS,
   NOT_KEPT,
   nextAttemptAt,
-  OVERTAKEN,
   retryInMs,
 } from './failed-work.ts'
 import {
@@ -77,8 +75,6 @@ interface OutboxInit {
   /** Resolves when the record is acknowledged. Throws or rejects if the actor has left this peer. */
   readonly commit: (changes: readonly TaskQueueChange[]) => Promise<void>
 }
-
-const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to other actors.'
 
 /** The key of one FIFO queue, or "line": usually the target, or the number of a send that has a line to itself. */
 type SendQueueKey = ActorKey | number
@@ -174,21 +170,19 @@ export class Outbox {
     const { services, actor } = this.#init
     const { n, target, init, method } = entry
     const origin: CallIssuer = entry.origin ?? (isAppOutbox(actor) ? {} : { from: actor })
-    const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
-    // A resumed run gets one attempt: the results of its earlier nested calls may be gone, and only an operator may repeat them.
-    const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
+    const policy = services.target(target, init).info?.retry ?? DEFAULT_RETRY
     let { failures = 0, retryAt, seed } = entry
     for (;;) {
       // Capped, because another owner's clock may have set `retryAt`.
       if (retryAt !== undefined)
         await this.#pause(queue, Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
-      const { error, isInterrupted } = await this.#deliver(queue, { ...entry, failures, seed })
+      const { error, answer } = await this.#deliver(queue, { ...entry, failures, seed })
       queue.askedAt = undefined
       services.sleepers.answered(target, this.#init.stalled?.delete(target) === true)
       if (this.#stopped) return
       if (error === undefined) break
       failures++
-      const keepsCalls = isInterrupted === true || isQuarantined(error) // [interrupted-call-keeps-number]
+      const keepsCalls = answer?.isInterrupted === true || isQuarantined(error) // [interrupted-call-keeps-number]
       if (seed && !keepsCalls) seed = afterThrow(seed)
       let pauseMs =
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
@@ -202,7 +196,7 @@ export class Outbox {
       let change: TaskQueueChange = ['answered', n]
       if (retryAt !== undefined) change = ['threw', n, retryAt, keepsCalls]
       else if (!isDropped && this.#hasRoomForLetter(entry))
-        change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, keepsCalls) // [failed-send-is-dead-letter]
+        change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, answer) // [failed-send-is-dead-letter]
       const report = retryAt === undefined ? this.#reportOf(entry, causeOf(error).cause) : []
       await this.#commit(change, ...report) // The failure is durable before the line continues [sends-in-order].
       const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
@@ -255,11 +249,7 @@ export class Outbox {
     const { n, target, incarnation, method, args, init, version, trace, failures, origin, seed } = entry
     // Dead letters are not numbered in order, so their mark is the lowest number of all [failed-send-is-dead-letter].
     const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target))
-    const isOfApp = isAppOutbox(actor)
-    // Unrelated targets share the app's outbox. Without the range, one that is stuck would make the actors that the others call
-    // keep all their results.
-    const range = () => isOfApp && target !== DEAD_LETTERS && open.closedBefore(target)
-    const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest(), ...range() }) // [send-open-until-removed]
+    const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
     // While the sender slept, it could not see whether this send crashed the target's host.
     const mayHaveCrashed = n <= (this.#init.sleptWith ?? 0) && services.hasCrashed(target)
     const call = {
@@ -272,14 +262,14 @@ export class Outbox {
       identity: { id: { caller, n, path: '' }, lowWaterMarks }, // [sender-is-incarnation]
       timeoutMs: NO_LIMIT_MS,
       retries: -1,
-      needsKnownType: isOfApp,
+      needsKnownType: isAppOutbox(actor),
       signal: undefined,
       lost: mayHaveCrashed || isSuspect || n <= deliveredUpTo ? 1 : 0,
       onLost,
       trace,
       failures, // [send-retry-keeps-number]
       seed,
-      resumes: origin?.resumes,
+      resumes: failures ? undefined : origin?.resumes, // The first attempt may have ended the half-done call.
       key: origin?.key,
       retryOf: origin?.send,
       after, // [send-names-predecessor]
@@ -305,15 +295,14 @@ function deadLetterOf(
   entry: SendEntry,
   attempts: number,
   error: unknown,
-  keepsCalls: boolean,
+  answer: DeliveryOutcome['answer'],
 ): TaskQueueChange {
   const { n, target, incarnation, method, args, init, version, seed } = entry
   const origin: CallIssuer = entry.origin ?? (isAppOutbox(actor) ? {} : { from: actor, send: { caller, n } })
   const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
-  const id = { caller, n, path: '' }
-  const { cause, code } = causeOf(error)
-  const ifNotRun = code === OVERTAKEN ? origin.resumes : undefined
-  const resumes = keepsCalls ? (origin.resumes ?? attemptOf({ id, failures: seed?.throws })) : ifNotRun
+  // A method that has run says whether it is half done. After a refusal, the call is as it was before.
+  const hasRun = answer !== undefined && !answer.isRefusal
+  const resumes = hasRun ? answer.isHalfDone : origin.resumes
   return deadLetter(n, {
     origin: { ...origin, resumes },
     seed,
@@ -324,7 +313,6 @@ function deadLetterOf(
     init,
     version,
     attempts,
-    cause: origin.resumes && !resumes ? `${CALLS_AGAIN} ${cause}` : cause,
-    code,
+    ...causeOf(error),
   })
 }

@@ -34,7 +34,8 @@ import type { TaskQueueLists } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import { argumentsFor, hasArguments } from '../type/stored-work.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
-import { isBegun, seedOfAlarm } from './alarms.ts'
+import { halfDoneWork, isBegun, seedOfAlarm } from './alarms.ts'
+import { deadLetter } from './failed-work.ts'
 import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
 import { isSameRhythm, nextTime } from './rhythm.ts'
 import type { ProvidedWorkflows, SectionDraftInit } from './services.ts'
@@ -49,6 +50,7 @@ type RequestedAlarm = AlarmCall & { readonly isDelay: boolean }
 export interface TaskQueueDraftInit extends Pick<SectionDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
   readonly workflows: ProvidedWorkflows
   readonly actor: ActorKey
+  readonly incarnation: number
   /** A globally unique name for a task number. */
   readonly nameOf: (n: number) => string
   /** Makes references in arguments usable. */
@@ -66,13 +68,16 @@ export class TaskQueueDraft {
   #changed: Map<string, AlarmEntry | undefined> | undefined
   /** The IDs of the alarms that onActivate has set so far. Undefined in any other call. */
   readonly #setAtStart: Set<string> | undefined
+  /** A rerun has to make the same calls as this run [rerun-follows-trail]. */
+  readonly #hasTrail: boolean
   #sends = 0
   #sendBytes = 0
   #sections: object[] | undefined
 
   /** `first`: a change that the call makes whenever it succeeds, such as the removal of the alarm that it runs. */
-  constructor(init: TaskQueueDraftInit, first?: TaskQueueChange, isStart = false) {
-    this.#setAtStart = isStart ? new Set() : undefined
+  constructor(init: TaskQueueDraftInit, first?: TaskQueueChange, of?: 'start' | 'run') {
+    this.#hasTrail = of === 'run'
+    this.#setAtStart = of === 'start' ? new Set() : undefined
     this.#init = init
     this.info = init.info
     if (first !== undefined) this.#change(first)
@@ -87,7 +92,7 @@ export class TaskQueueDraft {
     return this.#init.workflows.draft(this)
   }
 
-  /** A module's draft of its section. The call has one of each class, and a new one after a checkpoint. */
+  /** A module's draft of its section. The call has one of each class. */
   section<Draft extends object>(Class: new (init: SectionDraftInit) => Draft): Draft {
     this.#sections ??= []
     const known = this.#sections.find((draft): draft is Draft => draft instanceof Class)
@@ -114,21 +119,17 @@ export class TaskQueueDraft {
   }
 
   /**
-   * For a checkpoint: returns the changes so far, and starts afresh. The last change of the running `alarm` stays in the draft,
-   * because the alarm has to be retried if its method throws later.
+   * For a checkpoint: the changes, without those of the running `alarm`. The last of those is `ofAlarm`. It has to wait for the
+   * end of the call, because the alarm is retried if its method throws later.
    */
-  takeChanges(alarm: string | undefined): {
+  changesBeside(alarm: string | undefined): {
     readonly changes: readonly TaskQueueChange[]
-    readonly ofAlarm?: TaskQueueChange | undefined
+    readonly ofAlarm: TaskQueueChange | undefined
   } {
-    const all = this.changes.splice(0)
     const isOfAlarm = ([kind, id]: TaskQueueChange): boolean =>
       (kind === 'set' || kind === 'gone') && id === alarm
-    const ofAlarm = all.findLast(isOfAlarm)
-    this.#changed = this.#sections = this.#seedCounts = undefined
-    this.#sends = this.#sendBytes = 0
-    if (ofAlarm !== undefined) this.#change(ofAlarm)
-    return { changes: all.filter((change) => !isOfAlarm(change)), ofAlarm }
+    const changes = this.changes.filter((change) => !isOfAlarm(change))
+    return { changes, ofAlarm: this.changes.findLast(isOfAlarm) }
   }
 
   send(
@@ -191,8 +192,9 @@ export class TaskQueueDraft {
         `${info.name} has ${MAX_ALARMS} alarms, which is its limit (${taskQueue.alarmCount} before this call). Give alarms that replace each other the same id, or keep a list in the state and use one alarm`,
       )
     }
-    const drawn = known === undefined ? take() : 0
-    const own = known ?? `${this.#setAtStart && every !== 0 ? OF_START : '#'}${drawn}`
+    const given = known ?? this.#repeatableId()
+    const drawn = given === undefined ? take() : 0
+    const own = given ?? `${this.#setAtStart && every !== 0 ? OF_START : '#'}${drawn}`
     const kept = this.#alarmWhoseTimeStays(own, wanted, now)
     this.#setAtStart?.add(own)
     // onActivate sets a due alarm again. The due run moves to a new ID, and so is not deferred [activation-delays-no-alarm].
@@ -212,8 +214,17 @@ export class TaskQueueDraft {
       ...(seedId && { seedId }),
       ...(version !== undefined && { version }),
     }
+    if (kept === undefined) this.#reportIfHalfDone(own) // A kept alarm keeps its seed, and so finishes its run.
     this.#change(['set', own, time, every, method, args, drawn, ...ending(extras)])
     return own
+  }
+
+  /** A new alarm's ID that a rerun draws again, as it would not a task number. The method may pass the ID to another actor. */
+  #repeatableId(): string | undefined {
+    const seedId = this.#hasTrail && this.#seedFor('alarm ID')
+    if (!seedId) return undefined
+    const id = `#${Buffer.from(seedId, 'base64url').readBigUInt64BE()}`
+    return this.#find(id) === undefined ? id : undefined // Work that a restore has brought back has its old seed.
   }
 
   /** For an alarm without an ID: the ID of the existing alarm that it repeats or replaces, if any [alarms-do-not-multiply]. */
@@ -257,8 +268,16 @@ export class TaskQueueDraft {
   /** Returns whether an alarm with this ID existed. */
   cancel(id: string): boolean {
     if (this.#find(id) === undefined) return false
+    this.#reportIfHalfDone(id)
     this.#change(['gone', id])
     return true
+  }
+
+  /** Call it before the alarm is cancelled or replaced. The running alarm is never reported: its own change is in this draft. */
+  #reportIfHalfDone(id: string): void {
+    const alarm = this.#find(id)
+    const work = alarm && halfDoneWork(this.#init.taskQueue, this.#init, alarm)
+    if (work !== undefined) this.#change(deadLetter(this.#init.take(), work))
   }
 
   deleteSelf(): void {

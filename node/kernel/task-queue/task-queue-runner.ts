@@ -2,11 +2,12 @@
 // companions, and keeps the task numbers open until the records that end their work are acknowledged.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import { isEnding } from '../../../checkpoint/records/records.ts'
 import {
   type AlarmEntry,
+  type CallEntry,
   type CallProgress,
-  openNumberOf,
   type SendEntry,
   sendLine,
   type TaskQueue,
@@ -21,7 +22,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { isAppOutbox, isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Alarms, afterRun, seedOfAlarm } from './alarms.ts'
-import { JOBS } from './failed-work.ts'
+import { DEAD_LETTERS, JOBS } from './failed-work.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { TaskQueueServices } from './services.ts'
@@ -79,17 +80,17 @@ export const changesSectionsVisibly = (changes: readonly TaskQueueChange[]): boo
 export const changesAlarms = (changes: readonly TaskQueueChange[]): boolean =>
   changes.some(([kind]) => OF_ALARMS.has(kind))
 
-/** The identifying fields of a `CallFrame` for a call that the task queue makes to its own actor. */
-export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: number, path: string) {
-  const id = { caller: actorCaller(actor, incarnation), n, path }
-  return { kind: 'call', token: '', id, chain: [], actor, incarnation, epoch } as const
-}
+/** Unlike other tasks, a dead letter does not wait for a provisional actor to be created: it tells of a first call that has failed. */
+const isLetter = (change: TaskQueueChange): boolean => change[0] === 'send' && change[2] === DEAD_LETTERS
 
-/** An actor keeps the last checkpoints of so many failed sends and alarms. */
-const MAX_FAILED_CHECKPOINTS = 100
+/** An actor keeps so many paused calls for the retries of their dead letters. */
+const MAX_FAILED_CALLS = 100
+/** How often an actor looks for paused calls that nobody will repeat. Under overload it may have thousands. */
+const SWEEP_MS = 1000
 
-/** Whether the checkpoint is that of a send or an alarm, which may return under another ID, as the retry of a dead letter. */
-const isOfSend = ({ call }: CallProgress): boolean => call.path === '' && !isBoot(call.caller)
+/** Whether a dead letter may repeat the call. A sender makes the letter of its send without telling the target. */
+const mayReturnAsLetter = ({ hasLetter, waiter: { id } }: CallEntry): boolean =>
+  hasLetter || (id.path === '' && !isBoot(id.caller))
 
 export class TaskQueueRunner {
   readonly #init: TaskQueueDelegate
@@ -104,6 +105,7 @@ export class TaskQueueRunner {
   #paused: SendEntry[] | undefined
   /** The targets that had not answered when the actor fell asleep. */
   #stalled: readonly ActorKey[] | undefined
+  #sweptAt = Number.NEGATIVE_INFINITY
   #hasStarted = false
   #stopped = false
   /** The highest task number from before this object started. Only sends up to it are known to be acknowledged. */
@@ -119,9 +121,12 @@ export class TaskQueueRunner {
 
   /** Resumes the stored work, which is acknowledged. Sends of onActivate follow once their record is, too [send-after-commit]. */
   start(): void {
-    if (this.#hasStarted || this.#init.log.absence !== undefined) return
+    const { taskQueue, absence } = this.#init.log
+    if (absence === 'provisional')
+      for (const entry of taskQueue.sends())
+        if (entry.target === DEAD_LETTERS && entry.n <= this.#lastBeforeStart) this.#send(entry)
+    if (this.#hasStarted || absence !== undefined) return
     this.#hasStarted = true
-    const { taskQueue } = this.#init.log
     const note = this.#stopped ? undefined : this.#services.sleepers.take(this.#init.entry.key)
     this.#stalled = note?.stalled
     if (note) for (const companion of this.#live.companions) companion.inherit?.(note)
@@ -133,7 +138,10 @@ export class TaskQueueRunner {
   /** Call this before the record that creates the actor. Until that record, onActivate's tasks wait [first-success-creates]. */
   created(): void {
     const { log } = this.#init
-    const held = Array.from(log.taskQueue.sends(), (send): TaskQueueChange => ['send', ...sendLine(send)])
+    const held = Array.from(
+      log.taskQueue.sends(),
+      (send): TaskQueueChange => ['send', ...sendLine(send)],
+    ).filter((change) => !isLetter(change))
     this.#hasStarted = true
     log.whenDurable(log.sequence + 1).then(
       () => {
@@ -232,15 +240,24 @@ export class TaskQueueRunner {
   }
 
   /** The draft for one call. An alarm's run begins with the alarm's own change. `seen`: a transaction's view of the queue. */
-  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue, progress?: CallProgress): TaskQueueDraft {
+  draft(alarm: AlarmEntry | undefined, seen?: TaskQueue): TaskQueueDraft {
     const init = seen ? { ...this.#forDraft, taskQueue: seen } : this.#forDraft
-    const first = alarm && (progress?.ofAlarm ?? afterRun(alarm, this.#services.clock.wall()))
-    return new TaskQueueDraft(init, first)
+    return new TaskQueueDraft(init, this.#afterRun(alarm))
+  }
+
+  /** The draft for a `WriteRun`, which may go on from a checkpoint. */
+  draftOfRun(alarm: AlarmEntry | undefined, progress: CallProgress | undefined): TaskQueueDraft {
+    const first = (alarm && progress?.ofAlarm) ?? this.#afterRun(alarm)
+    return new TaskQueueDraft(this.#forDraft, first, 'run')
+  }
+
+  #afterRun(alarm: AlarmEntry | undefined): TaskQueueChange | undefined {
+    return alarm && afterRun(alarm, this.#services.clock.wall())
   }
 
   /** The draft for onActivate, in which setting an alarm again defers nothing (task-queue-draft.ts). */
   draftOfStart(): TaskQueueDraft {
-    return new TaskQueueDraft(this.#forDraft, undefined, true)
+    return new TaskQueueDraft(this.#forDraft, undefined, 'start')
   }
 
   /** Not cached, because building it is cheap, and a host has many idle actors. */
@@ -255,6 +272,7 @@ export class TaskQueueRunner {
       wall: () => clock.wall(),
       workflows,
       actor: key,
+      incarnation,
       nameOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
   }
@@ -265,44 +283,31 @@ export class TaskQueueRunner {
     return this.#init.log.taskQueue.callCount === 0 ? answered : [...answered, ...this.#expiredCalls()]
   }
 
-  /**
-   * Ends interrupted calls whose keys have expired without a repeat. They would hold down the low-water marks.
-   *
-   * A send or an alarm with a checkpoint gives up only its number. Its dead letter may be retried at any time, and without the
-   * seed of that checkpoint it would draw the IDs of its first rounds again.
-   */
-  *#expiredCalls(): Iterable<TaskQueueChange> {
+  /** Ends the paused calls that nobody will repeat. */
+  #expiredCalls(): readonly TaskQueueChange[] {
     const wall = this.#services.clock.wall()
-    const failedSends: string[] = []
-    for (const { id, key, until, ofStep, isInterrupted, progress } of this.#init.log.taskQueue.calls()) {
-      // A step's call and a call with a checkpoint never expire: the `Finisher` reruns them.
-      if (!isInterrupted && (ofStep || progress)) continue
-      if (progress && !key && isOfSend(progress)) {
-        failedSends.push(id)
-        if (until <= wall && progress.n > 0) yield ['checkpoint', id, until, { ...progress, n: 0 }]
-      } else if (until <= wall || (progress && !key && this.#isAbandoned(progress))) yield ['ended', id]
-    }
-    for (const id of failedSends.slice(0, -MAX_FAILED_CHECKPOINTS)) yield ['ended', id]
+    if (Math.abs(wall - this.#sweptAt) < SWEEP_MS) return []
+    this.#sweptAt = wall
+    const isOver = (call: CallEntry): boolean => call.until <= wall || (!call.key && this.#isAbandoned(call))
+    const over = [...this.#init.log.taskQueue.calls()].filter((call) => call.isPaused && isOver(call))
+    const kept = new Set(over.filter(mayReturnAsLetter).slice(-MAX_FAILED_CALLS))
+    return over.filter((call) => !kept.has(call)).map(({ id }) => ['ended', id])
   }
 
   /** Whether the caller will never repeat the call. */
-  #isAbandoned({ call }: CallProgress): boolean {
+  #isAbandoned({ waiter: { id } }: CallEntry): boolean {
     const { log, services } = this.#init
-    return services.isGone(call.caller) || log.calls.lookup(call).kind === 'expired'
+    return services.isGone(id.caller) || log.calls.lookup(id).kind === 'expired'
   }
 
-  /** The task number for a step or a call with a key, and the low-water mark of its nested calls [enqueue-before-calling-out]. */
-  numberOf(entry: { readonly n: number } | undefined): { readonly n: number; readonly lowWaterMark: number } {
-    const open = this.#neededNumbers
-    const n = entry?.n || open.take()
-    return { n, lowWaterMark: Math.min(n, open.lowest()) }
+  /** A new task number [task-numbers-increase]. */
+  takeNumber(): number {
+    return this.#neededNumbers.take()
   }
 
-  /** The low-water mark after a checkpoint. Ignores the running alarm's or send's own number, which may stay open for hours. */
-  lowWaterMarkAfter({ n, call }: CallProgress): number {
-    const { key, incarnation } = this.#init.entry
-    const own = call.path === '' && call.caller === actorCaller(key, incarnation) ? call.n : 0
-    return Math.min(n, this.#neededNumbers.lowestBut(own))
+  /** The low-water marks for a write to `target`, from the call or step with the task number `n`. */
+  marksOfNested(n: number, target: ActorKey): CallLowWaterMarks {
+    return this.#neededNumbers.marksOfNested(n, target)
   }
 
   /** Every commit of task-queue changes has to go through here, which opens and closes their numbers and starts their work. */
@@ -320,10 +325,10 @@ export class TaskQueueRunner {
     for (const change of changes) {
       if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
       else if (change[0] === 'begun') this.#neededNumbers.openRun(change[2])
-      else if (change[0] === 'entered' || change[0] === 'checkpoint')
-        this.#neededNumbers.openRun(openNumberOf(log.taskQueue.call(change[1])))
+      else if (change[0] === 'entered') this.#neededNumbers.openRun(change[1].n)
+      else if (change[0] === 'updated') this.#neededNumbers.openRun(change[2].n ?? 0)
     }
-    const runnable = this.#isProvisional ? [] : changes
+    const runnable = this.#isProvisional ? changes.filter(isLetter) : changes
     void log.whenDurable(log.sequence).then(
       () => this.#acknowledged(runnable, closing),
       () => {}, // the actor has ended here
@@ -392,10 +397,8 @@ export class TaskQueueRunner {
     const { taskQueue } = this.#init.log
     return changes.flatMap((change) => {
       if (change[0] === 'answered') return change[1]
-      if (change[0] === 'ended' || change[0] === 'checkpoint') {
-        const before = openNumberOf(taskQueue.call(change[1]))
-        return before && before !== (change[0] === 'checkpoint' && change[3].n) ? before : []
-      }
+      if (change[0] === 'ended' || (change[0] === 'updated' && change[2].n === 0))
+        return taskQueue.call(change[1])?.n || []
       if (change[0] === 'failed' && change[3]) return [] // [interrupted-call-keeps-number]
       if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
       const n = taskQueue.alarm(change[1])?.n ?? 0
@@ -469,20 +472,17 @@ export class TaskQueueRunner {
   /** The alarm's run as a call of the actor to itself. */
   #frameOf(alarm: AlarmEntry): CallFrame {
     const { n, method, args, version, trace } = alarm
-    const call = ownCall(this.#init.entry, n, '')
-    const open = this.#neededNumbers
-    // A getter, so that the mark is read when the method has its turn. Until then, an earlier call may hold numbers that are not
-    // recorded yet [send-open-until-removed].
-    const lowWaterMarks = {
-      own: 0,
-      get all() {
-        return open.lowest()
-      },
-    }
+    const { key: actor, incarnation, epoch } = this.#init.entry
     return {
-      ...call,
-      seed: seedOfAlarm(call.actor, alarm),
-      lowWaterMarks,
+      kind: 'call',
+      token: '',
+      id: { caller: actorCaller(actor, incarnation), n, path: '' },
+      lowWaterMarks: { own: 0, all: 0 },
+      chain: [],
+      actor,
+      incarnation,
+      epoch,
+      seed: seedOfAlarm(actor, alarm),
       method,
       args,
       version,

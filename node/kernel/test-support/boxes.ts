@@ -47,9 +47,9 @@ export class Box extends Actor<{ items: string[]; changes: number }> {
   }
   async pile() {
     await pause.promise
-    while (this.state.items.length < 3) {
+    if (this.state.items.length < 3) {
       this.state.items.push('pile')
-      await this.checkpoint()
+      return this.checkpoint()
     }
   }
   pileLater() {

@@ -39,11 +39,12 @@ async function isErased(
   { mesh, reader }: InspectionParts,
   { journal }: Extent,
   actor: ActorKey,
-  [incarnation, onlySnapshot]: NameInJournal,
+  [incarnation, onlySnapshot, hasQuotes]: NameInJournal,
   newest: NewestRecords | undefined,
 ): Promise<boolean> {
   // The journal has records of an incarnation that was deleted [inspect-every-name].
   if (newest?.incarnation !== incarnation) return true
+  if (hasQuotes) return true // A trail of this actor may have an answer of a deleted one.
   const hasOnlyNewest = newest.segment.journal === journal && newest.sequence === onlySnapshot
   if (!isTombstone(newest)) return erasesHistory(actor) && !hasOnlyNewest
   if (!hasOnlyNewest || newest.absence !== 'stopped') return true

@@ -21,7 +21,7 @@ function game(more: ActorOptions = {}, inTick: (room: Actor) => unknown = () => 
       this.state.ticks++
       this.state.ms += elapsedMs
       await inTick(this)
-      if (more.durability === 'manual' && this.state.ticks % 10 === 0) await this.checkpoint()
+      if (more.durability === 'manual' && this.state.ticks % 10 === 0) this.schedule.after(0, this.open)
     }
   }
   return { Room, seen }

@@ -80,6 +80,7 @@ export class WatchReader implements Watch<unknown> {
   constructor(init: WatchReaderInit) {
     this.#init = init
     this.#timeoutMs = timeoutOf(init.options)
+    this.#scope?.usesUnstorable(`a watch of ${init.target.key}`)
   }
 
   get live(): boolean {

@@ -347,13 +347,13 @@ describe('the end of a worker affects only its actor, which continues from its l
   })
 })
 
-test('a stopped actor leaves no thread behind, and onDeactivate may call', async () => {
+test('a stopped actor leaves no thread behind, and onDeactivate may send', async () => {
   await isolated('short').add(1)
   expect(threadsOf('Isolated/short')).toBeGreaterThan(0)
   const ends = await plain('ends').add(0)
   await node.deleteActor('Isolated', 'short', { keepName: true })
   await expect.poll(() => threadsOf('Isolated/short'), { timeout: 30_000 }).toBe(0)
-  expect(await plain('ends').add(0)).toBe(ends + 1)
+  await expect.poll(() => plain('ends').add(0)).toBe(ends + 1)
 })
 
 test('a workflow in a worker is cancelled in all its branches, and survives a step that ends the thread', async () => {

@@ -61,6 +61,7 @@ export type ToWorker =
       readonly seed: Seed | undefined
       readonly chain: readonly ActorKey[]
       readonly hasTaskQueue: boolean
+      readonly mayCheckpoint: boolean | undefined
       readonly extension: number
       readonly place: FlowScope['place'] | undefined
       /** Lets the peer's thread take the run back. Undefined if the worker has no other run that could hold this one up. */

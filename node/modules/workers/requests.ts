@@ -115,9 +115,11 @@ export class WorkerRequests {
     nextState: (_: number, watch: number, isFresh: boolean) =>
       outside(async () => this.#watches.get(watch)?.[isFresh ? 'fresh' : 'next']()),
     /** Waits at the output gate. */
-    pass: (_: number, run: number) => this.#inOpenRun(run, (scope) => scope.pass()),
-    checkpoint: (_: number, run: number, patches: Uint8Array | undefined, hasUsedIds: boolean) =>
-      this.#inOpenRun(run, (scope) => outside(() => scope.save(patches, hasUsedIds))),
+    pass: async (_: number, run: number) => {
+      const scope = this.#init.scope(run)
+      if (scope?.open !== true) throw overText('a feed or a watch')
+      return scope.pass().then(nothing)
+    },
     flow: (_: number, run: number, request: FlowRequest) =>
       outside(async () => flowOf(this.#init.scope(run))?.ask(request)),
   } satisfies Record<string, (call: number, ...args: never[]) => Promise<Uint8Array | undefined>>
@@ -133,6 +135,9 @@ export class WorkerRequests {
       this.#watches.get(watchOrFeed)?.close()
       this.#watches.delete(watchOrFeed)
     },
+    /** The run has opened a feed or a watch, which the peer's thread follows outside of the run's scope. */
+    unstorable: (run: number | undefined, what: string) =>
+      (run === undefined ? undefined : this.#init.scope(run))?.usesUnstorable(what),
     abort: (call: number) => this.#aborts.get(call)?.abort(),
   }
 
@@ -188,11 +193,6 @@ export class WorkerRequests {
   #relay(watch: number, open: () => Watch<unknown>): void {
     const relayed = outside(() => new RelayedWatch(open))
     this.#watches.set(watch, relayed)
-  }
-
-  #inOpenRun(run: number, work: (scope: CallScope) => Promise<void>): Promise<undefined> {
-    const scope = this.#init.scope(run)
-    return scope?.open === true ? work(scope).then(nothing) : Promise.reject(overText('this.checkpoint'))
   }
 
   #settle(call: number, work: Promise<Uint8Array | undefined>): void {

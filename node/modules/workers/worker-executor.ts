@@ -254,6 +254,7 @@ class WorkerExecutor implements Executor {
         seed: scope.seed?.(),
         chain,
         hasTaskQueue,
+        mayCheckpoint: scope.mayCheckpoint,
         kind,
         method,
         args,

@@ -10,7 +10,6 @@ import type { ActorClasses, ActorContext, AnyActor } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Services } from '../../api/services.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
-import { afterCheckpoint } from '../../kernel/call/keys.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import { Context, type ContextServices } from '../../kernel/execute/context.ts'
 import type { Invocation, MethodOutcome, StateVersion } from '../../kernel/execute/executor.ts'
@@ -88,7 +87,7 @@ export class WorkerSide {
     }
     const { maxBytes, init } = start
     const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
-    const limits = { maxBytes, makeRef, clock }
+    const limits = { maxBytes, makeRef }
     this.#makeExecutor = () => {
       const context = new Context(start.context, reachable)
       const instance =
@@ -167,6 +166,7 @@ export class WorkerSide {
     method,
     args,
     hasTaskQueue,
+    mayCheckpoint,
     closure,
     extension,
     ifAsync,
@@ -179,7 +179,6 @@ export class WorkerSide {
     if (place === 'workflow') this.#workflows.add(run)
     const ofThisRun: readonly ActorKey[] = [...chain]
     this.#peer.begin(run, ofThisRun)
-    let lastSeed = seed
     const work: Invocation = {
       kind,
       method,
@@ -189,21 +188,16 @@ export class WorkerSide {
       ifAsync,
       detach: kind === 'tracked' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
       base: this.#version(),
-      // The peer's thread makes the calls of this run, and knows their low-water marks and time limits.
+      // The peer's thread makes the calls of this run, and has their trail and time limits.
       scope: {
-        seed: seed && (() => lastSeed ?? seed),
-        save: place
-          ? undefined
-          : (checkpoint) => {
-              if (checkpoint.hasUsedIds) lastSeed &&= afterCheckpoint(lastSeed)
-              return this.#peer.checkpoint(run, checkpoint)
-            },
-        lowWaterMarks: { own: 0, all: 0 },
+        seed: seed && (() => seed),
+        mayCheckpoint,
         chain: ofThisRun,
         deadline: NO_TIME_LIMIT,
         cancellation,
         gate: () => this.#peer.pass(run),
         taskQueue: hasTaskQueue ? this.#peer.taskQueue(run) : undefined,
+        outbox: kind === 'hook' ? this.#peer.taskQueue(run) : undefined,
         lists: { workflows: () => this.#peer.workflows(run), alarms: () => this.#peer.alarms(run) },
         supervisor: place && this.#peer.flow(run, place, cancellation),
       },

@@ -1,10 +1,10 @@
 // One attempt of a step, from its record to its outcome. An attempt is the only part of a workflow that runs outside of turns, so
-// it stores nothing itself: it tells its `WorkflowRun` when it has updates or an outcome.
+// it stores only its trail itself. It tells its `WorkflowRun` when it has updates or an outcome.
 
 import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { actorCaller } from '../../../mesh/ids.ts'
+import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
 import { emittingBehind } from '../../kernel/activation/output-gate.ts'
@@ -12,6 +12,8 @@ import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
 import { type RepeatRule, type RunOutcome, ruleFor } from '../../kernel/call/repeat-rules.ts'
+import type { TrailStore } from '../../kernel/call/trail.ts'
+import type { Waits } from '../../kernel/call/waits.ts'
 import { type ErrorFrame, toFrame, typeOfFrame } from '../../kernel/messages/remote-error.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
@@ -60,6 +62,8 @@ export class StepAttempt {
   #stoppedAt = Number.POSITIVE_INFINITY
   /** A call to clean up was refused because another attempt follows. Until that attempt, the step may still hold a lock. */
   missedCleanUp = false
+  /** Set if the step has thrown after it has changed other actors: the writes that a retry would repeat. */
+  effects: string | undefined
   /** Unique among the attempts on the actor's current object. */
   id = ''
   /** The step has made updates that are not stored yet. */
@@ -74,7 +78,7 @@ export class StepAttempt {
   }
 
   get retry(): RepeatRule['retry'] {
-    return ruleFor('step', this.#outcome).retry
+    return this.effects ? 'none' : ruleFor('step', this.#outcome).retry // [throw-after-effect-is-final]
   }
 
   /** Call it in the turn that has recorded `step`. `isLast` says that no retry would follow. Rejects if the actor stops here. */
@@ -85,32 +89,38 @@ export class StepAttempt {
     timeoutMs: number | undefined,
     isLast: () => boolean,
   ): Promise<void> {
-    const { entry, info, log, taskQueue, services } = this.#parts
+    const { entry, info, log, services } = this.#parts
     const { key, method, trace } = head
     const { name, attempts: attempt } = step
     this.id = `${closure} ${attempt}`
-    const { n, lowWaterMark } = taskQueue.numberOf(step)
     await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
     // A cron job has the same seeds in every mesh. Without the mesh's ID, two meshes would send one key to an outside service.
     const stepKey = hash('sha256', `${services.taskQueue.firstMeshId()} ${key} ${name}`).slice(0, 32)
     const args = encode([stepKey, attempt, this.id])
-    const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
     const seed = (): Seed => seedOfName(key, step)
+    const sender = actorCaller(entry.key, entry.incarnation)
+    const waits = services.waits(entry.key)
+    const store = this.#trailOf(step, sender, waits)
     const calls = new NestedCalls({
-      root: id,
       seed,
+      sender,
       ofStep: true,
+      store,
       isLast: () => this.#mayCleanUp(isLast()),
     })
-    const waits = services.waits(entry.key)
+    if (calls.mismatch) {
+      this.#outcome = 'ambiguous'
+      return this.fail({ error: calls.mismatch })
+    }
     const emit = emittingBehind(() => log.whenDurable(log.sequence))
     const limitMs = timeoutMs ?? STEP_MS
     let hasTimedOut = false
     const timeOut = (): void => {
-      if (calls.hasCleanedUp) this.#outcome = 'ambiguous'
-      this.fail({ error: toFrame(tooLong(name, limitMs, calls.hasCleanedUp)) })
+      const mismatch = calls.end(true) // A short time limit must not hide that the trail has held a request back.
+      if (mismatch || calls.hasCleanedUp) this.#outcome = 'ambiguous'
+      this.fail({ error: mismatch ?? toFrame(tooLong(name, limitMs, calls.hasCleanedUp)) })
     }
     const checkTimeLimit = (): void => {
       const now = services.clock.now()
@@ -134,7 +144,6 @@ export class StepAttempt {
       {
         calls,
         seed,
-        lowWaterMarks: { own: 0, all: lowWaterMark },
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,
         isOver: () => this.#isOver,
@@ -148,10 +157,34 @@ export class StepAttempt {
     this.#stopWaiting()
     if (this.#isOver) return
     if (hasTimedOut) return timeOut()
-    const thrown = calls.ambiguity ?? ('error' in outcome ? outcome.error : undefined)
-    const [how, error] = thrown ? calls.threw(thrown) : (['returned'] as const)
-    this.#outcome = how
+    this.#conclude(calls, outcome)
+  }
+
+  #conclude(calls: NestedCalls, outcome: CodeOutcome): void {
+    const error =
+      calls.end('error' in outcome && this.#cancellation.isCancelled) ?? ('error' in outcome && outcome.error)
+    this.#outcome = error ? calls.outcomeOf(error) : 'returned'
+    if (this.#outcome === 'threw') this.effects = calls.effects
     this.#end(error ? { error } : outcome)
+  }
+
+  /** The trail is stored under the step's task number, and goes when the step gives that up. */
+  #trailOf({ name, n }: StepEntry, caller: CallerId, waits: Waits): TrailStore {
+    const { entry, log, taskQueue, services } = this.#parts
+    return {
+      title: `the step "${name}" of ${entry.key}`,
+      lines: log.taskQueue.trail(n),
+      clock: services.clock,
+      makeRef: services.makeRef,
+      save: async (lines) => {
+        const changes = [['trail', n, lines]] as const
+        if (!this.#isOver) await waits.leaving(taskQueue.record(changes, () => log.commitTaskQueue(changes)))
+      },
+      identify: (path, target) => ({
+        id: { caller, n, path },
+        lowWaterMarks: () => taskQueue.marksOfNested(n, target),
+      }),
+    }
   }
 
   /** Only the last attempt may call actors to clean up, for `GRACE_MS` after it was asked to stop [last-run-cleans-up]. */

@@ -52,6 +52,7 @@ import { workOf } from '../../kernel/activation/poison-checks.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { postponedFor } from '../../kernel/call/retries.ts'
 import type { RunOutput } from '../../kernel/call/scope.ts'
+import { whyNotRetried } from '../../kernel/call/trail.ts'
 import { Footprint, overlap } from '../../kernel/draft/footprint.ts'
 import { versionOf } from '../../kernel/execute/executor.ts'
 import { errorFrame } from '../../kernel/messages/frames.ts'
@@ -722,6 +723,8 @@ export class WorkflowRun {
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
+    if (attempt?.effects && this.#hasAttemptsLeft(open) && !(error instanceof PublicError))
+      this.#warn(whyNotRetried(`the step "${request.name}"`, attempt.effects), error)
     // The result of an earlier attempt's call has expired. Only an operator can decide to make that call again.
     const isExpired = (ending.error.cause ?? ending.error).code === 'CALL_EXPIRED'
     // A lost attempt does not count as a failure. But with `attempts: 1`, the app asks that the step runs at most once.
@@ -790,7 +793,7 @@ export class WorkflowRun {
       return false // The actor is woken when the disk has room again [promised-work-awaits-room].
     }
     if (!this.#hasSlot(open)) return false
-    const { n } = this.#parts.taskQueue.numberOf(stored) // [interrupted-step-keeps-number]
+    const n = stored?.n || this.#parts.taskQueue.takeNumber() // [interrupted-step-keeps-number]
     this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })
     return true
   }
@@ -864,15 +867,14 @@ export class WorkflowRun {
   #fail(frame: ErrorFrame): void {
     const { entry, log, taskQueue, services } = this.#parts
     const { id, key, method, args } = this.#head
-    // Close the steps' task numbers: a failed workflow may wait for weeks, and an open number makes other actors keep the results
-    // of all later calls. But if the code was unfit, an interrupted step keeps its number, to find its calls again.
+    // An interrupted step keeps its number and its trail for a retry, as `interruptedN` unless only the code was unfit.
     const steps = [...new Map([...this.#steps, ...this.#changedSteps]).values()]
     for (const step of steps)
       if (step.n > 0 && !this.#isUnfit)
         this.#changedSteps.set(step.name, { ...step, n: 0, interruptedN: step.n })
     const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
-    const letter = deadLetter(taskQueue.numberOf(undefined).n, {
+    const letter = deadLetter(taskQueue.takeNumber(), {
       origin: { from: actor, workflow: [id, key] },
       target: actor,
       incarnation,

@@ -121,7 +121,7 @@ export class Updates {
 
   #effectOf({ scope: step }: Updater, change: () => unknown, state: StateCopies): UpdateEffect {
     const draft = new Draft(state.newest, undefined, this.#unknown)
-    const { lowWaterMarks, chain, deadline, owner, strayed } = step
+    const { chain, deadline, owner, strayed } = step
     const supervisor = new FlowScope('update', flowOf(step)!.ask)
     const unused = {
       id: undefined,
@@ -129,12 +129,7 @@ export class Updates {
       cancellation: new Cancellation(),
       gate: async () => {},
     }
-    const scope = new CallScope(
-      { ...unused, lowWaterMarks, chain, deadline, supervisor },
-      owner,
-      draft,
-      strayed,
-    )
+    const scope = new CallScope({ ...unused, chain, deadline, supervisor }, owner, draft, strayed)
     try {
       const fields = scope.run(() => storing(draft, () => fieldsIn(draft, change)))
       return { ...fields, patch: draft.finish() }

@@ -244,12 +244,13 @@ export class WorkflowTable implements Section {
   }
 
   /** Adds a step to the sums, or takes it out of them. */
-  #count({ name, n, errors, end }: StepEntry, sign: 1 | -1): void {
+  #count({ name, n, interruptedN = 0, errors, end }: StepEntry, sign: 1 | -1): void {
     this.#steps += sign
     this.resultBytes += sign * (end?.value.length ?? 0)
     this.#otherBytes += sign * errors.reduce((sum, { text }) => sum + text.length, name.length)
-    if (sign < 0) this.openNumbers.delete(n)
-    else if (n > 0) this.openNumbers.add(n)
+    const open = n || interruptedN // An open number keeps its trail.
+    if (sign < 0) this.openNumbers.delete(open)
+    else if (open > 0) this.openNumbers.add(open)
   }
 }
 

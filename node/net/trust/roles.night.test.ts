@@ -189,7 +189,8 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       () => ({ method: '_reset', alarm: true }),
       ({ id }) => ({ id: { ...id, caller: host.boot } }),
       () => ({ seed: { id: 'any', at: 1 } }),
-      ({ id }) => ({ resumes: { ...id, caller: host.boot } }),
+      () => ({ resumes: true }),
+      () => ({ sender: host.boot }),
       () => ({ chain: [actorKey('Counter', 'other')] }),
       ...['jobs', 'limits', 'receipts', 'new'].map((type) => () => ({
         actor: actorKey(`mesh:${type}`, 'all'),

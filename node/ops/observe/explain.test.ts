@@ -100,7 +100,7 @@ test('a computation is told with its last checkpoint, and not as a hang', () => 
   const running = [{ method: 'train', forMs: 12_000, by: 'two', waitsFor: [], ...progress }]
   const { sentences, advice } = explain(known([seen('a', { calls: { ...IDLE, running } })]))
   expect(sentences[0]).toBe(
-    'Cart/a is busy: train has been running for 12 s, called by two. It has made 17 checkpoints, the last 4 s ago.',
+    'Cart/a is busy: train has been running for 12 s, called by two. It has begun again from a checkpoint 17 times, last 4 s ago.',
   )
   expect(advice).toEqual([expect.stringContaining('train is a computation')])
 })

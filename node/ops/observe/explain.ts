@@ -197,13 +197,13 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
   if (longest !== undefined && longest.forMs >= LONG_MS) {
     const { method, forMs, by, waitsFor, isComputing, checkpoints } = longest
     const saved = checkpoints
-      ? ` It has made ${count(checkpoints.count, 'checkpoint', 'checkpoints')}, the last ${roughly(checkpoints.agoMs)} ago.`
+      ? ` It has begun again from a checkpoint ${count(checkpoints.count, 'time', 'times')}, last ${roughly(checkpoints.agoMs)} ago.`
       : ''
     const wait = waitsFor.length === 0 ? '' : ` It waits for an answer from ${some(waitsFor)}.`
     return no(
       `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${saved}${wait}${crowd}`,
       isComputing
-        ? `${method} is a computation, so other writes wait for it. To stop it, cancel its call, or use "mesh actors restart --force ${key}".`
+        ? `${method} is a computation, so other writes wait for it. To stop it, cancel its call, or use "mesh actors restart --force ${key}".${checkpoints ? ' If it never ends, check that its loop keeps its position in this.state.' : ''}`
         : `If ${method} hangs, "mesh actors restart --force ${key}" ends it. The actor resumes from its last change.`,
     )
   }

@@ -101,7 +101,7 @@ const none = Uint8Array.of(0x80)
 const calls: CallTableData = [[boot, 1, 1, [[1, '', none, 1]]]]
 const callKey = { name: 'k', digest: 'd', n: 2, floor: 1, isSession: true }
 const keys: KeyTableData = [['k', 9, 1, [[1, 'd', none, false, 1, 0]]]]
-const progress = { count: 1, at: 8, n: 2, seedId: 't', call: { caller: boot, n: 1, path: '' } }
+const progress = { count: 1, at: 8, seedId: 't' }
 const workflow = { id: 'w', key: 'k', method: 'm', args: none, version: 0, startedAt: 1 }
 const step = {
   name: 's',
@@ -113,12 +113,24 @@ const step = {
   isRunning: true,
   errors: [],
 } as const
+const entered = {
+  id: 'k',
+  n: 2,
+  waiter: { id: { caller: boot, n: 1, path: '' }, deadline: 9 },
+  key: callKey,
+  seed: { id: 's', at: 1 },
+  method: 'm',
+  args: none,
+  until: 9,
+  isPaused: false,
+}
 const taskQueue: TaskQueueData = [
   2,
   [
     ['send', 1, life.actor, 0, 'm', none, none],
     ['set', 'a', 9, 0, 'm', none, 0, { trace: { a: 'b' }, plannedAt: 8, failures: 1 }],
-    ['entered', 'k', 2, callKey, 'm', none, 9, { id: 's', at: 1 }, undefined, undefined, 1, progress, false],
+    ['entered', { ...entered, version: 1, progress }],
+    ['trail', 2, [['asked', 'T/a.m', none, 'read', 1]]],
     storeHead(workflow),
   ],
 ]
@@ -131,8 +143,17 @@ const changes: readonly TaskQueueChange[] = [
   ['begun', 'a', 4],
   ['failed', 'a', 10],
   ['gone', 'b'],
-  ['entered', 'l', 5, callKey, 'm', none, 9, { id: 's', at: 1, throws: 1, key: 'k' }],
-  ['interrupted', 'l'],
+  ['entered', { ...entered, id: 'l', n: 5, seed: { id: 's', at: 1, throws: 1, key: 'k' } }],
+  [
+    'trail',
+    5,
+    [
+      ['asked', 'T/a.m', none, 'write'],
+      ['answered', 0, none, false, true],
+      ['unrepeatable', 'why'],
+    ],
+  ],
+  ['updated', 'l', { isPaused: true, hasLetter: true }],
   ['ended', 'k'],
   ...storeSteps('w', [step]),
   ['health', { failures: 1, haltedBy: 'why', kills: 1, countedCrashes: 1 }],

@@ -65,7 +65,7 @@ export const RANGE = requestType('range', inRange, rows)
 export const NAMES = requestType(
   'names',
   inRange,
-  list(tuple<NameContents>(actor, tuple(nullable(count), nullable(count)))),
+  list(tuple<NameContents>(actor, tuple(nullable(count), nullable(count), optional(flag)))),
 )
 export const PLACES = requestType(
   'places',

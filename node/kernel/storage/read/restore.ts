@@ -172,5 +172,6 @@ export async function deltasAfter(
   const range = { after: kept.sequence, upTo: last.sequence }
   const work = restating({ ...identity, epoch: last.epoch }, blocks, range)
   const read = must(await inSlices(work, slicing.pause), 'the result of work that is never cancelled')
+  if (read.hasQuotes) return undefined // Restated deltas would carry the answers in old trails past an erasure.
   return read.deltas.reduce((sum, [, text]) => sum + text.length, 0) > MOST_RESTATED_BYTES ? undefined : read
 }

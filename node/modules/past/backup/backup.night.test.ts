@@ -519,7 +519,7 @@ test('a state whose records span several journals is restored, alone and with it
     await node.actor(Account, `filler-${n}`).pay('.'.repeat(30_000), 'bank', 1)
   }
   const { records } = await node.admin.actors.history(Account, 'large')
-  expect(records.filter(({ bytes }) => bytes > 20_000)).toHaveLength(1)
+  expect(records.filter(({ bytes }) => bytes > 20_000)).toHaveLength(2) // The call's entry has its arguments.
   const file = join(tempDir(), 'backup')
   await node.admin.backup(file)
   await node.deleteActor(Account, 'large')

@@ -48,6 +48,7 @@ export function onceEach(next: ReadBatch): ReadBatch {
 
 function loop<Item>(type: string, options: ChangesOptions, open: OpenFeed<Item>): AsyncIterator<Item> {
   const scope = currentScope()
+  scope?.usesUnstorable(`the feed of ${type}`)
   const left = new AbortController()
   const signal = anySignal(anySignal(options.signal, scope?.signal), left.signal)!
   const cancelled = (): Error =>

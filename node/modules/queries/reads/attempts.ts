@@ -1,5 +1,7 @@
 // A read of an index or of states is tried again and again, through failovers and moves, until its time is over.
 
+import { AsyncResource } from 'node:async_hooks'
+import { decodeUser, encode, encodeUser } from '../../../../checkpoint/records/codec.ts'
 import { parseActorKey } from '../../../../mesh/ids.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { QueryOptions } from '../../../api/indexes.ts'
@@ -8,6 +10,7 @@ import { about } from '../../../kernel/call/call-errors.ts'
 import { anySignal, unlessAborted } from '../../../kernel/call/cancellation.ts'
 import { timeoutOf } from '../../../kernel/call/long-calls.ts'
 import { currentScope } from '../../../kernel/call/scope.ts'
+import { fingerprint } from '../../../kernel/call/trail.ts'
 import { Backoff, sleep, within } from '../../../ports/timing.ts'
 import { type QueryParts, RETRY_MS } from '../parts.ts'
 
@@ -23,6 +26,29 @@ interface Read<Result> {
   readonly attempt: ReadAttempt<Result>
   /** Returns false if a result may still get better, which causes another attempt. It may throw to give up. */
   readonly isFinal?: (result: Result, waitedMs: number) => boolean
+}
+
+/** Makes a query as a request of the running method's trail, if it has one. `query` tells it from others with that `title`. */
+export async function inTrail<Result>(
+  title: string,
+  query: unknown,
+  read: () => Promise<Result>,
+): Promise<Result> {
+  const trail = currentScope()?.calls?.trail
+  if (trail === undefined) return read()
+  const inScope = AsyncResource.bind(read) // `perform` runs when the request has its turn, in another context.
+  let fresh: { readonly value: Result } | undefined
+  const request = { title, args: fingerprint(encodeUser([query], 'the query')), kind: 'read' } as const
+  const answer = await trail.ask(request, async () => {
+    try {
+      fresh = { value: await inScope() }
+      return { result: encode(fresh.value), hasEffect: false }
+    } catch (error) {
+      return { error, hasEffect: false }
+    }
+  })
+  if ('error' in answer) throw answer.error
+  return fresh ? fresh.value : (decodeUser(answer.result, trail.store.makeRef) as Result)
 }
 
 /** Repeats `read.attempt` until it has a result. Rejects with MESH_UNAVAILABLE after `timeoutMs`, and with CALL_CANCELLED. */

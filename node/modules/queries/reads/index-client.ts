@@ -36,7 +36,7 @@ import type { ShownStates } from '../replica/shown-states.ts'
 import { rankedHosts, replicasFor } from '../rows/index-hosts.ts'
 import { indexesOf } from '../rows/indexes.ts'
 import { coveredBy } from '../rows/selection.ts'
-import { persist } from './attempts.ts'
+import { inTrail, persist } from './attempts.ts'
 import { type IndexName, type InvokeIndex, noSuchIndex, pageCursor } from './index-ref.ts'
 import { type PageSource, pageWithStates } from './page-states.ts'
 import type { RangeReads } from './range-reads.ts'
@@ -66,7 +66,11 @@ export class IndexClient implements InvokeIndex {
     this.#nextId = nextId
   }
 
-  async select(selection: Selection, options: QueryOptions): Promise<unknown> {
+  select(selection: Selection, options: QueryOptions): Promise<unknown> {
+    return inTrail(this.#title, selection, () => this.#select(selection, options))
+  }
+
+  async #select(selection: Selection, options: QueryOptions): Promise<unknown> {
     if (selection.states) return this.#withStates(selection, options)
     const [transaction, reading] = [currentScope()?.transaction, currentReading()]
     if (transaction) return transaction.waitFor(this.#selectIn(transaction, selection, options))
@@ -112,7 +116,7 @@ export class IndexClient implements InvokeIndex {
   }
 
   async status(options: QueryOptions): Promise<IndexStatus> {
-    return this.#query(undefined, options)
+    return inTrail(`${this.#title}.status`, undefined, () => this.#query(undefined, options))
   }
 
   watch(selection: Selection, options: QueryOptions): Watch<unknown> {
@@ -151,7 +155,7 @@ export class IndexClient implements InvokeIndex {
       const query = { shown, position: shown.position }
       const answer = reading ? undefined : await this.#query(selection, options)
       const page = (
-        answer ? this.#resultOf(answer) : await this.select({ ...selection, states: undefined }, options)
+        answer ? this.#resultOf(answer) : await this.#select({ ...selection, states: undefined }, options)
       ) as IndexPage
       const names = [...new Set(page.rows.map(({ name }) => name))]
       const actors = names.map((name) => actorKey(type, name))

@@ -22,7 +22,7 @@ import type { Content, Latest } from '../feed/states-answer.ts'
 import { ANSWER_MS, type QueryParts } from '../parts.ts'
 import { NAMES_PER_BATCH } from '../query-requests.ts'
 import type { ShownStates } from '../replica/shown-states.ts'
-import { persist } from './attempts.ts'
+import { inTrail, persist } from './attempts.ts'
 import { namesIn } from './index-ref.ts'
 
 /** The cost that is charged for decoding and sending a state: a fixed part, and a part for each byte. */
@@ -63,12 +63,15 @@ export async function readStates(
   const actors = namesIn(type, names).map((name) => actorKey(type, name))
   const attempt = () => attemptStates(parts, followed, actors, options)
   const reading = currentReading()
-  const found = await (reading
-    ? watchedStates(parts, reading, followed, actors)
-    : persist(parts, { title: `${type}.states`, options, attempt }))
-  return found.map(({ state, unfit }, n) => {
-    if (unfit === undefined) return state
-    throw unusable(actors[n]!, `cannot be converted: ${unfit}`)
+  const title = `${type}.states`
+  return inTrail(title, actors, async () => {
+    const found = await (reading
+      ? watchedStates(parts, reading, followed, actors)
+      : persist(parts, { title, options, attempt }))
+    return found.map(({ state, unfit }, n) => {
+      if (unfit === undefined) return state
+      throw unusable(actors[n]!, `cannot be converted: ${unfit}`)
+    })
   })
 }
 

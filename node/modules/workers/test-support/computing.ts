@@ -40,13 +40,11 @@ export class Trainer extends Actor<{ step: number }> {
     this.#secret = 'from onActivate'
   }
   /** One step and one checkpoint for each file. */
-  async train(files: readonly string[]): Promise<number> {
-    for (const file of files) {
-      this.state.step++
-      computeUntil(file)
-      await this.checkpoint()
-    }
-    return this.state.step
+  train([file, ...rest]: readonly string[]): number {
+    if (file === undefined) return this.state.step
+    this.state.step++
+    computeUntil(file)
+    return this.checkpoint(rest)
   }
   add(): number {
     return ++this.state.step
@@ -172,13 +170,11 @@ export class FieldsTrainer extends Actor implements OwnState<{ step: number }> {
   loadState({ step }: { step: number }): void {
     this.#step = step
   }
-  async train(files: readonly string[]): Promise<number> {
-    for (const file of files) {
-      this.#step++
-      computeUntil(file)
-      await this.checkpoint()
-    }
-    return this.#step
+  train([file, ...rest]: readonly string[]): number {
+    if (file === undefined) return this.#step
+    this.#step++
+    computeUntil(file)
+    return this.checkpoint(rest)
   }
   add(): number {
     return ++this.#step

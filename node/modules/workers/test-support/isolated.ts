@@ -53,7 +53,7 @@ export class Isolated extends Actor<Kept> {
     this.state.starts++
   }
   protected override async onDeactivate(): Promise<void> {
-    await this.context.actor(Plain, 'ends').add(1)
+    await this.context.actor(Plain, 'ends').send.add(1)
   }
   add(by = 1): number {
     this.state.count += by
@@ -142,10 +142,10 @@ export class Isolated extends Actor<Kept> {
   }
 
   /** Uses a synced call and the key-value store from inside an actor. */
-  async reach(name: string): Promise<readonly unknown[]> {
+  async reach(name: string, value?: number): Promise<readonly unknown[]> {
     const { kv } = this.context
-    const value = await this.context.actor(Plain, name).with({ durability: 'synced' }).add(7)
-    await this.checkpoint()
+    const plain = this.context.actor(Plain, name).with({ durability: 'synced' })
+    if (value === undefined) return this.checkpoint(name, await plain.add(7))
     await kv.put(name, { value })
     const swapped = await kv.compareAndSet(name, 99, 'late')
     return [value, swapped, await kv.keys(name)]

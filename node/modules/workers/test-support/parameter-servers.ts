@@ -18,12 +18,10 @@ export class Server extends Actor {
   }
 
   /** Adds the gradient, with a checkpoint after each time but the last. */
-  async push(gradient: Float32Array, times: number, fails = false): Promise<Float32Array> {
+  push(gradient: Float32Array, times: number, fails = false): Float32Array {
     const weights = this.weights()
-    for (let time = 1; time <= times; time++) {
-      for (let i = 0; i < weights.length; i++) weights[i]! += gradient[i]!
-      if (time < times) await this.checkpoint()
-    }
+    for (let i = 0; i < weights.length; i++) weights[i]! += gradient[i]!
+    if (times > 1) return this.checkpoint(gradient, times - 1, fails)
     if (fails) throw new Error('diverged')
     return weights
   }

@@ -1,0 +1,111 @@
+import { expect, test } from 'vitest'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { Reference } from '../../../checkpoint/records/reference.ts'
+import type { RequestKind, TrailLine } from '../../../checkpoint/records/trails.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import { Trail, type TrailAnswer } from './trail.ts'
+
+const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+/** A run whose requests, records and time are in the test's hands. */
+function run(lines: readonly TrailLine[] = []) {
+  const records: TrailLine[][] = []
+  const sent = new Map<string, (answer: TrailAnswer) => void>()
+  const heard: string[] = []
+  const timers = new Set<() => void>()
+  const trail = new Trail({
+    title: 'Desk/a.book',
+    lines,
+    makeRef: (referent) => new Reference(referent),
+    clock: {
+      now: () => 0,
+      wall: () => 0,
+      setTimer(_, callback) {
+        timers.add(callback)
+        return { cancel: () => timers.delete(callback) }
+      },
+    },
+    save: async (added) => void records.push([...added]),
+    identify: () => undefined,
+  })
+  const ask = async (title: string, kind: RequestKind = 'write'): Promise<void> => {
+    const request = { title, actor: title.split('.')[0] as ActorKey, kind, args: encode([]) }
+    const answer = await trail.ask(request, () => new Promise((resolve) => sent.set(title, resolve)))
+    heard.push(`${title} ${'result' in answer ? decode(answer.result) : (answer.error as Error).name}`)
+  }
+  const answer = (title: string, value: string, hasEffect = false): Promise<void> => {
+    sent.get(title)!({ result: encode(value), hasEffect })
+    return settled()
+  }
+  const losePatience = (): Promise<void> => {
+    for (const callback of [...timers]) callback()
+    return settled()
+  }
+  return { trail, ask, answer, losePatience, heard, records, left: () => [...sent.keys()] }
+}
+
+test('[trail-before-write]: reads store nothing, and a write waits for their answers', async () => {
+  const { ask, answer, records, left } = run()
+  void ask('read', 'read')
+  void ask('write')
+  await settled()
+  expect([left(), records]).toEqual([['read'], []])
+  await answer('read', 'free')
+  expect(left()).toEqual(['read', 'write'])
+  expect(records.map((lines) => lines.map(([kind]) => kind))).toEqual([['asked', 'asked', 'answered']])
+})
+
+test('a write overtakes a slow read of another actor, but never one of its own actor', async () => {
+  const { ask, answer, losePatience, left } = run()
+  void ask('a.read', 'read')
+  void ask('b.write')
+  void ask('a.write')
+  await losePatience()
+  expect(left()).toEqual(['a.read', 'b.write'])
+  await answer('a.read', 'late')
+  expect(left()).toContain('a.write')
+})
+
+test('parallel writes share one record', async () => {
+  const { ask, records, left } = run()
+  for (const title of ['a', 'b', 'c']) void ask(title)
+  await settled()
+  expect([left(), records.length]).toEqual([['a', 'b', 'c'], 1])
+})
+
+/** `a` and `b` were asked together, `b` has answered first, and `c` was the last write. */
+async function storedLines(): Promise<readonly TrailLine[]> {
+  const { ask, answer, records } = run()
+  for (const title of ['a', 'b']) void ask(title)
+  await settled()
+  await answer('b', 'first', true)
+  await answer('a', 'second')
+  void ask('c')
+  await settled()
+  return records.flat()
+}
+
+test('[rerun-follows-trail]: answers come in their first order, and nothing new leaves before the stored requests', async () => {
+  const { ask, heard, left } = run(await storedLines())
+  for (const title of ['new', 'b', 'a']) void ask(title)
+  await settled()
+  expect([heard, left()]).toEqual([['b first', 'a second'], []])
+  void ask('c')
+  await settled()
+  expect(left()).toEqual(['c', 'new'])
+})
+
+test('a rerun that needs an answer out of turn gets it late, and one that holds a request fails', async () => {
+  const { trail, ask, heard, left, losePatience } = run(await storedLines())
+  void ask('a')
+  await losePatience()
+  expect([heard, trail.mismatch]).toEqual([['a second'], undefined])
+  void ask('other')
+  await losePatience()
+  expect([heard.at(-1), left()]).toEqual(['other MeshError', []])
+  expect(trail.mismatch?.message).toContain('calls other() where its first run called b()')
+})
+
+test('[throw-after-effect-is-final]: a rerun knows the effects of the first run, also of its unanswered write', async () => {
+  expect(run(await storedLines()).trail.effects).toBe('b, c')
+})
