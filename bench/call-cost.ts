@@ -28,6 +28,8 @@ const SHAPES = [
   { name: 'durable, 256 in flight', type: 'Cell', method: 'set', inFlight: 256, forMs: 400 },
   { name: 'durable, one at a time', type: 'Cell', method: 'set', inFlight: 1, forMs: 200 },
   { name: 'without a change, 64 in flight', type: 'Echo', method: 'echo', inFlight: 64, forMs: 300 },
+  { name: 'one nested write, 256 in flight', type: 'Relay', method: 'pass', inFlight: 256, forMs: 400 },
+  { name: 'one nested write, one at a time', type: 'Relay', method: 'pass', inFlight: 1, forMs: 200 },
 ] as const
 type Shape = (typeof SHAPES)[number]
 
@@ -41,12 +43,20 @@ process.once('exit', () => rmSync(directory, { recursive: true, force: true, max
 
 async function start(checkout: string, index: number): Promise<Subject> {
   const load = (file: string): Promise<unknown> => import(pathToFileURL(join(checkout, file)).href)
-  const { createNode } = (await load('node/index.ts')) as typeof import('../node/index.ts')
+  const { Actor, createNode } = (await load('node/index.ts')) as typeof import('../node/index.ts')
   const { Cell, Echo } = (await load('bench/mesh/actors.ts')) as Record<'Cell' | 'Echo', ActorClass>
+  /** Declared here, because each checkout needs a subclass of its own `Actor`. */
+  class Relay extends Actor {
+    override state = { passed: 0 }
+    async pass(data: Uint8Array): Promise<void> {
+      await this.context.actor('Cell', this.context.name)['set']?.(data)
+      this.state.passed++
+    }
+  }
   const dataDir = join(directory, `${index}`)
   mkdirSync(dataDir)
   const host = (name: string, more: object) =>
-    createNode({ dataDir: join(dataDir, name), name, actors: { Cell, Echo }, keep: true, ...more })
+    createNode({ dataDir: join(dataDir, name), name, actors: { Cell, Echo, Relay }, keep: true, ...more })
   const first = await host('a', {})
   const invite = await first.admin.members.invite({ uses: 3 })
   await host('b', { invite })
@@ -122,12 +132,23 @@ for (const [index, checkout] of [HERE, ...positionals.map((path) => resolve(path
 }
 for (const shape of SHAPES) {
   const costs = subjects.map((): number[] => [])
+  const rates = subjects.map((): number[] => [])
   for (let window = 0; window < WINDOWS; window++)
     for (const [index, subject] of subjects.entries()) {
       const { cpuUs, calls } = await subject.measure(shape)
       costs[index]!.push(cpuUs / calls)
+      rates[index]!.push((1000 * calls) / shape.forMs)
     }
-  const lines = [[shape.name, 'µs of processor time a call: least', 'lower quartile', 'median', 'promises']]
+  const lines = [
+    [
+      shape.name,
+      'µs of processor time a call: least',
+      'lower quartile',
+      'median',
+      'promises',
+      'calls a second',
+    ],
+  ]
   for (const [index, subject] of subjects.entries()) {
     const ascending = costs[index]!.sort((a, b) => a - b)
     const promises = await promisesPerCall(subject, shape)
@@ -135,6 +156,12 @@ for (const shape of SHAPES) {
       subject.name,
       ...[0, 0.25, 0.5].map((share) => short(quantile(ascending, share))),
       short(promises),
+      short(
+        quantile(
+          rates[index]!.sort((a, b) => a - b),
+          0.5,
+        ),
+      ),
     ])
   }
   process.stdout.write(`${aligned(lines)}\n\n`)
