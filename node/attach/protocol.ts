@@ -6,7 +6,7 @@ import type { MachineIdentity } from '../peer/attached-node.ts'
 import type { SuccessionCandidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
-export const VERSION = 4
+export const VERSION = 5
 
 export interface Hello {
   readonly version: number

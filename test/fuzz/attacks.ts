@@ -145,6 +145,6 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
   },
   'archive-markers': ofArchive,
   'archive-leases': ofArchive,
-  'hard-state-file': { 'headers that claim the rest': claims('AMF4', Buffer.from(noHardState)) },
+  'hard-state-file': { 'headers that claim the rest': claims('AMF5', Buffer.from(noHardState)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },
 }
