@@ -51,6 +51,10 @@ class Trainer extends Actor {
     this.learn()
     this.state.weights = this.weights as Float64Array<ArrayBuffer>
   }
+  learnAndStoreCopy() {
+    this.learn()
+    this.state.weights = Float64Array.from(this.weights!)
+  }
   storeNewDue() {
     this.#due = new Date(0)
     this.state.due = this.#due
@@ -109,6 +113,13 @@ test('an actor may change a copy, or a kept array that it stores again', async (
   expect(await trainer.stored()).toEqual({ steps: 3, learned: 3 })
   await trainer.keepCopy()
   expect(await trainer.learn()).toBe(4)
+})
+
+test('[replaced-array-is-free] an actor may change a kept array of which it stores copies', async () => {
+  const trainer = await actorOf(Trainer)
+  await trainer.keep()
+  for (let round = 0; round < 3; round++) await trainer.learnAndStoreCopy()
+  expect(await trainer.stored()).toEqual({ steps: 3, learned: 3 })
 })
 
 test('a read that is refused for its change of an array does not fail the next write', async () => {

@@ -190,7 +190,7 @@ export class Draft implements CallState, DraftContext {
   /** Also for a write without a patch: the write may have changed a kept array, or replaced an object by an equal one. */
   #checkWrite(): void {
     this.#changed = checkTree(this.#state, this.#arrays)
-    if (this.call) KeptArrays.of(this.call.owner)?.check(this.call.origin?.method, this.#changed.arrays)
+    if (this.call) KeptArrays.of(this.call.owner)?.check(this.call.origin?.method, this.#changed)
   }
 
   /** Ends the draft: any later use of one of its views throws. May be called again. */
@@ -215,7 +215,9 @@ export class Draft implements CallState, DraftContext {
     for (const [array, origin] of this.#arrays ?? []) {
       // A borrowed copy has its checksum from an earlier read, and a new checksum would take longer than the rest of this read.
       const hasChecksum = stored?.has(array) || (this.#isUnchanged && KeptArrays.of(actor)?.has(array))
-      if (!hasChecksum) KeptArrays.watch(actor, array, pathAt(origin))
+      if (hasChecksum) continue
+      const path = pathAt(origin)
+      if (!this.#changed?.replaced?.has(path)) KeptArrays.watch(actor, array, path) // [replaced-array-is-free]
     }
   }
 }

@@ -7,7 +7,7 @@ function watching(array: Uint8Array, actor = {}): (method: string) => 'passes' |
   KeptArrays.watch(actor, array, 'state.bytes')
   return (method) => {
     try {
-      KeptArrays.of(actor)!.check(method, undefined)
+      KeptArrays.of(actor)!.check(method, { arrays: undefined, replaced: undefined })
       return 'passes'
     } catch {
       return 'fails'

@@ -7,6 +7,7 @@
 // engine ignores writes to it. So each array that was part of a state gets a checksum when its call ends, until it is collected.
 //
 // - [kept-array-is-loud] A write fails if such an array has changed, unless the write has put that array into the state again.
+// - [replaced-array-is-free] An array that a write has replaced by a new one belongs to the actor, and is no longer watched.
 // - [first-try-is-checked] The first write of each method after an array's call compares that array, whatever its size.
 // - [repeats-have-a-budget] Nobody can tell a kept array from garbage, and a write must not pay for garbage again and again.
 //   So further comparisons have a budget. While the budget is used up, writes skip them, and a later write finds the change.
@@ -14,7 +15,7 @@
 import { crc32 } from 'node:zlib'
 import type { Binary } from '../../../checkpoint/records/patches.ts'
 import { MeshError } from '../../api/errors.ts'
-import type { ArrayPaths } from './tree.ts'
+import type { ChangedLeaves } from './tree.ts'
 
 /** The budget is counted in bytes. This much takes some 15 ms, and lets a test check every write. */
 const FIRST_BUDGET_BYTES = 64 * 2 ** 20
@@ -40,6 +41,7 @@ export class KeptArrays {
   /** In the order of their numbers. */
   #watched: WatchedArray[] = []
   readonly #byArray = new WeakMap<Binary, WatchedArray>()
+  #byPath = new Map<string, WatchedArray[]>()
   #nextNumber = 0
   /** For each method, the number of the first array that none of its writes has compared. */
   readonly #firstUnchecked = new Map<string | undefined, number>()
@@ -79,6 +81,8 @@ export class KeptArrays {
     }
     this.#watched.push(watched)
     this.#byArray.set(array, watched)
+    if (!this.#byPath.has(path)) this.#byPath.set(path, [])
+    this.#byPath.get(path)?.push(watched)
   }
 
   #forget(array: Binary): void {
@@ -86,15 +90,23 @@ export class KeptArrays {
     if (watched !== undefined) watched.buffer = undefined
   }
 
+  /** [replaced-array-is-free] */
+  #forgetAt(path: string): void {
+    for (const watched of this.#byPath.get(path) ?? []) watched.buffer = undefined
+    this.#byPath.delete(path)
+  }
+
   #prune(): void {
     this.#watched = this.#watched.filter(({ buffer }) => buffer?.deref() !== undefined)
+    this.#byPath = Map.groupBy(this.#watched, ({ path }) => path)
     this.#pruneAt = 2 * this.#watched.length
   }
 
   /** Call it at the end of a write, with the arrays that the write stores. Throws BAD_STATE_CHANGE [kept-array-is-loud]. */
-  check(method: string | undefined, stored: ArrayPaths | undefined): void {
+  check(method: string | undefined, { arrays, replaced }: Omit<ChangedLeaves, 'dates'>): void {
     if (this.#watched.length === 0) return
-    for (const array of stored?.keys() ?? []) this.#forget(array)
+    for (const array of arrays?.keys() ?? []) this.#forget(array)
+    for (const path of replaced ?? []) this.#forgetAt(path)
     // Updates every checksum before it throws, so that one mistake fails one write.
     const [changed] = this.#takeDue(method).filter(updateChecksum)
     if (changed === undefined) return

@@ -24,6 +24,8 @@ export type ArrayOrigins = ReadonlyMap<Binary, Origin>
 /** The typed arrays and Dates that are new, changed or moved. A method gets no views of those, so it may have kept them. */
 export interface ChangedLeaves {
   readonly arrays: ArrayPaths | undefined
+  /** The paths at which a new array has replaced whatever was there. None leads through a list, whose items may only have moved. */
+  readonly replaced: ReadonlySet<string> | undefined
   readonly dates: readonly Date[] | undefined
 }
 
@@ -42,18 +44,24 @@ interface Place {
  * Encode `state` first: the walk relies on the encoder to refuse cycles and excessive depth.
  */
 export function checkTree(state: unknown, copies?: ArrayOrigins): ChangedLeaves {
-  const walk = new TreeWalk()
+  const walk = new TreeWalk(copies)
   walk.visit(state, undefined, undefined)
   walk.checkViews()
-  walk.checkArrays(copies)
+  walk.checkArrays()
   return walk
 }
 
 class TreeWalk implements ChangedLeaves {
   /** By the object, or by the part if the object is a view. */
   readonly #places = new Map<object, Place>()
+  readonly #copies: ArrayOrigins | undefined
   arrays: Map<Binary, string> | undefined
+  replaced: Set<string> | undefined
   dates: Date[] | undefined
+
+  constructor(copies: ArrayOrigins | undefined) {
+    this.#copies = copies
+  }
 
   /** Returns whether `value` is constant. */
   visit(value: unknown, above: Place | undefined, key: unknown): boolean {
@@ -88,8 +96,11 @@ class TreeWalk implements ChangedLeaves {
 
   #visitArray(array: Binary, place: Place): boolean {
     place.isConstant = array.byteLength === 0
-    if (!place.isConstant) this.arrays = (this.arrays ?? new Map()).set(array, pathOf(place))
-    return place.isConstant
+    if (place.isConstant) return true
+    const path = pathOf(place)
+    this.arrays = (this.arrays ?? new Map()).set(array, path)
+    if (!this.#copies?.has(array) && !isInList(place)) this.replaced = (this.replaced ?? new Set()).add(path)
+    return false
   }
 
   checkViews(): void {
@@ -99,10 +110,10 @@ class TreeWalk implements ChangedLeaves {
     }
   }
 
-  checkArrays(copies: ArrayOrigins | undefined): void {
+  checkArrays(): void {
     if (this.arrays === undefined) return
     const all = [...this.arrays].map(([array, path]) => ({ array, path }))
-    for (const [array, origin] of copies ?? [])
+    for (const [array, origin] of this.#copies ?? [])
       if (array.byteLength > 0 && this.#isStillAt(origin)) all.push({ array, path: pathAt(origin) })
     // Small Buffers share one pool, so a common buffer alone does not mean common bytes.
     for (const neighbours of Map.groupBy(all, ({ array }) => array.buffer).values()) {
@@ -133,6 +144,9 @@ function forEachMember(container: object, visit: VisitMember): void {
     }
   else for (const key of Object.keys(container)) visit(key, Reflect.get(container, key))
 }
+
+const isInList = ({ above }: Place): boolean =>
+  above !== undefined && (Array.isArray(above.value) || isInList(above))
 
 const pathOf = ({ above, key }: Place): string =>
   above === undefined ? 'state' : pathTo(pathOf(above), above.value, key)
