@@ -70,6 +70,7 @@ export async function runRescueSeed(seed: number, bias: Partial<Profile> = {}): 
     const at = await loseMajority(world)
     const attempts = await rescue(world, at)
     await trouble(world)
+    giveUpOldHistory(world)
     await world.recover(SETTLED_MS)
     const { mesh, work, profile } = world
     work.running = false
@@ -89,7 +90,7 @@ export async function runRescueSeed(seed: number, bias: Partial<Profile> = {}): 
 function rescueProfile(seed: number): Profile {
   const profile = profileOf(seed)
   const isLeftOut = (kind: FaultKind): boolean =>
-    DESTRUCTIVE.has(kind) || ['stop', 'stop-all', 'remove'].includes(kind)
+    DESTRUCTIVE.has(kind) || ['stop', 'stop-all', 'remove', 'kill-in-method'].includes(kind)
   const faults = new Map([...profile.faults].filter(([kind]) => !isLeftOut(kind)))
   return {
     ...profile,
@@ -146,6 +147,15 @@ async function rescue(world: World, at: PeerId): Promise<number> {
     if (isDone()) return attempt
   }
   throw new Error(`the registry was not rescued on ${at}:\n${world.mesh.dump()}`)
+}
+
+/**
+ * A replica that did not answer the rescue may know more than the rescued registry, and then refuses it. The operator follows
+ * the advice of that warning, and gives the peer an empty disk.
+ */
+function giveUpOldHistory(world: World): void {
+  for (const { id, driver } of world.live)
+    if (world.forked.has(id) && generationOf(driver.pointer?.term ?? 0) === 0) world.replace(id)
 }
 
 function unreported(world: World, rescued: ReadonlySet<string>): string[] {

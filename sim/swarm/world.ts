@@ -92,6 +92,8 @@ export class World {
   readonly images = new Map<PeerId, { readonly image: DiskImage; readonly boot: BootId }>()
   /** Peers with an old state of their disk, which they have to notice. */
   readonly outdated = new Set<PeerId>()
+  /** Peers that have warned of two histories of the mesh, which only a rescue can cause. */
+  readonly forked = new Set<PeerId>()
   /** Called for each new process, after the world's own checkers. */
   onStarted: (peer: SimPeer) => void = () => {}
   readonly #trace: (line: string) => void
@@ -153,6 +155,7 @@ export class World {
         this.say(`${id}: ${JSON.stringify(event)}`)
         this.availability?.happened(id, event)
         if (event.kind === 'warning' && event.code === 'OLDER_DISK') this.outdated.delete(id)
+        if (event.kind === 'warning' && event.code === 'FORKED') this.forked.add(id)
       },
     })
     this.processes = profile.hasProcesses
