@@ -124,6 +124,41 @@ describe('[calls-stay-in-their-version]', () => {
     expect(await call('charged')).toBe(0)
   })
 
+  test('[void-trail-is-dropped] refused work of an old peer goes on in the new release', async () => {
+    const tillFor = (price: number) =>
+      class extends Actor {
+        static readonly options = { labels: { shop: 'yes' } }
+        start(): void {
+          this.workflows.start('order', this._order)
+          this.schedule.after(1000, this.charge, 'alarm')
+          void this.context.actor('Till', 'sent').send['charge']!('send')
+        }
+        async _order(flow: Workflow): Promise<void> {
+          const below = this.context.actor('Till', 'below')
+          await Promise.all([
+            flow.step('direct', () => this.charge('step')),
+            flow.step('nested', () => below['charge']!('below a step')),
+          ])
+        }
+        async charge(name: string): Promise<void> {
+          await this.context.actor('Account', name)['charge']!(price)
+        }
+      }
+    const names = ['alarm', 'send', 'step', 'below a step']
+    const peers = [{}, { labels: { shop: 'yes' } }, {}]
+    const mesh = await createTestMesh({ actors: { Account: Euros, Till: tillFor(20) }, peers, log() {} })
+    onTestFinished(() => mesh.close())
+    const next = { actors: { Account: Cents, Till: tillFor(2000) } }
+    for (const peer of [0, 2]) await mesh.restart(peer, next)
+    for (const name of names) await mesh.peer(0).actor(Strict, name).charge(0)
+    await mesh.node.call('Till', 'main', 'start', [])
+    await mesh.advance('10 minutes')
+    await mesh.restart(1, next)
+    await mesh.advance('30 minutes')
+    for (const name of names) expect(await mesh.actor(Strict, name).charged(), name).toBe(2000)
+    expect(await mesh.node.admin.deadLetters.list()).toEqual([])
+  })
+
   test("a newer host serves them under 'unchanged'", async () => {
     const { mesh, call } = await duringRollOut(Unchanged)
     for (const use of Object.values(WAYS)) await use(mesh.peer(1))

@@ -174,9 +174,9 @@ export class EnteredCalls {
     const { frame } = call
     const { key, id } = frame
     const entry = this.entryOf(frame)
-    if (rule.record === 'nothing') return entry && void this.finisher.postpone(entry)
     const isUnheard = waiting === undefined && this.#isUnheard(call)
-    if (rule.record === 'paused') return entry && { changes: this.#pause(entry, isUnheard && answer.error) }
+    if (rule.record === 'nothing' || rule.record === 'paused')
+      return entry && this.#interrupted(call, entry, rule, isUnheard && answer.error)
     if (entry === undefined && id.path === '' && !key?.isSession) return undefined
     // A session's client will ask for the error, so it needs no dead letter. `isUnchanged` is no reason to leave the letter out,
     // because it ignores keyed writes, and those can leave a call half done too.
@@ -200,6 +200,20 @@ export class EnteredCalls {
       call: settled,
       changes: [...this.#end(entry, frame), ...letter],
     }
+  }
+
+  /** Keeps `entry` for the next run, or for the finisher. For `unheard`, see `#pause`. */
+  #interrupted(
+    call: ResumableCall,
+    entry: CallEntry,
+    rule: RepeatRule,
+    unheard: ErrorFrame | false,
+  ): CallEnding | undefined {
+    const n = call.nested?.isVoid ? 0 : entry.n // [void-trail-is-dropped]
+    const dropped: Changes = n === entry.n ? [] : [['updated', entry.id, { n }]]
+    if (rule.record === 'paused') return { changes: [...dropped, ...this.#pause({ ...entry, n }, unheard)] }
+    this.finisher.postpone(entry)
+    return dropped.length === 0 ? undefined : { changes: dropped }
   }
 
   /** Whether the error of a call for which nobody waits would be lost. Any other caller asks again, or has had an error. */

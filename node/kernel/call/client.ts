@@ -572,8 +572,8 @@ function mayHaveEffect(
   answer: ErrorAnswer | undefined,
   key: CallKey | undefined,
 ): WriteEffect {
-  if (answer !== undefined && !answer.isRefusal)
-    return !answer.isUnchanged && (!answer.isInterrupted || effectWith(key))
+  if (answer?.isInterrupted) return effectWith(key) // Even if nothing has changed so far: its actor may finish the call.
+  if (answer !== undefined && !answer.isRefusal) return !answer.isUnchanged
   return !(error instanceof CodedError && error.executed === 'no') && effectWith(key)
 }
 

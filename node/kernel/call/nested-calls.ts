@@ -95,6 +95,11 @@ export class NestedCalls {
     return this.#trails?.hasKeyedEffects === true
   }
 
+  /** For a run that has thrown: whether the next run may begin without its trail [void-trail-is-dropped]. */
+  get isVoid(): boolean {
+    return this.#last === 'outage' && this.#trails?.isVoid === true
+  }
+
   /** Defined once it is clear that the run cannot follow its trail. The run ends with this error, even if its code catches it. */
   get mismatch(): ErrorFrame | undefined {
     const error = this.#trails?.mismatch

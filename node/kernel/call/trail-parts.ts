@@ -52,6 +52,10 @@ export class TrailParts {
     return this.#all.some(({ hasKeyedEffects }) => hasKeyedEffects)
   }
 
+  get isVoid(): boolean {
+    return this.#all.every(({ isVoid }) => isVoid)
+  }
+
   /** A part that was left out has its effects too, because the run may have thrown before it got there. */
   get #all(): readonly Trail[] {
     const leftOut = this.#stored.keys().filter((part) => !this.#open.has(part))

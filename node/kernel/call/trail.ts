@@ -14,6 +14,8 @@
 //   parallel branches, a race and a pool of workers take the same turns again. A request that is not next waits, because another
 //   branch may be slower this time. Nothing new leaves before all stored requests are made. A rerun that differs fails.
 // - [unstored-input-forbids-rerun] What cannot be stored, such as a feed, ends the trail with a line that no rerun can follow.
+// - [void-trail-is-dropped] A run that an outage has ended before it changed anything binds no rerun. So work that an old release
+//   has begun, and whose first write a newer host has refused, goes on in the new release with the arguments of that.
 // - [throw-after-effect-is-final] The mesh does not retry work that has thrown after it has changed another actor. The new
 //   calls of a retry would change that actor again, and the old answers are void, because a `catch` may have undone them.
 
@@ -126,6 +128,8 @@ export class Trail {
   /** The places of the keyed writes that may have changed an actor, and are not in `#effects`. */
   readonly #keyedEffects = new Set<number>()
   #places = 0
+  /** How many writes of this run have no answer. Those that have not left yet are not in `#effects`. */
+  #openWrites = 0
 
   // Following the stored lines
   /** The index of the next stored line. */
@@ -186,6 +190,11 @@ export class Trail {
 
   get hasKeyedEffects(): boolean {
     return this.#keyedEffects.size > 0
+  }
+
+  /** No write of any run has changed an actor, and none still can [void-trail-is-dropped]. */
+  get isVoid(): boolean {
+    return this.#effects.size + this.#keyedEffects.size + this.#openWrites === 0
   }
 
   get mismatch(): MeshError | undefined {
@@ -344,6 +353,7 @@ export class Trail {
       hasEffect: isRepeat && EFFECT_WITHOUT_ANSWER[request.kind],
     })
     const isRead = request.kind === 'read'
+    if (!isRead) this.#openWrites++
     const turn = isRead ? this.#lastWrite : this.#beforeWrite(request.actor)
     const answered = (turn?.then(perform, notSent) ?? perform()).then((answer) =>
       this.#hear(request, place, answer),
@@ -396,6 +406,7 @@ export class Trail {
   }
 
   #hear(request: OpenRequest, place: number, answer: TrailAnswer): Promise<void> | void {
+    if (request.kind !== 'read') this.#openWrites--
     this.#noteEffect(place, request.title, answer.hasEffect)
     const give = (): void => {
       if ('error' in answer) this.#errors++

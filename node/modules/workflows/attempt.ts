@@ -64,6 +64,8 @@ export class StepAttempt {
   missedCleanUp = false
   /** Set if the step has thrown after it has changed other actors: the writes that a retry would repeat. */
   effects: string | undefined
+  /** See `NestedCalls.isVoid`. */
+  isVoid = false
   /** Unique among the attempts on the actor's current object. */
   id = ''
   /** The step has made updates that are not stored yet. */
@@ -164,6 +166,7 @@ export class StepAttempt {
     const error =
       calls.end('error' in outcome && this.#cancellation.isCancelled) ?? ('error' in outcome && outcome.error)
     this.#outcome = error ? calls.outcomeOf(error) : 'returned'
+    this.isVoid = this.#outcome === 'outage' && calls.isVoid
     if (this.#outcome === 'threw') this.effects = calls.effects
     this.#end(error ? { error } : outcome)
   }

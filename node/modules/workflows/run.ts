@@ -720,6 +720,7 @@ export class WorkflowRun {
       this.#overdue = [...this.#overdue.filter(({ isExecuting }) => isExecuting), attempt]
     if ((retry === 'new calls' || retry === 'none') && 'error' in ending)
       this.#put(open, { n: 0, throws: throws + 1 }) // [interrupted-step-keeps-number]
+    else if (attempt?.isVoid) this.#put(open, { n: 0 }) // [void-trail-is-dropped]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
