@@ -73,6 +73,8 @@ export async function registerSuspect(
   const work = workOf(call.frame)
   const error = quarantinedError(entry, work)
   services.warn(entry, 'a call is quarantined', error)
-  const refused = { kind: 'error', error: toFrame(error), isRefusal: true } as const
+  // The runs that have made the call a suspect may have written to other actors [refusal-covers-one-frame].
+  const frame = { ...toFrame(error), executed: 'unknown' } as const
+  const refused = { kind: 'error', error: frame, isRefusal: true } as const
   return services.poisonChecks.isProven(entry, work) ? refused : { ...refused, isPostponed: true } // [suspicion-only-delays]
 }

@@ -70,6 +70,8 @@ export class NestedCalls {
   #written: Map<ActorKey, Set<string>> | undefined
   /** How the mesh has failed the latest call that it failed. Undefined if a write has begun since. */
   #last: 'refused' | 'unanswered' | 'outage' | undefined
+  /** An actor has refused a call for another reason than an outage. An earlier attempt may have left that call half done. */
+  #wasRefused = false
 
   constructor(init: NestedCallsInit) {
     this.init = init
@@ -97,7 +99,7 @@ export class NestedCalls {
 
   /** For a run that has thrown: whether the next run may begin without its trail [void-trail-is-dropped]. */
   get isVoid(): boolean {
-    return this.#last === 'outage' && this.#trails?.isVoid === true
+    return this.#last === 'outage' && !this.#wasRefused && this.#trails?.isVoid === true
   }
 
   /** Defined once it is clear that the run cannot follow its trail. The run ends with this error, even if its code catches it. */
@@ -136,6 +138,7 @@ export class NestedCalls {
   /** Notes how a nested call has failed, which {@link outcomeOf} needs. */
   failed(error: unknown, answer: ErrorAnswer | undefined): void {
     if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // The called method has thrown.
+    if (answer?.isRefusal && TRANSIENT.get(answer.error.code) !== 'outage') this.#wasRefused = true
     if (answer?.isPostponed) this.#last = 'outage'
     else if (answer?.isInterrupted) this.#last = 'unanswered'
     else
