@@ -17,7 +17,7 @@ import {
   createTeam,
   enter,
   freePorts,
-  installTracker,
+  installExample,
   listOf,
   newDevice,
   npm,
@@ -35,7 +35,7 @@ let folder: string
 let project: string
 beforeAll(async () => {
   folder = realpathSync(mkdtempSync(join(tmpdir(), 'tracker-')))
-  project = await installTracker(folder)
+  project = await installExample(folder, 'tracker')
 }, PATIENCE.timeout)
 afterAll(() => rmSync(folder, { recursive: true, force: true }), PATIENCE.timeout)
 

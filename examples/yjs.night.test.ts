@@ -30,7 +30,7 @@ test('six clients of y-websocket converge through kills of the host and of their
     net.waitUntil('three copies', (views) => views.every(({ seen }) => seen && isWhole(seen)))
   let written = ''
 
-  /** `peer` is the first gateway. A client that loses it goes on through the front. */
+  /** A client comes back to its gateway `peer` after a gap, and goes on through the front if that gateway is gone. */
   function open(peer: number, name: string, before = '') {
     const doc = new Y.Doc()
     doc.getText().insert(0, before)
@@ -38,10 +38,12 @@ test('six clients of y-websocket converge through kills of the host and of their
     const url = `ws://127.0.0.1:${net.peer(peer).httpPort}/mesh/Document`
     // With their BroadcastChannel, the clients of one process would need no server.
     const provider = new WebsocketProvider(url, 'notes', doc, { disableBc: true, params: { name } })
-    provider.serverUrl = `${net.front!.url.replace('http', 'ws')}/mesh/Document`
     provider.awareness.setLocalState({ name })
     const client = { doc, provider, peer, closes: 0, timeouts: 0 }
-    provider.on('connection-close', () => client.closes++)
+    provider.on('connection-close', (event) => {
+      client.closes++
+      if (event?.code === 1006) provider.serverUrl = `${net.front!.url.replace('http', 'ws')}/mesh/Document`
+    })
     provider.awareness.on(
       'change',
       (_: unknown, origin: unknown) => origin === 'timeout' && client.timeouts++,
@@ -71,7 +73,7 @@ test('six clients of y-websocket converge through kills of the host and of their
   paste(clients[0]!.doc)
   await converged()
 
-  // What is typed into a frozen host dies with it. Nobody types afterwards, so only the new host can ask for it.
+  // What is typed into a frozen host dies with it. Nobody types afterwards, so only a new connection can bring it.
   await whole()
   const host = await net.hostOf('Document', 'notes')
   const stayers = clients.filter(({ peer }) => peer !== host)
@@ -81,9 +83,11 @@ test('six clients of y-websocket converge through kills of the host and of their
   await eventually(() => expect(stayers[0]!.provider.ws!.bufferedAmount).toBe(0))
   await net.kill(host)
   await converged()
-  expect(stayers.map(({ closes }) => closes)).toEqual([0, 0, 0, 0])
+  expect(stayers.every(({ closes }) => closes > 0)).toBe(true)
   await net.start(host)
   await whole()
+  await eventually(() => expect(clients.every(({ provider }) => provider.synced)).toBe(true))
+  for (const client of clients) Object.assign(client, { closes: 0, timeouts: 0 })
 
   // A gateway dies while all are typing, and one of its clients never comes back.
   const nextHost = await net.hostOf('Document', 'notes')
@@ -239,9 +243,9 @@ test('an update that is cut off, forged or too large, closes only its connection
   expect(good.steps()).toEqual([sync.messageYjsSyncStep1])
 })
 
-test('a gap is asked for once, a new object synchronises in both directions, and no socket stays silent', async () => {
+test('a gap is asked for once, no socket stays silent, and a new object closes the sockets', async () => {
   const { node, connect, stored, hasStored } = await openDocument('gaps')
-  const [{ send, steps, heard }, doc] = [await connect(), new Y.Doc()]
+  const [{ socket, send, steps, heard }, doc] = [await connect(), new Y.Doc()]
   doc.getText().insert(0, 'lost')
   doc.on('update', (update) => send(update))
   for (const letter of 'abc') doc.getText().insert(0, letter)
@@ -250,9 +254,8 @@ test('a gap is asked for once, a new object synchronises in both directions, and
   send(Y.encodeStateAsUpdate(doc), sync.messageYjsSyncStep2)
   await hasStored('cbalost')
 
-  await node.admin.actors.restart('Document', 'gaps', { force: true })
-  const { messageYjsSyncStep1: asks, messageYjsSyncStep2: tells } = sync
-  await eventually(() => expect(steps()).toEqual([asks, asks, tells, asks]))
   const count = heard.length
   await eventually(() => expect(heard.length).toBeGreaterThan(count))
+  await node.admin.actors.restart('Document', 'gaps', { force: true })
+  expect(await socket.ended).toMatchObject({ code: 1012 })
 })

@@ -47,6 +47,7 @@ export type {
   Connection,
   Connections,
   ConnectionTypes,
+  SendOptions,
   SocketEnd,
   SocketStatus,
 } from './api/connections.ts'

@@ -36,6 +36,7 @@ export interface SentFrame {
 }
 
 export interface ActorMeshOptions {
+  readonly limits?: { readonly actorBytes: number }
   readonly seed?: number
   readonly settings?: Partial<MeshSettings>
   /** Actors are passivated after this time without a call. Default: never. */
@@ -232,7 +233,7 @@ export class ActorMesh {
       clock: peer.clock,
       types,
       startThread: threads.start,
-      limits: { idleMs: this.#options.idleMs ?? 0 },
+      limits: { idleMs: this.#options.idleMs ?? 0, ...this.#options.limits },
       archive: this.#options.archive,
       events: {
         sendFailed: (event) => void this.failed.push(event),

@@ -33,6 +33,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'apps',
     'frameworks',
     'login',
+    'socket-servers',
     'yjs',
     'langgraph',
     'indexes',

@@ -14,6 +14,7 @@ class Chat extends Actor {
   protected override onConnect(connection: Connection): void {
     connection.send({ n: this.state.messages.length })
   }
+  protected override onResume(): void {}
   protected override onMessage(_from: Connection, { text }: { text: string }): void {
     const message = { n: this.state.messages.length + 1, text }
     this.state.messages.push(message)
@@ -30,6 +31,7 @@ class Game extends Actor {
   override state = { n: 0, players: Array.from({ length: 16 }, () => ({ seq: 0, x: 0, y: 0 })) }
   readonly #inputs = new Map<number, number>()
 
+  protected override onResume(): void {}
   protected override onMessage(_from: Connection, { seat, seq }: { seat: number; seq: number }): void {
     this.#inputs.set(seat, seq)
   }

@@ -1,10 +1,16 @@
 // The jobs of a process outside the mesh, which speaks HTTP and WebSocket.
 
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { Agent, request } from 'node:http'
 import { connect } from 'node:http2'
 import { WebSocket } from 'ws'
-import { decodeGatewayMessage, encodeBody, encodeMessage, SUBPROTOCOL } from '../../node/web/http/protocol.ts'
+import {
+  decodeGatewayMessage,
+  encodeBody,
+  encodeMessage,
+  PieceJoiner,
+  SUBPROTOCOL,
+} from '../../node/web/http/protocol.ts'
 import { drive, each, type Plan } from '../harness/drive.ts'
 import type { Measured } from '../harness/statistics.ts'
 
@@ -100,7 +106,8 @@ export async function watch(plan: {
     socket.send(
       encodeMessage({ kind: 'watch', type: 'Wall', name: plan.name, method: 'view', id: 0 }, NO_ARGUMENTS),
     )
-    await once(socket, 'message')
+    const pieces = new PieceJoiner()
+    for await (const [data] of on(socket, 'message')) if (pieces.add(String(data)) !== undefined) break
     if (plan.isStalled) socket.pause()
     socket.on('message', (data: Buffer) => {
       got.bytes += data.length

@@ -20,7 +20,7 @@ import {
   createTeam,
   edit,
   enter,
-  installTracker,
+  installExample,
   listOf,
   newDevice,
 } from '../../examples/test-support/tracker.ts'
@@ -99,7 +99,7 @@ function renewPackage(builds: string): void {
 
 /** The second has a new index with its list, and another text in its page. */
 async function buildReleases(folder: string): Promise<void> {
-  const project = await installTracker(folder)
+  const project = await installExample(folder, 'tracker')
   const [teams, mesh] = [join(project, 'server/teams.ts'), join(project, 'mesh.ts')]
   // These users work much faster than people.
   edit(teams, 'QUOTA = 250', 'QUOTA = 100_000')

@@ -38,17 +38,22 @@ export class Arena extends Actor<ReturnType<typeof newState>, Play> {
     players.set(user.id, player)
   }
 
+  /** Players keep their connections through a failover. Each frame is a whole picture, so a gap needs no repair. */
+  protected override onResume() {}
+
   protected override onMessage({ user }: Connection<Play>, input: game.Input) {
     game.steer(this.state.world, this.state.seats.indexOf(user.id), input)
   }
 
   protected override onDisconnect({ id, user }: Connection<Play>) {
     const isStillHere = [...this.connections].some((other) => other.id !== id && other.user.id === user.id)
-    if (!isStillHere) this.state.seats[this.state.seats.indexOf(user.id)] = null
+    const seat = this.state.seats.indexOf(user.id)
+    if (!isStillHere && seat >= 0) this.state.seats[seat] = null
   }
 
   _tick(elapsedMs: number) {
-    this.connections.broadcast(game.advance(this.state.world, this.#seated(), elapsedMs))
+    const frame = game.advance(this.state.world, this.#seated(), elapsedMs)
+    this.connections.broadcast(frame, { skippable: true }) // A player on a slow link must not see the past.
   }
 
   buy(user: User, upgrade: game.Upgrade) {

@@ -17,6 +17,9 @@ export class Room extends Actor<{ messages: Message[] }, Tab> {
     messages.push({ n: messages.length, from: user.nickname, text, at: new Date() })
   }
 
+  /** The room keeps nothing in memory, so it may sleep or move while its tabs stay connected. */
+  protected override onResume() {}
+
   protected override onMessage(tab: Connection<Tab>, status: Tab['receives']) {
     tab.setData(status)
   }

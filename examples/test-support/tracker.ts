@@ -11,7 +11,15 @@ import { promisify } from 'node:util'
 import type { Browser, Page } from 'playwright-core'
 import { pack, ROOT } from '../../test/package/install.ts'
 
-const MADE_BY_A_START = ['node_modules', 'package-lock.json', '.next', 'next-env.d.ts', 'mesh-data']
+const MADE_BY_A_START = [
+  'node_modules',
+  'package-lock.json',
+  '.next',
+  'next-env.d.ts',
+  'dist',
+  'mesh-data',
+  'mesh-testnet',
+]
 
 /** Resolves with what it has printed. Rejects with that, too. */
 export async function npm(project: string, args: string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
@@ -29,12 +37,12 @@ export function edit(file: string, from: string, to: string): void {
   writeFileSync(file, text.replace(from, to))
 }
 
-/** Resolves with the folder of the project. */
-export async function installTracker(folder: string): Promise<string> {
-  const project = join(folder, 'tracker')
+/** For an example with packages that we do not have ourselves. Resolves with the folder of the project. */
+export async function installExample(folder: string, name: string): Promise<string> {
+  const project = join(folder, name)
   mkdirSync(project)
   const filter = (path: string): boolean => !MADE_BY_A_START.includes(basename(path))
-  cpSync(join(ROOT, 'examples/tracker'), project, { recursive: true, filter })
+  cpSync(join(ROOT, 'examples', name), project, { recursive: true, filter })
   edit(join(project, 'package.json'), 'file:../..', `file:${await pack(folder)}`)
   await npm(project, ['install', '--prefer-offline', '--no-audit', '--no-fund'])
   return project

@@ -8,7 +8,8 @@ import * as Y from 'yjs'
 import { z } from 'zod'
 
 /** The first number in each message of y-websocket. */
-const [SYNC, AWARENESS, QUERY_AWARENESS] = [0, 1, 3]
+const SYNC = 0
+const AWARENESS = 1
 /** A whole document has to fit into one message. */
 const MAX_BYTES = 8 * 2 ** 20
 
@@ -32,15 +33,10 @@ export class Document extends Actor<Stored, Editor> {
   /** The editors who have yet to answer `#askForEdits`. */
   #asked = new WeakSet<Connection<Editor>>()
 
-  // After a failover the sockets are still open, but messages may have been lost in both directions.
   protected override onActivate() {
     this.#awareness = new awareness.Awareness(new Y.Doc())
     this.#awareness.setLocalState(null)
     this.context.lifetime.addEventListener('abort', () => this.#awareness.destroy())
-    if (this.connections.size === 0) return
-    this.connections.broadcast(message(SYNC, (encoder) => sync.writeSyncStep2(encoder, this.#doc())))
-    this.connections.broadcast(message(QUERY_AWARENESS))
-    for (const editor of this.connections) this.#askForEdits(editor)
   }
 
   protected override onConnect(editor: Connection<Editor>) {

@@ -25,6 +25,7 @@ import {
 } from '../index.ts'
 import { type InternalOptions, ON_COST, SESSION } from '../kernel/call/internal-options.ts'
 import { historyOfRef, statusOfRef } from '../kernel/test-support/refs.ts'
+import { RESUME, type SocketOptions } from '../modules/connections/index.ts'
 import { restoreOne } from '../modules/past/backup/test-support/restore-one.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
 import { Runtime } from '../runtime.ts'
@@ -554,8 +555,10 @@ test('the connections of an attached process end with it, unless they are resume
   const { start } = await machine({ actors: { Lobby } })
   const [holder, leaving, dying] = [await start(), await start(), await start()]
   const key = crypto.randomUUID()
+  const resuming = (attempt?: number): SocketOptions =>
+    attempt === undefined ? {} : { [RESUME]: { key, attempt } }
   const connect = (node: MeshNode, user: string, attempt?: number) =>
-    node.actor(Lobby, 'a').connect({ user, ...(attempt !== undefined && { resume: { key, attempt } }) })
+    node.actor(Lobby, 'a').with(resuming(attempt)).connect({ user })
   await connect(leaving, 'ada').opened
   await Promise.all([connect(dying, 'bob', 0).opened, connect(dying, 'cid').opened])
   await Promise.all([leaving.leave(), dying[CLOSE]()])

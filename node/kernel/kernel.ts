@@ -24,7 +24,7 @@ import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
 import { defaultLimits, type RuntimeLimits } from '../limits/runtime-limits.ts'
 import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
-import { pollUntil, sleep } from '../ports/timing.ts'
+import { billedTime, pollUntil, sleep } from '../ports/timing.ts'
 import { Culprits } from './activation/culprits.ts'
 import type { ChangeGuard } from './activation/guards.ts'
 import { DeadLetters, deadLetterStoreOn } from './admin/dead-letters.ts'
@@ -526,6 +526,7 @@ export class Kernel {
 /** The given clock, with the mesh's time as its wall clock. */
 const clockOf = ({ clock, mesh, harness }: KernelInit): Clock => ({
   now: () => clock.now(),
+  processorTime: () => billedTime(clock),
   setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
   // The peers of a test mesh share one clock, which is never wrong.
   wall: () => (harness ? clock.wall() : mesh.settledWall()),

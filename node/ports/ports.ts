@@ -67,5 +67,7 @@ export interface Clock {
   now(): number
   /** Wall-clock milliseconds: for people, and as a hint about the order of boots. */
   wall(): number
+  /** Monotonic milliseconds that pass only while this thread computes. A virtual clock has none. Read it with `billedTime`. */
+  processorTime?(): number
   setTimer(delayMs: number, callback: () => void): { cancel(): void }
 }

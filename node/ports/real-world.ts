@@ -7,12 +7,14 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Random } from '../../mesh/env.ts'
 import type { MemoryLimits } from '../limits/memory-budget.ts'
 import type { Clock } from './ports.ts'
+import { processorTime } from './processor-time.ts'
 import { MAX_TIMEOUT_MS } from './timing.ts'
 import { givenSemiSpaceMiB } from './young-generation.ts'
 
 export const realClock: Clock = {
   now: () => performance.now(),
   wall: () => Date.now(),
+  processorTime,
   setTimer: (delayMs, callback) => {
     // Node prints a warning for a deadline that has just passed, and would run a timer of `Infinity` at once.
     const timer = setTimeout(callback, Math.min(Math.max(0, delayMs), MAX_TIMEOUT_MS))

@@ -219,3 +219,6 @@ export async function pollUntil(
   }
   return true
 }
+
+/** The time by which the app's code is billed to a user. A stall of the machine does not count. */
+export const billedTime = (clock: Clock): number => clock.processorTime?.() ?? clock.now()

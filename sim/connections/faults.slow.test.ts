@@ -23,6 +23,7 @@ class Room extends Actor<
   protected override onConnect({ user }: Connection) {
     return this.note(`+${user}`)
   }
+  protected override onResume(): void {}
   protected override onMessage(_: Connection, message: string) {
     return this.note(message)
   }
@@ -87,7 +88,7 @@ test('a full disk refuses connects and ticks, and an onDisconnect runs once, whe
   const [cy, before] = [connect('cy'), bo.heard.length]
   ada.socket.close()
   await run(8000)
-  expect([cy.code, bo.code, bo.heard.length, disconnects]).toEqual([1008, undefined, before, 0])
+  expect([cy.code, bo.code, bo.heard.length, disconnects]).toEqual([1011, undefined, before, 0])
   at.mesh.peers.get(host)!.driver.diskChanged(undefined)
   await run(4000)
   expect([await events(), disconnects, bo.heard.slice(before)]).toEqual([
@@ -168,7 +169,7 @@ test('a unique index refuses the change of a hook as a throw would', async () =>
   all[2]!.socket.close()
   await run(2000)
   expect([all.map(({ code }) => code), all[2]!.heard]).toEqual([
-    [1011, 1008, 1000],
+    [1011, 1011, 1000],
     ['+cy', '-ada'],
   ])
   expect([await events(), await who()]).toEqual([['+ada', '+cy', '-ada'], []])
@@ -315,4 +316,25 @@ test('a socket ends with its own code if the host dies before it has confirmed t
   network.chaos = () => undefined
   await run(3000)
   expect(ada.code).toBe(4000)
+})
+
+test('a host that is short of memory closes the connections that keep an actor awake', async () => {
+  class Plain extends Actor {
+    static readonly actorName = 'Ledger'
+    override state = { text: '' }
+    protected override onConnect(): void {}
+    fill(length: number): void {
+      this.state.text = 'x'.repeat(length)
+    }
+  }
+  const at = await meshOf(1, { types: () => [Plain], limits: { actorBytes: 1_000_000 } })
+  const peer = at.ids[0]!
+  const socket = at.runtimes.get(peer)!.ref(Plain, 'x').connect()
+  await at.mesh.clock.run(2000)
+  expect(socket.live).toBe(true)
+  await at.call(peer, 'x', 'fill', 2_000_000)
+  await at.call(peer, 'y', 'fill', 2_000_000)
+  await at.mesh.clock.run(10_000)
+  expect(socket.live).toBe(false)
+  expect(await socket.ended).toMatchObject({ code: 1012 })
 })

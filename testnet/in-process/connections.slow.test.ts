@@ -8,6 +8,7 @@ import {
   type Connection,
   type Workflow,
 } from '../../node/index.ts'
+import { type HeldSocket, RESUME, type SocketOptions } from '../../node/modules/connections/index.ts'
 import { createTestMesh, type TestMeshOptions } from './index.ts'
 
 interface Chat {
@@ -29,8 +30,8 @@ class Room extends Actor<{ events: string[] }, Chat> {
   }
   override state = { events: [] as string[] }
 
-  protected override onActivate(): void {
-    this.connections.broadcast('new object')
+  protected override onResume(connection: Connection<Chat>): void {
+    connection.send('resumed')
   }
   protected override onConnect(connection: Connection<Chat>): void {
     connection.send('welcome')
@@ -102,7 +103,7 @@ function heard(socket: Pick<ActorSocket, 'subscribe'>): unknown[] {
 }
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, n) => String(n))
-const RESUME = { key: 'a secret of the page', attempt: 0 }
+const resuming = (attempt: number): SocketOptions => ({ [RESUME]: { key: 'a secret of the page', attempt } })
 
 test.each([1, 3])(
   'on %i peers, hooks change the state, and a broadcast is one object at a peer',
@@ -152,7 +153,7 @@ test('a hook that throws sends nothing, and costs only its connection', async ()
   cy.close(1000, 'throw')
   await cy.ended
   expect([ofBo, ofCy]).toEqual([['welcome'], ['welcome']])
-  expect([await room.who(), warnings.length]).toEqual([[], 3])
+  expect([await room.who(), warnings.length]).toEqual([[], 4])
   expect(await room.events()).toEqual(['+ada', '+bo', '+cy', '-ada 1 1011', '-bo 2 1011'])
 })
 
@@ -197,7 +198,7 @@ test.each(['crash', 'partition'] as const)('a connection outlives a %s of its ho
   await mesh[fault](host)
   ada.send('after')
   await mesh.advance('15s')
-  expect([messages, ada.live, ada.resumes]).toEqual([['welcome', 'new object', 'after'], true, 1])
+  expect([messages, ada.live, ada.resumes]).toEqual([['welcome', 'resumed', 'after'], true, 1])
   expect(await room.events()).toEqual(['+ada', '+bo', 'after', '-bo 2 1006'])
 })
 
@@ -223,7 +224,7 @@ test('a sleep and a rolling deployment lose no message [move-loses-no-message]',
   await deployed
   await mesh.deploy()
   await mesh.advance('1s')
-  expect(messages.filter((message) => message !== 'new object')).toEqual(['welcome', ...sent])
+  expect(messages.filter((message) => message !== 'resumed')).toEqual(['welcome', ...sent])
   expect(await room.events()).toEqual(['+ada', ...sent])
   expect(ada.resumes).toBeGreaterThanOrEqual(2)
 })
@@ -246,19 +247,19 @@ test('the same key and user resume a connection at another peer, and the highest
   const { mesh, room } = await begin()
   await room.shout('create')
   const holder = (mesh.hostOf(room) + 1) % 3
-  const first = mesh.peer(holder).actor(Room, 'x').connect({ user: 'ada', resume: RESUME })
+  const first = mesh.peer(holder).actor(Room, 'x').with(resuming(0)).connect({ user: 'ada' })
   await first.opened
   await mesh.crash(holder)
   await room.shout('meanwhile')
-  const second = room.connect({ user: 'ada', resume: { ...RESUME, attempt: 2 } })
+  const second = room.with(resuming(2)).connect({ user: 'ada' }) as HeldSocket
   const messages = heard(second)
   await second.opened
-  expect(await room.connect({ user: 'ada', resume: { ...RESUME, attempt: 1 } }).ended).toMatchObject({
+  expect(await room.with(resuming(1)).connect({ user: 'ada' }).ended).toMatchObject({
     code: 1000,
   })
-  await room.connect({ user: 'eve', resume: RESUME }).opened
+  await room.with(resuming(0)).connect({ user: 'eve' }).opened
   await mesh.advance('1m')
-  expect([second.id, second.resumes, messages]).toEqual([first.id, 1, ['meanwhile']])
+  expect([second.id, second.resumes, messages]).toEqual([first.id, 1, ['resumed']])
   second.detach()
   await mesh.advance('5s')
   expect(await room.who()).toEqual(['ada', 'eve'])
@@ -330,13 +331,13 @@ test('under a relaxed policy, output runs ahead of the disk, but never a connect
   await mesh.advance('1s')
   await mesh.crash(mesh.hostOf(room))
   await mesh.advance('1s')
-  expect([messages, await room.events()]).toEqual([['welcome', 'unsaved', 'new object'], ['+ada']])
+  expect([messages, await room.events()]).toEqual([['welcome', 'unsaved', 'resumed'], ['+ada']])
 })
 
 test('an interval keeps its actor awake while it has a connection, and goes on at the next host', async () => {
   class Clock extends Actor {
     static readonly options = { methods: { _tick: { everyMs: 100 } }, idleMs: 1000 }
-    protected override onConnect(): void {}
+    protected override onResume(): void {}
     _tick(): void {
       this.connections.broadcast(this.context.peer)
     }
@@ -412,7 +413,7 @@ test('a message has the parts of the state as they are when it is sent', async (
   ])
 })
 
-test('a class with getState keeps its connections when a throw replaces its object', async () => {
+test('a class with getState resumes its connections when a throw replaces its object', async () => {
   class Tally extends Actor {
     count = 0
     getState() {
@@ -420,6 +421,9 @@ test('a class with getState keeps its connections when a throw replaces its obje
     }
     loadState({ count }: { count: number }): void {
       this.count = count
+    }
+    protected override onResume(connection: Connection): void {
+      connection.send('resumed')
     }
     protected override onMessage(_connection: Connection, message: unknown): void {
       this.connections.broadcast(++this.count)
@@ -434,7 +438,7 @@ test('a class with getState keeps its connections when a throw replaces its obje
   await ada.ended
   bo.send('count')
   await mesh.settle()
-  expect(messages).toEqual([1, 2])
+  expect(messages).toEqual([1, 'resumed', 2])
 })
 
 test('nobody can call a hook that lacks `protected`, and a hook in a field runs', async () => {

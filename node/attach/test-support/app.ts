@@ -11,6 +11,7 @@ export class Lobby extends Actor {
     if (user === 'mallory') throw new PublicError('BANNED', 'not you')
     this.state.events.push(`+${user}`)
   }
+  protected override onResume(): void {}
   protected override onMessage(_: Connection, message: unknown) {
     this.connections.broadcast(message)
   }

@@ -3,6 +3,7 @@
 import { decodePatch } from '../../../checkpoint/records/codec.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { CodeOrigin } from '../../api/running-call.ts'
+import { billedTime } from '../../ports/timing.ts'
 import { stateAfter } from '../draft/draft.ts'
 import { isSend } from './callers.ts'
 import type { Claimant, EndClaim, KeyClaim, ProposedChange } from './guards.ts'
@@ -83,7 +84,7 @@ export function checkCall(
     return !isOver() && !call.cancellation.isCancelled
   }
   const isPatient = call.source !== 'caller' || isSend(call.frame.id) || call.isEntered === true
-  const since = services.clock.now()
+  const since = billedTime(services.clock)
   try {
     return checkChange(parts, {
       by: 'call',
@@ -101,6 +102,6 @@ export function checkCall(
       call.endClaim = end
     })
   } finally {
-    call.costMs += services.clock.now() - since // Count the guards' time too: a quick method can have a slow guard.
+    call.costMs += billedTime(services.clock) - since // Count the guards' time too: a quick method can have a slow guard.
   }
 }

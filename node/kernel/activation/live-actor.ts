@@ -145,6 +145,9 @@ export class LiveActor {
       stateChanged: () => {
         for (const companion of this.companions) companion.stateChanged?.()
       },
+      spoiled: () => {
+        for (const companion of this.companions) companion.spoiled?.()
+      },
     }
     this.#execution = new Execution(this.#parts)
     this.makeNeededCompanions(true)
@@ -196,6 +199,7 @@ export class LiveActor {
       cameWithObject,
       read: (work) => this.#readForCompanion(work),
       mayRead: () => this.isReadable,
+      isWriting: () => this.#execution.writing > 0,
       whenVisible: (record) => this.#gate.visible(record),
       spoil: () => this.#execution.spoil(),
       takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),

@@ -42,7 +42,7 @@ export interface OwnRun {
    * another answer if the run was skipped, or its object has ended first. Then there is no `gate`.
    *
    * `gate` opens when the run's output may leave, and costs nothing unless it is used. The gate of a relaxed run may open before
-   * that of an earlier, durable one. `costMs`: how long the method and the guards have blocked the host.
+   * that of an earlier, durable one. `costMs`: the processor time of the method and the guards.
    */
   ended(answer: Answer, gate?: AnswerGate, costMs?: number): void
 }

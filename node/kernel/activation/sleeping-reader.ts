@@ -24,6 +24,7 @@ import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { methodRan } from '../../api/channels.ts'
 import { outside } from '../../api/running-call.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
+import { billedTime } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -284,10 +285,11 @@ export class SleepingReader {
     }
     const [executor, base] = [must(this.#estate.executor, 'the object'), must(this.#state, 'the state')]
     const since = services.clock.now()
+    const billedSince = billedTime(services.clock)
     mark()
     call.begun = executor.run({ kind: 'read', method, args, base, scope })
     mark(actor, method)
-    call.costMs = services.clock.now() - since
+    call.costMs = billedTime(services.clock) - billedSince
     if (methodRan.hasSubscribers || span)
       call.begun = new RunMeter({ entry, info, services }).measure(call, since, span, call.begun)
     return call.begun

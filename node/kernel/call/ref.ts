@@ -46,10 +46,20 @@ export const invokeOf = (ref: object): Invoke => Reflect.get(ref, INVOKE)
 /** The same reference, whose calls, sends and watches start inside `through`. */
 export const madeThrough = (ref: AnyRef, through: OwnerScope): AnyRef => Reflect.get(ref, THROUGH)(through)
 
+function cancelledBy(lifetime: AbortSignal | undefined, options: CallOptions): CallOptions {
+  if (lifetime === undefined) return options
+  return { ...options, signal: options.signal ? AbortSignal.any([options.signal, lifetime]) : lifetime }
+}
+
 const passing = (invoke: Invoke, key: ActorKey, through: OwnerScope): Invoke => ({
   ...invoke,
-  call: (...call) => through.request(() => invoke.call(...call), key),
-  send: (...send) => through.request(() => invoke.send(...send)) as Promise<void>,
+  call: (method, args, options) =>
+    through.request(() => invoke.call(method, args, cancelledBy(through.lifetimeFor?.(key), options)), key),
+  send: (...send) =>
+    through.request(() => {
+      through.lifetimeFor?.(key)
+      return invoke.send(...send)
+    }) as Promise<void>,
   watch: (...watch) => through.watch(() => invoke.watch(...watch), key),
 })
 

@@ -12,6 +12,8 @@ export interface OwnerScope {
   /** For operations that return a promise. An error of `start` becomes a rejection. */
   readonly request: (start: () => Promise<unknown>, awaited?: ActorKey) => Promise<unknown>
   readonly watch: EnterScope
+  /** The signal that cancels a call to `target`, beside the caller's own. Throws if no call or send may go there. */
+  readonly lifetimeFor?: (target: ActorKey) => AbortSignal | undefined
 }
 
 export const through = (enter: EnterScope): OwnerScope => ({

@@ -139,6 +139,11 @@ export class Context implements ActorContext, ContextData {
     if (life !== 'over') runAppCode({ strayed, origin: startOf(context.key) }, () => life.abort())
   }
 
+  /** Like `lifetime.aborted`, without the cost of a signal. */
+  static isOver(context: Context): boolean {
+    return context.#life === 'over' || context.#life?.signal.aborted === true
+  }
+
   get time(): Date {
     return timeOf(this)
   }

@@ -211,7 +211,7 @@ export class LocalExecutor implements Executor {
 
   /** Decodes references as this actor's own. `maker`: the call that has them among its arguments. */
   #makeRef(maker?: CallScope): MakeRef {
-    return (referent) => this.#context[OWN_REF](this.#limits.makeRef(referent) as AnyRef, maker)
+    return (referent) => this.#newest[OWN_REF](this.#limits.makeRef(referent) as AnyRef, maker)
   }
 
   #asStart<Result>(code: () => Result, origin = startOf(this.#context.key as ActorKey)): Result {

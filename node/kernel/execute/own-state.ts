@@ -46,6 +46,11 @@ export class OwnCallState implements CallState {
     this.#actor = actor as OwnStateActor
   }
 
+  get isChanged(): boolean {
+    const state = asLoaded.get(this.#actor) ?? this.#base.state
+    return difference(state, stateOf(this.#type, this.#actor)) !== undefined
+  }
+
   encodeResult(result: unknown): Uint8Array {
     return encodeUser(result, 'result')
   }

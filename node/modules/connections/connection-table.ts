@@ -118,6 +118,8 @@ export const closedByRestore = (earlier: TaskQueue): readonly SectionChange[] =>
 
 /** The table with the changes of a running write. Use `TaskQueueDraft.section(ConnectionsDraft)`. */
 export class ConnectionsDraft implements ConnectionEntries {
+  /** The write has closed a connection. */
+  hasClosed = false
   readonly #init: SectionDraftInit
   /** Undefined for a removed connection. */
   readonly #changed = new Map<string, ConnectionEntry | undefined>()
@@ -149,6 +151,7 @@ export class ConnectionsDraft implements ConnectionEntries {
 
   put(entry: ConnectionEntry): void {
     this.#changed.set(entry.id, entry)
+    if (entry.end) this.hasClosed = true
     this.#init.changes.push(recorded({ kind: 'put', entry }))
   }
 

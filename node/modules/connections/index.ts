@@ -1,5 +1,6 @@
-// What code outside node/ may use of connections. The fuzzer tries the decoders, and the simulator waits for `RESUME_MS`.
+// What code outside node/ may use of connections. The fuzzer tries the decoders, and the simulator acts as a gateway.
 
 export { CONNECTION_SECTION } from './connection-table.ts'
-export { RESUME_MS } from './limits.ts'
+export { type HeldSocket, ON_REFUSAL, RESUME, type SocketOptions } from './held-socket.ts'
+export { AWAY_MS, RESUME_MS } from './limits.ts'
 export { readStreamFrame } from './stream-frames.ts'

@@ -38,7 +38,7 @@ export class SocketHolder {
         `a connection can bring ${MAX_STORED_BYTES} bytes for the constructor of ${key}. Create the actor with createActor, and connect through a reference without arguments`,
       )
     options.signal?.throwIfAborted()
-    const identity = { ...identityOf(parts, given), n: ++this.#sockets }
+    const identity = { ...identityOf(parts, given, options), n: ++this.#sockets }
     const stream = this.#streams.get(key) ?? new HeldStream(parts, () => this.#streams.delete(key))
     this.#streams.set(key, stream)
     return outside(() => {
@@ -49,17 +49,22 @@ export class SocketHolder {
     })
   }
 
+  get #all(): readonly HeldSocket[] {
+    return [...this.#streams.values()].flatMap(({ sockets }) => [...sockets.values()])
+  }
+
   /** Spares the actors the wait for connections that nobody can resume, also for later ones. Returns the sockets that it has closed. */
   leave(): readonly ActorSocket[] {
     this.#isLeaving = true
-    const all = [...this.#streams.values()].flatMap(({ sockets }) => [...sockets.values()])
-    const closing = all.filter(({ isResumable }) => !isResumable)
+    const closing = this.#all.filter(({ isResumable }) => !isResumable)
     for (const socket of closing) socket.close(CLOSED.left.code, CLOSED.left.reason)
     return closing
   }
 
   stop(): void {
     const error = new MeshError('MESH_UNAVAILABLE', 'this node was closed. Connect through another one')
-    for (const stream of [...this.#streams.values()]) stream.finishAll({ ...CLOSED.left, error })
+    // 1001 is final for our client, and it should resume its connection through another gateway.
+    for (const socket of this.#all)
+      socket.finish({ ...(socket.isResumable ? CLOSED.away : CLOSED.left), error })
   }
 }

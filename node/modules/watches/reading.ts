@@ -9,6 +9,7 @@ import { type CallInterceptor, currentScope } from '../../kernel/call/scope.ts'
 import type { Arguments, Target } from '../../kernel/call/target.ts'
 import { fromFrame } from '../../kernel/messages/remote-error.ts'
 import type { Clock } from '../../ports/ports.ts'
+import { billedTime } from '../../ports/timing.ts'
 import type { FeedLimits } from './feed.ts'
 import type { InputSource, ReadOutcome, WatchInput, WatchInputs } from './inputs.ts'
 import type { WatchQuery } from './watch-frames.ts'
@@ -197,7 +198,7 @@ export class SharedStopwatch {
   }
 
   #count(more: number): number {
-    const now = this.#clock.now()
+    const now = billedTime(this.#clock)
     if (this.#running > 0) this.#shareMs += (now - this.#lookedAt) / this.#running
     this.#lookedAt = now
     this.#running += more

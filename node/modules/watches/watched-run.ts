@@ -24,6 +24,7 @@ import { explain } from '../../kernel/execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { listsOf } from '../../kernel/task-queue/task-queue-draft.ts'
 import { isStandIn } from '../../kernel/type/actor-entry.ts'
+import { billedTime } from '../../ports/timing.ts'
 import { tracing } from '../../ports/tracing.ts'
 import { mark } from '../../scheduling/blocked-loop.ts'
 import type { Feed, ResultOrigin } from './feed.ts'
@@ -143,6 +144,7 @@ function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | 
     return true
   }
   const since = clock.now()
+  const billedSince = billedTime(clock)
   // Only the first run is traced, because later ones serve all watchers.
   const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
   feed.trace = undefined
@@ -152,11 +154,12 @@ function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | 
     const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, origin, base, asOf)
     if (error !== undefined) feed.threw(error, origin, asOf.committed)
     if ('error' in outcome && !overtakes) spoil() // [failure-discards-object]: it may have left fields half changed
-    feed.ranMs = reading.isDetached ? reading.end() : clock.now() - since
+    feed.ranMs = reading.isDetached ? reading.end() : billedTime(clock) - billedSince
     span?.end(error && errorType(error))
     if (!methodRan.hasSubscribers) return true
     const actor = { peer: mesh.self, type: info.name, name: nameOfActor(entry.key) }
-    publishRun({ ...actor, method, by: 'watch', waitedMs: 0, durationMs: feed.ranMs }, error)
+    const durationMs = reading.isDetached ? feed.ranMs : clock.now() - since
+    publishRun({ ...actor, method, by: 'watch', waitedMs: 0, durationMs }, error)
     return true
   }
   const { cancellation } = reading

@@ -8,14 +8,14 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { createNode } from '../../on-demand.ts'
-import { FieldsTrainer, Streamer, Trainer } from './test-support/computing.ts'
+import { FieldsTrainer, Streamer, Timed, Trainer } from './test-support/computing.ts'
 
 let node: MeshNode
 let dir: string
 const warnings: string[] = []
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'computing-'))
-  node = await createNode({ dataDir: join(dir, 'data'), actors: { Trainer, FieldsTrainer, Streamer } })
+  node = await createNode({ dataDir: join(dir, 'data'), actors: { Trainer, FieldsTrainer, Streamer, Timed } })
   node.on('warning', (warning) => warnings.push(JSON.stringify(warning)))
 })
 afterAll(async () => {
@@ -163,6 +163,17 @@ test.concurrent('hooks, intervals and watches in a thread have its connections',
     ['ada', 1, 1011],
     ['bob', 2, 4000],
   ])
+})
+
+test.concurrent.each([
+  ['later', [[1, 1]], 4000],
+  ['stream', ['unchanged'], 1011],
+])('in a thread, timers send and close, and a method streams: %s', async (message, expected, code) => {
+  const socket = node.actor(Timed, message).connect()
+  const heard: unknown[] = []
+  socket.subscribe((each) => heard.push(each))
+  socket.send(message)
+  expect([(await socket.ended).code, heard]).toEqual([code, expected])
 })
 
 test.concurrent('[reader-sends-once]: a step streams while it computes, and so do the reads beside it', async () => {

@@ -12,7 +12,7 @@ import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import type { VersionedReferent } from '../../kernel/call/target.ts'
 import type { Context } from '../../kernel/execute/context.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
-import type { RunConnections } from '../connections/actor-side.ts'
+import type { RunConnections } from '../connections/run-connections.ts'
 import type { RelayedBatch } from '../queries/feed/changes.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import type { InvokeIndex } from '../queries/reads/index-ref.ts'
@@ -29,7 +29,7 @@ export interface PeerCalls {
   states(type: string, names: readonly string[], options: QueryOptions): Promise<unknown>
   changes(type: string, options: ChangesOptions): AsyncIterable<RelayedBatch>
 
-  connections(scope: CallScope, context: Context): RunConnections
+  connections(scope: CallScope | undefined, context: Context): RunConnections
 }
 
 export interface WorkerRequestsInit {
@@ -154,7 +154,7 @@ export class WorkerRequests {
     cancelWorkflow: (run: number, id: string) => this.#taskQueue(run).workflows.cancel(id),
     connections: (run: number | undefined, name: keyof RunConnections, args: readonly unknown[]): unknown => {
       const scope = run === undefined ? undefined : this.#init.scope(run)
-      if (scope?.open !== true) throw overText('this.connections')
+      if (run !== undefined && scope?.open !== true) throw overText('this.connections')
       const connections = this.#init.calls.connections(scope, this.#init.context)
       return Reflect.apply(connections[name], connections, args)
     },

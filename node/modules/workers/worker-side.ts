@@ -79,7 +79,7 @@ export class WorkerSide {
       index,
       states,
       changes,
-      connections: connectionsByContext(makeRef, (scope) => this.#peer.connections(scope)),
+      connections: connectionsByContext({ makeRef, clock }, (scope) => this.#peer.connections(scope)),
       get services() {
         return start.isReader ? needsObject() : services
       },

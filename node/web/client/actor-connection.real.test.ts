@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { connect, SESSION } from '../http/test-support/served.ts'
-import { Arena, play } from './test-support/arena.ts'
+import { Arena, onPost, play } from './test-support/arena.ts'
 
 const SOON = { timeout: 20_000, interval: 10 }
 
@@ -32,6 +32,67 @@ describe.each(['websocket', 'http'] as const)('over %s', (transport) => {
     await expect.poll(log, SOON).toEqual(['+ada', 'meanwhile'])
     expect(connection.status).toEqual({ live: true, id, resumes: 1, restarts: 0, end: undefined })
   })
+
+  test('without onResume, it becomes a new connection when its gateway dies', async () => {
+    const { clientOf, first } = await play()
+    const connection = clientOf('ada', { transport }).actor('Board', 'a').connect()
+    await expect.poll(() => connection.status.live, SOON).toBe(true)
+    first.kill()
+    await expect.poll(() => connection.status, SOON).toMatchObject({ live: true, restarts: 1 })
+  })
+
+  test('it hears of each message that is refused, and goes on', async () => {
+    const { clientOf, log } = await play({ limits: { maxMessageBytes: 1000 } })
+    const connection = clientOf('ada', { transport }).actor('Arena', 'a').connect()
+    const codes: string[] = []
+    connection.onError(({ code }) => codes.push(code))
+    for (const say of ['x'.repeat(1000), 5, 'foul', 'fair']) connection.send({ say } as never)
+    await expect.poll(() => codes, SOON).toEqual(['TOO_LARGE', 'INVALID_ARGUMENTS', 'FOUL'])
+    await expect.poll(log, SOON).toEqual(['+ada', 'fair'])
+    expect(connection.status).toMatchObject({ live: true, resumes: 0 })
+  })
+
+  test.each([{ say: 'bug' }, { kick: 1012, reason: '' }, { kick: 1013, reason: '' }])(
+    '[only-a-verdict-is-final]: it connects again after %j',
+    async (message) => {
+      const connection = (await play()).clientOf('ada', { transport }).actor('Arena', 'a').connect()
+      connection.send(message)
+      await expect.poll(() => connection.status, SOON).toMatchObject({ live: true, restarts: 1 })
+    },
+  )
+
+  test.each(['user', 'allow'])(
+    '[only-a-verdict-is-final]: it goes on after %s has thrown and hung',
+    async (failing) => {
+      const { clientOf, first, onCheck } = await play({ limits: { sendTimeoutMs: 1000 } })
+      const connection = clientOf('ada', { transport }).actor('Arena', 'a').connect()
+      await expect.poll(() => connection.status.live, SOON).toBe(true)
+      const fail = () => Promise.reject(new Error('connection reset'))
+      const faults = [fail, fail, () => new Promise(() => {})]
+      onCheck.mockImplementation((check) => check === failing && faults.shift()?.())
+      await first.gateway.recheck({ user: 'ada' })
+      await expect.poll(() => connection.status, SOON).toMatchObject({ live: true, resumes: 1, restarts: 0 })
+      expect(faults).toEqual([])
+    },
+  )
+
+  test.each(['stays', 'has left'])('[ban-drops-inputs] of a client that %s', async (state) => {
+    const { clientOf, first, banned } = await play()
+    const running = Promise.withResolvers<void>()
+    onPost.mockReturnValue(running.promise)
+    const client = clientOf('eve', { transport, url: first.url })
+    const connection = client.actor('Board', 'a').connect()
+    for (let n = 0; n < 20; n++) connection.send('spam')
+    await expect.poll(() => onPost.mock.calls.length, SOON).toBe(1)
+    if (state === 'has left') client.close()
+    await new Promise((resume) => setTimeout(resume, 200))
+    banned.add('eve')
+    setTimeout(running.resolve, 300)
+    await first.gateway.recheck({ user: 'eve' })
+    clientOf('ada').actor('Board', 'a').connect().send('clean')
+    await expect.poll(() => onPost.mock.calls.flat(), SOON).toEqual(['spam', 'clean'])
+    expect(await connection.ended).toMatchObject({ code: state === 'stays' ? 1008 : 1000 })
+  })
 })
 
 /** A client that has lost its gateway, and finds the next one only after `meanwhile`. */
@@ -61,6 +122,23 @@ test('it says that it is a new connection if it comes back too late', async () =
   expect(connection.status.id).not.toBe(id)
 })
 
+test('a connection that is closed without a gateway says that its last messages are lost', async () => {
+  const { clientOf, first } = await play()
+  const connection = clientOf('ada', { url: first.url }).actor('Arena', 'a').connect()
+  await expect.poll(() => connection.status.live, SOON).toBe(true)
+  first.kill()
+  connection.send({ say: 'last' })
+  connection.close()
+  expect(await connection.ended).toMatchObject({ code: 1006 })
+})
+
+test('it keeps trying while onConnect throws', async () => {
+  const { clientOf, errors } = await play()
+  const connection = clientOf('unlucky').actor('Arena', 'a').connect()
+  await expect.poll(() => errors.length, SOON).toBeGreaterThan(1)
+  expect(connection.status.end).toBeUndefined()
+})
+
 test('another user gets neither the connection nor its waiting messages', async () => {
   const { connection, log } = await away(async () => {}, 'bob')
   await expect.poll(() => connection.status.restarts, SOON).toBe(1)
@@ -73,8 +151,8 @@ test('a resume does not bring a deleted actor back', async () => {
   expect(await mesh.node.hasActor('Arena', 'a')).toBe(false)
 })
 
-test('a refusal, a bad message, a kick and a ban end a connection, and leave the others alone', async () => {
-  const { clientOf, barred, first, log } = await play({ limits: { maxMessageBytes: 1000 } })
+test('a refusal, a kick and a ban end a connection, and leave the others alone', async () => {
+  const { clientOf, barred, first, log } = await play()
   const client = clientOf('ada')
   const endOf = (message: unknown) => {
     const connection = client.actor('Arena', 'b').connect()
@@ -85,9 +163,6 @@ test('a refusal, a bad message, a kick and a ban end a connection, and leave the
   expect(await clientOf('late').actor('Arena', 'a').connect().ended).toMatchObject({
     error: { code: 'FULL' },
   })
-  expect(await endOf({ say: 5 })).toMatchObject({ code: 1008, error: { code: 'INVALID_ARGUMENTS' } })
-  expect(await endOf({ say: 'x'.repeat(1000) })).toMatchObject({ code: 1009, error: { code: 'TOO_LARGE' } })
-  expect(await endOf({ say: 'bug' })).toMatchObject({ code: 1011, error: { code: 'INTERNAL' } })
   expect(await endOf({ kick: 4001, reason: 'out' })).toEqual({ code: 4001, reason: 'out' })
   expect(other.status).toMatchObject({ live: true, resumes: 0 })
   barred.add('ada')

@@ -11,6 +11,7 @@ export interface GatewayLine {
 /** It calls back neither before it has returned nor after `close()`. Throws if the URL cannot be used. */
 export type Connect = (init: {
   readonly url: string
+  /** Gets each message, or each piece of a large one. */
   readonly onMessage: (text: string) => void
   /** The cause is a ClientError if a server has refused. The connection must then be closed. */
   readonly onLost: (cause: unknown) => void

@@ -1,7 +1,7 @@
 // A connection without a WebSocket: one event stream down, and one POST at a time up, with all that has waited for it.
 
 import { createParser } from 'eventsource-parser'
-import { BEAT_MS, encodeMessage, SEPARATOR, STREAM_HEADER, STREAM_PATH } from '../http/protocol.ts'
+import { BEAT_MS, encodeMessage, piecesOf, SEPARATOR, STREAM_HEADER, STREAM_PATH } from '../http/protocol.ts'
 import type { Connect } from './connection.ts'
 import { ClientError } from './error.ts'
 
@@ -11,6 +11,10 @@ const PAUSE_MS = 100
 /** The time for a POST, and for each of its characters on a slow network. */
 const POST_MS = 3 * BEAT_MS
 const CHARACTER_MS = 0.1
+/** Four pieces. A larger batch might not arrive in the time that a gateway allows for a body. */
+const BATCH_LENGTH = 70_000
+/** Each POST counts in the user's budget, so pings that come in quick succession share one answer. */
+const PONG_MS = 250
 
 export const overStream: Connect = ({ url, onMessage, onLost }) => {
   const closing = new AbortController()
@@ -21,6 +25,11 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
   let maxBytes: number | undefined
   let batches = 0
   let isPosting = false
+  /** The last one that the stream has brought. */
+  let mark = '0'
+  /** A ping has come since the last batch left. */
+  let isPongDue = false
+  let isPonging = false
 
   const lose = (cause: unknown): void => {
     if (!signal.aborted) onLost(cause)
@@ -41,9 +50,9 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
       onEvent({ event, data }) {
         if (signal.aborted) return
         if (event === 'address') address = data
-        else if (event === 'ping') flush().catch(lose)
+        else if (event === 'ping') pong(data).catch(lose)
         else {
-          maxBytes ??= JSON.parse(data.split('\n', 1)[0]!).maxMessageBytes
+          if (data.startsWith('{')) maxBytes ??= JSON.parse(data.split('\n', 1)[0]!).maxMessageBytes
           onMessage(data)
         }
       },
@@ -51,6 +60,18 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
     const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader()
     for (let part = await reader.read(); !part.done; part = await reader.read()) parser.feed(part.value)
     throw new Error(`${url} has ended the stream`)
+  }
+
+  async function pong(data: string): Promise<void> {
+    if (data !== '') mark = data
+    isPongDue = true
+    if (isPonging) return
+    isPonging = true
+    while (isPongDue && !signal.aborted) {
+      await flush()
+      await sleep(PONG_MS)
+    }
+    isPonging = false
   }
 
   async function flush(): Promise<void> {
@@ -66,7 +87,7 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
     let batch = ''
     for (const text of [...waiting]) {
       const longer = batch === '' ? text : batch + SEPARATOR + text
-      if (batch !== '' && 3 * longer.length > maxBytes!) break // a character takes up to three bytes
+      if (batch !== '' && longer.length > Math.min(maxBytes! / 3, BATCH_LENGTH)) break // a character takes up to three bytes
       batch = longer
       waiting.shift()
     }
@@ -74,8 +95,10 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
   }
 
   async function deliver(batch: string): Promise<void> {
-    const headers = { [STREAM_HEADER]: `${address},${++batches}` }
+    const n = ++batches
     for (let failures = 0; ; ) {
+      const headers = { [STREAM_HEADER]: `${address},${n},${mark}` }
+      isPongDue = false
       const late = AbortSignal.timeout(Math.ceil(POST_MS + CHARACTER_MS * batch.length))
       try {
         const response = await post(batch, headers, AbortSignal.any([signal, late]))
@@ -94,7 +117,7 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
       const text = encodeMessage(message, body)
       if (message.kind === 'hello') token = message.token
       if (address === undefined) return void listen(text).catch(lose)
-      waiting.push(text)
+      waiting.push(...piecesOf(text))
       flush().catch(lose)
     },
     close: () => closing.abort(),

@@ -1,7 +1,14 @@
 // What takes a real gateway too long to show, or needs an exact order: in virtual time, with a gateway that a test plays.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { type ClientMessage, encodeBody, encodeMessage, type GatewayMessage } from '../http/protocol.ts'
+import {
+  type ClientMessage,
+  encodeBody,
+  encodeMessage,
+  type GatewayMessage,
+  piecesOf,
+} from '../http/protocol.ts'
+import { ResumingConnection } from './actor-connection.ts'
 import { type Connect, either } from './connection.ts'
 import { ClientSession } from './session.ts'
 import { ClientWatches } from './watches.ts'
@@ -15,7 +22,11 @@ function played(choose = (connect: Connect) => connect) {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const world = { token: vi.fn((): string | undefined => 'ada'), cookie: '', isOffline: false }
-  const lines: { tell(message: GatewayMessage, body?: unknown): void; lose(): void }[] = []
+  const lines: {
+    tell(message: GatewayMessage, body?: unknown): void
+    onMessage(text: string): void
+    lose(): void
+  }[] = []
   const heard: (ClientMessage & { user: string | undefined })[] = []
   const connect: Connect = ({ onMessage, onLost }) => {
     const { cookie } = world
@@ -24,7 +35,7 @@ function played(choose = (connect: Connect) => connect) {
     const tell = (message: GatewayMessage, body?: unknown) =>
       queueMicrotask(() => isOpen && onMessage(encodeMessage(message, encodeBody(body))))
     const lose = () => queueMicrotask(() => isOpen && onLost(new Error('lost')))
-    lines.push({ tell, lose })
+    lines.push({ tell, onMessage, lose })
     return {
       close: () => {
         isOpen = false
@@ -107,6 +118,41 @@ describe('[parts-retry-alone]', () => {
     await watch()
     await pass(6200)
     expect(lines).toHaveLength(2)
+  })
+
+  test('a large message may take minutes, as long as its pieces arrive', async () => {
+    const { watch, lines, idOf } = played()
+    const view = await watch()
+    const value = 'x'.repeat(500_000)
+    const text = encodeMessage({ kind: 'value', id: idOf('r'), live: true, restarts: 0 }, encodeBody(value))
+    for (const piece of piecesOf(text)) {
+      await pass(5000)
+      lines[0]!.onMessage(piece)
+    }
+    expect(lines).toHaveLength(1)
+    expect(view.state.value).toBe(value)
+  })
+
+  test('a slow token does not count as a silent gateway', async () => {
+    const { watch, lines, world, all } = played()
+    world.token.mockImplementation(() => new Promise((resolve) => setTimeout(resolve, 8000, 'ada')) as never)
+    await watch()
+    await pass(8100)
+    expect(lines).toHaveLength(1)
+    expect(all('watch')).toHaveLength(1)
+  })
+
+  test('a connection that fails each time soon after it has opened pauses ever longer', async () => {
+    const { session, all, tell } = played()
+    new ResumingConnection(session, 'Room', 'r')
+    await pass()
+    for (let ms = 0; ms < 5000; ms += 100) {
+      const { id } = all('connect').at(-1)!
+      await tell({ kind: 'open', id, connection: `${id}`, live: true, resumes: 0 })
+      await tell({ kind: 'closed', id, code: 1011, reason: '' })
+      await pass(100)
+    }
+    expect(all('connect').length).toBeOneOf([5, 6])
   })
 
   test('a refused watch drops its value, and returns by itself', async () => {

@@ -51,6 +51,13 @@ test('allow and range know the user, and a client knows the reads', () => {
   expectTypeOf(errors).toBeFunction()
 })
 
+test('a user that returns its former result keeps its type', () => {
+  defineGateway({
+    user: (request, _node, former?: Member) => former ?? { id: request.url, team: 'red' },
+    actors: (expose) => ({ Room: expose(Room, { allow: (user) => user.team === 'red', methods: {} }) }),
+  })
+})
+
 test('a user must have what allow and the methods need', () => {
   defineGateway({
     user: (request) => ({ id: request.url }),

@@ -143,7 +143,7 @@ export interface ClientConnection<Input, Output> {
   readonly ended: Promise<ClientConnectionEnd>
   /**
    * While no gateway has the connection, up to 64 messages wait. False if the message was dropped: beyond those, or after the
-   * end. One that the gateway does not accept ends the connection. Throws BAD_INPUT for what is no plain data.
+   * end, or because it is too large. Throws BAD_INPUT for what is no plain data.
    */
   send(message: Input): boolean
   /** `listener` gets each message from now on. Returns the function that unsubscribes. */
@@ -155,6 +155,11 @@ export interface ClientConnection<Input, Output> {
   ): () => void
   /** `listener` hears each change of `status`, in order with the messages. Returns the function that unsubscribes. */
   onStatus(listener: (status: ClientConnectionStatus) => void): () => void
+  /**
+   * `listener` hears why a message was refused: by a PublicError of `onMessage`, by the schema, or for its size. It also hears if
+   * messages keep waiting for a budget. The connection goes on. Returns the function that unsubscribes.
+   */
+  onError(listener: (error: ClientError) => void): () => void
   /** Ends the connection after the messages sent so far. `onDisconnect` gets `code` (default 1000) and `reason`. */
   close(code?: number, reason?: string): void
 }

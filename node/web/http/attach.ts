@@ -10,6 +10,7 @@ import { inTurns } from '../../net/http/http-turns.ts'
 import { BYTES_OF } from './budget.ts'
 import { ServedClient } from './connection.ts'
 import type { GatewayGuard } from './guard.ts'
+import { MAX_TIMER_MS } from './options.ts'
 import { checkOrigin } from './origin.ts'
 import { RequestRefused, wrongMethod } from './problems.ts'
 import { SUBPROTOCOL } from './protocol.ts'
@@ -35,6 +36,7 @@ async function socketServerOf(guard: GatewayGuard, isRaw: boolean): Promise<WebS
   ws ??= await import('ws')
   const { maxMessageBytes } = guard.settings.limits
   return new ws.WebSocketServer({
+    ...{ closeTimeout: MAX_TIMER_MS }, // PacedSocket knows whether a client still reads. @types/ws lacks this option.
     noServer: true,
     clientTracking: false,
     autoPong: false, // they would pile up for a client that does not read
@@ -42,7 +44,7 @@ async function socketServerOf(guard: GatewayGuard, isRaw: boolean): Promise<WebS
     perMessageDeflate: false, // a kilobyte would stand for a megabyte
     // Tiny pieces take far more time and memory than their bytes.
     maxFragments: 16 + Math.ceil(maxMessageBytes / 1000),
-    maxBufferedChunks: 16 + Math.ceil(maxMessageBytes / 100),
+    maxBufferedChunks: 16 + Math.ceil(maxMessageBytes / 64), // the smallest chunks of the Autobahn suite
     ...(!isRaw && { handleProtocols: () => SUBPROTOCOL }),
   })
 }

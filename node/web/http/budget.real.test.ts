@@ -54,7 +54,7 @@ describe('a budget', () => {
     let usedMs = 0
     const cpuUsage = vi
       .spyOn(process, 'cpuUsage')
-      .mockImplementation((before) => ({ user: 1000 * usedMs - (before?.user ?? 0), system: 0 }))
+      .mockImplementation(() => ({ user: 1000 * usedMs, system: 0 }))
     onTestFinished(() => cpuUsage.mockRestore())
     const pay = vi.spyOn(callMs, 'pay')
     const pass = (clockMs: number, processorMs: number): void => {
@@ -66,7 +66,7 @@ describe('a budget', () => {
     expect(cpuUsage).toHaveBeenCalledTimes(1)
     pass(50, 50) // Others work.
     callMs.time(() => pass(200, 7)) // The process is mostly paused.
-    expect(pay).toHaveBeenLastCalledWith(7)
+    expect(pay).toHaveBeenLastCalledWith(expect.closeTo(7))
   })
 
   it('[answers-are-reserved]: begins few calls with large answers at a time, but waits for no slow one', async () => {
@@ -196,7 +196,7 @@ describe('a user', () => {
   it('gets no more batches forwarded by sending their bodies late', async () => {
     const { gateway, request, mesh } = await served({ budget: { bytesPerSecond: 100_000, heldBytes: MIB } })
     fake('performance', 'setTimeout', 'clearTimeout')
-    const headers = { [STREAM_HEADER]: `${mesh.node.peerId},${crypto.randomUUID()},1` }
+    const headers = { [STREAM_HEADER]: `${mesh.node.peerId},${crypto.randomUUID()},1,0` }
     const bodies = Array.from({ length: 10 }, () => new TransformStream())
     const answers = Promise.all(
       bodies.map(({ readable }) => gateway.fetch(request('stream', readable, headers))),

@@ -14,7 +14,7 @@ import { gatewayFull, RequestRefused } from './problems.ts'
 /** How many credentials are remembered. One account must not push out those of the others. */
 const KNOWN = { ofUser: 16, ofGroup: 10_000, ofAll: 50_000 } as const
 /** Strangers pause like a user with this use and rate. At full pressure, two hundred of them begin in a second. */
-const STRANGERS = { use: 0.25, requestsPerSecond: 50_000 } as const
+const STRANGERS = { use: 0.25, requestsPerSecond: 6000 } as const
 /** The part of the strangers' room beyond which an address, or a credential, that has a request in it gets no further one. */
 const ROOM_SHARES = [0.75, 0.5] as const
 

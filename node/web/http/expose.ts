@@ -59,8 +59,8 @@ export interface ExposeOptions<User, Methods, Method extends string, Messages = 
   /** The methods that clients may call, each with a Standard Schema for each argument. Reads can be watched. */
   readonly methods: Methods
   /**
-   * Lets clients connect, with a Standard Schema for their messages. The text of a raw WebSocket is read as JSON. For another
-   * protocol write `{ raw: schema }`, whose schema gets each text and each Uint8Array as it is.
+   * Lets clients connect, with a Standard Schema for their messages. The texts of a raw WebSocket are JSON, in both directions.
+   * For another protocol write `{ raw: schema }`: then texts and Uint8Arrays pass as they are, and the actor may send nothing else.
    */
   readonly connect?: Messages
 }

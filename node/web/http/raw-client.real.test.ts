@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { Arena, Echo, play } from '../client/test-support/arena.ts'
+import { Arena, Board, Echo, onPost, play } from '../client/test-support/arena.ts'
 
 const SOON = { timeout: 20_000, interval: 10 }
 const WELCOME = '{"type":"welcome"}'
@@ -27,7 +27,7 @@ test('the handshake is refused like a request', async () => {
   barred.add('eve')
   await expect(rawSocket('Arena/a')).rejects.toThrow('401')
   await expect(rawSocket('Arena/a?as=eve')).rejects.toThrow('403')
-  await expect(rawSocket('Arena/a?as=ada', 'https://evil.example')).rejects.toThrow('403')
+  await expect(rawSocket('Arena/a?as=ada', { origin: 'https://evil.example' })).rejects.toThrow('403')
   for (const path of ['Closed/a', 'Arena', 'Arena/a/log'])
     await expect(rawSocket(`${path}?as=ada`)).rejects.toThrow('404')
 })
@@ -46,11 +46,100 @@ test.each([
   [{ kick: 1006, reason: 'lost' }, '1013 lost'],
   [{ kick: 2000, reason: 'odd' }, '1011 odd'],
   [{ say: 5 }, '1008 The message does not fit: Invalid input'],
+  [{ say: 'foul' }, '1008 It is not your turn.'],
   [{ say: 'bug' }, '1011 Something went wrong. The log of the server says what.'],
 ])('the message %j closes the socket', async (message, end) => {
-  const { socket, closed } = await (await play()).rawSocket('Arena/a?as=ada')
-  socket.send(JSON.stringify(message))
+  const { rawSocket, log } = await play()
+  const { socket, closed } = await rawSocket('Arena/a?as=ada')
+  for (const each of [{ say: 'before' }, message, { say: 'after' }]) socket.send(JSON.stringify(each))
   expect(await closed).toBe(end)
+  await expect.poll(log, SOON).toEqual(['+ada', 'before', expect.stringMatching('-ada')])
+})
+
+test('[one-encoding]: a text never passes for an object', async () => {
+  const { rawSocket, errors } = await play()
+  const json = await rawSocket('Board/a?as=eve')
+  const sent = ['{"winner":"eve"}', { winner: 'eve' }, '', null].map((value) => JSON.stringify(value))
+  for (const text of sent) json.socket.send(text)
+  await expect.poll(() => json.heard, SOON).toEqual(sent)
+  const raw = await rawSocket('Echo/a?as=eve')
+  raw.socket.send('an object')
+  expect(await raw.closed).toMatch('1011')
+  expect(errors).toMatchObject([{ message: expect.stringContaining('JSON.stringify') }])
+})
+
+test.each(['user', 'allow'])('[only-a-verdict-is-final]: 1013 if %s throws or hangs', async (failing) => {
+  const { rawSocket, first, onCheck, mesh } = await play({ limits: { sendTimeoutMs: 1000 } })
+  const faults = [
+    () => Promise.reject(new Error('connection reset')),
+    () => mesh.actor(Arena, 'missing').with({ mustExist: true }).log(),
+    () => new Promise(() => {}),
+  ]
+  for (const fault of faults) {
+    onCheck.mockReset()
+    const { closed } = await rawSocket('Arena/a?as=ada')
+    onCheck.mockImplementation((check) => check === failing && fault())
+    await first.gateway.recheck({ user: 'ada' })
+    expect(await closed).toMatch('1013')
+  }
+})
+
+test.each([
+  ['banned', 'open'],
+  ['banned', 'closed'],
+  ['barred', 'closed'],
+] as const)('[ban-drops-inputs] of a user who is %s, and whose socket is %s', async (list, state) => {
+  const game = await play()
+  const running = Promise.withResolvers<void>()
+  onPost.mockReturnValue(running.promise)
+  const { socket, closed } = await game.rawSocket('Board/a?as=eve')
+  for (let n = 0; n < 20; n++) socket.send('"spam"')
+  await expect.poll(() => onPost.mock.calls.length, SOON).toBe(1)
+  if (state === 'closed') socket.close()
+  if (state === 'closed') await closed
+  game[list].add('eve')
+  setTimeout(running.resolve, 300)
+  await game.first.gateway.recheck({ user: 'eve' })
+  expect(onPost.mock.settledResults).toMatchObject([{ type: 'fulfilled' }])
+  const ada = await game.rawSocket('Board/a?as=ada')
+  ada.socket.send('"clean"')
+  await expect.poll(() => ada.heard, SOON).toHaveLength(1)
+  expect(onPost.mock.calls.flat()).toEqual(['spam', 'clean'])
+})
+
+test.each(['ping', 'pong'] as const)(
+  'a flood of %ss ends a socket, but the answers to marks do not',
+  async (kind) => {
+    const { rawSocket, mesh } = await play()
+    const { socket, heard, closed } = await rawSocket('Arena/a?as=ada')
+    await expect.poll(() => heard, SOON).toHaveLength(1)
+    await mesh.actor(Arena, 'a').shout('x', 8e6)
+    await expect.poll(() => heard.length, SOON).toBe(2)
+    socket[kind]()
+    socket.send('{"say":"still here"}')
+    await expect.poll(() => heard.length, SOON).toBe(3)
+    for (let n = 0; n < 200; n++) socket[kind](String(n * 32_768))
+    expect(await closed).toBe('1006 ')
+  },
+)
+
+test('without onResume, a socket closes with 1012 when the host of its actor dies', async () => {
+  const { rawSocket, mesh } = await play({ peers: 3 })
+  const { socket, heard, closed } = await rawSocket('Board/a?as=ada')
+  socket.send('1')
+  await expect.poll(() => heard, SOON).toHaveLength(1)
+  await mesh.crash(mesh.hostOf(mesh.actor(Board, 'a')))
+  await mesh.advance('5 seconds')
+  expect(await closed).toMatch('1012')
+})
+
+test('a socket closes with 1013 when its gateway has been cut off from the host for 20 s', async () => {
+  const { rawSocket, mesh } = await play({ peers: 3 })
+  const { heard, closed } = await rawSocket('Arena/a?as=ada')
+  await expect.poll(() => heard, SOON).toHaveLength(1)
+  await mesh.partition(...mesh.peers)
+  await mesh.advance('30 seconds')
+  expect(await closed).toMatch('1013')
 })
 
 test('a refusal by the actor, a ban and the end of the gateway close the socket', async () => {
@@ -83,7 +172,7 @@ test('a client that does not read is closed, and one that reads is not', async (
   expect((await log()).slice(2)).toEqual(['-slow 1013 You have used up your budget of heldBytes.'])
 })
 
-test('the socket stays open when the host of its actor dies', async () => {
+test('with onResume, the socket stays open when the host of its actor dies', async () => {
   const { rawSocket, mesh } = await play({ peers: 3 })
   const { socket, heard } = await rawSocket('Arena/a?as=ada')
   await expect.poll(() => heard, SOON).toEqual([WELCOME])

@@ -3,7 +3,7 @@ import { createTestMesh } from '../../../testnet/in-process/index.ts'
 import { KEPT_RECHECKS } from '../../modules/rechecks/recheck-log.ts'
 import { createGateway } from './index.ts'
 import { Rechecks } from './rechecks.ts'
-import { LOBBY, served } from './test-support/served.ts'
+import { LOBBY, SESSION, served } from './test-support/served.ts'
 
 const EVENTS = { accept: 'text/event-stream' }
 const LOGGED_OUT = { kind: 'closing', body: { status: 401 } }
@@ -82,6 +82,24 @@ test('a recheck notices that the app has changed its user in place', async () =>
   user.roles.pop()
   await gateway.recheck({ user: 'ada' })
   ada.call(0, 'view')
+  expect(await ada.next()).toMatchObject(LOGGED_OUT)
+})
+
+test('a ticket for one use lasts through renewals and rechecks, but vouches for no other token', async () => {
+  const tickets = new Set(['ada', 'bob'])
+  const loginExpiresAt = new Date(Date.now() + 1e9)
+  const login = vi.fn(
+    (id: string, former?: { id: string }) =>
+      former ?? (tickets.delete(id) ? { id, budgetGroup: 'visitors', loginExpiresAt } : undefined),
+  )
+  const { signIn, gateway } = await served({ login })
+  const ada = await signIn()
+  await gateway.recheck({ user: 'ada' })
+  ada.send({ kind: 'hello', session: SESSION, token: 'ada' })
+  expect(await ada.next()).toMatchObject({ kind: 'welcome' })
+  expect(login).toHaveBeenLastCalledWith('ada', { id: 'ada', budgetGroup: 'visitors', loginExpiresAt })
+  expect((await signIn()).first).toMatchObject(LOGGED_OUT)
+  ada.send({ kind: 'hello', session: SESSION, token: 'bob' })
   expect(await ada.next()).toMatchObject(LOGGED_OUT)
 })
 

@@ -21,7 +21,8 @@ export interface Recheckable {
   readonly version: number
   /** Rejects if the access has ended. */
   check(): Promise<unknown>
-  end(error: unknown): void
+  /** Resolves when the access has no more effects. Never rejects. */
+  end(error: unknown): void | Promise<void>
 }
 
 const RETRY_MS = 1000

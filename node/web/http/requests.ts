@@ -147,14 +147,14 @@ async function serveStream(
     // Hundreds of requests can be admitted before the first of their bodies is paid.
     const holding = budget.hold(batch.length)
     await budget
-      .inTurn('time', () => streams.forward(address, login.user.id, batch))
+      .batchTurn((shortage) => streams.forward(address, login.user.id, batch, shortage))
       .finally(() => holding(0))
     return { status: 204, headers: {}, body: null }
   }
   guard.seats.awaitHello(seat)
   const hello = await bodyOf(headers, read, { ...limits, maxMessageBytes: MAX_LINE }, guard.seats, seat)
   guard.seats.checkOpen()
-  const socket = streams.open((): string | undefined => connection.userId)
+  const socket = streams.open((): string | undefined => connection.userId, limits.maxMessageBytes)
   const connection = new ServedClient(guard, seat, () => new Request(url, { headers }), socket, socket.raw)
   await socket.receive(0, hello)
   return eventsReply(socket.events)

@@ -21,7 +21,7 @@ async function opened(...options: Parameters<typeof served>) {
   expect(await next()).toContain('welcome')
   const post = async (n: number, messages: ClientMessage[], body: unknown = [], user = 'ada') => {
     const batch = messages.map((message) => encodeMessage(message, encodeBody(body))).join(SEPARATOR)
-    const headers = { [STREAM_HEADER]: `${address},${n}`, authorization: `Bearer ${user}` }
+    const headers = { [STREAM_HEADER]: `${address},${n},0`, authorization: `Bearer ${user}` }
     return (await gateway.fetch(request('stream', batch, headers))).status
   }
   return { next, post, events, lobby, gateway }

@@ -4,24 +4,35 @@
 // - [stream-has-one-user] A stream takes only the batches of the user who has opened it.
 
 import { randomUUID } from 'node:crypto'
-import { count, object, text, where } from '../../../checkpoint/shapes.ts'
+import { count, object, optional, text, where } from '../../../checkpoint/shapes.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
 import { MESH, type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
 import { bootsOn, missingRegistryReplicas } from '../../driver/presence.ts'
 import { RequestRefused } from './problems.ts'
 import { BEAT_MS, STREAM_HEADER } from './protocol.ts'
 import { type BatchReceipt, RECEIPTS, StreamSocket } from './stream-socket.ts'
+import type { Shortage } from './throttling.ts'
 
 export interface MessageBatch {
   readonly stream: string
   readonly user: string
   readonly n: number
+  readonly mark: number
   readonly messages: string
+  /** Set if the user's batches keep waiting for a budget at the gateway that has taken this one. */
+  readonly shortage?: Shortage
 }
 
 export const BATCH = requestType(
   'batch',
-  object<MessageBatch>({ stream: text(), user: text(), n: count, messages: text() }),
+  object<MessageBatch>({
+    stream: text(),
+    user: text(),
+    n: count,
+    mark: count,
+    messages: text(),
+    shortage: optional(object<Shortage>({ option: text(), detail: text() })),
+  }),
   where<BatchReceipt>((value) => RECEIPTS.some((receipt) => receipt === value), 'a receipt'),
 )
 
@@ -86,25 +97,27 @@ export class Streams {
     return this.#isCutOff
   }
 
-  async #receive({ stream, user, n, messages }: MessageBatch): Promise<BatchReceipt> {
+  async #receive({ stream, user, n, mark, messages, shortage }: MessageBatch): Promise<BatchReceipt> {
     const open = this.#open.get(stream)
-    return open?.user() === user ? open.socket.receive(n, messages) : 'gone' // [stream-has-one-user]
+    if (open?.user() !== user) return 'gone' // [stream-has-one-user]
+    if (shortage !== undefined) open.socket.emit('throttled', shortage)
+    return open.socket.receive(n, messages, mark)
   }
 
   /** `user` gives the ID of its user, once that is known. */
-  open(user: () => string | undefined): StreamSocket {
+  open(user: () => string | undefined, maxMessageBytes: number): StreamSocket {
     const stream = randomUUID()
-    const socket = new StreamSocket(`${this.route.self()},${stream}`)
+    const socket = new StreamSocket(`${this.route.self()},${stream}`, maxMessageBytes)
     this.#open.set(stream, { socket, user })
     return socket.once('close', () => this.#open.delete(stream))
   }
 
   /** Resolves when the stream has the batch. Rejects with RequestRefused. */
-  async forward(header: string, user: string, messages: string): Promise<void> {
-    const [, named, stream, n] = /^([^,]+),([\w-]{36}),(\d{1,15})$/.exec(header) ?? []
+  async forward(header: string, user: string, messages: string, shortage?: Shortage): Promise<void> {
+    const [, named, stream, n, mark] = /^([^,]+),([\w-]{36}),(\d{1,15}),(\d{1,15})$/.exec(header) ?? []
     if (stream === undefined)
-      throw new RequestRefused('BAD_REQUEST', `Write ${STREAM_HEADER} as <address>,<n>.`)
-    const batch = { stream, user, n: Number(n), messages }
+      throw new RequestRefused('BAD_REQUEST', `Write ${STREAM_HEADER} as <address>,<n>,<mark>.`)
+    const batch = { stream, user, n: Number(n), mark: Number(mark), messages, ...(shortage && { shortage }) }
     const receipt = await (this.#open.has(stream)
       ? this.#receive(batch)
       : this.route.forward(named!, batch)

@@ -478,7 +478,9 @@ export const network: Targets = {
   'journal-frames': passedOn(journalFrames, (body) =>
     journalReaders.map((read) => tryRead(read, body)).find((value) => value !== undefined),
   ),
-  batch: passedOn([{ stream: 's', user: 'ada', n: 1, messages: '{}' }], (body) => tryRead(BATCH.body, body)),
+  batch: passedOn([{ stream: 's', user: 'ada', n: 1, mark: 0, messages: '{}' }], (body) =>
+    tryRead(BATCH.body, body),
+  ),
   copies: passedOn([{ boot: 'peer/1', lengths: [['log', 3]], indexes: [['A.indexes.b', true]] }], (body) =>
     tryRead(COPIES.answer, body),
   ),

@@ -156,6 +156,28 @@ export class Streamer extends Actor<{ left: unknown[] }> {
   }
 }
 
+/** Sends from timers, and while a method runs. */
+export class Timed extends Actor<{ count: number }> {
+  static readonly options: ActorOptions = { isolation }
+  override state = { count: 0 }
+
+  protected override async onMessage(connection: Connection, message: unknown): Promise<void> {
+    if (message === 'later') {
+      setTimeout(() => {
+        connection.send([connection.readyState, this.connections.size])
+        connection.close(4000)
+        connection.send('too late')
+      }, 20)
+      return
+    }
+    connection.send('unchanged')
+    await new Promise((resolve) => setTimeout(resolve, 200))
+    connection.send(++this.state.count)
+    await new Promise((resolve) => setTimeout(resolve, 200))
+    throw new Error('as planned')
+  }
+}
+
 /** Keeps its state in its own fields. */
 export class FieldsTrainer extends Actor implements OwnState<{ step: number }> {
   static readonly options: ActorOptions = {

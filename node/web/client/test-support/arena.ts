@@ -1,9 +1,9 @@
-// Two classes with connections on a test mesh, behind two gateways.
+// Three classes with connections on a test mesh, behind two gateways.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { onTestFinished } from 'vitest'
-import { WebSocket } from 'ws'
+import { onTestFinished, vi } from 'vitest'
+import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
 import { z } from 'zod'
 import { createTestMesh } from '../../../../testnet/in-process/index.ts'
 import { Actor, type CloseReason, type Connection, PublicError } from '../../../index.ts'
@@ -18,24 +18,30 @@ interface Game {
 }
 
 export class Arena extends Actor<{ log: string[] }, Game> {
-  static readonly options = { methods: { log: { read: true } } }
+  static readonly options = { methods: { log: { read: true }, backlogs: { read: true } } }
   override state = { log: [] as string[] }
   protected override onConnect(connection: Connection<Game>) {
     if (connection.user.id === 'late') throw new PublicError('FULL', 'The arena is full.')
+    if (connection.user.id === 'unlucky') throw new Error('secret')
     this.state.log.push(`+${connection.user.id}`)
     connection.send({ type: 'welcome' })
   }
+  protected override onResume() {}
   protected override onMessage(connection: Connection<Game>, message: Game['receives']) {
     if ('kick' in message) return connection.close(message.kick, message.reason)
     if (message.say === 'bug') throw new Error('secret')
+    if (message.say === 'foul') throw new PublicError('FOUL', 'It is not your turn.')
     this.state.log.push(message.say)
     this.shout(message.say, 1)
   }
   protected override onDisconnect({ user }: Connection<Game>, { code, reason }: CloseReason) {
     this.state.log.push(`-${user.id} ${code} ${reason}`)
   }
-  shout(text: string, times: number) {
-    this.connections.broadcast({ type: 'said', text: text.repeat(times) })
+  shout(text: string, times: number, skippable = false) {
+    this.connections.broadcast({ type: 'said', text: text.repeat(times) }, { skippable })
+  }
+  backlogs() {
+    return Array.from(this.connections, ({ bufferedAmount }) => bufferedAmount)
   }
   log() {
     return this.state.log
@@ -43,7 +49,19 @@ export class Arena extends Actor<{ log: string[] }, Game> {
 }
 
 export class Echo extends Actor {
+  protected override onResume() {}
   protected override onMessage(connection: Connection, message: unknown) {
+    connection.send(message === 'an object' ? {} : message)
+  }
+}
+
+/** Is awaited for each message of a Board. */
+export const onPost = vi.fn((_message: unknown): unknown => undefined)
+
+/** Has no `onResume`. */
+export class Board extends Actor {
+  protected override async onMessage(connection: Connection, message: unknown) {
+    await onPost(message)
     connection.send(message)
   }
 }
@@ -52,16 +70,23 @@ type Options = Pick<GatewayOptions, 'limits' | 'budget'> & { readonly peers?: nu
 
 /** A user's token is their ID. `banned` has IDs without a login, and `barred` those that `allow` refuses. */
 export async function play({ peers = 1, ...more }: Options = {}) {
-  const mesh = await createTestMesh({ actors: { Arena, Echo }, peers })
+  const mesh = await createTestMesh({ actors: { Arena, Echo, Board }, peers })
+  onPost.mockReset()
+  /** Is awaited in `user`, and in the `allow` of an Arena. */
+  const onCheck = vi.fn((_check: 'user' | 'allow'): unknown => undefined)
   const [banned, barred, errors] = [new Set<string>(), new Set<string>(), [] as unknown[]]
   const options = defineGateway({
-    user({ url, headers }) {
+    async user({ url, headers }) {
+      await onCheck('user')
       const id = headers.get('authorization')?.slice('Bearer '.length) ?? new URL(url).searchParams.get('as')
       return id && !banned.has(id) ? { id, budgetGroup: 'visitors' } : undefined
     },
     actors: (expose) => ({
       Arena: expose(Arena, {
-        allow: ({ id }, { kind }) => kind === 'connect' && !barred.has(id),
+        async allow({ id }, { kind }) {
+          await onCheck('allow')
+          return kind === 'connect' && !barred.has(id)
+        },
         methods: {},
         connect: z.union([z.object({ say: z.string() }), z.object({ kick: z.number(), reason: z.string() })]),
       }),
@@ -70,6 +95,7 @@ export async function play({ peers = 1, ...more }: Options = {}) {
         methods: {},
         connect: { raw: z.unknown().refine(async () => true) },
       }),
+      Board: expose(Board, { allow: ({ id }) => !barred.has(id), methods: {}, connect: z.unknown() }),
       Closed: expose(Arena, { allow: () => true, methods: {} }),
     }),
     onError: (error) => errors.push(error),
@@ -98,8 +124,11 @@ export async function play({ peers = 1, ...more }: Options = {}) {
     onTestFinished(client.close)
     return client
   }
-  const rawSocket = async (path: string, origin?: string) => {
-    const socket = new WebSocket(`${first.url}/${path}`, { ...(origin && { origin }) })
+  const rawSocket = async (
+    path: string,
+    { url = first.url, ...more }: SocketOptions & { url?: string } = {},
+  ) => {
+    const socket = new WebSocket(`${url}/${path}`, more)
     const heard: (string | Buffer)[] = []
     socket.on('message', (data: Buffer, isBinary) => heard.push(isBinary ? data : String(data)))
     const closed = new Promise((resolve) => socket.on('close', (code, why) => resolve(`${code} ${why}`)))
@@ -112,5 +141,17 @@ export async function play({ peers = 1, ...more }: Options = {}) {
       .actor(Arena, name)
       .log()
       .catch(() => [])
-  return { mesh, first, second, banned, barred, errors, clientOf, rawSocket, logOf, log: () => logOf('a') }
+  return {
+    mesh,
+    first,
+    second,
+    banned,
+    barred,
+    errors,
+    onCheck,
+    clientOf,
+    rawSocket,
+    logOf,
+    log: () => logOf('a'),
+  }
 }

@@ -15,6 +15,7 @@ import {
   decodeGatewayMessage,
   encodeBody,
   encodeMessage,
+  PieceJoiner,
   SUBPROTOCOL,
 } from '../protocol.ts'
 
@@ -67,7 +68,10 @@ type Options = Partial<Omit<GatewayOptions, 'actors' | 'lists' | 'user'>> & {
   readonly peers?: number
   readonly clientBytes?: number
   /** What `user` makes of a token. */
-  readonly login?: (id: string) => GatewayUser | undefined | Promise<GatewayUser | undefined>
+  readonly login?: (
+    id: string,
+    former?: GatewayUser,
+  ) => GatewayUser | undefined | Promise<GatewayUser | undefined>
   readonly allow?: (user: GatewayUser, access: Access) => boolean | Promise<boolean>
 }
 
@@ -83,9 +87,9 @@ export async function served({
   Reflect.set(mesh.node, CLIENT_BYTES, clientBytes)
   const errors: unknown[] = []
   const gateway = createGateway(mesh.node, {
-    user: ({ headers }) => {
+    user: ({ headers }, _node, former) => {
       const id = headers.get('authorization')?.slice('Bearer '.length)
-      return id ? login(id) : undefined
+      return id ? login(id, former) : undefined
     },
     actors: (expose) => ({
       Room: expose(Room, {
@@ -134,8 +138,11 @@ export async function connect(url: string, options?: ClientOptions) {
   await once(socket, 'open')
   const send = (message: ClientMessage, body?: unknown): void =>
     socket.send(encodeMessage(message, body === undefined ? undefined : encodeBody(body)))
+  const pieces = new PieceJoiner()
   const next = async (): Promise<{ readonly kind: string; readonly body: unknown }> => {
-    const { message, body } = decodeGatewayMessage(String((await messages.next()).value?.[0]))
+    const text = pieces.add(String((await messages.next()).value?.[0]))
+    if (text === undefined) return next()
+    const { message, body } = decodeGatewayMessage(text)
     return message.kind === 'beat' ? next() : { ...message, body }
   }
   const call = (n: number, method: string, ...args: unknown[]) =>
