@@ -54,6 +54,9 @@ class Room extends Actor<{ events: string[] }> {
   async _flow(flow: Workflow, name: string): Promise<void> {
     await flow.turn('turn', () => void this.run(name))
   }
+  pause(): unknown {
+    return this.checkpoint()
+  }
   note(event: string): void {
     this.state.events.push(event)
   }
@@ -341,4 +344,149 @@ test('a user has at most 32 connections that wait for a socket', async () => {
   for (let n = 0; n < 40; n++) (await connect('mallory', resuming(n))).socket.detach()
   await mesh.advance(100)
   expect(newest.room.connections.size).toBe(1 + 32)
+})
+
+/** Calls `work` outside of all runs, after so many microtasks. */
+function afterMicrotasks(count: number, work: () => void): void {
+  outside(() => queueMicrotask(() => (count === 0 ? work() : afterMicrotasks(count - 1, work))))
+}
+
+test('a callback that follows a method by some microtasks tells nothing of a change that is thrown away', async () => {
+  const { mesh, room, connect } = await begin(Fields)
+  for (let count = 0; count < 16; count++) {
+    const { heard } = await connect()
+    scripts.fail = async (_, connection) => {
+      afterMicrotasks(count, () => connection.send('half done'))
+      throw new Error('as planned')
+    }
+    await room.run('fail').catch(() => {})
+    await mesh.advance('1s')
+    expect([count, heard]).toEqual([count, []])
+  }
+})
+
+test('a timer tells nothing of a hook whose object is killed', async () => {
+  const { mesh, socket, heard } = await begin()
+  scripts.hang = (self, connection) => {
+    self.note('changed')
+    outside(() => connection.send('changed'))
+    return new Promise(() => {})
+  }
+  socket.send('hang')
+  await mesh.advance(100)
+  const restarted = mesh.node.admin.actors.restart(Room, 'x', { force: true })
+  await mesh.advance('1s')
+  await restarted
+  expect([(await socket.ended).code, heard]).toEqual([1012, []])
+})
+
+test('a deletion closes the sockets, although a killed method has left a message', async () => {
+  const { mesh, room, socket, heard } = await begin()
+  scripts.hang = (self, connection) => {
+    self.note('changed')
+    connection.send('changed')
+    return new Promise(() => {})
+  }
+  void room.run('hang').catch(() => {})
+  await mesh.advance(100)
+  const deleted = mesh.node.deleteActor(Room, 'x', { force: true })
+  await mesh.advance('1s')
+  await deleted
+  expect([socket.live, heard]).toEqual([false, []])
+  expect((await socket.ended).code).toBe(1001)
+})
+
+class Hooked extends Resuming {
+  protected override async onActivate(): Promise<void> {
+    await scripts.onActivate?.(this, newest.connection)
+  }
+  protected override async onDeactivate(): Promise<void> {
+    await scripts.onDeactivate?.(this, newest.connection)
+  }
+}
+
+test.each([
+  ['onActivate', true],
+  ['onActivate', false],
+  ['onDeactivate', true],
+  ['onDeactivate', false],
+] as const)(
+  'the messages of %s and of a timer amid it wait for its end (it writes: %s)',
+  async (hook, writes) => {
+    const { mesh, room, heard } = await begin(Hooked)
+    const { reached, pass } = barrier()
+    let hasBegun = false
+    scripts[hook] = async (self) => {
+      if (writes) self.note('changed')
+      outside(() => self.connections.broadcast('timer'))
+      self.connections.broadcast('hook')
+      hasBegun = true
+      await reached
+    }
+    if (hook === 'onActivate') void mesh.node.admin.actors.restart(Hooked, 'x').then(() => room.events())
+    for (let n = 0; n < 100 && !hasBegun; n++) await mesh.advance(200)
+    await mesh.advance(100)
+    expect([hasBegun, heard]).toEqual([true, []])
+    pass()
+    await mesh.advance('1s')
+    expect(heard).toEqual(['timer', 'hook'])
+  },
+)
+
+test('a read of a sleeping actor reaches its connections', async () => {
+  class Telling extends Resuming {
+    static override readonly options = { methods: { run: { read: true } }, idleMs: 5000 }
+  }
+  const { mesh, room, heard } = await begin(Telling)
+  scripts.tell = (self) => self.connections.broadcast('hello')
+  await mesh.advance('1m')
+  await room.run('tell')
+  await mesh.advance('1s')
+  expect(heard).toEqual(['hello'])
+})
+
+test('a socket closes with its object, even if no successor starts', async () => {
+  class Failing extends Room {
+    protected override onActivate(): void {
+      scripts.onActivate?.(this, newest.connection)
+    }
+  }
+  const { mesh, room, socket } = await begin(Failing)
+  scripts.onActivate = () => {
+    throw new Error('as planned')
+  }
+  void mesh.node.admin.actors.restart(Failing, 'x').catch(() => {})
+  await mesh.advance('15s')
+  expect(socket.live).toBe(false)
+  scripts = {}
+  await mesh.advance('30s')
+  expect([(await socket.ended).code, await room.events()]).toEqual([1012, ['-ada 1012']])
+})
+
+test("the message of a workflow's turn leaves, and a timer's amid that turn keeps its place", async () => {
+  const { mesh, room, heard } = await begin()
+  scripts.tell = (self, connection) => {
+    self.note('changed')
+    connection.send('turn')
+    outside(() => connection.send('timer'))
+  }
+  await room.begin('tell')
+  await mesh.advance('1s')
+  expect(heard).toEqual(['turn', 'timer'])
+})
+
+test('a message that waits at a checkpoint leaves when the next run pauses', async () => {
+  const { mesh, room, heard } = await begin()
+  const { reached, pass } = barrier()
+  scripts.work = (self, connection) => {
+    scripts.work = () => reached
+    self.note('changed')
+    afterMicrotasks(20, () => connection.send('timer'))
+    return self.pause()
+  }
+  const done = room.run('work')
+  await mesh.advance('1s')
+  expect(heard).toEqual(['timer'])
+  pass()
+  await done
 })

@@ -109,6 +109,8 @@ export class LiveActor {
   #returned: (() => void) | undefined
   /** Work that needs a turn but is no call, such as that of companions. It takes turns with the calls. Made on demand. */
   #otherWork: (() => Promise<void>)[] | undefined
+  /** The number of running hooks and turns of companions, which change the state without `#execution`. */
+  #otherWrites = 0
   #lastTurn: 'call' | 'between' = 'call'
   /** The entered call that the actor resumes first, until it has had its turn. */
   #resumed: ResumableCall | undefined
@@ -144,6 +146,9 @@ export class LiveActor {
       returned: () => this.#returned?.(),
       stateChanged: () => {
         for (const companion of this.companions) companion.stateChanged?.()
+      },
+      settled: () => {
+        for (const companion of this.companions) companion.settled?.()
       },
       spoiled: () => {
         for (const companion of this.companions) companion.spoiled?.()
@@ -192,17 +197,17 @@ export class LiveActor {
   companion<Made extends Companion>(type: CompanionType<Made>, cameWithObject = false): Made {
     const known = this.#companionsByType?.get(type)
     if (known !== undefined) return known as Made
-    const failed = (error: unknown): void => this.#companionFailed(error)
     const made = type.make({
       ...this.#init,
       taskQueue: this.taskQueue,
       cameWithObject,
       read: (work) => this.#readForCompanion(work),
       mayRead: () => this.isReadable,
-      isWriting: () => this.#execution.writing > 0,
+      isWriting: () => this.#isWriting,
       whenVisible: (record) => this.#gate.visible(record),
       spoil: () => this.#execution.spoil(),
-      takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
+      takeTurn: (work) =>
+        outside(() => queueMicrotask(() => this.#takeTurn(() => this.#runCompanionTurn(work)))),
       run: (run) => this.runOwn(run),
       commit: (...change) => {
         this.#execution.recordOwn(...change)
@@ -218,6 +223,17 @@ export class LiveActor {
   makeNeededCompanions(cameWithObject = false): void {
     for (const { companion: type } of this.#parts.modules)
       if (type?.isNeeded?.(this.#init)) this.companion(type, cameWithObject)
+  }
+
+  async #runCompanionTurn(work: () => Promise<void>): Promise<void> {
+    this.#otherWrites++
+    try {
+      await work()
+    } catch (error) {
+      this.#companionFailed(error)
+    } finally {
+      this.#otherWrites--
+    }
   }
 
   #companionFailed(error: unknown): void {
@@ -247,6 +263,9 @@ export class LiveActor {
   get #isOver(): boolean {
     return this.#stage === 'discarded'
   }
+  get #isWriting(): boolean {
+    return this.#otherWrites > 0 || this.#execution.isChanging
+  }
 
   get restored(): boolean {
     return this.#init.restored
@@ -258,8 +277,14 @@ export class LiveActor {
     return this.#execution.isSpoiled
   }
 
-  runHook(hook: Hook, control: HookControl): Promise<void> {
-    return runHook(this.#parts, hook, control)
+  async runHook(hook: Hook, control: HookControl): Promise<void> {
+    this.#otherWrites++
+    try {
+      await runHook(this.#parts, hook, control)
+    } finally {
+      this.#otherWrites--
+    }
+    if (control.goesOn()) this.#parts.settled()
   }
 
   /** The running reads, and the running work of companions. */
@@ -444,6 +469,7 @@ export class LiveActor {
     this.isBlocked = this.executor.isComputing === true && !isParked(this.#pending.turn)
     if (this.#execution.running > 0) this.#execution.spoil()
     this.taskQueue.stop(isLost)
+    if (this.#isWriting) this.#parts.spoiled()
     this.#knownEntered?.finisher.stop()
     this.#gate.stop()
     this.#pending.answerAll(answer, begun, isLost, ({ frame }) => isAdminCall(frame))

@@ -5,11 +5,12 @@ import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
 import type { ConnectedActor, ObjectOfActor } from './connected-actor.ts'
 import { CONNECTION_SECTION, type ConnectionChange, connectionsIn } from './connection-table.ts'
+import type { HeldOutput } from './held-output.ts'
 import type { HostedConnections } from './hosted-connections.ts'
 
 export class ConnectedObject implements Companion, ObjectOfActor {
   readonly parts: CompanionParts
-  /** A failed call may have left the fields half changed, so the timers of this object must not be heard. */
+  /** The fields may show a change that is lost, so the timers of this object must not be heard. */
   isSpoiled = false
   readonly #hosted: HostedConnections
   #isShedding = false
@@ -23,6 +24,11 @@ export class ConnectedObject implements Companion, ObjectOfActor {
 
   get #actor(): ConnectedActor | undefined {
     return this.#hosted.find(this.parts.entry)
+  }
+
+  /** Undefined once the object has a successor, whose running write a late event of this object knows nothing of. */
+  get #held(): HeldOutput | undefined {
+    return this.#hosted.objects.get(this.parts.pending) === this ? this.#actor?.held : undefined
   }
 
   get #hasConnections(): boolean {
@@ -43,7 +49,8 @@ export class ConnectedObject implements Companion, ObjectOfActor {
 
   spoiled(): void {
     this.isSpoiled = true
-    this.#actor?.held.discard()
+    this.#held?.discard()
+    if (this.parts.taskQueue.isStopped) return // A turn would start a new object in an actor that is leaving.
     // The object is replaced only before its next turn, and until then its connections would not hear of their gap.
     if (this.#hasConnections) this.parts.takeTurn(async () => {})
   }
@@ -59,11 +66,15 @@ export class ConnectedObject implements Companion, ObjectOfActor {
   }
 
   beforeTurn(): undefined {
-    if (this.parts.mayRead()) this.#actor?.held.sweep() // `onActivate` and `onDeactivate` run beside the turns.
+    if (!this.parts.isWriting()) this.#held?.sweep() // `onActivate` and `onDeactivate` run beside the turns.
+  }
+
+  settled(): void {
+    this.#held?.sweep()
   }
 
   stateChanged(): void {
-    this.#actor?.held.recorded()
+    this.#held?.recorded()
   }
 
   tasksChanged(changes: readonly TaskQueueChange[]): void {

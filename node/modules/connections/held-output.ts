@@ -39,7 +39,10 @@ export class HeldOutput {
   addStray(piece: SettlePiece): boolean {
     const isHeld = this.#object()?.isWriting() === true
     if (isHeld) this.#hold(piece, undefined)
-    else piece(this.#gateOfActor())
+    else {
+      this.sweep() // Otherwise `discard` could still take back a message that precedes this one.
+      piece(this.#gateOfActor())
+    }
     return isHeld
   }
 
@@ -48,7 +51,7 @@ export class HeldOutput {
     for (const [piece, sender] of this.#pieces) if (sender === run || !sender) this.#settle(piece, gate)
   }
 
-  /** A record has the running write's change. After a checkpoint, the turn may go on for long. */
+  /** A record has the running write's change. The next turn may be far, or never come. */
   recorded(): void {
     if (this.#strays === 0) return
     const strays = [...this.#pieces].filter(([, sender]) => !sender)
@@ -90,7 +93,6 @@ export class HeldOutput {
     this.#asked = object
     object?.takeTurn(async () => {
       if (this.#asked === object) this.#asked = undefined
-      if (this.#pieces.size > 0 && object.mayRead()) this.#askForTurn()
     })
   }
 

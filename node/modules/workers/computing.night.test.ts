@@ -8,14 +8,17 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { createNode } from '../../on-demand.ts'
-import { FieldsTrainer, Streamer, Timed, Trainer } from './test-support/computing.ts'
+import { FieldsTrainer, Saver, Streamer, Timed, Trainer } from './test-support/computing.ts'
 
 let node: MeshNode
 let dir: string
 const warnings: string[] = []
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'computing-'))
-  node = await createNode({ dataDir: join(dir, 'data'), actors: { Trainer, FieldsTrainer, Streamer, Timed } })
+  node = await createNode({
+    dataDir: join(dir, 'data'),
+    actors: { Trainer, FieldsTrainer, Streamer, Timed, Saver },
+  })
   node.on('warning', (warning) => warnings.push(JSON.stringify(warning)))
 })
 afterAll(async () => {
@@ -174,6 +177,22 @@ test.concurrent.each([
   socket.subscribe((each) => heard.push(each))
   socket.send(message)
   expect([(await socket.ended).code, heard]).toEqual([code, expected])
+})
+
+test.concurrent('[timer-ends-with-object]: the waiting call of a timer ends with its thread', async () => {
+  const actor = node.actor(Saver, 'x').with(PATIENT)
+  const step = newStep()
+  await actor.save('first')
+  const giveUp = new AbortController()
+  actor
+    .with({ signal: giveUp.signal })
+    .hang(step.file)
+    .catch(() => {})
+  await step.begun()
+  giveUp.abort()
+  await node.admin.actors.restart(Saver, 'x', { force: true })
+  await new Promise((resolve) => setTimeout(resolve, 1000))
+  expect(await actor.save('new')).toEqual(['first', 'new'])
 })
 
 test.concurrent('[reader-sends-once]: a step streams while it computes, and so do the reads beside it', async () => {

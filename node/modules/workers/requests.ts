@@ -3,6 +3,7 @@
 
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
+import { actorKey } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
@@ -70,6 +71,8 @@ const asReference: MakeRef = (referent) => new Reference(referent)
 export class WorkerRequests {
   readonly #init: WorkerRequestsInit
   readonly #aborts = new Map<number, AbortController>()
+  /** The waiting calls that code outside of any method has made to its own actor. */
+  readonly #ownCalls = new Set<number>()
   readonly #watches = new Map<number, RelayedWatch>()
   readonly #feeds = new Map<number, AsyncIterator<RelayedBatch>>()
 
@@ -82,8 +85,13 @@ export class WorkerRequests {
    * handlers.
    */
   readonly asyncHandlers = {
-    call: (call: number, { run, target, method, args, options }: Calling) =>
-      this.#inScope(run, () => this.#init.calls.call(target, method, args, this.#abortable(call, options))),
+    call: (call: number, { run, target, method, args, options }: Calling) => {
+      if (run === undefined && actorKey(target.type, target.name) === this.#init.context.key)
+        this.#ownCalls.add(call)
+      return this.#inScope(run, () =>
+        this.#init.calls.call(target, method, args, this.#abortable(call, options)),
+      )
+    },
     send: (call: number, { run, target, method, args, options }: Calling) =>
       this.#inScope(run, () =>
         this.#init.calls.send(target, method, args, this.#abortable(call, options)).then(nothing),
@@ -175,8 +183,9 @@ export class WorkerRequests {
     }
   }
 
-  /** The worker has ended, so its watches and feeds are closed. Its calls continue, like those of a lost host. */
+  /** The worker has ended, so its watches and feeds are closed. Its calls to other actors continue, like those of a lost host. */
   end(): void {
+    for (const call of this.#ownCalls) this.#aborts.get(call)?.abort() // [timer-ends-with-object]
     for (const watch of this.#watches.values()) watch.close()
     this.#watches.clear()
     for (const feed of this.#feeds.values()) void feed.return?.()
@@ -201,7 +210,10 @@ export class WorkerRequests {
         (result) => this.#give(call, result),
         (error: unknown) => this.#init.post({ t: 'failed', call, error: toFrame(error) }),
       )
-      .finally(() => this.#aborts.delete(call))
+      .finally(() => {
+        this.#aborts.delete(call)
+        this.#ownCalls.delete(call)
+      })
   }
 
   #give(call: number, bytes: Uint8Array | undefined): void {

@@ -178,6 +178,35 @@ export class Timed extends Actor<{ count: number }> {
   }
 }
 
+/** Stores its document from a timer, as a library does. */
+export class Saver extends Actor<{ saved: string[] }> {
+  static readonly options: ActorOptions = { isolation }
+  override state = { saved: [] as string[] }
+
+  protected override onActivate(): void {
+    const self = this.context.actor(Saver, this.context.name)
+    const timer = setInterval(() => {
+      if (this.#file === undefined) return
+      clearInterval(timer)
+      self.save('old').catch(() => {})
+      setTimeout(() => writeFileSync(`${this.#file}.begun`, ''), 200)
+    }, 10)
+  }
+
+  #file: string | undefined
+
+  /** Never returns. Creates `<file>.begun` once the timer's call waits. */
+  hang(file: string): Promise<void> {
+    this.#file = file
+    return new Promise(() => {})
+  }
+
+  save(document: string): string[] {
+    this.state.saved.push(document)
+    return this.state.saved
+  }
+}
+
 /** Keeps its state in its own fields. */
 export class FieldsTrainer extends Actor implements OwnState<{ step: number }> {
   static readonly options: ActorOptions = {
