@@ -34,6 +34,7 @@ class Room extends Actor<{ events: string[] }> {
 
   protected override onConnect(connection: Connection): void {
     newest = { room: this, connection }
+    scripts.onConnect?.(this, connection)
   }
   protected override async onMessage(connection: Connection, message: unknown): Promise<void> {
     if (scripts[String(message)]) await this.run(String(message), connection)
@@ -489,4 +490,53 @@ test('a message that waits at a checkpoint leaves when the next run pauses', asy
   expect(heard).toEqual(['timer'])
   pass()
   await done
+})
+
+test('a connection whose onConnect has thrown stays closed, although its client comes back with the same ID', async () => {
+  const { mesh, connect } = await begin(Resuming)
+  scripts.onConnect = () => {
+    throw new PublicError('NOT_YET')
+  }
+  await expect(connect('bo', resuming(0))).rejects.toMatchObject({ code: 'NOT_YET' })
+  const refused = newest.connection
+  scripts = {}
+  const { heard } = await connect('bo', resuming(0))
+  refused.send('of the refused session')
+  await mesh.advance('1s')
+  expect([newest.connection.id, refused.readyState, heard]).toEqual([refused.id, 3, []])
+})
+
+test('a kill cancels the waiting call of a timer [timer-ends-with-object]', async () => {
+  const { mesh, room, socket } = await begin(Resuming)
+  scripts.hang = () => new Promise(() => {})
+  socket.send('hang')
+  await mesh.advance(100)
+  const self = newest.room.context.actor(Resuming, 'x')
+  const saving = self.note('old').catch(({ code }) => code)
+  await mesh.advance(100)
+  await mesh.node.admin.actors.restart(Resuming, 'x', { force: true })
+  await mesh.advance('1s')
+  expect([await saving, await room.events()]).toEqual(['CALL_CANCELLED', ['resumed']])
+})
+
+test.each(['moves', 'is restarted'] as const)(
+  'the call of a timer does not reach the successor of an object that %s [timer-ends-with-object]',
+  async (how) => {
+    const { mesh, room } = await begin(Hooked)
+    const self = newest.room.context.actor(Hooked, 'x')
+    scripts.onDeactivate = () => outside(() => void self.note('old').catch(() => {}))
+    if (how === 'moves') await mesh.restart(mesh.hostOf(room))
+    else await mesh.node.admin.actors.restart(Hooked, 'x')
+    scripts = {}
+    await mesh.advance('3s')
+    expect(await room.events()).not.toContain('old')
+  },
+)
+
+test('the messages of onDeactivate leave before a deletion closes the sockets', async () => {
+  const { mesh, socket, heard } = await begin(Hooked)
+  scripts.onDeactivate = (self) => self.connections.broadcast('bye')
+  await mesh.node.deleteActor(Hooked, 'x')
+  await mesh.advance('1s')
+  expect([(await socket.ended).code, heard]).toEqual([1001, ['bye']])
 })
