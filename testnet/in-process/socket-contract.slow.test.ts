@@ -540,3 +540,12 @@ test('the messages of onDeactivate leave before a deletion closes the sockets', 
   await mesh.advance('1s')
   expect([(await socket.ended).code, heard]).toEqual([1001, ['bye']])
 })
+
+test('a close that the host never confirms is reported as 1012, even if all messages were taken [gap-closes-or-resumes]', async () => {
+  const { mesh, socket } = await begin()
+  scripts.hang = () => new Promise(() => {})
+  socket.send('hang')
+  socket.close(4000)
+  await mesh.advance('15s')
+  expect((await socket.ended).code).toBe(1012)
+})
