@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { runConnections } from './run.ts'
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])('in seed %d, each connect gets one disconnect', async (seed) => {
+// Seed 96 has a join that arrives after its connection has ended.
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 96])('in seed %d, each connect gets one disconnect', async (seed) => {
   expect((await runConnections(seed)).problems).toEqual([])
 })
