@@ -238,7 +238,8 @@ test.each([
   [Relaxed, ['unchanged', 'changed']],
 ])('a method streams while it has no unstored change, or is relaxed (%#)', async (type, early) => {
   const { mesh, room, heard } = await begin(type)
-  const [first, second] = [barrier(), barrier()]
+  const first = barrier()
+  const second = barrier()
   scripts.stream = async (self, connection) => {
     connection.send('unchanged')
     await first.reached
