@@ -40,6 +40,7 @@ describe.each(['raw', 'websocket', 'http'] as const)('a slow %s client', (client
     const { arena, texts, send, closed } = await slowPlayer(client, 'down')
     await arena.shout('ä😀', 200_000)
     await expect.poll(async () => (await arena.backlogs())[0], SOON).toBeGreaterThan(500_000)
+    await sleep(1.5 * READ_TIMEOUT_MS) // The client only reads meanwhile. A gateway that had dropped it would miss the next message.
     send({ kick: 4000, reason: 'bye' })
     expect(await closed).toBe('4000 bye')
     expect(texts.map((text) => text === 'ä😀'.repeat(200_000))).toEqual([true])
