@@ -86,7 +86,7 @@ export class ColdSegments {
     for (const fetches of [this.#fetching, this.#stalled])
       for (const key of fetches.keys()) if (!short.has(key)) fetches.delete(key)
     for (const [key, since] of this.#fetching) {
-      if (now - since < settings.stepTimeoutMs + this.#patienceMs) continue
+      if (now - since < settings.stepTimeoutMs + this.#patienceMs + this.#repairs.lagMs(key)) continue
       this.#fetching.delete(key)
       this.#stalled.set(key, now)
       this.#window = Math.ceil(this.#window / 2)

@@ -290,6 +290,11 @@ export class MeshCore {
     return this.#env.relays
   }
 
+  /** See transfers.ts. */
+  lagMs(peer: PeerId, now: number): number {
+    return this.#env.transfers.lagMs(peer, now)
+  }
+
   get clocks(): Pick<Clocks, 'corrected' | 'settled'> {
     return this.#clocks
   }
@@ -337,6 +342,9 @@ export class MeshCore {
         return this.#member(input)
       case 'message':
         return this.#message(input.from, input.boot, input.message)
+      case 'transfer':
+        env.transfers.reported(input.peer, input.lagMs)
+        return this.#member({ type: 'heard', peer: input.peer })
       case 'gossip':
         if (this.#divergence.has(input.from)) return
         return this.#member({ ...input, facts: believedFacts(this.#parts, input.from, input.facts) })
@@ -522,6 +530,7 @@ export class MeshCore {
     if (env.connected.get(peer) !== boot) return
     env.connected.delete(peer)
     env.relays.disconnected(peer)
+    env.transfers.disconnected(peer)
     this.#clocks.disconnected(peer)
   }
 

@@ -14,6 +14,7 @@ import type { MeshMessage } from './messages.ts'
 import { HOSTS, isAmong } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
 import type { MeshSettings } from './settings.ts'
+import { Transfers } from './transfers.ts'
 
 /** Making or verifying this many proofs blocks the event loop for some milliseconds, however small the blocks are. */
 const MOST_PROOFS = 256
@@ -57,6 +58,7 @@ export class Env {
   /** The processes that are attached to this peer. */
   readonly attached = new Set<PeerId>()
   readonly relays: Relays
+  readonly transfers = new Transfers(this)
   readonly large = new LargeMessages(this)
   #effects: Effect[] = []
   /** Messages to this very peer: handled in the same step, after the handler that sent them. */

@@ -126,19 +126,21 @@ export class Journals {
       journal.writer.tick()
       // [close-at-acked-length]: if the majority is lost, the unacknowledged records are not waited for, but written
       // again into the next journal.
-      if (journal.state === 'draining' && (journal.writer.drained || this.#hasWaited(journal)))
-        this.#close(key, journal)
+      if (journal.state === 'draining' && this.#mayClose(journal)) this.#close(key, journal)
       else if (journal.state === 'current' && journal.lost.size > 0) this.roll(key)
       if (journal.state === 'current' && !journal.alive.known) this.#measure(key, journal)
     }
   }
 
   /** A moving shard is unavailable until its older journals are closed, so a move shortens their drain time. */
-  #hasWaited({ drainingSince }: WrittenJournal): boolean {
-    const { now, settings, boot } = this.#env
-    const waitedMs = now - drainingSince
+  #mayClose({ writer, drainingSince }: WrittenJournal): boolean {
+    const { settings, boot } = this.#env
+    if (writer.drained && !writer.isTransferring) return true
+    // Blocks that are on a slow link would be written and sent again [time-outs-add-lag].
+    const waitedMs = writer.waitedMs(drainingSince)
     if (waitedMs >= settings.stepTimeoutMs) return true
-    const shards = waitedMs < settings.tickMs ? [] : this.#parts.follower.state!.shards.unusual()
+    if (waitedMs < settings.tickMs && !writer.drained) return false
+    const shards = this.#parts.follower.state!.shards.unusual()
     return shards.some(({ owner, status }) => owner === boot && status.kind === 'moving')
   }
 

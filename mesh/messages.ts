@@ -14,7 +14,7 @@ export type Force = 'none' | 'refused' | 'consent' | 'newer-boot' | 'cut-off'
 
 /** `copied`: the sender's store may have forgotten its promises [copied-store-needs-all]. */
 export type LogMessage =
-  /** Append: proofs of blocks `from`…; without proofs it asks for an acknowledgement of the blocks that are there. */
+  /** Append: proofs of blocks `from`…; without proofs it asks whether the blocks before `from` are there. */
   | {
       readonly kind: 'append'
       readonly log: LogKey
@@ -27,12 +27,16 @@ export type LogMessage =
       readonly length: number
       readonly commit: number
       readonly pointer?: Pointer
+      /** How often the writer has gone back for this replica. Default 0. */
+      readonly pass?: number
     }
   | {
       readonly kind: 'ack'
       readonly log: LogKey
       readonly store: StoreId
       readonly length: number
+      /** The `pass` of an `append` before which blocks are missing [resend-missed-blocks]. */
+      readonly refused?: number
       readonly copied?: true
     }
   | { readonly kind: 'logSealed'; readonly log: LogKey; readonly store: StoreId }

@@ -4,6 +4,7 @@ import { runConnections } from './connections/run.ts'
 import { runIndexes } from './indexes/run.ts'
 import { runReleases } from './releases/run.ts'
 import { runNumbered } from './sequences/run.ts'
+import { runSlowLinks } from './slow-links/run.ts'
 import type { Shown } from './swarm/judge.ts'
 import { halfBrokenProfileOf, withDamage } from './swarm/profile.ts'
 import { runSeed } from './swarm/run-seed.ts'
@@ -22,6 +23,7 @@ export const MODES = {
   releases: runReleases,
   transactions: runTransactions,
   connections: runConnections,
+  'slow-links': runSlowLinks,
 }
 
 export type Mode = keyof typeof MODES

@@ -114,7 +114,7 @@ export class SecondPeer {
     const mark = (from: string, to: string): string =>
       createHmac('sha256', meshKey).update(`actor-mesh/1 mark ${from} ${to}`).digest('hex').slice(0, 32)
     const say = (message: Message): void => this.#frame(Lane.handshake, Buffer.from(JSON.stringify(message)))
-    say({ kind: 'hello', version: 6 })
+    say({ kind: 'hello', version: 7 })
     const { marks } = (await this.next('challenge'))['credentials'] as { marks: readonly string[] }
     if (!marks.includes(mark(other, this.id))) throw new Error('it does not know the mesh')
     const credentials = { proofs: [proofOf(secret, this.id)], marks: [mark(this.id, other)], invite: id }
@@ -161,6 +161,7 @@ export class SecondPeer {
   #take(lane: number, frame: Buffer): void {
     if (lane === Lane.control) {
       if (frame[0] === 1) this.#frame(Lane.control, Uint8Array.of(2))
+      if (frame[0] === 3) this.#frame(Lane.control, Uint8Array.of(4, ...frame.subarray(1)))
       return
     }
     if (lane === Lane.handshake) this.#arrived.push(JSON.parse(frame.toString()))

@@ -19,6 +19,8 @@ export interface KeptLog {
   storing: (() => void)[]
   /** Contiguous blocks written here. */
   length: number
+  /** The length that the running writes will reach. */
+  expected: number
   /** The first of them that the store could not read. Forgotten at a start, and found again by the next read. */
   unreadable: number | undefined
   /** Contiguous blocks known to be synced. */
@@ -34,7 +36,14 @@ export interface KeptLog {
   end: number | undefined
   /** A running repair: the length to reach, its source, and the peers that wait for the answer. */
   repair:
-    | { upTo: number; source: PeerId; asked: number; waiting: Set<PeerId>; goesOn?: () => boolean }
+    | {
+        upTo: number
+        source: PeerId
+        asked: number
+        askedOf?: PeerId
+        waiting: Set<PeerId>
+        goesOn?: () => boolean
+      }
     | undefined
 }
 
@@ -251,6 +260,7 @@ function fresh(hardState: LogHardState): KeptLog {
     synced: 0,
     sealing: false,
     promising: undefined,
+    expected: 0,
     writesInFlight: 0,
     drained: [],
     end: undefined,

@@ -33,7 +33,7 @@ export class Repairs {
     if (soundLength(log) >= message.upTo) return this.#report(log, from)
     const repair = this.#aim(log, message.upTo, message.source)
     repair.waiting.add(from)
-    if (env.now - repair.asked >= env.settings.resendMs) this.#ask(log)
+    if (this.#waitedMs(repair) >= env.settings.resendMs) this.#ask(log)
   }
 
   /**
@@ -41,15 +41,25 @@ export class Repairs {
    * called after each progress, and can end the repair early.
    */
   mend(key: LogKey, upTo: number, holders: readonly PeerId[], goesOn = () => true): void {
-    const { now, settings } = this.#env
+    const { settings } = this.#env
     const log = this.#logs.get(key)
-    if (!log || (log.repair && now - log.repair.asked < 2 * settings.resendMs)) return
+    if (!log || (log.repair && this.#waitedMs(log.repair) < 2 * settings.resendMs)) return
     // The last source may be dead, behind, or damaged too.
     const last = log.repair ? holders.indexOf(log.repair.source) : -1
     const source = holders[(last + 1) % holders.length]
     if (source === undefined) return
     this.#aim(log, upTo, source).goesOn = goesOn
     this.#ask(log)
+  }
+
+  /** The lag of the link over which that log's blocks are expected. */
+  lagMs(key: LogKey): number {
+    return this.#env.transfers.lagMs(this.#logs.get(key)?.repair?.askedOf)
+  }
+
+  /** Another source would send the blocks that are on their way [time-outs-add-lag]. */
+  #waitedMs({ asked, askedOf }: Repair): number {
+    return this.#env.transfers.waitedMs(askedOf, asked)
   }
 
   /** Takes the blocks of any holder: each repeat names another source, and may come before a slow answer. */
@@ -94,6 +104,7 @@ export class Repairs {
     const from = soundLength(log)
     const fetch = () => env.send(repair.source, { kind: 'fetch', log: key, from, upTo: repair.upTo, id: 0 })
     repair.asked = env.now
+    repair.askedOf = repair.source
     if (log.unreadable === undefined) return fetch()
     // [repair-in-place]
     env.prove(key, from, repair.upTo, (own) => {

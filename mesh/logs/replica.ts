@@ -137,7 +137,12 @@ export class LogReplica {
         log.length = Math.max(log.length, message.length)
         return this.#written(from, log)
       }
-      if (message.proofs.length === 0 || log.unreadable !== undefined) return this.#written(from, log)
+      if (log.unreadable !== undefined) return this.#written(from, log)
+      const hasGap = message.from > Math.max(log.length, log.expected)
+      const refused = hasGap ? (message.pass ?? 0) : undefined // [resend-missed-blocks]
+      if (message.proofs.length === 0) return this.#written(from, log, refused)
+      const end = message.from + message.proofs.length
+      if (!hasGap) log.expected = Math.max(log.expected, end)
       log.writesInFlight++
       env.ingest(message.log, message.proofs, (length) => {
         log.writesInFlight--
@@ -148,7 +153,8 @@ export class LogReplica {
             code: 'BAD_PROOF',
             text: `${from} sent blocks of log ${message.log} that do not verify`,
           })
-        this.#written(from, log)
+        if (!hasGap && log.length < end) log.expected = 0
+        this.#written(from, log, refused)
         drain(log)
       })
     }
@@ -161,27 +167,34 @@ export class LogReplica {
   }
 
   /** Acknowledges the written blocks once they are synced [sync-before-reply]. */
-  #written(from: PeerId, log: KeptLog): void {
+  #written(from: PeerId, log: KeptLog, refused?: number): void {
     if (log.sealing) return this.#answerSealed(from, log)
-    if (log.synced >= log.length) return this.#acknowledge(from, log, log.length)
+    if (log.synced >= log.length) return this.#acknowledge(from, log, log.length, refused)
     const length = log.length
     log.writesInFlight++
     this.#env.sync(() => {
       log.writesInFlight--
       log.synced = Math.max(log.synced, length)
       if (log.sealing) this.#answerSealed(from, log)
-      else this.#acknowledge(from, log, length)
+      else this.#acknowledge(from, log, length, refused)
       drain(log)
     })
   }
 
   /** Acknowledges only the readable prefix: a block is of little use without those before it. */
-  #acknowledge(to: PeerId, log: KeptLog, synced: number): void {
+  #acknowledge(to: PeerId, log: KeptLog, synced: number, refused?: number): void {
     const length = Math.min(synced, soundLength(log))
     invariant(!log.sealing && log.hardState.seal === undefined, 'no acknowledgement after a seal')
     invariant(length <= log.synced, 'only synced blocks are acknowledged')
     const { store, hearsay } = this.#env
-    this.#env.send(to, { kind: 'ack', log: log.hardState.key, store, length, ...hearsay })
+    this.#env.send(to, {
+      kind: 'ack',
+      log: log.hardState.key,
+      store,
+      length,
+      ...(refused !== undefined && { refused }),
+      ...hearsay,
+    })
   }
 
   #answerSealed(to: PeerId, log: KeptLog): void {

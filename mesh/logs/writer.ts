@@ -7,9 +7,9 @@
 //     A appends two blocks, and sends each without waiting for an answer   5   5   5   5
 //     A's own store acknowledges both                                      7   5   5   5
 //     B acknowledges the first                                             7   6   5   6
-//     C has missed the first, so it cannot take the second, and says "5"   7   6   5   6
+//     C has missed the first, so it refuses the second, and says "5"       7   6   5   6
 //     B acknowledges the second                                            7   7   5   7
-//     after `resendMs`, `tick` sends C both again, from A's store          7   7   7   7
+//     A sends C both again, from A's store                                 7   7   7   7
 //
 // So a slow replica delays nobody. A commit also shows that A has not been replaced, because a recovery first seals the log
 // at so many replicas that no majority is left. A read appends nothing, so it needs another proof: `confirm` asks the
@@ -28,19 +28,21 @@
 // - [ack-needs-pointer] While there is a pointer to spread, a replica's acknowledgement counts only once the replica has
 //   shown that the pointer is on its disk. Without that, it may be a late answer to an `append` that the candidate sent
 //   before there was a pointer.
-// - [resend-missed-blocks] A replica that missed a block gets it again, however busy the log is. Such a replica answers
-//   later blocks without taking them. A replica that is only slow is silent meanwhile, and gets nothing twice while the
-//   log is busy.
+// - [resend-missed-blocks] A replica that missed a block refuses the next `append`, and then gets the block again. After a silence
+//   or a new link, it gets an `append` without blocks, which it can refuse, too.
+// - [resend-only-after-refusal] Nothing else makes the writer send a block twice. A replica that is only slow would fall further
+//   behind with each copy. The refusals of one gap all name the same *pass*, so only the first of them counts.
 // - [fixed-replica-set] The replicas of a log never change while it can grow: new replicas get a new log. Only a cold
 //   segment gets other replicas [copy-before-replica-swap].
 
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
 import { invariant } from '../invariant.ts'
-import { areLarge } from '../large-messages.ts'
+import { bytesIn } from '../large-messages.ts'
 import type { LogClass, LogCopy, Pointer, Replica } from '../log-types.ts'
 import type { LogMessage } from '../messages.ts'
 import { decides, majorityLength } from '../quorum.ts'
+import { type Receiver, Uplink } from './uplink.ts'
 
 /** A replica that lacks a block after this time is behind. A busy one needs a second or two. */
 const BEHIND_AFTER_MS = 5000
@@ -54,19 +56,21 @@ export interface WriterDelegate {
   replicaLost?(replica: Replica): void
 }
 
-interface ReplicaProgress {
+interface ReplicaProgress extends Receiver {
   readonly replica: Replica
   /** Acknowledged length; -1 before the first answer. */
   acknowledged: number
   /** Length sent so far; blocks beyond it are fetched from the store when it catches up. */
   sent: number
-  /** The log's length when the link was renewed, until the next answer. Missing blocks below it are not on their way. */
-  relinkedAt: number
+  /** Counts the new links and the refusals after which `sent` went back [resend-only-after-refusal]. */
+  pass: number
+  /** When `sent` last went back. */
+  rewoundAt: number
   /** Time of the last message that needs an answer. */
   askedAt: number
-  /** The period in which acknowledgements did not advance, although more was sent [resend-missed-blocks]. */
-  stall?: { readonly from: number; readonly to: number } | undefined
   proving: boolean
+  /** The store could not read the replica's next block, and is not asked again before this time. */
+  unreadableUntil: number
   confirmedRound: number
   lost: boolean
   /** Its last answer came from a copied store [copied-store-needs-all]. */
@@ -83,6 +87,7 @@ export class LogWriter {
   readonly #delegate: WriterDelegate
   readonly #pointer: Pointer | undefined
   readonly #progress: ReplicaProgress[]
+  readonly #uplink: Uplink
   #length: number
   #appending = 0
   #bytes = 0
@@ -122,13 +127,17 @@ export class LogWriter {
       replica,
       acknowledged: -1,
       sent: init.length,
-      relinkedAt: 0,
+      pass: 0,
+      rewoundAt: Number.NEGATIVE_INFINITY,
+      large: [],
       askedAt: 0,
       proving: false,
+      unreadableUntil: Number.NEGATIVE_INFINITY,
       confirmedRound: 0,
       lost: false,
       informed: init.pointer === undefined || replica.store === env.store,
     }))
+    this.#uplink = new Uplink(env, this.#progress)
     for (const progress of this.#progress) this.#ask(progress)
   }
 
@@ -174,7 +183,8 @@ export class LogWriter {
       then(length - 1)
       for (const progress of this.#progress) {
         const own = progress.replica.store === this.#env.store
-        if (own || (progress.sent === length - 1 && this.#env.reaches(progress.replica.peer)))
+        const isNext = progress.sent === length - 1 && this.#env.reaches(progress.replica.peer)
+        if (own || (isNext && this.#uplink.takes(progress, proof.byteLength)))
           this.#send(progress, length - 1, own ? [] : [proof])
       }
     })
@@ -200,6 +210,21 @@ export class LogWriter {
     return this.#appending === 0 && this.#committed >= this.#length
   }
 
+  /** A replica is getting large blocks, or is about to. */
+  get isTransferring(): boolean {
+    const { transfers } = this.#env
+    return this.#progress.some(
+      ({ replica, large, proving }) => proving || (large.length > 0 && transfers.lagMs(replica.peer) > 0),
+    )
+  }
+
+  /** For how long the replicas have been waited for since `since`, without the time in which large blocks were moving. */
+  waitedMs(since: number): number {
+    const { now, transfers } = this.#env
+    const lags = this.missing().map(({ peer }) => transfers.lagMs(peer))
+    return now - Math.max(since, this.#uplink.advancedAt) - Math.max(0, ...lags)
+  }
+
   stop(): void {
     this.#done = true
   }
@@ -212,7 +237,7 @@ export class LogWriter {
       if (message.copied) progress.copied = true
       else delete progress.copied
     }
-    if (message.kind === 'ack') this.#acknowledged(progress, message.length)
+    if (message.kind === 'ack') this.#acknowledged(progress, message.length, message.refused)
     else if (message.kind === 'confirmed') this.#confirmed(progress, message.round)
     else if (message.kind === 'logSealed') {
       this.#done = true
@@ -231,7 +256,9 @@ export class LogWriter {
     for (const progress of this.#progress)
       if (progress.replica.peer === peer && progress.replica.store !== this.#env.store) {
         progress.acknowledged = -1
-        progress.sent = progress.relinkedAt = this.#length
+        progress.pass++
+        progress.rewoundAt = Number.NEGATIVE_INFINITY
+        progress.large = []
         this.#ask(progress)
         if (this.#roundWaiting.length > 0 && !this.#done) this.#sendRound()
       }
@@ -249,7 +276,7 @@ export class LogWriter {
 
   tick(): void {
     if (this.#done) return
-    const { now, settings } = this.#env
+    const { now, settings, transfers } = this.#env
     const lacks = ({ lost, acknowledged }: ReplicaProgress) =>
       lost || Math.max(0, acknowledged) < this.#compared.length
     // One that will pass the next comparison counts at once, because a rolling restart waits for it.
@@ -260,13 +287,9 @@ export class LogWriter {
     }
     for (const progress of this.#progress) {
       const behind = progress.acknowledged < this.#length || !progress.informed
-      const stalledMs = progress.stall ? progress.stall.to - progress.stall.from : 0 // [resend-missed-blocks]
-      if (!behind || progress.lost || Math.max(now - progress.askedAt, stalledMs) < settings.resendMs)
-        continue
-      if (this.#env.large.isUnderWay(progress.replica.peer, this.key)) continue
-      progress.sent = Math.max(0, progress.acknowledged)
-      progress.stall = undefined
-      this.#ask(progress)
+      if (!behind || this.#catchUp(progress)) continue
+      if (transfers.waitedMs(progress.replica.peer, progress.askedAt) >= settings.resendMs)
+        this.#ask(progress)
     }
     if (now >= this.roundDueAt) this.#sendRound()
   }
@@ -278,27 +301,39 @@ export class LogWriter {
       .map((progress) => progress.replica)
   }
 
-  /** Sends the replica its missing blocks, or asks for its length if none is known to be missing. */
+  /** Asks the replica for its length, and whether it has got all that was sent [resend-missed-blocks]. */
   #ask(progress: ReplicaProgress): void {
-    if (this.#done || progress.lost || !this.#env.reaches(progress.replica.peer)) return
-    const own = progress.replica.store === this.#env.store
-    if (own || progress.acknowledged < 0 || progress.sent >= this.#length)
-      return this.#send(progress, this.#length, [])
-    if (progress.proving) return
+    if (this.#isReachable(progress)) this.#send(progress, progress.sent, [])
+  }
+
+  /** Sends the replica the next blocks from the store, if it is ready for them. True while they are being read. */
+  #catchUp(progress: ReplicaProgress): boolean {
+    if (progress.proving) return true
+    const isOwn = progress.replica.store === this.#env.store
+    const isReady = progress.acknowledged >= progress.sent || this.#uplink.takesMore(progress)
+    if (isOwn || progress.sent >= this.#length || !isReady || !this.#isReachable(progress)) return false
+    if (this.#env.now < progress.unreadableUntil || this.#uplink.holdsBack(progress)) return false
     progress.proving = true
-    progress.askedAt = this.#env.now
     const from = progress.sent
     this.#env.prove(this.key, from, this.#length, (proofs) => {
       progress.proving = false
-      if (this.#done || progress.sent !== from || proofs.length === 0) return
-      if (areLarge(proofs)) this.#env.large.sent(progress.replica.peer, this.key)
-      this.#send(progress, from, proofs)
+      if (this.#done) return
+      if (proofs.length === 0) progress.unreadableUntil = this.#env.now + this.#env.settings.resendMs
+      else if (progress.sent === from) this.#send(progress, from, proofs)
+      this.#catchUp(progress)
     })
+    return true
+  }
+
+  #isReachable({ lost, replica }: ReplicaProgress): boolean {
+    return !this.#done && !lost && this.#env.reaches(replica.peer)
   }
 
   #send(progress: ReplicaProgress, from: number, proofs: readonly Uint8Array[]): void {
     progress.askedAt = this.#env.now
     progress.sent = Math.max(progress.sent, from + proofs.length)
+    if (progress.sent === this.#length) progress.waitingSince = undefined
+    this.#uplink.sent(progress, progress.sent, bytesIn(proofs))
     const pointer = this.#pointer && !progress.informed ? { pointer: this.#pointer } : {}
     this.#env.send(progress.replica.peer, {
       kind: 'append',
@@ -311,23 +346,24 @@ export class LogWriter {
       length: this.#length,
       commit: this.#committed,
       ...pointer,
+      ...(progress.pass > 0 && { pass: progress.pass }),
     })
   }
 
-  #acknowledged(progress: ReplicaProgress, length: number): void {
-    const { now } = this.#env
-    const isStalled = length <= progress.acknowledged && progress.acknowledged < progress.sent
-    progress.stall = isStalled ? { from: progress.stall?.from ?? now, to: now } : undefined
-
+  #acknowledged(progress: ReplicaProgress, length: number, refused?: number): void {
+    const { now, settings } = this.#env
     // A replica cannot have more than was appended, and a late answer with a smaller length changes nothing.
     progress.acknowledged = Math.max(progress.acknowledged, Math.min(length, this.#length))
-    if (progress.acknowledged < progress.relinkedAt) progress.sent = progress.acknowledged
-    progress.relinkedAt = 0
-    if (progress.acknowledged >= progress.sent) this.#env.large.arrived(progress.replica.peer, this.key)
-    if (progress.acknowledged >= progress.sent && progress.sent < this.#length) {
+    progress.sent = Math.max(progress.sent, progress.acknowledged)
+    this.#uplink.acknowledged(progress)
+    // A replica that cannot store the blocks refuses each pass, so there is a pause between two.
+    if (refused === progress.pass && now - progress.rewoundAt >= settings.resendMs) {
+      progress.pass++
+      progress.rewoundAt = now
       progress.sent = progress.acknowledged
-      this.#ask(progress)
+      progress.large = []
     }
+    this.#catchUp(progress)
     this.#count()
   }
 

@@ -249,6 +249,8 @@ export class Membership {
         return input.peer === this.#self
           ? undefined
           : this.#disconnected(input.peer, input.boot, input.refused)
+      case 'heard':
+        return this.#prober.heard(input.peer)
       case 'accepted':
         return this.#tcpProbes.accepted(peerOfBoot(input.boot), input.boot)
       case 'describe':

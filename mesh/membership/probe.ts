@@ -8,6 +8,9 @@
 // Data needs a link that works in both directions. So links.ts hears of a direct time-out even if others reach the target.
 //
 // A probe belongs to one boot, and only answers of that boot count [fence-late-messages].
+//
+// - [bytes-are-life] A probe does not fail if a transfer with its target has made progress meanwhile. On a slow link, the ping or
+//   its pong may wait behind that data.
 
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
@@ -63,6 +66,8 @@ interface Probe {
   answers: number
   /** The probe restarted over a new link. That happens once, so that a flapping link cannot prolong it. */
   isRepeated?: true
+  /** [bytes-are-life] */
+  isHeard?: true
 }
 
 /** A probe on behalf of another peer. */
@@ -140,6 +145,13 @@ export class Prober {
     if (relay?.target === from) this.#answer(seq, relay, true)
   }
 
+  /** A transfer with that peer has made progress [bytes-are-life]. */
+  heard(peer: PeerId): void {
+    const probe = this.#probes.get(peer)
+    if (probe !== undefined && this.#view.table.connection(peer) === probe.boot) probe.isHeard = true
+    for (const [seq, relay] of this.#relays) if (relay.target === peer) this.#answer(seq, relay, true)
+  }
+
   ack(from: PeerId, seq: number, target: PeerId, ok: boolean): void {
     const probe = this.#probes.get(target)
     if (probe?.seq !== seq || !probe.asked.includes(from)) return
@@ -168,6 +180,11 @@ export class Prober {
     const { now, health } = this.#env
     for (const probe of [...this.#probes.values()]) {
       if (probe.deadline > now) continue
+      if (probe.isHeard) {
+        this.#probes.delete(probe.target)
+        this.#links.answered(probe.target, true)
+        continue
+      }
       if (probe.stage === 'direct') {
         this.#links.silent(probe.target)
         this.#askOthers(probe)

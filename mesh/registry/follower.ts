@@ -69,6 +69,7 @@ export class Follower {
   #snapshotBytes = 0
   #knownCommit = 0
   #askedAt = Number.NEGATIVE_INFINITY
+  #askedOf: PeerId | undefined
   #view: RegistryState | undefined
   #stateTerm = -1
   /** Monotonic time of the last sign that the head has its majority. */
@@ -191,6 +192,9 @@ export class Follower {
     const writer = peerOfBoot(pointer.writer)
     const isTrusted = from === writer || from === machineOf(this.#env.self)
     if (fresh.length > 0 && !isTrusted && !this.#areSignedBy(writer, fresh, signature)) return [] // [blocks-from-writer]
+    // A heartbeat overtakes the blocks that the head has pushed before it. They count as asked for.
+    const hasOvertaken = message.blocks.length === 0 && this.#env.transfers.lagMs(from) > 0
+    if (hasOvertaken && this.#knownCommit <= length && length < message.commit) this.#await(from)
     this.#knownCommit = Math.max(this.#knownCommit, message.commit)
     if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // [round-proves-head]
     const applied = fresh.flatMap((block) => this.apply(block))
@@ -373,19 +377,24 @@ export class Follower {
   }
 
   get #overdue(): boolean {
-    return this.#env.now - this.#askedAt >= this.#env.settings.resendMs
+    return this.#env.transfers.waitedMs(this.#askedOf, this.#askedAt) >= this.#env.settings.resendMs
+  }
+
+  #await(peer: PeerId): void {
+    this.#askedAt = this.#env.now
+    this.#askedOf = peer
   }
 
   #askForPointer(peer: PeerId, log: LogKey): void {
     if (!this.#overdue) return
-    this.#askedAt = this.#env.now
+    this.#await(peer)
     this.#env.send(peer, { kind: 'follow', log, from: 0 })
   }
 
   #askFrom(peer: PeerId): void {
     const pointer = this.#pointer
     if (!pointer || peer === this.#env.self) return
-    this.#askedAt = this.#env.now
+    this.#await(peer)
     this.#env.send(peer, { kind: 'follow', log: pointer.key, from: this.#blocks.length })
   }
 

@@ -148,7 +148,7 @@ export function lastingPath(current: CurrentPeer, request: PathRequest): HostPat
   return {
     look: () => (path ? path.look() : again()),
     send: (...frame) => path?.send(...frame),
-    queued: () => path?.queued() ?? 0,
+    lagMs: () => path?.lagMs() ?? 0,
     close: () => {
       current.listeners.delete(again)
       path?.close()

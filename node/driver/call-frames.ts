@@ -4,8 +4,8 @@
 import { isBytes } from '../../checkpoint/realms.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { CallRelays } from '../../mesh/relays.ts'
-import type { Network, ServiceFrame } from '../ports/ports.ts'
-import type { Packing, ServiceListener } from './mesh-handle.ts'
+import type { Flow, Network, ServiceFrame } from '../ports/ports.ts'
+import type { OutgoingFrame, Packing, ServiceListener } from './mesh-handle.ts'
 
 export class CallFrames {
   readonly #network: () => Network | undefined
@@ -29,20 +29,20 @@ export class CallFrames {
     this.#services.set(service, { listener, ...(packing && { packing }) })
   }
 
-  send(to: PeerId, { service, body }: ServiceFrame, isLate: boolean): boolean {
+  send(to: PeerId, { service, body, flow }: OutgoingFrame, isLate: boolean): boolean {
     this.#sent++
     const packed = this.#services.get(service)?.packing?.pack(body) ?? body
     const frame = { service, body: packed, stamp: this.#stamp() } // [stamps-follow-causes]
     const relay = this.#relays()?.to(to)
-    if (relay !== undefined) return this.#put(relay, { ...frame, to })
+    if (relay !== undefined) return this.#put(relay, { ...frame, to }, to)
     const around = isLate ? this.#relays()?.around(to) : undefined
-    if (around !== undefined) this.#put(around, { ...frame, to })
-    return this.#put(to, frame)
+    if (around !== undefined) this.#put(around, { ...frame, to }, to)
+    return this.#put(to, frame, flow)
   }
 
   /** Over the link to that peer. */
-  #put(to: PeerId, frame: ServiceFrame): boolean {
-    return this.#network()?.sendService(to, frame) === true
+  #put(to: PeerId, frame: ServiceFrame, flow?: Flow): boolean {
+    return this.#network()?.sendService(to, frame, flow) === true
   }
 
   /** Reports an unsent frame to its service, unless this peer was only forwarding it. */
@@ -65,7 +65,7 @@ export class CallFrames {
 
   #passOn(to: PeerId, from: BootId, { service, body }: ServiceFrame): void {
     this.#sent++
-    if (this.#put(to, { service, body, from, stamp: this.#stamp() })) return
+    if (this.#put(to, { service, body, from, stamp: this.#stamp() }, from)) return
     this.#network()?.send(peerOfBoot(from), { kind: 'notRelayed', to })
   }
 }

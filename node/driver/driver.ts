@@ -45,6 +45,7 @@ import {
   Fenced,
   type MeshHandle,
   type OpenJournal,
+  type OutgoingFrame,
   type Packing,
   type Reachability,
   type ServiceListener,
@@ -426,14 +427,18 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly answer: MeshHandle['answer'] = (...args) => this.#requests.answer(...args)
   readonly ask: MeshHandle['ask'] = (...args) => this.#requests.ask(...args)
 
-  sendService(to: PeerId, frame: ServiceFrame, isLate = false): boolean {
-    return !this.#stopped && this.#frames.send(to, frame, isLate)
+  sendService(to: PeerId, frame: OutgoingFrame, isLate = false): boolean {
+    // A link with a running transfer works, so a copy through another peer would only double the answer.
+    return !this.#stopped && this.#frames.send(to, frame, isLate && this.lagMs(to) === 0)
   }
   flush(): void {
     this.#network?.flush?.()
   }
   queued(to: PeerId): number {
     return this.#frames.queued(to)
+  }
+  lagMs(peer: PeerId): number {
+    return this.#core?.lagMs(peer, this.now) ?? 0
   }
   onService(service: Service, listener: ServiceListener, packing?: Packing): void {
     this.#frames.on(service, listener, packing)
@@ -478,6 +483,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       void turn.then(
         () => this.#linked.get(from) === boot && this.#input({ type: 'message', from, boot, message }),
       )
+  }
+  transfer(peer: PeerId, lagMs: number): void {
+    this.#input({ type: 'transfer', peer, lagMs })
   }
   gossip(from: PeerId, facts: readonly Fact[]): void {
     this.#received++

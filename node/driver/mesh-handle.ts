@@ -12,7 +12,7 @@ import type { HostCandidate } from '../../mesh/placement/fit.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
-import type { ServiceFrame } from '../ports/ports.ts'
+import type { Flow, ServiceFrame } from '../ports/ports.ts'
 import type { Background } from '../scheduling/background.ts'
 import type { HybridClock } from './hybrid-clock.ts'
 import type { Quota } from './quota.ts'
@@ -73,6 +73,8 @@ export interface OpenJournal {
   /** True once the journal was rolled: then append to `journal(class)` again instead. */
   readonly rolled: boolean
 }
+
+export type OutgoingFrame = Pick<ServiceFrame, 'service' | 'body'> & { readonly flow?: Flow | undefined }
 
 export interface MeshHandle extends Stoppable {
   readonly self: PeerId
@@ -145,12 +147,14 @@ export interface MeshHandle extends Stoppable {
 
   /**
    * Sends over the link, or through a peer in between. False: neither is possible now. True promises nothing. `isLate`:
-   * the frame was sent before and not answered in time, so it takes both ways.
+   * the frame was sent before and not answered in time, so it takes both ways. Frames without a `flow` may overtake large ones.
    */
-  sendService(to: PeerId, frame: ServiceFrame, isLate?: boolean): boolean
+  sendService(to: PeerId, frame: OutgoingFrame, isLate?: boolean): boolean
   /** Hands waiting frames to the system now, and not at the end of this turn of the event loop. */
   flush(): void
   queued(to: PeerId): number
+  /** What to add to the time-out for an answer of that peer, because a transfer is running (mesh/transfers.ts). */
+  lagMs(peer: PeerId): number
   onService(service: Service, listener: ServiceListener, packing?: Packing): void
   onRegistry(listener: (state: RegistryState) => void): void
   /** Asked before an actor of this host is moved only to even out the load. By default, every actor may move. */

@@ -32,7 +32,10 @@ function twoPeers() {
     }
     const onService = (service: string, listener: ServiceListener) =>
       void listeners.set(`${self} ${service}`, listener)
-    return new PeerRequests({ self, boot, sendService, onService, roleOf: () => 'host' }, clock)
+    return new PeerRequests(
+      { self, boot, sendService, onService, roleOf: () => 'host', lagMs: () => 0 },
+      clock,
+    )
   })
   return { asker: asker!, other: other!, timers, listeners, sent }
 }

@@ -30,6 +30,8 @@ const ASK_SERVICE = 'ask'
 const TELL_SERVICE = 'tell'
 /** Processes answer within a few milliseconds of each other. An answer that is later takes a frame of its own. */
 const GATHER_MS = 10
+/** How often an overdue request checks whether its answer can still be on the link. */
+const LOOK_AGAIN_MS = 100
 /** A holder waits no longer for one of its processes, whatever a bundle says. */
 const MOST_BUNDLED_MS = 60_000
 /** More than a machine has processes, and few enough to pass on in a millisecond or two. */
@@ -71,7 +73,7 @@ const bundled = object<RequestBundle>({
 })
 const told = object<Told>({ id: text(), answer: optional(anything), why: optional(text()) })
 
-type Frames = Pick<MeshHandle, 'self' | 'boot' | 'roleOf' | 'sendService' | 'onService'>
+type Frames = Pick<MeshHandle, 'self' | 'boot' | 'roleOf' | 'sendService' | 'onService' | 'lagMs'>
 
 interface OpenPeerRequest {
   /** The peer from which the answer has to come. For a part of a bundle, that is the holder. */
@@ -152,7 +154,14 @@ export class PeerRequests implements Pick<MeshHandle, 'answer' | 'ask'> {
         this.#open.delete(id)
         resolve(outcome)
       }
-      const timer = this.#clock.setTimer(timeoutMs, () => end(new SilentPeer(true)))
+      const deadline = this.#clock.now() + timeoutMs
+      const look = (): void => {
+        const lagMs = this.#mesh.lagMs(peer)
+        if (lagMs > 0 && this.#clock.now() < deadline + lagMs)
+          timer = this.#clock.setTimer(LOOK_AGAIN_MS, look) // [time-outs-add-lag]
+        else end(new SilentPeer(true))
+      }
+      let timer = this.#clock.setTimer(timeoutMs, look)
       this.#open.set(id, { peer, end })
     })
   }

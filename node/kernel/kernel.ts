@@ -150,7 +150,7 @@ export class Kernel {
     const builtIn = [Receipt, AppOutbox, deadLetterStoreOn({ mesh, clock })]
     this.#types = new ActorTypes(init.types, declarations, builtIn, init.harness)
     const storage = this.#openStorage({ limits, pause, logger })
-    const exchange = new Exchange(mesh, {
+    const exchange = new Exchange(mesh, clock, {
       receive: (frame, reply) => this.host.receive(frame, reply),
       cancel: (frame) => this.host.cancel(frame),
       poll: (frame) => this.host.poll(frame),

@@ -18,6 +18,9 @@ export type ServiceFrame = {
   readonly from?: BootId
 }
 
+/** Frames of one flow arrive in their order. A small frame overtakes the large ones of other flows, and of none. */
+export type Flow = string | number
+
 export interface NetworkListener {
   /**
    * An authenticated stream to this boot of the peer is open in both directions.
@@ -31,6 +34,11 @@ export interface NetworkListener {
   disconnected(peer: PeerId, boot: BootId, refused: boolean): void
   message(from: PeerId, boot: BootId, message: MeshMessage): void
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void
+  /**
+   * A transfer on the link to that peer has made progress, and its oldest frame has been under way for `lagMs`, in either
+   * direction. 0: the transfer is over. Only the peer's own bytes cause this report, so it is a sign of life.
+   */
+  transfer?(peer: PeerId, lagMs: number): void
   /** A frame that `sendService` took has certainly reached nobody, and never will. Other frames may be lost without this. */
   unsent?(frame: ServiceFrame): void
   gossip(from: PeerId, facts: readonly Fact[]): void
@@ -42,10 +50,10 @@ export interface Network {
   readonly self: PeerId
   /** Multiaddresses with the peer ID, as others should dial them. */
   addresses(): readonly string[]
-  /** Best effort, in order per peer. False if no stream is open. Never throws. */
+  /** Best effort. The blocks of a log arrive in order; other messages may overtake a transfer. False if no stream is open. Never throws. */
   send(to: PeerId, message: MeshMessage): boolean
   /** Frames that are passed on give way to others, and are refused earlier if much is queued. */
-  sendService(to: PeerId, frame: ServiceFrame): boolean
+  sendService(to: PeerId, frame: ServiceFrame, flow?: Flow): boolean
   /** Hands waiting frames to the system now. A network that holds none back has no need of it. */
   flush?(): void
   publish(facts: readonly Fact[]): void
@@ -58,7 +66,7 @@ export interface Network {
   relink(peer: PeerId, boot: BootId): void
   /** Whether the process of that peer, or an earlier one of this peer, still listens at its addresses. Never rejects. */
   probe(addresses: readonly string[], peer: PeerId): Promise<ProbeResult>
-  /** Bytes that are queued for a peer and not yet taken by its connection, for back-pressure. */
+  /** Bytes that are queued for a peer or in flight, without a few small frames. For back-pressure. */
   queued(to: PeerId): number
 }
 

@@ -44,7 +44,8 @@ function answer(given: Answer): string {
     case 'error':
       return given.error.message
     case 'running':
-      return 'running'
+    case 'missing':
+      return given.kind
     case 'retry':
     case 'lost':
     case 'waiting':

@@ -278,9 +278,9 @@ export class SimMesh {
       if (isPacket(to) && !('service' in message)) this.network.trace?.(sender.self, to, message)
       return send(to, message)
     }
-    sender.sendService = (to, frame) => {
+    sender.sendService = (to, frame, flow) => {
       if (isPacket(to)) this.network.traceService?.(sender.self, to, frame)
-      return sendService(to, frame)
+      return sendService(to, frame, flow)
     }
   }
 

@@ -1,17 +1,19 @@
 // The network between simulated peers: gossip, and one ordered stream for each pair, which opens, delays, loses data
 // and breaks. It keeps the promises of the Network port (in order, at most once, with reports of closed streams), and
-// no others.
+// no others. A link has no limit on its rate unless `slow` gives it one (slow-stream.ts).
 
 import { decode, encode } from '../../checkpoint/records/codec.ts'
 import type { BootId, PeerId } from '../../mesh/ids.ts'
 import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
-import { decodeMeshMessage } from '../../node/net/transport/codec.ts'
+import { Lane } from '../../node/net/transport/chunks.ts'
+import { decodeMeshMessage, flowOf, isUrgent, laneOf } from '../../node/net/transport/codec.ts'
 import { LINK_DEAD_MS } from '../../node/net/transport/limits.ts'
 import type { Network, NetworkListener, ServiceFrame } from '../../node/ports/ports.ts'
 import type { VirtualClock } from './clock.ts'
 import { Contact } from './contact.ts'
+import { type Bottleneck, SlowEnd, type SlowFrame } from './slow-stream.ts'
 
 export interface SimEndpoint {
   readonly peer: PeerId
@@ -47,6 +49,9 @@ interface SimLink {
   lastDelivery: number
   /** TCP is repeating a lost packet, and everything after it waits. */
   stalled: Stall | undefined
+  bottleneck?: Bottleneck
+  /** The sender's end of the open stream, if either direction has a bottleneck. */
+  end?: SlowEnd | undefined
 }
 interface Stall {
   readonly since: number
@@ -120,9 +125,15 @@ export class SimNetwork {
           // The hook may have ended the receiver.
           if (this.#endpoints.get(to)?.listener === at) at.message(peer, boot, read())
         }
-        return this.#send(peer, to, 'message', deliver, fate)
+        const slow = () => ({
+          lane: laneOf(message),
+          bytes: encode(message),
+          flow: flowOf(message),
+          isUrgent: isUrgent(message),
+        })
+        return this.#send(peer, to, 'message', deliver, slow, fate)
       },
-      sendService: (to, frame) => {
+      sendService: (to, frame, flow) => {
         this.traceService?.(peer, to, frame)
         const read = this.#written(frame, (bytes) => decode(bytes) as ServiceFrame)
         return this.#send(
@@ -130,6 +141,11 @@ export class SimNetwork {
           to,
           'frame',
           (at, boot) => at.service(peer, boot, read()),
+          () => ({
+            lane: (frame.to ?? frame.from) ? Lane.relayed : Lane.service,
+            bytes: encode(frame),
+            flow,
+          }),
           0,
           () => endpoint.schedule(() => endpoint.listener.unsent?.(frame)),
         )
@@ -144,7 +160,7 @@ export class SimNetwork {
         this.#close(peer, to)
         this.#connect(peer, to)
       },
-      queued: () => 0,
+      queued: (to) => (this.#streams.has(pair(peer, to)) ? (this.#link(peer, to).end?.queued ?? 0) : 0),
       probe: (_addresses, of) =>
         new Promise((resolve) =>
           this.#clock.set(this.maxDelayMs, () => {
@@ -184,6 +200,36 @@ export class SimNetwork {
 
   /** The boot that each side of a stream knows. */
   readonly #boots = new Map<string, BootId>()
+
+  /** All bytes from `a` to `b` pass through that bottleneck from now on. */
+  slow(a: PeerId, b: PeerId, bottleneck: Bottleneck): void {
+    this.#link(a, b).bottleneck = bottleneck
+    if (this.#streams.has(pair(a, b)) && !this.#link(a, b).end) this.#pace(a, b)
+  }
+
+  #pace(a: PeerId, b: PeerId): void {
+    const stream = this.#streams.get(pair(a, b))!
+    const endOf = (from: PeerId, to: PeerId): SlowEnd => {
+      const link = this.#link(from, to)
+      const control: SimLink = { name: link.name, pair: link.pair, lastDelivery: 0, stalled: undefined }
+      const { schedule, listener } = this.#endpoints.get(from)!
+      const isOpen = (): boolean => this.#streams.get(link.pair) === stream
+      link.end = new SlowEnd({
+        clock: this.#clock,
+        schedule,
+        report: (lagMs) => isOpen() && listener.transfer?.(to, lagMs),
+        carry: (bytes, isControl, arrived) => {
+          if (!isOpen()) return
+          const heldMs = link.bottleneck?.pass(bytes, isControl, this.#clock.now) ?? 0
+          this.#carry(isControl ? control : link, to, stream, arrived, { heldMs })
+        },
+      })
+      return link.end
+    }
+    const one = endOf(a, b)
+    one.other = endOf(b, a)
+    one.other.other = one
+  }
 
   /** Lets nothing pass from `a` to `b` until `mend`. */
   cut(a: PeerId, b: PeerId, cut: CutKind = 'noticed'): void {
@@ -260,6 +306,7 @@ export class SimNetwork {
       link.stalled = undefined
       link.lastDelivery = 0
     }
+    if (this.#link(a, b).bottleneck ?? this.#link(b, a).bottleneck) this.#pace(a, b)
     for (const [at, of] of [
       [one, two],
       [two, one],
@@ -275,6 +322,7 @@ export class SimNetwork {
     to: PeerId,
     what: TrafficKind,
     deliver: (listener: NetworkListener, boot: BootId) => void,
+    slow: () => SlowFrame,
     lateMs = 0,
     unsent?: () => void,
   ): boolean {
@@ -285,6 +333,23 @@ export class SimNetwork {
     const boot = sender.boot()
     const fate = this.chaos?.(from, to, what)
     if (fate?.lost) return true
+    const arrived = ({ listener }: SimEndpoint): void => deliver(listener, boot)
+    const receiver = this.#endpoints.get(to)!
+    if (link.end) link.end.send(slow(), () => arrived(receiver))
+    else this.#carry(link, to, stream, arrived, fate, lateMs, unsent)
+    return true
+  }
+
+  /** Runs `arrived` in the process of `to`, unless the stream has closed by then. */
+  #carry(
+    link: SimLink,
+    to: PeerId,
+    stream: number,
+    arrived: (receiver: SimEndpoint) => void,
+    fate?: Fate,
+    lateMs = 0,
+    unsent?: () => void,
+  ): void {
     // Streams are ordered, so a message cannot overtake an earlier one.
     const travelMs = this.#random() * this.maxDelayMs + (fate?.heldMs ?? 0)
     const at = Math.max(this.#clock.now + travelMs, link.lastDelivery)
@@ -297,12 +362,11 @@ export class SimNetwork {
       if (!link.stalled && this.#isLost(link, to)) this.#stall(link, to)
       if (link.stalled) return void link.stalled.held.push(arrive)
       this.delivered++
-      receiver.schedule(() => deliver(receiver.listener, boot))
+      receiver.schedule(() => arrived(receiver))
     }
     const afterMs = at - this.#clock.now + lateMs + (fate?.lateMs ?? 0)
     this.#clock.set(afterMs, arrive)
     if (fate?.againMs !== undefined) this.#clock.set(afterMs + fate.againMs, arrive)
-    return true
   }
 
   /** Whether a packet that is sent now gets lost. */
@@ -338,8 +402,9 @@ export class SimNetwork {
   }
 
   #publish(from: PeerId, facts: readonly Fact[]): void {
+    const slow = () => ({ lane: Lane.protocol, bytes: encode(facts) })
     for (const to of this.#endpoints.keys())
-      if (to !== from) this.#send(from, to, 'gossip', (listener) => listener.gossip(from, facts))
+      if (to !== from) this.#send(from, to, 'gossip', (listener) => listener.gossip(from, facts), slow)
   }
 
   /** Returns the value as the receiver reads it. Without encoding, both sides share the object, so neither may change it. */

@@ -35,8 +35,8 @@ test(`${CALLS} calls of one tick leave in one write of their link, and their cha
   expect((await blocks()) - before).toBeLessThanOrEqual(CALLS / 20)
 
   const queue = new FrameQueue()
-  for (const frame of frames) queue.push(Lane.service, encodeService(frame)!)
-  const write = queue.take(BATCH_BYTES)!
+  for (const frame of frames) queue.push(Lane.service, encodeService(frame)!, 0)
+  const write = queue.take(BATCH_BYTES)!.writes[0]!
   expect(queue.bytes).toBe(0)
   let arrived = 0
   expect(new ChunkReader(() => arrived++).push(write)).toBe(undefined)

@@ -2,10 +2,12 @@
 
 import { GRANTS } from '../../../mesh/grants.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { LARGE_BYTES } from '../../../mesh/large-messages.ts'
 import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { RequestIds } from '../../driver/request-ids.ts'
 import { notAllowed, tokenOf } from '../../driver/rights.ts'
+import type { Clock } from '../../ports/ports.ts'
 import type { ProbeFrame, RefuseFrame } from '../messages/frames.ts'
 import {
   type Answer,
@@ -29,9 +31,9 @@ export interface CallServer {
   refuse(frame: RefuseFrame): void
 }
 
-/** A result of this size can still be on a slow link when its caller sends the call again. */
-const LARGE_BYTES = 4 * 1024 * 1024
 const MAX_LARGE = 1000
+/** A lag is reported a little late, so a result counts as under way for this much longer. */
+const REPORT_MS = 1000
 const MAX_OWNERS = 1000
 
 /** Receives the answers to the frames of an attempt. */
@@ -43,16 +45,20 @@ export interface AnswerListener {
 
 export class Exchange {
   readonly #mesh: MeshHandle
+  readonly #clock: Clock
   readonly #server: CallServer
   readonly #waiting = new Map<string, AnswerListener>()
   readonly #requestIds: RequestIds
-  /** The tokens of the attempts whose result was larger than `LARGE_BYTES`. */
-  readonly #large = new BoundedMap(MAX_LARGE)
+  /** When large results were sent, by the tokens of their attempts. */
+  readonly #largeResults = new BoundedMap<number>(MAX_LARGE)
+  /** The tokens of the unanswered attempts with large arguments. */
+  readonly #largeCalls = new BoundedMap(MAX_LARGE)
   /** Caches `peerOfBoot`, because a new string would be hashed again for each call's lookups. */
   readonly #peers = new BoundedMap<PeerId>(MAX_OWNERS)
 
-  constructor(mesh: MeshHandle, server: CallServer) {
+  constructor(mesh: MeshHandle, clock: Clock, server: CallServer) {
     this.#mesh = mesh
+    this.#clock = clock
     this.#requestIds = new RequestIds(mesh.boot)
     this.#server = server
     mesh.onService(CALL_SERVICE, (from, _boot, body) => this.#receive(from, body), {
@@ -76,7 +82,7 @@ export class Exchange {
   send(owner: BootId, frame: CallFrame, isLate = false): boolean {
     const to = this.#peers.get(owner) ?? this.#peers.add(owner, peerOfBoot(owner))
     if (to !== this.#mesh.self)
-      return this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame }, isLate)
+      return this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame, flow: frame.actor }, isLate)
     this.#server.receive(frame, (answer) => this.#waiting.get(frame.token)?.hear(answer))
     return true
   }
@@ -84,7 +90,8 @@ export class Exchange {
   /** Best effort. After a lost `cancel`, the host finishes the call for nobody. After a lost `poll`, the call is sent again. */
   tell(host: BootId, frame: CancelFrame | PollFrame): void {
     const to = peerOfBoot(host)
-    if (to !== this.#mesh.self) this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
+    if (to !== this.#mesh.self)
+      this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame, flow: frame.actor })
     else if (frame.kind === 'cancel') this.#server.cancel(frame)
     else this.#server.poll(frame)
   }
@@ -104,7 +111,11 @@ export class Exchange {
     if (frame === undefined) return
     const { token } = frame
     const reply: Reply = (answer) =>
-      void this.#mesh.sendService(from, { service: CALL_SERVICE, body: { kind: 'answer', answer, token } })
+      void this.#mesh.sendService(from, {
+        service: CALL_SERVICE,
+        body: { kind: 'answer', answer, token },
+        flow: token,
+      })
     // Hosts may send any frame. A mere caller may only make, cancel and poll its own plain calls (plain-calls.ts).
     const role = this.#mesh.roleOf(from)
     const granted = GRANTS.frame.call[frame.kind]
@@ -121,17 +132,36 @@ export class Exchange {
   }
 
   #serve(from: PeerId, frame: CallProtocolFrame, answer: Reply): void {
-    if (frame.kind === 'call') {
-      // The large result is still queued for the caller. A second copy would only follow it, and delay all other frames.
-      if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return
-      this.#server.receive(frame, (reply) => {
-        if (reply.kind === 'result' && reply.result.length > LARGE_BYTES) this.#large.add(frame.token, true)
-        answer(reply)
-      })
-    } else if (frame.kind === 'cancel') this.#server.cancel(frame)
+    if (frame.kind === 'call') this.#serveCall(from, frame, answer)
+    else if (frame.kind === 'cancel') this.#server.cancel(frame)
+    else if (frame.kind === 'poll' && frame.isLarge && !this.#largeCalls.has(frame.token))
+      answer({ kind: 'missing' })
     else if (frame.kind === 'poll') this.#server.poll(frame)
     else if (frame.kind === 'answer') this.#waiting.get(frame.token)?.hear(frame.answer)
     else if (frame.kind === 'probe') this.#server.probe(frame)
     else this.#server.refuse(frame)
+  }
+
+  #serveCall(from: PeerId, frame: CallFrame, answer: Reply): void {
+    const { token } = frame
+    if (this.#isResultUnderWay(from, token)) return
+    const isLarge = frame.args.length >= LARGE_BYTES
+    if (isLarge) this.#largeCalls.add(token, true)
+    this.#server.receive(frame, (reply) => {
+      if (isLarge && reply.kind !== 'waiting' && reply.kind !== 'running') this.#largeCalls.delete(token)
+      if (reply.kind === 'result' && reply.result.length >= LARGE_BYTES) {
+        if (this.#isResultUnderWay(from, token)) return
+        this.#largeResults.add(token, this.#clock.now())
+      }
+      answer(reply)
+    })
+  }
+
+  /** A repeated call can cross its large result. A second copy would only follow the first, and delay other large frames. */
+  #isResultUnderWay(to: PeerId, token: string): boolean {
+    const sentAt = this.#largeResults.size === 0 ? undefined : this.#largeResults.get(token)
+    if (sentAt === undefined) return false
+    const lagMs = this.#mesh.lagMs(to)
+    return lagMs > 0 ? this.#clock.now() - sentAt < lagMs + REPORT_MS : this.#mesh.queued(to) > 0
   }
 }

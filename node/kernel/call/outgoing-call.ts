@@ -39,6 +39,9 @@
 // - [abandoned-run-stops-calling] A nested call is not retried once the run of its method is discarded. The rerun makes the same
 //   call, and may already have got an unrecorded answer, such as an error. The target's next owner does not know that answer, and
 //   would execute a late retry.
+// - [large-call-is-sent-once] A call with large arguments is sent to the same host again only over a new way, or if the host
+//   answers a `poll` with `missing`. The `poll` travels behind the arguments. A copy on a timer would queue up behind them, too.
+// - [transfer-renews-lease] A call without a `timeoutMs` does not time out while its arguments or its result may be on the link.
 // - [first-calls-keep-order] Calls that wait for a shard's first owner resume shortly after the owner is known. A new call in
 //   that gap first sends the waiting calls, which it would otherwise overtake.
 
@@ -52,6 +55,7 @@ import {
   peerOfBoot,
 } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
+import { LARGE_BYTES } from '../../../mesh/large-messages.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { callEnded } from '../../api/channels.ts'
 import { type Executed, hasCode, MeshError } from '../../api/errors.ts'
@@ -71,7 +75,7 @@ import type { AwaitedCall } from './waits.ts'
 
 /** An unanswered frame is sent again after this time. It or its answer may have been lost with a stream that looks open. */
 const RESEND_MS = 3000
-/** Large arguments get as much time as the slowest link needs for them, because each copy makes that link's queue longer. */
+/** A relay reports no lag, so large arguments get as much time through it as the slowest link needs for them. */
 const SLOWEST_BYTES_PER_MS = 1024
 /** For [keyed-call-survives-fencing], from the call's start or last `running`. Actors keep a session three times as long. */
 const REPEAT_MS = 5 * 60_000
@@ -95,6 +99,8 @@ interface SentAttempt extends ShardTenure {
   sentAt: number
   /** When the next `poll` is due, unless the whole frame is due before. */
   pollAt: number
+  /** The lag of the link to the host at the last `#step`, for which the next frame waits [time-outs-add-lag]. */
+  lagMs: number
   /** When the host has last answered `running`. */
   runningAt: number
   /** The latest frame was a `poll`. */
@@ -228,8 +234,9 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     this.#identity ??= this.#init.identity ?? numbers.take(this.to, now)
     const attempt = continued ?? this.#beginAttempt(shard, owner, now)
     attempt.sentAt = now
-    attempt.pollAt = now + POLL_MS
+    attempt.pollAt = now + (this.#isLarge ? RESEND_MS : POLL_MS)
     attempt.isPolled = false
+    attempt.lagMs = 0
     attempt.frames++
     const { id } = this.#identity
     const { endedSenders } = registryOf(mesh)
@@ -266,6 +273,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
       token: this.#services.exchange.token(),
       sentAt: now,
       pollAt: now,
+      lagMs: 0,
       runningAt: LONG_AGO,
       isPolled: false,
       isDelivered: false,
@@ -288,6 +296,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
       this.#end(answer)
     } else if (answer.kind === 'waiting') this.#outage.note(answer.why)
     else if (answer.kind === 'running') this.#hearRunning(must(this.#attempt, 'the attempt that is answered'))
+    else if (answer.kind === 'missing') this.#hearMissing(must(this.#attempt, 'the attempt that is answered'))
     else {
       this.#answer = answer
       this.look()
@@ -437,6 +446,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
       throw new MeshError('MESH_UNAVAILABLE', `${chain.at(-1)} has given up the run that made this call`, {
         executed: 'unknown',
       })
+    if (!isNew) this.#noteLag(attempt, now)
     const isDue = isNew || now >= this.#resendAt(attempt)
     const turnAt = isDue ? this.#turnAt(owner, !isNew && Number.isFinite(attempt.sentAt), now) : now
     if (turnAt > now) return turnAt - now > PAUSE_MOST_MS ? this.#endLoop() : this.#wait(turnAt - now)
@@ -453,6 +463,14 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     if (this.#answer !== undefined) return
     if (!isDue) return this.#wait(this.#nextAt(attempt) - now)
     this.#endLoop()
+  }
+
+  #noteLag(attempt: SentAttempt, now: number): void {
+    const lagMs = this.#services.mesh.lagMs(peerOfBoot(attempt.boot))
+    attempt.lagMs = lagMs
+    // Frames from after the call's own time are not its own. Otherwise a busy link would keep a hanging call alive for ever.
+    const mayBeOwn = now - lagMs < (this.#runningAt ?? this.#startedAt) + this.#init.timeoutMs
+    if (lagMs >= RESEND_MS && mayBeOwn) this.#renewLease(now) // [transfer-renews-lease]
   }
 
   /** False after a planned move: a boot that has handed everything over is not `dead`, but gone [planned-move-is-free]. */
@@ -620,7 +638,15 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     attempt.isPolled = true
     const leftMs = Math.max(0, this.#leaseEndFrom(now) - now)
     const { boot, token } = attempt
-    this.#services.exchange.tell(boot, { kind: 'poll', token, id: this.#identity.id, actor: this.to, leftMs })
+    const poll = { kind: 'poll', token, id: this.#identity.id, actor: this.to, leftMs } as const
+    this.#services.exchange.tell(boot, this.#isLarge ? { ...poll, isLarge: true } : poll)
+  }
+
+  /** [large-call-is-sent-once]. Unless `isPolled`, the call has been sent again since the `poll`. */
+  #hearMissing(attempt: SentAttempt): void {
+    if (!attempt.isPolled) return
+    attempt.sentAt = LONG_AGO
+    this.look()
   }
 
   #hearRunning(attempt: SentAttempt): void {
@@ -656,9 +682,10 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   }
 
   /** When the whole frame is sent again. That does not happen while the host answers each `poll`. */
-  #resendAt({ sentAt, runningAt }: SentAttempt): number {
+  #resendAt({ sentAt, runningAt, lagMs }: SentAttempt): number {
     if (sentAt === LONG_AGO) return sentAt
-    return Math.max(sentAt + Math.max(RESEND_MS, this.#transferMs), runningAt + POLL_MS + RESEND_MS)
+    if (this.#isLarge) return Number.POSITIVE_INFINITY // [large-call-is-sent-once]
+    return Math.max(sentAt, runningAt + POLL_MS) + RESEND_MS + lagMs
   }
 
   get #deadline(): number {
@@ -670,6 +697,9 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   }
   get #ageMs(): number {
     return this.#services.clock.now() - this.#startedAt
+  }
+  get #isLarge(): boolean {
+    return this.#init.args.length >= LARGE_BYTES
   }
   get #transferMs(): number {
     return this.#init.args.length / SLOWEST_BYTES_PER_MS

@@ -146,6 +146,8 @@ export type Answer =
   | { readonly kind: 'waiting'; readonly why: string }
   /** The call is a computation, or waits behind one [only-computations-run-long]. More answers follow. */
   | { readonly kind: 'running' }
+  /** For a `poll` with `isLarge`: the call has not arrived, or its answer was lost. The caller sends it again. */
+  | { readonly kind: 'missing' }
 
 export type ErrorAnswer = Extract<Answer, { readonly kind: 'error' }>
 
@@ -170,6 +172,8 @@ export interface CancelFrame {
 export interface PollFrame extends Omit<CancelFrame, 'kind'> {
   readonly kind: 'poll'
   readonly leftMs: number
+  /** The call has large arguments, so it is sent again only after the answer `missing` [large-call-is-sent-once]. */
+  readonly isLarge?: true | undefined
 }
 
 // The search for actors that wait for each other, which call/cycles.ts explains.
@@ -279,6 +283,7 @@ const answer = variants<Answer, 'kind'>('kind', {
   expired: { why: name, executed },
   waiting: { why: name },
   running: {},
+  missing: {},
 })
 const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name }
 const edges = list(object<WaitForEdge>(edge), MAX_LINKS)
@@ -324,7 +329,7 @@ const frame = variants<CallProtocolFrame, 'kind'>('kind', {
     isTimed: yes,
   },
   cancel: { token: name, id, actor },
-  poll: { token: name, id, actor, leftMs: amount() },
+  poll: { token: name, id, actor, leftMs: amount(), isLarge: yes },
   answer: { token: name, answer },
   probe: { token: name, found: name, todo: edges, start: edges, seen: links },
   refuse: { token: name, actor, id, run: name, cycle: list(actor), isOwn: yes },

@@ -38,8 +38,8 @@ export interface HostPath {
   look(): void
   /** `isLate`: the items were sent before. */
   send(token: string, batch: ItemBatch<HolderItem>, isLate: boolean): void
-  /** The bytes that wait for the link to the host. */
-  queued(): number
+  /** The lag of the link to the host (mesh/transfers.ts). */
+  lagMs(): number
   close(): void
 }
 
@@ -109,8 +109,8 @@ export class PeerPath implements HostPath {
     this.#parts.send(peerOfBoot(host), { kind: 'up', token, actor, epoch, ...batch }, isLate)
   }
 
-  queued(): number {
-    return this.peer === undefined ? 0 : this.#parts.queued(this.peer)
+  lagMs(): number {
+    return this.peer === undefined ? 0 : this.#parts.lagMs(this.peer)
   }
 
   /** Passes on what concerns the current stream. */

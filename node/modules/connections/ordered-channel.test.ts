@@ -10,7 +10,7 @@ test('lost, repeated and late frames leave no gap, and then the timers end [stre
   let frames = 0
   const channelTo = (other: () => OrderedChannel<HolderItem, HolderItem>) =>
     new OrderedChannel<HolderItem, HolderItem>(clock, {
-      queued: () => 0,
+      lagMs: () => 0,
       transmit: (batch) => {
         const delaysMs = [[1], [], [700], [1, 30], [1]][frames++ % 5] ?? []
         for (const ms of delaysMs)

@@ -28,13 +28,14 @@ function weightOf(item: StreamItem): number {
 export interface ChannelRoute<Out> {
   /** `isLate`: the items were sent before. */
   readonly transmit: (batch: ItemBatch<Out>, isLate: boolean) => void
-  /** The bytes that wait for the link to the other peer. */
-  readonly queued: () => number
+  /** The lag of the link to the other peer (mesh/transfers.ts). */
+  readonly lagMs: () => number
 }
 
 export class OrderedChannel<Out extends StreamItem, In extends StreamItem> {
   /** The weight of the unacknowledged items. */
   bytes = 0
+  readonly #clock: Clock
   readonly #route: ChannelRoute<Out>
   readonly #ackTimer: Debounce
   readonly #resendTimer: Debounce
@@ -45,17 +46,22 @@ export class OrderedChannel<Out extends StreamItem, In extends StreamItem> {
   #sent = { items: 0, bytes: 0 }
   /** `#acked` when `#resendTimer` was set. Undefined while that timer is not set. */
   #ackedBefore: number | undefined
+  /** When items were last sent. */
+  #sentAt = 0
   #received = 0
   /** The weight of the received items that no frame has acknowledged. */
   #owedBytes = 0
   #flush: 'none' | 'queued' | 'never' = 'none'
 
   constructor(clock: Clock, route: ChannelRoute<Out>) {
+    this.#clock = clock
     this.#route = route
     this.#ackTimer = new Debounce(clock, ACK_MS, () => this.#transmit(this.#owedBytes > 0))
     this.#resendTimer = new Debounce(clock, RESEND_FIRST_MS, () => {
-      // A large frame may still wait for the link, and a copy would only queue behind it.
-      const isLost = this.#acked === this.#ackedBefore && route.queued() < FRAME_BYTES
+      // A large frame may still be on the link, and a copy would only queue behind it [time-outs-add-lag].
+      const lagMs = route.lagMs()
+      const isUnderWay = lagMs > 0 && clock.now() - this.#sentAt < lagMs + RESEND_MOST_MS
+      const isLost = this.#acked === this.#ackedBefore && !isUnderWay
       this.#ackedBefore = undefined
       if (isLost) this.resend()
       else this.#transmit(false)
@@ -135,6 +141,7 @@ export class OrderedChannel<Out extends StreamItem, In extends StreamItem> {
       if (sent.items === from && !isNeeded) break
       this.#owedBytes = 0
       const items = this.#items.slice(from, sent.items)
+      if (items.length > 0) this.#sentAt = this.#clock.now()
       this.#route.transmit({ first: this.#acked + from, ack: this.#received, items }, isLate)
     }
     if (this.#items.length === 0 || this.#ackedBefore !== undefined) return // [quiet-stream-is-free]

@@ -141,7 +141,8 @@ export class Subscriptions {
   /** Frames to this peer itself take the same path, without the network. */
   #send(to: PeerId, frame: ToHost | ToWatcher, isLate = false): boolean {
     const { mesh } = this.#services
-    if (to !== mesh.self) return mesh.sendService(to, { service: WATCH_SERVICE, body: frame }, isLate)
+    if (to !== mesh.self)
+      return mesh.sendService(to, { service: WATCH_SERVICE, body: frame, flow: frame.token }, isLate)
     queueMicrotask(() => this.#receive(to, mesh.boot, frame))
     return true
   }

@@ -12,11 +12,13 @@ import type { ProbeResult } from '../../../mesh/input.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import type { Network, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
+import type { Flow, Network, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
 import { CHUNK_BYTES, MAX_QUEUED_SERVICE_BYTES } from '../transport/limits.ts'
 import {
   deliver,
+  flowOfPacket,
   NO_PAYLOAD,
+  type Packet,
   type Pipe,
   type PipeListener,
   packetOf,
@@ -26,6 +28,7 @@ import {
 
 /** The service of the frames that carry packets between machines. */
 const SERVICE = 'attached'
+const CROSSING: ReadonlySet<Packet['kind']> = new Set(['message', 'frame', 'relayed frame'] as const)
 
 interface AttachedEnd {
   readonly pipe: Pipe
@@ -81,7 +84,7 @@ export class HolderNetwork implements Network, NetworkListener {
       end.boot = from
       return this.#driver.connected(peer, from)
     }
-    if (from !== end.boot) return // [machine-speaks-for-its-processes]
+    if (from !== end.boot || !CROSSING.has(kind)) return // [machine-speaks-for-its-processes]
     if (to === this.self) return deliver(packet, this.#driver)
     this.#route(to, bytes)
     // The sender cannot see this queue. Without a report, it would fill the queue with large answers and retries.
@@ -92,7 +95,7 @@ export class HolderNetwork implements Network, NetworkListener {
 
   #fromMachine(machine: PeerId, bytes: unknown): void {
     const packet = isBytes(bytes) ? readPacket(bytes) : undefined
-    if (packet === undefined || packet.kind === 'boot' || packet.kind === 'queue') return
+    if (packet === undefined || !CROSSING.has(packet.kind)) return
     if (machineOf(peerOfBoot(packet.from)) !== machine || !this.#driver.hears(machine)) return // [machine-speaks-for-its-processes]
     if (packet.to === this.self) deliver(packet, this.#driver)
     else if (machineOf(packet.to) === this.self) this.#route(packet.to, bytes as Uint8Array)
@@ -101,7 +104,7 @@ export class HolderNetwork implements Network, NetworkListener {
   #route(to: PeerId, packet: Uint8Array | undefined): boolean {
     if (packet === undefined) return false
     if (machineOf(to) !== this.self)
-      return this.links.sendService(machineOf(to), { service: SERVICE, body: packet })
+      return this.links.sendService(machineOf(to), { service: SERVICE, body: packet }, flowOfPacket(packet))
     const pipe = this.#processes.get(to)?.pipe
     if (pipe === undefined || pipe.queued() + packet.length > MAX_QUEUED_SERVICE_BYTES) return false
     pipe.send(packet)
@@ -115,10 +118,10 @@ export class HolderNetwork implements Network, NetworkListener {
       ? this.#route(to, packetOf(this.#driver.boot, to, message))
       : this.links.send(to, message)
   }
-  sendService(to: PeerId, frame: ServiceFrame): boolean {
+  sendService(to: PeerId, frame: ServiceFrame, flow?: Flow): boolean {
     return isAttached(to)
-      ? this.#route(to, packetOf(this.#driver.boot, to, frame))
-      : this.links.sendService(to, frame)
+      ? this.#route(to, packetOf(this.#driver.boot, to, frame, flow))
+      : this.links.sendService(to, frame, flow)
   }
   queued(to: PeerId): number {
     return this.#processes.get(to)?.pipe.queued() ?? this.links.queued(machineOf(to))
@@ -157,6 +160,12 @@ export class HolderNetwork implements Network, NetworkListener {
   }
   message(from: PeerId, boot: BootId, message: MeshMessage): void {
     this.#driver.message(from, boot, message)
+  }
+  transfer(peer: PeerId, lagMs: number): void {
+    this.#driver.transfer(peer, lagMs)
+    const payload = Buffer.from(`${lagMs}`)
+    for (const { pipe } of this.#processes.values())
+      pipe.send(writePacket({ kind: 'transfer', from: this.#driver.boot, to: peer, payload }))
   }
   unsent(frame: ServiceFrame): void {
     this.#driver.unsent(frame)

@@ -1,6 +1,6 @@
 // What travels to and from an attached process. A packet names its sender and its receiver, so a holder passes it on as it is.
 //
-//     kind 1 byte | length 1 byte, the sender's boot | length 1 byte, the receiving peer | the message or the frame, as on a link
+//     kind 1 byte | flow 2 bytes | length 1 byte, the sender's boot | length 1 byte, the receiving peer | the message or the frame, as on a link
 
 import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../checkpoint/cbor-reader.ts'
@@ -8,7 +8,7 @@ import { tryRead } from '../../../checkpoint/shapes.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import { boot, peer } from '../../driver/registry-shapes.ts'
-import type { NetworkListener, ServiceFrame } from '../../ports/ports.ts'
+import type { Flow, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
 import {
   decodeMeshMessage,
   decodePlain,
@@ -16,6 +16,7 @@ import {
   decodeServiceFrame,
   encodeMessage,
   encodeService,
+  flowOf,
   readBytesFrame,
 } from '../transport/codec.ts'
 import { MAX_FRAME_BYTES } from '../transport/limits.ts'
@@ -37,23 +38,41 @@ export interface PipeListener {
 
 /**
  * `boot` begins a link between a holder and its process, and begins it anew when either has a new boot. `queue` tells a process
- * how many bytes wait at its holder for the peer `to`. The others can cross machines.
+ * how many bytes wait at its holder for the peer `to`, and `transfer` the lag of its holder's link to the machine `to`. The
+ * others can cross machines.
  */
-const KINDS = ['message', 'frame', 'relayed frame', 'boot', 'queue'] as const
+const KINDS = ['message', 'frame', 'relayed frame', 'boot', 'queue', 'transfer'] as const
 
 export interface Packet {
   readonly kind: (typeof KINDS)[number]
   readonly from: BootId
   readonly to: PeerId
   readonly payload: Uint8Array
+  /** A hash of the content's flow, by which a holder keeps the order on its link. 0 or undefined: none. */
+  readonly flow?: number
 }
 
 export const NO_PAYLOAD = new Uint8Array(0)
 
-export function writePacket({ kind, from, to, payload }: Packet): Uint8Array {
-  const bytes = Buffer.allocUnsafe(3 + from.length + to.length + payload.length)
+const IDS_AT = 3
+
+function hashOf(flow: Flow | undefined): number {
+  if (flow === undefined) return 0
+  const text = String(flow)
+  let hash = 0
+  for (let at = 0; at < text.length; at++) hash = (hash * 31 + text.charCodeAt(at)) % 0xffff
+  return 1 + hash
+}
+
+/** The flow of a packet that is known to be one. */
+export const flowOfPacket = (packet: Uint8Array): Flow | undefined =>
+  packet[1]! * 256 + packet[2]! || undefined
+
+export function writePacket({ kind, from, to, payload, flow = 0 }: Packet): Uint8Array {
+  const bytes = Buffer.allocUnsafe(IDS_AT + 2 + from.length + to.length + payload.length)
   bytes[0] = KINDS.indexOf(kind)
-  let at = 1
+  bytes.writeUInt16BE(flow, 1)
+  let at = IDS_AT
   for (const id of [from, to]) {
     bytes[at] = id.length
     at += 1 + bytes.write(id, at + 1, 'latin1')
@@ -65,11 +84,11 @@ export function writePacket({ kind, from, to, payload }: Packet): Uint8Array {
 /** Undefined for bytes that are no packet. */
 export function readPacket(given: Uint8Array): Packet | undefined {
   const bytes = asBuffer(given, 0)
-  const toAt = 3 + (bytes[1] ?? 0)
+  const toAt = IDS_AT + 2 + (bytes[IDS_AT] ?? 0)
   const payloadAt = toAt + (bytes[toAt - 1] ?? 0)
   const kind = KINDS[bytes[0] ?? -1]
   if (kind === undefined || payloadAt > bytes.length) return undefined
-  const from = tryRead(boot, bytes.toString('latin1', 2, toAt - 1))
+  const from = tryRead(boot, bytes.toString('latin1', IDS_AT + 1, toAt - 1))
   const to = tryRead(peer, bytes.toString('latin1', toAt, payloadAt))
   return from && to && { kind, from, to, payload: bytes.subarray(payloadAt) }
 }
@@ -79,12 +98,13 @@ export function packetOf(
   from: BootId,
   to: PeerId,
   content: MeshMessage | ServiceFrame,
+  flow?: Flow,
 ): Uint8Array | undefined {
   const isFrame = 'service' in content
   const payload = isFrame ? encodeService(content) : encodeMessage(content)
   if (payload === undefined || payload.length > MAX_FRAME_BYTES) return undefined
   const kind = !isFrame ? 'message' : (content.to ?? content.from) ? 'relayed frame' : 'frame'
-  return writePacket({ kind, from, to, payload })
+  return writePacket({ kind, from, to, payload, flow: hashOf(isFrame ? flow : flowOf(content)) })
 }
 
 /** Gives the listener the content of a packet that has reached its peer. Content that makes no sense is dropped with a warning. */

@@ -5,11 +5,12 @@ import { type BootId, machineOf, type PeerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import type { Network, ServiceFrame } from '../../ports/ports.ts'
+import type { Flow, Network, ServiceFrame } from '../../ports/ports.ts'
 import { MAX_QUEUED_SERVICE_BYTES } from '../transport/limits.ts'
 import {
   deliver,
   NO_PAYLOAD,
+  type Packet,
   type Pipe,
   type PipeListener,
   packetOf,
@@ -19,6 +20,8 @@ import {
 
 /** A holder reports a long queue with each packet that joins it, and never its end. So a report counts only this long. */
 const QUEUE_REPORT_MS = 100
+
+const numberIn = ({ payload }: Packet): number => Number(Buffer.from(payload).toString())
 
 export class ProcessNetwork implements Network {
   readonly self: PeerId
@@ -71,20 +74,21 @@ export class ProcessNetwork implements Network {
     const packet = readPacket(bytes)
     if (packet === undefined) return
     if (packet.kind === 'boot') return this.#relink(packet.from)
+    if (packet.kind === 'transfer') return this.#driver.transfer(packet.to, numberIn(packet))
     if (packet.kind !== 'queue') return deliver(packet, this.#driver)
     const { now } = this.#driver
     for (const [peer, { at }] of this.#queues) if (now - at > QUEUE_REPORT_MS) this.#queues.delete(peer)
-    this.#queues.set(packet.to, { bytes: Number(Buffer.from(packet.payload).toString()), at: now })
+    this.#queues.set(packet.to, { bytes: numberIn(packet), at: now })
   }
 
-  send(to: PeerId, content: MeshMessage | ServiceFrame): boolean {
-    const packet = this.#pipe && packetOf(this.#driver.boot, to, content)
+  send(to: PeerId, content: MeshMessage | ServiceFrame, flow?: Flow): boolean {
+    const packet = this.#pipe && packetOf(this.#driver.boot, to, content, flow)
     if (!this.#pipe || !packet || this.#pipe.queued() + packet.length > MAX_QUEUED_SERVICE_BYTES) return false
     this.#pipe.send(packet)
     return true
   }
-  sendService(to: PeerId, frame: ServiceFrame): boolean {
-    return this.#driver.isLinked(to) && this.send(to, frame)
+  sendService(to: PeerId, frame: ServiceFrame, flow?: Flow): boolean {
+    return this.#driver.isLinked(to) && this.send(to, frame, flow)
   }
   queued(to: PeerId): number {
     const report = this.#queues.get(to)

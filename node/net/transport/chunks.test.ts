@@ -10,7 +10,7 @@ import { FrameQueue } from './links/frame-queue.ts'
 const drain = (queue: FrameQueue, maxBytes = BATCH_BYTES): Uint8Array[] => {
   const batches: Uint8Array[] = []
   for (let batch = queue.take(maxBytes); batch !== undefined; batch = queue.take(maxBytes))
-    batches.push(batch)
+    batches.push(...batch.writes)
   return batches
 }
 
@@ -24,7 +24,7 @@ describe('chunks', () => {
         fc.integer({ min: 1, max: 4_000 }),
         (frames, cut, batch) => {
           const queue = new FrameQueue()
-          for (const { lane, payload } of frames) queue.push(lane, payload)
+          for (const { lane, payload } of frames) queue.push(lane, payload, 0)
           const bytes = Buffer.concat(drain(queue, batch))
           const seen: { lane: Lane; payload: Uint8Array }[] = []
           const reader = new ChunkReader((lane, payload) => seen.push({ lane, payload }))
@@ -57,14 +57,14 @@ describe('chunks', () => {
         const left = [...frames]
         const reader = new ChunkReader((lane, payload) => {
           const [first] = left.splice(
-            left.findIndex((each) => each.lane === lane),
+            left.findIndex((each) => each.lane === (lane === Lane.largeService ? Lane.service : lane)),
             1,
           )
           expect(first!.bytes.equals(payload)).toBe(true)
         })
         for (const { lane, bytes } of frames) {
-          queue.push(lane, bytes)
-          reader.push(queue.take(BATCH_BYTES)!)
+          queue.push(lane, bytes, 0, lane === Lane.service ? 'one flow' : undefined)
+          for (const write of queue.take(BATCH_BYTES)!.writes) reader.push(write)
         }
         for (const batch of drain(queue)) reader.push(batch)
         expect([left.length, queue.bytes]).toEqual([0, 0])
@@ -75,24 +75,47 @@ describe('chunks', () => {
   it('pass a large payload on without a copy', () => {
     const queue = new FrameQueue()
     const payload = new Uint8Array(COPIED_BYTES + 1)
-    queue.push(Lane.service, payload)
+    queue.push(Lane.service, payload, 0)
     expect(drain(queue).at(-1)).toBe(payload)
   })
 
   it('let urgent frames overtake a large one, without starving other lanes', () => {
     const queue = new FrameQueue()
-    queue.push(Lane.bulk, new Uint8Array(CHUNK_BYTES * 40))
-    queue.push(Lane.service, new Uint8Array(CHUNK_BYTES * 40))
-    for (const _part of ['header', 'payload']) queue.take(1)
-    queue.push(Lane.protocol, new Uint8Array(CHUNK_BYTES * 40))
-    queue.push(Lane.membership, Uint8Array.of(1))
+    queue.push(Lane.bulk, new Uint8Array(CHUNK_BYTES * 40), 0)
+    queue.push(Lane.service, new Uint8Array(CHUNK_BYTES * 40), 0)
+    queue.take(1)
+    queue.push(Lane.protocol, new Uint8Array(CHUNK_BYTES * 40), 0)
+    queue.push(Lane.membership, Uint8Array.of(1), 0)
     const order = drain(queue, 1)
       .filter(({ length }) => length < CHUNK_BYTES)
       .map((batch) => (batch[0] as number) & 0x7f)
-    expect(order.slice(0, 2)).toEqual([Lane.membership, Lane.protocol])
+    expect(order.slice(0, 2)).toEqual([Lane.membership, Lane.largeProtocol])
     const firstHalf = order.slice(0, 40)
-    for (const lane of [Lane.protocol, Lane.service, Lane.bulk]) expect(firstHalf).toContain(lane)
-    expect(firstHalf.filter((lane) => lane === Lane.protocol).length).toBeGreaterThan(25)
+    for (const lane of [Lane.largeProtocol, Lane.largeService, Lane.bulk]) expect(firstHalf).toContain(lane)
+    expect(firstHalf.filter((lane) => lane === Lane.largeProtocol).length).toBeGreaterThan(25)
+  })
+
+  const arrivals = (queue: FrameQueue): number[] => {
+    const seen: number[] = []
+    const reader = new ChunkReader((_lane, [first]) => seen.push(first!))
+    for (const write of drain(queue, 1)) reader.push(write)
+    return seen
+  }
+
+  it('[small-overtakes-large] but only the large frames of other flows', () => {
+    const queue = new FrameQueue()
+    queue.push(Lane.service, new Uint8Array(3 * CHUNK_BYTES).fill(1), 0, 'a')
+    queue.push(Lane.service, Uint8Array.of(2), 0, 'a')
+    queue.push(Lane.service, Uint8Array.of(3), 0, 'b')
+    expect(arrivals(queue)).toEqual([3, 1, 2])
+    expect(queue.push(Lane.service, Uint8Array.of(4), 0, 'a')).toBe(Lane.service)
+  })
+
+  it('[flow-keeps-order] a large frame overtakes no small ones, however many they are', () => {
+    const queue = new FrameQueue()
+    for (let n = 0; n < 50; n++) queue.push(Lane.service, Uint8Array.of(1), 0, 'a')
+    queue.push(Lane.service, new Uint8Array(CHUNK_BYTES).fill(2), 0, 'a')
+    expect(arrivals(queue).at(-1)).toBe(2)
   })
 
   it('are refused if they are malformed: [bounded-lane-buffer] [violation-stops-reading]', () => {

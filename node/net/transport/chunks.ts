@@ -17,12 +17,15 @@ export const Lane = {
   membership: 2,
   protocol: 3,
   service: 4,
-  bulk: 5,
+  /** The large frames of the two lanes before, and the small ones that must not overtake those (links/frame-queue.ts). */
+  largeProtocol: 5,
+  largeService: 6,
+  bulk: 7,
   /** Service frames that a peer passes on for others. */
-  relayed: 6,
+  relayed: 8,
 } as const
 export type Lane = (typeof Lane)[keyof typeof Lane]
-export const LANES: readonly Lane[] = [0, 1, 2, 3, 4, 5, 6]
+export const LANES: readonly Lane[] = Object.values(Lane)
 
 export const HEADER_BYTES = 4
 const LAST = 0x80
@@ -41,6 +44,14 @@ export const writeHeader = (
   target[at + 1] = length >>> 16
   target[at + 2] = (length >>> 8) & 0xff
   target[at + 3] = length & 0xff
+}
+
+/** A small frame as its one chunk. */
+export function chunkOf(lane: Lane, frame: Uint8Array): Uint8Array {
+  const chunk = Buffer.allocUnsafe(HEADER_BYTES + frame.length)
+  writeHeader(chunk, 0, lane, frame.length, true)
+  chunk.set(frame, HEADER_BYTES)
+  return chunk
 }
 
 /** No Buffer, because the byte arrays of a message get the class of its frame. */

@@ -11,7 +11,7 @@ import { tryRead } from '../../../checkpoint/shapes.ts'
 import type { Codec } from '../../../mesh/env.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
-import type { ServiceFrame } from '../../ports/ports.ts'
+import type { Flow, ServiceFrame } from '../../ports/ports.ts'
 import { Lane } from './chunks.ts'
 import {
   facts,
@@ -102,7 +102,6 @@ export const decodeRelayedFrame = (value: unknown): ServiceFrame | undefined => 
 
 /**
  * Membership messages come first. Fetched blocks come last, because they answer a numbered request and may be large.
- * All other messages of the protocol keep their order.
  */
 export const laneOf = (message: MeshMessage): Lane => {
   switch (message.kind) {
@@ -121,3 +120,28 @@ export const laneOf = (message: MeshMessage): Lane => {
       return Lane.protocol
   }
 }
+
+/** The blocks of a log keep their order. Any other message may overtake a large one. */
+export const flowOf = (message: MeshMessage): Flow | undefined =>
+  message.kind === 'append' || (message.kind === 'records' && message.blocks.length > 0)
+    ? message.log
+    : undefined
+
+const HEARTBEATS_AND_VOTES: ReadonlySet<MeshMessage['kind']> = new Set([
+  'confirm',
+  'confirmed',
+  'campaigning',
+  'seal',
+  'sealed',
+  'accept',
+  'accepted',
+  'nack',
+  'busy',
+  'vote',
+] as const)
+
+/** Pings, heartbeats and votes: if they are late, a peer is taken for lost, or a head is replaced. */
+export const isUrgent = (message: MeshMessage): boolean =>
+  message.kind === 'records'
+    ? message.blocks.length === 0
+    : HEARTBEATS_AND_VOTES.has(message.kind) || laneOf(message) === Lane.membership

@@ -38,7 +38,7 @@ import type { Approach, PeerCredentials, Trust } from './trust.ts'
  * Raise it with each change that peers of two releases would disagree about: in messages, in commands, or in how the registry
  * applies those (ADR 0026). Peers of two versions refuse each other. `hello` and `reject` never change their shape.
  */
-export const PROTOCOL_VERSION = 6
+export const PROTOCOL_VERSION = 7
 
 /** A peer's description of itself, for a trusted side. */
 export interface Introduction {

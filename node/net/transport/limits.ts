@@ -1,6 +1,6 @@
 // All limits of the transport, each with its unit and its reason.
 
-/** Payload of one chunk. A ping waits for one batch of chunks at most, not for a whole snapshot. */
+/** The most payload of one chunk. A slow link has smaller chunks (links/send-window.ts). */
 export const CHUNK_BYTES = 256 * 1024
 /**
  * Size of one write to the stream. Larger ones gain nothing, because encryption takes most of the time from about 64
@@ -12,6 +12,8 @@ export const BATCH_BYTES = 256 * 1024
  * collections: V8 visits all objects of the process for every 64 MB of new buffers.
  */
 export const COPIED_BYTES = 64 * 1024
+/** A frame of this size is large: it is paced by receipts, and smaller frames overtake it (links/pacer.ts). */
+export const LARGE_FRAME_BYTES = 32 * 1024
 /** Bytes written in one turn of the event loop, so that other work can run. */
 export const TURN_BYTES = 1024 * 1024
 /**
@@ -123,6 +125,10 @@ export const MAX_DISCOVERED = 1_000
 export const LINK_IDLE_MS = 5_000
 /** A link that is silent for this long is closed. Membership judges peers much faster; this only frees the socket. */
 export const LINK_DEAD_MS = 20_000
+/** A transfer that lasts this long gets its link a control connection. On a fast network, few do. */
+export const CONTROL_AFTER_MS = 100
+/** The pause after a dial of a control connection, if the link still has none. */
+export const CONTROL_RETRY_MS = 10_000
 /** Interval at which links are checked. */
 export const TICK_MS = 1_000
 /** An established link must answer a ping within this time. Otherwise a second stream of the same peer replaces it. */

@@ -19,7 +19,7 @@ import { type BootId, type PeerId, peerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
-import type { Network, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
+import type { Flow, Network, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
 import { AddressFilter, type AddressLists, isPrivate } from './address-lists.ts'
 import {
   acrossNetworks,
@@ -50,6 +50,7 @@ import {
   TICK_MS,
 } from './limits.ts'
 import type { Circuits } from './links/circuits.ts'
+import { ControlConnections } from './links/control-connections.ts'
 import type { Dial } from './links/dialling.ts'
 import type { StreamEnd } from './links/framed-stream.ts'
 import { SocketGate } from './links/gate.ts'
@@ -134,6 +135,7 @@ export class LibP2pNetwork implements Network {
   readonly #losses: Losses
   readonly #redialer: Redialer
   readonly #meeting: Meeting
+  readonly #controls: ControlConnections
   readonly #warnings: WarningThrottle
   readonly #discovery: Discovery
   readonly #localAddresses = new LocalAddresses()
@@ -188,9 +190,12 @@ export class LibP2pNetwork implements Network {
       (peer, boot) => this.#notify((to) => to.disconnected(peer, boot, true)),
       (targets) => probe(targets, filter),
     )
+    const debug = (text: string): void => options.logger?.debug({ peer: this.self }, text)
+    this.#controls = new ControlConnections({ connect, direct: (peer) => this.#links.direct(peer), debug })
     this.#meeting = new Meeting({
       connect,
       links: this.#links,
+      isControl: (connection) => this.#controls.has(connection),
       self: this.self,
       trust: options.trust,
       boot: () => options.boot(),
@@ -205,12 +210,16 @@ export class LibP2pNetwork implements Network {
       events: {
         message: (link, message) => this.#notify((to) => to.message(link.peer, link.boot, message)),
         service: (link, frame) => this.#notify((to) => to.service(link.peer, link.boot, frame)),
+        transfer: (link, lagMs) => {
+          if (this.#stopped === undefined) this.#controls.transfer(link, lagMs)
+          this.#notify((to) => to.transfer?.(link.peer, lagMs))
+        },
         unknown: (link, what) =>
           this.#warnings.warn('BAD_MESSAGE', link.peer, `${this.#called(link)}: ${what}`),
       },
       refused: (peer, code, text) =>
         this.#warnings.warn(code, this.#redialer.wants(peer) ? peer : ANY_UNAUTHENTICATED, text),
-      debug: (text) => options.logger?.debug({ peer: this.self }, text),
+      debug,
     })
     this.#redialer = new Redialer({
       self: this.self,
@@ -269,6 +278,7 @@ export class LibP2pNetwork implements Network {
     this.#libp2p = { ...started, gossip, circuits }
     gossip.start()
     await this.#meeting.listen(started.node)
+    await this.#controls.listen(started.node)
     return started
   }
 
@@ -308,8 +318,8 @@ export class LibP2pNetwork implements Network {
     return this.#links.get(to)?.send(message) ?? false
   }
 
-  sendService(to: PeerId, frame: ServiceFrame): boolean {
-    return this.#links.get(to)?.sendService(frame) ?? false
+  sendService(to: PeerId, frame: ServiceFrame, flow?: Flow): boolean {
+    return this.#links.get(to)?.sendService(frame, flow) ?? false
   }
 
   flush(): void {
@@ -473,6 +483,7 @@ export class LibP2pNetwork implements Network {
     this.#seeds?.stop()
     this.#losses.clear()
     this.#peerPorts.stop()
+    this.#controls.stop()
     const deadline = new Promise<void>((resolve) => setTimeout(resolve, STOP_DEADLINE_MS).unref())
     // Closing a socket with unread input resets it, and a reset destroys data on its way. So this asks each peer, after
     // all queued data, whether it has everything.

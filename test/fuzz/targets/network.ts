@@ -184,8 +184,8 @@ const packet = (length: number): Buffer =>
 
 function chunksOf(frames: readonly (readonly [Lane, Uint8Array])[]): Uint8Array {
   const queue = new FrameQueue()
-  for (const [lane, payload] of frames) queue.push(lane, payload)
-  return Buffer.from(queue.take(1024)!)
+  for (const [lane, payload] of frames) queue.push(lane, payload, 0)
+  return Buffer.concat(queue.take(1024)!.writes)
 }
 
 function framesIn(parts: readonly Uint8Array[]): unknown {

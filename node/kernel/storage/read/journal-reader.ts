@@ -245,6 +245,7 @@ export class JournalReader {
   #fromHolder<T>(journal: LogKey, ask: (peer: PeerId) => Promise<T>, refusals: string[]): Promise<T> {
     const holders = this.#holders(journal).values()
     let asked = refusals.length
+    let askedAt = 0
     let timer = { cancel: () => {} }
     return new Promise<T>((resolve, reject) => {
       const askNext = (): void => {
@@ -257,16 +258,20 @@ export class JournalReader {
           return
         }
         asked++
+        askedAt = this.#clock.now()
         timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
         ask(peer).then(resolve, (error: unknown) => {
           refusals.push(`${knownNames(this.#mesh)(peer)}: ${isError(error) ? error.message : String(error)}`)
           askNext()
         })
       }
-      // Do not hedge while the replica answers other requests: a second one would only send the same blocks again.
+      // Do not hedge while the replica answers other requests, or its answer may be on the link [time-outs-add-lag]: a second
+      // replica would only send the same blocks again.
       const unlessBusy = (peer: PeerId): void => {
-        const silentMs = this.#clock.now() - (this.#heardAt.get(peer) ?? Number.NEGATIVE_INFINITY)
-        if (silentMs < SILENT_MS) timer = this.#clock.setTimer(SILENT_MS - silentMs, () => unlessBusy(peer))
+        const heardAt = Math.max(askedAt, this.#heardAt.get(peer) ?? askedAt)
+        const silentMs = Math.max(0, this.#clock.now() - heardAt - this.#mesh.lagMs(peer))
+        if (silentMs < SILENT_MS - 1)
+          timer = this.#clock.setTimer(SILENT_MS - silentMs, () => unlessBusy(peer))
         else askNext()
       }
       askNext()

@@ -5,91 +5,148 @@
 //   detection waits for them.
 // - [no-lane-starves] Among the others, the more urgent lane goes first, but a lane that has waited for PATIENCE_CHUNKS
 //   gets a turn.
+// - [small-overtakes-large] A large message or service frame moves to a lane of its own. Otherwise each call between two peers
+//   would wait for the whole argument of an earlier call.
+// - [flow-keeps-order] A small frame follows a large one of the same flow into that lane, and a large frame overtakes no small
+//   one. Otherwise two calls to one actor, or two blocks of one log, would change places.
 
+import type { Flow } from '../../../ports/ports.ts'
 import { Fifo } from '../../../scheduling/fifo.ts'
 import { HEADER_BYTES, LANES, Lane, writeHeader } from '../chunks.ts'
-import { CHUNK_BYTES, COPIED_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
+import { CHUNK_BYTES, COPIED_BYTES, LARGE_FRAME_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
 
-interface FrameChunk {
-  readonly lane: Lane
-  readonly bytes: Uint8Array
-  /** Of its frame. */
-  readonly isLast: boolean
+interface QueuedFrame {
+  /** What has not been taken yet. */
+  rest: Uint8Array
+  readonly isLarge: boolean
+  readonly number: number
+  readonly queuedAt: number
+  /** Only in a lane for large frames. */
+  readonly flow: Flow | undefined
+}
+
+/** Some chunks, as one write, or as two if the last payload is not worth copying. */
+export interface Batch {
+  readonly writes: readonly Uint8Array[]
+  readonly bytes: number
+  /** When the oldest of their frames was queued. */
+  readonly queuedAt: number
+  /** The last chunk belongs to a large frame. No other does. */
+  readonly hasLarge: boolean
+}
+
+const LARGE_LANES: Partial<Record<Lane, Lane>> = {
+  [Lane.protocol]: Lane.largeProtocol,
+  [Lane.service]: Lane.largeService,
+}
+const SMALL_LANES: Partial<Record<Lane, Lane>> = {
+  [Lane.largeProtocol]: Lane.protocol,
+  [Lane.largeService]: Lane.service,
 }
 
 export class FrameQueue {
-  readonly #lanes = LANES.map(() => new Fifo<FrameChunk>())
+  readonly #lanes = LANES.map(() => new Fifo<QueuedFrame>())
   readonly #waited: number[] = LANES.map(() => 0)
+  /** How many frames of each flow are in a lane for large frames. */
+  readonly #flows = new Map<Flow, number>()
+  #frames = 0
   #bytes = 0
-  /** A large chunk whose header was the end of the last batch. */
-  #large: Uint8Array | undefined
 
   /** Payload bytes not taken yet. */
   get bytes(): number {
     return this.#bytes
   }
+  get hasLarge(): boolean {
+    return this.#lanes.some(({ first }) => first?.isLarge)
+  }
+  get oldestAt(): number {
+    return Math.min(...this.#lanes.map(({ first }) => first?.queuedAt ?? Number.POSITIVE_INFINITY))
+  }
 
-  /** The frame must not change any more. */
-  push(lane: Lane, frame: Uint8Array): void {
-    const queue = this.#lanes[lane]!
+  /** Returns the lane in which the frame travels. The frame must not change any more. */
+  push(lane: Lane, frame: Uint8Array, now: number, flow?: Flow): Lane {
+    const isLarge = frame.length >= LARGE_FRAME_BYTES
+    const isBehindLarge = flow !== undefined && this.#flows.size > 0 && this.#flows.has(flow) // [flow-keeps-order]
+    const moved = isLarge || isBehindLarge ? LARGE_LANES[lane] : undefined // [small-overtakes-large]
+    const counted = moved === undefined ? undefined : flow
+    if (counted !== undefined) this.#count(counted, 1)
     this.#bytes += frame.length
-    let bytes = frame
-    for (; bytes.length > CHUNK_BYTES; bytes = bytes.subarray(CHUNK_BYTES))
-      queue.push({ lane, bytes: bytes.subarray(0, CHUNK_BYTES), isLast: false })
-    queue.push({ lane, bytes, isLast: true })
+    this.#lanes[moved ?? lane]!.push({
+      rest: frame,
+      isLarge,
+      number: this.#frames++,
+      queuedAt: now,
+      flow: counted,
+    })
+    return moved ?? lane
   }
 
-  /** Frames of one chunk, of which no byte was taken. Leaves out the first chunk, which may end a longer frame. */
+  /** The small frames of a lane, of which no byte was taken. */
   untouched(lane: Lane): readonly Uint8Array[] {
-    const chunks = this.#lanes[lane]!.toArray()
-    return chunks.filter(({ isLast }, at) => isLast && chunks[at - 1]?.isLast).map(({ bytes }) => bytes)
+    return this.#lanes[lane]!.toArray().flatMap(({ rest, isLarge }) => (isLarge ? [] : [rest]))
   }
 
-  /** The next bytes to send: about `maxBytes`, but at least one chunk. Undefined when nothing waits. */
-  take(maxBytes: number): Uint8Array | undefined {
-    const large = this.#large
-    if (large === undefined) return this.#batch(maxBytes)
-    this.#large = undefined
-    this.#bytes -= large.length
-    return large
-  }
-
-  #batch(maxBytes: number): Uint8Array | undefined {
-    const chunks: FrameChunk[] = []
-    let size = 0
-    while (size < maxBytes && this.#large === undefined) {
-      const lane = this.#next()
+  /**
+   * The next bytes to send: about `maxBytes`, but at least one chunk. Undefined when nothing can leave. A large frame gives one
+   * chunk of at most `chunkBytes`, and waits if that is 0.
+   */
+  take(maxBytes: number, chunkBytes = CHUNK_BYTES): Batch | undefined {
+    const chunks: { readonly lane: Lane; readonly payload: Uint8Array; readonly isLast: boolean }[] = []
+    let bytes = 0
+    let queuedAt = Number.POSITIVE_INFINITY
+    let hasLarge = false
+    while (bytes < maxBytes && !hasLarge) {
+      const lane = this.#next(chunkBytes > 0)
       if (lane === undefined) break
-      const chunk = this.#lanes[lane]!.shift()!
+      const frame = this.#lanes[lane]!.first!
+      const isLast = !frame.isLarge || frame.rest.length <= chunkBytes
+      const payload = isLast ? frame.rest : frame.rest.subarray(0, chunkBytes)
+      if (isLast) this.#lanes[lane]!.shift()
+      else frame.rest = frame.rest.subarray(chunkBytes)
+      if (isLast && frame.flow !== undefined) this.#count(frame.flow, -1)
       this.#served(lane)
-      chunks.push(chunk)
-      size += HEADER_BYTES
-      if (chunk.bytes.length > COPIED_BYTES) this.#large = chunk.bytes
-      else size += chunk.bytes.length
+      chunks.push({ lane, payload, isLast })
+      this.#bytes -= payload.length
+      bytes += HEADER_BYTES + payload.length
+      queuedAt = Math.min(queuedAt, frame.queuedAt)
+      hasLarge = frame.isLarge
     }
-    if (size === 0) return undefined
-    const batch = Buffer.allocUnsafe(size)
+    const last = chunks.at(-1)?.payload
+    if (last === undefined) return undefined
+    const isApart = last.length > COPIED_BYTES
+    const joined = Buffer.allocUnsafe(isApart ? bytes - last.length : bytes)
     let at = 0
-    for (const { lane, bytes, isLast } of chunks) {
-      writeHeader(batch, at, lane, bytes.length, isLast)
+    for (const { lane, payload, isLast } of chunks) {
+      writeHeader(joined, at, lane, payload.length, isLast)
       at += HEADER_BYTES
-      if (bytes.length > COPIED_BYTES) break
-      batch.set(bytes, at)
-      at += bytes.length
-      this.#bytes -= bytes.length
+      if (payload.length <= COPIED_BYTES) joined.set(payload, at)
+      at += payload.length
     }
-    return batch
+    return { writes: isApart ? [joined, last] : [joined], bytes, queuedAt, hasLarge }
   }
 
-  #next(): Lane | undefined {
+  #count(flow: Flow, change: number): void {
+    const count = (this.#flows.get(flow) ?? 0) + change
+    if (count === 0) this.#flows.delete(flow)
+    else this.#flows.set(flow, count)
+  }
+
+  #next(takesLarge: boolean): Lane | undefined {
     let first: Lane | undefined
     for (const lane of LANES) {
-      if (this.#lanes[lane]!.size === 0) continue
+      const frame = this.#lanes[lane]!.first
+      if (frame === undefined || (frame.isLarge && !takesLarge) || this.#wouldOvertake(lane, frame)) continue
       first ??= lane
       if (first <= Lane.membership) return first // [control-frames-first]
       if ((this.#waited[lane] ?? 0) >= PATIENCE_CHUNKS) return lane // [no-lane-starves]
     }
     return first
+  }
+
+  /** [flow-keeps-order] */
+  #wouldOvertake(lane: Lane, { number }: QueuedFrame): boolean {
+    const small = lane > Lane.service ? SMALL_LANES[lane] : undefined
+    return small !== undefined && (this.#lanes[small]!.first?.number ?? number) < number
   }
 
   #served(lane: Lane): void {

@@ -1,5 +1,5 @@
 // Sends frames over one libp2p stream. The frames of one turn of the event loop leave at its end, except the first of
-// many, which leave earlier (EARLY_FRAMES). The frame queue decides which go first, and the stream's back-pressure is
+// many, which leave earlier (EARLY_FRAMES). The pacer decides which go first and how many, and the stream's back-pressure is
 // respected.
 //
 // - [attach-handlers-at-once] Handlers are attached in the constructor, because unread data resets a stream.
@@ -10,18 +10,20 @@
 // - [no-frame-after-close] `closed` is called once, and no frame is delivered after it.
 
 import type { Stream } from '@libp2p/interface'
+import type { Flow } from '../../../ports/ports.ts'
 import { ChunkReader, Lane } from '../chunks.ts'
 import { messageOf } from '../errors.ts'
 import {
-  BATCH_BYTES,
   EARLY_FRAMES,
   EARLY_WRITES,
+  LARGE_FRAME_BYTES,
   MAX_HELD_BYTES,
   MAX_QUEUED_BYTES,
   TURN_BYTES,
 } from '../limits.ts'
 import { renewWindowLate } from './fewer-writes.ts'
-import { FrameQueue } from './frame-queue.ts'
+import { Pacer } from './pacer.ts'
+import type { Signal } from './signals.ts'
 
 export type FrameHandler = (lane: Lane, payload: Uint8Array) => void
 
@@ -33,7 +35,7 @@ export interface StreamEnd {
 
 export class FramedStream {
   readonly #stream: Stream
-  readonly #queue = new FrameQueue()
+  readonly #pacer: Pacer
   readonly #reader: ChunkReader
   #onHandshake: ((payload: Uint8Array) => void) | undefined
   #onFrame: FrameHandler | undefined
@@ -50,9 +52,15 @@ export class FramedStream {
   readonly #ended = Promise.withResolvers<StreamEnd>()
   /** Monotonic milliseconds at which bytes last arrived. */
   lastHeard = performance.now()
+  /** Gets the pacer's reports. */
+  onLag: ((lagMs: number) => void) | undefined
+  /** The stream of the link's control connection, once that is open. */
+  control: FramedStream | undefined
 
-  constructor(stream: Stream) {
+  /** The stream of a control connection is not paced: it has only small frames, and its signals are about its link's stream. */
+  constructor(stream: Stream, isPaced = true) {
     this.#stream = stream
+    this.#pacer = new Pacer(isPaced ? (lagMs) => this.onLag?.(lagMs) : undefined)
     renewWindowLate(stream)
     this.#reader = new ChunkReader((lane, payload) => this.#frame(lane, payload))
     stream.addEventListener('message', ({ data }) => {
@@ -79,8 +87,9 @@ export class FramedStream {
   get ended(): Promise<StreamEnd> {
     return this.#ended.promise
   }
+  /** Bytes that have not arrived, without a few small frames that have left. */
   get queued(): number {
-    return this.#end === undefined ? this.#queue.bytes + this.#stream.writeBufferLength : 0
+    return this.#end === undefined ? this.#pacer.bytes : 0
   }
 
   onHandshake(handler: (payload: Uint8Array) => void): void {
@@ -97,11 +106,11 @@ export class FramedStream {
   }
 
   /** Sends one frame. False if the stream has ended or the queue is full. Then nothing was queued. */
-  send(lane: Lane, frame: Uint8Array): boolean {
+  send(lane: Lane, frame: Uint8Array, flow?: Flow): boolean {
     if (this.#end !== undefined || this.#isWriting || this.queued + frame.length > MAX_QUEUED_BYTES)
       return false
     this.#isWriting = true // [no-write-within-write]
-    this.#queue.push(lane, frame)
+    this.#pacer.push(lane, frame, performance.now(), flow)
     this.#isWriting = false
     this.#unsent++
     this.#schedule()
@@ -112,12 +121,34 @@ export class FramedStream {
     return true
   }
 
-  /** Small frames that will never leave, because the stream has ended. Some of them may be missing. */
-  unsent(lane: Lane): readonly Uint8Array[] {
-    return this.#end === undefined ? [] : this.#queue.untouched(lane)
+  /** Like `send`, but beside a running transfer if there is a control connection [control-only-beside-transfer]. */
+  sendUrgent(lane: Lane, frame: Uint8Array): boolean {
+    return this.#sendBeside(lane, frame) || this.send(lane, frame)
   }
 
-  /** Waits until everything queued was handed to the connection, or the stream ended. */
+  #sendBeside(lane: Lane, frame: Uint8Array): boolean {
+    if (this.control === undefined || frame.length >= LARGE_FRAME_BYTES) return false
+    return this.#pacer.isSending(performance.now()) && this.control.send(lane, frame)
+  }
+
+  /** Handles a signal for this stream's pacer, whichever connection has brought it. */
+  pace(kind: Signal, value: number): void {
+    this.#pacer.hear(kind, value, performance.now())
+    this.#schedule()
+  }
+
+  /** See {@link Pacer.repeatReceipt}. */
+  repeatReceipt(): void {
+    this.#pacer.repeatReceipt()
+    this.#schedule()
+  }
+
+  /** Small frames that will never leave, because the stream has ended. Some of them may be missing. */
+  unsent(lane: Lane): readonly Uint8Array[] {
+    return this.#end === undefined ? [] : this.#pacer.untouched(lane)
+  }
+
+  /** Waits until nothing is `queued`, or the stream ended. */
   async flush(timeoutMs: number): Promise<void> {
     const until = performance.now() + timeoutMs
     while (this.#end === undefined && this.queued > 0 && performance.now() < until) {
@@ -184,16 +215,21 @@ export class FramedStream {
     let written = 0
     this.#unsent = 0
     try {
+      const now = performance.now()
+      for (const signal of this.#pacer.signals(now))
+        if (!this.#sendBeside(Lane.control, signal)) this.#pacer.push(Lane.control, signal, now)
       // A full stream keeps the rest of the last batch, and reports with `drain` when it has room.
       while (this.#end === undefined && !this.#stream.writableNeedsDrain) {
         if (written >= TURN_BYTES) {
           this.#schedule()
           return
         }
-        const batch = this.#queue.take(BATCH_BYTES)
-        if (batch === undefined) return
-        written += batch.length
-        if (!this.#stream.send(batch)) return
+        const writes = this.#pacer.take(now)
+        if (writes === undefined) return
+        for (const bytes of writes) {
+          written += bytes.length
+          this.#stream.send(bytes)
+        }
       }
     } catch (error) {
       this.close({ kind: 'remote', detail: messageOf(error) })

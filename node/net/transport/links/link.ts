@@ -1,10 +1,13 @@
 // A link: the one authenticated stream to one boot of a peer. It turns frames into messages and back, answers pings,
-// and knows nothing of other links.
+// and knows nothing of other links. After its first slow transfer, it also has a control connection (control-connections.ts).
+//
+// - [control-only-beside-transfer] Pings, heartbeats, votes and receipts take the control connection only while this end's
+//   transfer makes progress. Otherwise pings would be answered although the stream with the data carries nothing.
 
 import type { Connection } from '@libp2p/interface'
 import type { BootId, PeerId } from '../../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../../mesh/messages.ts'
-import type { ServiceFrame } from '../../../ports/ports.ts'
+import type { Flow, ServiceFrame } from '../../../ports/ports.ts'
 import { relayOf } from '../addresses.ts'
 import { Lane } from '../chunks.ts'
 import {
@@ -14,6 +17,8 @@ import {
   decodeServiceFrame,
   encodeMessage,
   encodeService,
+  flowOf,
+  isUrgent,
   laneOf,
   readBytesFrame,
 } from '../codec.ts'
@@ -26,16 +31,19 @@ import {
   MAX_QUEUED_SERVICE_BYTES,
 } from '../limits.ts'
 import type { FramedStream, StreamEnd } from './framed-stream.ts'
+import { readSignal, Signal, writeSignal } from './signals.ts'
 
 export interface LinkEvents {
   message(link: Link, message: MeshMessage): void
   service(link: Link, frame: ServiceFrame): void
+  /** See `transfer` of NetworkListener. */
+  transfer(link: Link, lagMs: number): void
   /** The peer sent CBOR that is no message of this version. It was dropped, and deserves a warning. */
   unknown(link: Link, what: string): void
 }
 
-const PING = Uint8Array.of(1)
-const PONG = Uint8Array.of(2)
+const PING = writeSignal(Signal.ping)
+const PONG = writeSignal(Signal.pong)
 
 export class Link {
   readonly peer: PeerId
@@ -46,6 +54,8 @@ export class Link {
   /** The member that the connection passes through; undefined if it is direct. */
   readonly relay: PeerId | undefined
   readonly stream: FramedStream
+  /** The number by which the peer's control connection shows that it belongs to this link. */
+  expected: number | undefined
   readonly #events: LinkEvents
   #verifying: ((alive: boolean) => void)[] = []
 
@@ -64,7 +74,10 @@ export class Link {
     this.relay = relayOf(init.connection.remoteAddr)
     this.stream = init.stream
     this.#events = init.events
-    void this.stream.ended.then(() => this.#answer(false))
+    void this.stream.ended.then((end) => {
+      this.#answer(false)
+      this.stream.control?.close(end)
+    })
   }
 
   get boot(): BootId {
@@ -73,12 +86,25 @@ export class Link {
 
   /** Delivers frames from now on. Call it after the listener knows the link. */
   start(): void {
-    this.stream.open((lane, payload) => this.#frame(lane, payload))
+    this.stream.onLag = (lagMs) => this.#events.transfer(this, lagMs)
+    this.stream.open((lane, payload) => this.#frame(this.stream, lane, payload))
+  }
+
+  /** Uses the stream of a control connection, until either stream ends. */
+  useControl(control: FramedStream): void {
+    this.stream.control?.close({ kind: 'local', detail: 'replaced by a newer control connection' })
+    this.stream.control = control
+    control.open((lane, payload) => this.#frame(control, lane, payload))
+    void control.ended.then(() => {
+      if (this.stream.control === control) this.stream.control = undefined
+      this.stream.repeatReceipt()
+    })
   }
 
   /** Ignores everything that arrives from now on. */
   retire(): void {
     this.stream.open(() => {})
+    this.stream.control?.close({ kind: 'local', detail: 'its link has ended' })
   }
 
   send(message: MeshMessage): boolean {
@@ -87,13 +113,15 @@ export class Link {
       this.#events.unknown(this, `a message "${message.kind}" of ours that cannot be sent`)
       return false
     }
-    const sent = this.stream.send(laneOf(message), bytes)
+    const sent = isUrgent(message)
+      ? this.stream.sendUrgent(laneOf(message), bytes)
+      : this.stream.send(laneOf(message), bytes, flowOf(message))
     // If the queue is full, the peer takes nothing. A new link is better than a gap in the messages.
     if (!sent) this.close({ kind: 'stalled', detail: 'the peer does not read what it is sent' })
     return sent
   }
 
-  sendService(frame: ServiceFrame): boolean {
+  sendService(frame: ServiceFrame, flow?: Flow): boolean {
     const bytes = encodeService(frame)
     if (bytes === undefined || bytes.length > MAX_FRAME_BYTES) {
       this.#events.unknown(this, `a frame for "${frame.service}" of ours that cannot be sent`)
@@ -101,7 +129,8 @@ export class Link {
     }
     if (frame.to === undefined && frame.from === undefined)
       return (
-        this.stream.queued + bytes.length <= MAX_QUEUED_SERVICE_BYTES && this.stream.send(Lane.service, bytes)
+        this.stream.queued + bytes.length <= MAX_QUEUED_SERVICE_BYTES &&
+        this.stream.send(Lane.service, bytes, flow)
       )
     return this.stream.queued < MAX_QUEUED_RELAYED_BYTES && this.stream.send(Lane.relayed, bytes)
   }
@@ -126,11 +155,8 @@ export class Link {
 
   /** `stalledMs`: the delay of this process, which does not count as silence of the peer. */
   tick(now: number, stalledMs: number): void {
-    if (stalledMs > LINK_IDLE_MS) this.stream.lastHeard = Math.max(this.stream.lastHeard, now - LINK_IDLE_MS)
-    const silent = now - this.stream.lastHeard
-    if (silent > LINK_DEAD_MS)
-      this.close({ kind: 'remote', detail: `the peer was silent for ${Math.round(silent / 1000)} s` })
-    else if (silent > LINK_IDLE_MS) this.stream.send(Lane.control, PING)
+    keepAlive(this.stream, now, stalledMs)
+    if (this.stream.control !== undefined) keepAlive(this.stream.control, now, stalledMs)
   }
 
   close(end: StreamEnd): void {
@@ -141,23 +167,28 @@ export class Link {
     for (const resolve of this.#verifying.splice(0)) resolve(alive)
   }
 
-  #frame(lane: Lane, payload: Uint8Array): void {
-    if (lane === Lane.control) {
-      if (payload.length !== 1 || (payload[0] !== PING[0] && payload[0] !== PONG[0]))
-        this.#garbage('an unknown control frame')
-      else if (payload[0] === PING[0]) this.stream.send(Lane.control, PONG)
-      else this.#answer(true)
-      return
-    }
-    const bytes = lane === Lane.service ? readBytesFrame(payload) : undefined
+  #frame(from: FramedStream, lane: Lane, payload: Uint8Array): void {
+    if (lane === Lane.control) return this.#signal(from, payload)
+    const isService = lane === Lane.service || lane === Lane.largeService
+    const bytes = isService ? readBytesFrame(payload) : undefined
     if (bytes !== undefined) return this.#events.service(this, bytes)
     const decoded = decodePlain(payload)
     if (!decoded.ok) this.#garbage('a frame that is not CBOR')
-    else if (lane === Lane.service || lane === Lane.relayed) {
-      const frame = (lane === Lane.service ? decodeServiceFrame : decodeRelayedFrame)(decoded.value)
+    else if (isService || lane === Lane.relayed) {
+      const frame = (isService ? decodeServiceFrame : decodeRelayedFrame)(decoded.value)
       if (frame === undefined) this.#events.unknown(this, 'a service frame without a service')
       else this.#events.service(this, frame)
     } else this.#message(decoded.value)
+  }
+
+  #signal(from: FramedStream, payload: Uint8Array): void {
+    const signal = readSignal(payload)
+    if (signal === undefined) return this.#garbage('an unknown control frame')
+    const { kind, value } = signal
+    if (kind === Signal.ping) from.send(Lane.control, PONG)
+    else if (kind === Signal.expect) this.expected = value
+    else if (kind !== Signal.pong) this.stream.pace(kind, value)
+    else if (from === this.stream) this.#answer(true)
   }
 
   #message(value: unknown): void {
@@ -170,6 +201,14 @@ export class Link {
   #garbage(detail: string): void {
     this.close({ kind: 'garbage', detail })
   }
+}
+
+function keepAlive(stream: FramedStream, now: number, stalledMs: number): void {
+  if (stalledMs > LINK_IDLE_MS) stream.lastHeard = Math.max(stream.lastHeard, now - LINK_IDLE_MS)
+  const silent = now - stream.lastHeard
+  if (silent > LINK_DEAD_MS)
+    stream.close({ kind: 'remote', detail: `the peer was silent for ${Math.round(silent / 1000)} s` })
+  else if (silent > LINK_IDLE_MS) stream.send(Lane.control, PING)
 }
 
 const kindOf = (value: unknown): string => {

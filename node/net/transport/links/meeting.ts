@@ -44,6 +44,8 @@ const CIRCUIT_PATIENCE = 2
 export interface MeetingInit {
   readonly connect: Dial
   readonly links: LinkTable
+  /** Whether it is the control connection of a link. */
+  isControl(connection: Connection): boolean
   readonly self: PeerId
   readonly trust: Trust
   boot(): BootId
@@ -286,6 +288,7 @@ export class Meeting {
   /** Closes a connection unless a link or another handshake uses it. */
   #leave(connection: Connection): void {
     const peer = peerOf(connection)
+    if (this.#init.isControl(connection)) return
     if (this.#init.links.get(peer)?.connection === connection || this.#shakingWith(peer).length > 0) return
     connection
       .close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) })
