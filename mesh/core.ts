@@ -344,7 +344,7 @@ export class MeshCore {
         return this.#message(input.from, input.boot, input.message)
       case 'transfer':
         env.transfers.reported(input.peer, input.lagMs)
-        return this.#member({ type: 'heard', peer: input.peer })
+        return this.#member(input)
       case 'gossip':
         if (this.#divergence.has(input.from)) return
         return this.#member({ ...input, facts: believedFacts(this.#parts, input.from, input.facts) })

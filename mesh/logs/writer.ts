@@ -212,10 +212,7 @@ export class LogWriter {
 
   /** A replica is getting large blocks, or is about to. */
   get isTransferring(): boolean {
-    const { transfers } = this.#env
-    return this.#progress.some(
-      ({ replica, large, proving }) => proving || (large.length > 0 && transfers.lagMs(replica.peer) > 0),
-    )
+    return this.#progress.some(({ large, proving }) => proving || large.length > 0)
   }
 
   /** For how long the replicas have been waited for since `since`, without the time in which large blocks were moving. */

@@ -3,7 +3,8 @@
 // take that into account (reach.ts).
 //
 // - [busy-is-no-link-fault] A link is not blamed for the silence of a busy peer. It is not reported while the peer may
-//   be busy, and its late pings are forgotten when the peer says that it was.
+//   be busy, and its late pings are forgotten when the peer says that it was. The same holds while either end has a slow
+//   transfer with any peer: its pings wait in the same modem.
 
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
@@ -112,7 +113,7 @@ export class Links {
     if (quality.isBad) this.#badAt.set(peer, this.#env.now)
   }
 
-  /** The peer answers, and says that its event loop was blocked [busy-is-no-link-fault]. */
+  /** The peer answers, and one end was blocked or had a slow transfer [busy-is-no-link-fault]. */
   excused(peer: PeerId): void {
     this.#badAt.delete(peer)
     if (this.#doubtful.delete(peer)) this.check()

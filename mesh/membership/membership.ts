@@ -72,6 +72,8 @@ export class Membership {
   readonly #nudged = new Map<PeerId, number>()
   #started = false
   #lateAt = Number.NEGATIVE_INFINITY
+  /** When a slow transfer has last filled this peer's line, which its other links may share. */
+  #saturatedAt = Number.NEGATIVE_INFINITY
   #nextProbeAt = 0
   #nextViewAt = 0
   #nextGreetAt = 0
@@ -249,7 +251,8 @@ export class Membership {
         return input.peer === this.#self
           ? undefined
           : this.#disconnected(input.peer, input.boot, input.refused)
-      case 'heard':
+      case 'transfer':
+        if (input.lagMs >= this.#env.settings.probeTimeoutMs) this.#saturatedAt = this.#env.now
         return this.#prober.heard(input.peer)
       case 'accepted':
         return this.#tcpProbes.accepted(peerOfBoot(input.boot), input.boot)
@@ -311,11 +314,11 @@ export class Membership {
           kind: 'pong',
           seq: message.seq,
           facts: this.#view.factsFor(from),
-          ...(this.#env.now - this.#lateAt < EXCUSE_MS && { blocked: true }),
+          ...(this.#env.now - Math.max(this.#lateAt, this.#saturatedAt) < EXCUSE_MS && { blocked: true }),
         })
         return // The pong says all that #nudge would.
       case 'pong':
-        if (message.blocked) this.#links.excused(from)
+        if (message.blocked || this.#env.now - this.#saturatedAt < EXCUSE_MS) this.#links.excused(from)
         else this.#links.answered(from, false)
         this.#learn(from, message.facts)
         this.#attached.proven(from)

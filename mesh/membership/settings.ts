@@ -46,7 +46,7 @@ export const TCP_PROBE_WAIT = 2
 /** TCP probes of all peers during one silence. A listening socket queues 128 connections on macOS, and 511 on Linux. */
 export const MOST_TCP_PROBES = 100
 
-/** For this long after its event loop was blocked, a peer says so in its pongs. The pings that waited are read by then. */
+/** For this long after its event loop was blocked or its line was full, a peer says so in its pongs. The pings that waited are read by then. */
 export const EXCUSE_MS = 500
 
 /** The link to a peer that has been dead for this long is replaced. If the link worked, the peer would have refuted its death. */

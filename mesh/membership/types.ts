@@ -170,7 +170,7 @@ export type MembershipInput =
   /** `refused`: the connection closed, and the address then refused a new one, so the process is gone. */
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   /** Bytes of a transfer, or their receipts, have come from that peer. */
-  | { readonly type: 'heard'; readonly peer: PeerId }
+  | { readonly type: 'transfer'; readonly peer: PeerId; readonly lagMs: number }
   /** The port of that boot has accepted a TCP probe. */
   | { readonly type: 'accepted'; readonly boot: BootId }
   | { readonly type: 'describe'; readonly description: PeerDescription }

@@ -163,7 +163,8 @@ class SlowLinksRun extends AppRun {
       case 'change':
         return this.#harmless(1, () => this.#fill())
       case 'roll':
-        return this.#harmless(1, () => {
+        // The next journal begins with a snapshot, and the old one's spare replica catches up meanwhile.
+        return this.#harmless(3, () => {
           const { driver } = this.mesh.peers.get(this.#host)!
           const { key } = this.#journal
           this.mesh.clock.set(this.#wireMs / 4, () => driver.roll(key))
@@ -303,6 +304,9 @@ class SlowLinksRun extends AppRun {
     }
     await mesh.until('all transfers are over', isQuiet, LONG_MS)
     this.#copies.forget()
+    // A new owner opens its journal at its first write.
+    await mesh.await(this.#call('count'), LONG_MS)
+    await mesh.clock.run(2000)
     const { key, replicas } = this.#journal
     const present = replicas.filter(
       ({ peer, store }) => mesh.peers.get(peer)?.store.hardState.storeId === store,

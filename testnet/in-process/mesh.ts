@@ -273,10 +273,11 @@ export class SimMesh {
   #tracePackets(sender: Network): void {
     const [send, sendService] = [sender.send.bind(sender), sender.sendService.bind(sender)]
     const isPacket = (to: PeerId): boolean => isAttached(sender.self) || isAttached(to)
-    sender.send = (to, message) => {
-      // `ProcessNetwork.sendService` passes its frames to `send`.
+    sender.send = (...sent) => {
+      const [to, message] = sent
+      // `ProcessNetwork.sendService` passes its frames to `send`, with their flows.
       if (isPacket(to) && !('service' in message)) this.network.trace?.(sender.self, to, message)
-      return send(to, message)
+      return send(...sent)
     }
     sender.sendService = (to, frame, flow) => {
       if (isPacket(to)) this.network.traceService?.(sender.self, to, frame)

@@ -7,10 +7,12 @@ import { Fifo } from '../../../scheduling/fifo.ts'
 import { CHUNK_BYTES } from '../limits.ts'
 
 const QUEUE_MS = 50
-/** Added to each window, so that it can grow from nothing. 130 ms at 1 Mbit/s. */
-const LEAST_BYTES = 16 * 1024
-const FIRST_BYTES = 64 * 1024
-/** After this pause, a window begins again at `FIRST_BYTES`, because the link may have become slower. */
+/** Added to each window, so that it can grow from nothing. 33 ms at 1 Mbit/s. */
+const LEAST_BYTES = 4 * 1024
+/** As much as TCP begins with. */
+const FIRST_BYTES = 16 * 1024
+/** After a pause of `IDLE_MS`, a window is at most this large, because the link may have become slower. */
+const RESTART_BYTES = 128 * 1024
 const IDLE_MS = 1000
 /** Several chunks are in flight, so that the link stays busy while a receipt returns. */
 const CHUNKS_PER_WINDOW = 4
@@ -31,7 +33,7 @@ export class SendWindow {
   #marks = 0
   #inFlight = 0
   #size = FIRST_BYTES
-  /** The shortest round trip since the link was last empty. Older ones may be from before other traffic filled its buffers. */
+  /** The shortest round trip since the last pause. Older ones may be from before other traffic filled its buffers. */
   #baseMs = Number.POSITIVE_INFINITY
   #roundTripMs = 0
   #movedAt = Number.NEGATIVE_INFINITY
@@ -56,16 +58,16 @@ export class SendWindow {
 
   /** The size of the next chunk of a large frame. 0: the window is full. */
   chunkBytes(now: number): number {
-    if (this.#inFlight === 0 && now - this.#movedAt > IDLE_MS) this.#size = FIRST_BYTES
+    if (this.#inFlight === 0 && now - this.#movedAt > IDLE_MS) {
+      this.#size = Math.min(this.#size, RESTART_BYTES)
+      this.#baseMs = Number.POSITIVE_INFINITY
+    }
     return this.#inFlight < this.#size ? Math.min(CHUNK_BYTES, Math.ceil(this.#size / CHUNKS_PER_WINDOW)) : 0
   }
 
   /** Returns the number of the mark that has to follow these bytes. */
   sent(bytes: number, queuedAt: number, now: number): number {
-    if (this.#inFlight === 0) {
-      this.#movedAt = now
-      this.#baseMs = Number.POSITIVE_INFINITY
-    }
+    if (this.#inFlight === 0) this.#movedAt = now
     this.#inFlight += bytes
     this.#unconfirmed.push({ bytes, sentAt: now, queuedAt })
     return ++this.#marks
