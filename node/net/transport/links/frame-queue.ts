@@ -31,8 +31,8 @@ export interface Batch {
   readonly bytes: number
   /** When the oldest of their frames was queued. */
   readonly queuedAt: number
-  /** The last chunk belongs to a large frame. No other does. */
-  readonly hasLarge: boolean
+  /** The payload of the last chunk, if that belongs to a large frame. No other chunk does. */
+  readonly largeBytes: number
 }
 
 const LARGE_LANES: Partial<Record<Lane, Lane>> = {
@@ -94,8 +94,8 @@ export class FrameQueue {
     const chunks: { readonly lane: Lane; readonly payload: Uint8Array; readonly isLast: boolean }[] = []
     let bytes = 0
     let queuedAt = Number.POSITIVE_INFINITY
-    let hasLarge = false
-    while (bytes < maxBytes && !hasLarge) {
+    let largeBytes = 0
+    while (bytes < maxBytes && largeBytes === 0) {
       const lane = this.#next(chunkBytes > 0)
       if (lane === undefined) break
       const frame = this.#lanes[lane]!.first!
@@ -109,7 +109,7 @@ export class FrameQueue {
       this.#bytes -= payload.length
       bytes += HEADER_BYTES + payload.length
       queuedAt = Math.min(queuedAt, frame.queuedAt)
-      hasLarge = frame.isLarge
+      if (frame.isLarge) largeBytes = payload.length
     }
     const last = chunks.at(-1)?.payload
     if (last === undefined) return undefined
@@ -122,7 +122,7 @@ export class FrameQueue {
       if (payload.length <= COPIED_BYTES) joined.set(payload, at)
       at += payload.length
     }
-    return { writes: isApart ? [joined, last] : [joined], bytes, queuedAt, hasLarge }
+    return { writes: isApart ? [joined, last] : [joined], bytes, queuedAt, largeBytes }
   }
 
   #count(flow: Flow, change: number): void {

@@ -89,8 +89,9 @@ export class Pacer {
     const batch = this.#queue.take(Math.min(BATCH_BYTES, Math.max(LARGE_FRAME_BYTES, chunkBytes)), chunkBytes)
     if (batch === undefined || this.#report === undefined) return batch?.writes
     this.#unmarked += batch.bytes
-    if (!batch.hasLarge && this.#unmarked < LARGE_FRAME_BYTES) return batch.writes
-    const mark = this.#window.sent(this.#unmarked, batch.queuedAt, now)
+    const { largeBytes, queuedAt } = batch
+    if (largeBytes === 0 && this.#unmarked < LARGE_FRAME_BYTES) return batch.writes
+    const mark = this.#window.sent({ bytes: this.#unmarked, largeBytes, queuedAt, sentAt: now })
     this.#unmarked = 0
     return [...batch.writes, chunkOf(Lane.control, writeSignal(Signal.mark, mark))]
   }

@@ -18,8 +18,10 @@ const IDLE_MS = 1000
 const CHUNKS_PER_WINDOW = 4
 
 /** The bytes that one mark follows. */
-interface Marked {
+export interface Marked {
   readonly bytes: number
+  /** Those of large frames. Small frames collect over a long time before they get a mark, so they say nothing about the rate. */
+  readonly largeBytes: number
   readonly sentAt: number
   /** When the oldest frame among them was queued. */
   readonly queuedAt: number
@@ -32,11 +34,16 @@ export class SendWindow {
   #delivered = 0
   #marks = 0
   #inFlight = 0
+  #largeInFlight = 0
   #size = FIRST_BYTES
   /** The shortest round trip since the last pause. Older ones may be from before other traffic filled its buffers. */
   #baseMs = Number.POSITIVE_INFINITY
+  /** The shortest round trip ever, which had no wait in any buffer. */
+  #wireMs = Number.POSITIVE_INFINITY
   #roundTripMs = 0
   #movedAt = Number.NEGATIVE_INFINITY
+  /** When large bytes were last confirmed. */
+  #largeAt = Number.NEGATIVE_INFINITY
 
   get inFlight(): number {
     return this.#inFlight
@@ -58,39 +65,48 @@ export class SendWindow {
 
   /** The size of the next chunk of a large frame. 0: the window is full. */
   chunkBytes(now: number): number {
-    if (this.#inFlight === 0 && now - this.#movedAt > IDLE_MS) {
+    if (this.#largeInFlight === 0 && now - this.#largeAt > IDLE_MS) {
       this.#size = Math.min(this.#size, RESTART_BYTES)
       this.#baseMs = Number.POSITIVE_INFINITY
     }
-    return this.#inFlight < this.#size ? Math.min(CHUNK_BYTES, Math.ceil(this.#size / CHUNKS_PER_WINDOW)) : 0
+    return this.#largeInFlight < this.#size ? Math.min(CHUNK_BYTES, Math.ceil(this.#size / CHUNKS_PER_WINDOW)) : 0
   }
 
   /** Returns the number of the mark that has to follow these bytes. */
-  sent(bytes: number, queuedAt: number, now: number): number {
-    if (this.#inFlight === 0) this.#movedAt = now
-    this.#inFlight += bytes
-    this.#unconfirmed.push({ bytes, sentAt: now, queuedAt })
+  sent(marked: Marked): number {
+    if (this.#inFlight === 0) this.#movedAt = marked.sentAt
+    this.#inFlight += marked.bytes
+    this.#largeInFlight += marked.largeBytes
+    this.#unconfirmed.push(marked)
     return ++this.#marks
   }
 
   /** False if the receipt says nothing new. */
   confirmed(mark: number, now: number): boolean {
-    let bytes = 0
-    while (this.#unconfirmed.size > Math.max(0, this.#marks - mark)) {
+    const count = this.#unconfirmed.size - Math.max(0, this.#marks - mark)
+    if (count <= 0) return false
+    let largeBytes = 0
+    for (let n = 0; n < count; n++) {
       const marked = this.#unconfirmed.shift()!
-      bytes += marked.bytes
+      this.#inFlight -= marked.bytes
+      largeBytes += marked.largeBytes
       this.#roundTripMs = now - marked.sentAt
     }
-    if (bytes === 0) return false
-    this.#inFlight -= bytes
     this.#movedAt = now
     this.#baseMs = Math.min(this.#baseMs, this.#roundTripMs)
+    this.#wireMs = Math.min(this.#wireMs, this.#roundTripMs)
+    if (largeBytes > 0) this.#resize(largeBytes, now)
+    return true
+  }
+
+  #resize(bytes: number, now: number): void {
+    this.#largeInFlight -= bytes
+    this.#largeAt = now
     this.#receipts.push({ bytes, at: now })
     this.#delivered += bytes
-    while (this.#receipts.first!.at < now - 1.5 * this.#baseMs - QUEUE_MS)
-      this.#delivered -= this.#receipts.shift()!.bytes
+    const from = now - this.#baseMs - this.#wireMs / 2 - QUEUE_MS
+    while (this.#receipts.first!.at < from) this.#delivered -= this.#receipts.shift()!.bytes
     // A peer with a busy event loop confirms much at once, and seldom. Its link is not the limit, so the window doubles.
     this.#size = LEAST_BYTES + Math.max(this.#delivered, 2 * bytes)
-    return true
   }
 }
