@@ -65,6 +65,16 @@ export class ProxiedLinks extends TestnetLinks {
     for (const proxy of this.#between(a, b)) proxy.reset()
   }
 
+  /** All bytes that one peer has sent to another. */
+  bytes(from: number, to: number): number {
+    return (this.#proxies[from]?.[to]?.bytes.there ?? 0) + (this.#proxies[to]?.[from]?.bytes.back ?? 0)
+  }
+
+  /** The open connections between two peers. */
+  connections(a: number, b: number): number {
+    return this.#between(a, b).reduce((sum, { connections }) => sum + connections, 0)
+  }
+
   /** How a peer reaches the others at the moment. A connection needs both directions. */
   routes(from: number): readonly Route[] {
     return this.ports.flatMap((port, to) => {

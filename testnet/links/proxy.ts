@@ -31,6 +31,8 @@ export class LinkProxy {
   readonly #tunnels = new Set<Tunnel>()
   #server: Server | undefined
   #port = 0
+  /** The bytes that the connecting peer has sent, and those that it was sent. */
+  readonly bytes = { there: 0, back: 0 }
 
   constructor(init: ProxyInit) {
     this.#init = init
@@ -39,6 +41,10 @@ export class LinkProxy {
   /** The port to connect to. {@link open} changes it if another process has taken it. */
   get port(): number {
     return this.#port
+  }
+
+  get connections(): number {
+    return this.#tunnels.size
   }
 
   /** Accepts connections, because the target does. */
@@ -87,6 +93,12 @@ export class LinkProxy {
       pipes: [new ShapedPipe(near, far, there), new ShapedPipe(far, near, back)],
     }
     this.#tunnels.add(tunnel)
+    near.on('data', ({ length }) => {
+      this.bytes.there += length
+    })
+    far.on('data', ({ length }) => {
+      this.bytes.back += length
+    })
     near.on('error', () => far.destroy())
     near.on('close', () => {
       far.destroy()
