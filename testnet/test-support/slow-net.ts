@@ -2,12 +2,15 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished } from 'vitest'
+import { defaultMeshSettings } from '../../mesh/settings.ts'
 import type { ProxiedLinks } from '../links/proxied.ts'
 import { createTestnet, type Testnet, type TestnetOptions } from '../testnet.ts'
 
 const PEERS = [0, 1, 2]
 /** Pings and heartbeats, and the headers of the transfer's packets. */
 const OVERHEAD = 1.25
+/** A new mesh gives its head's place to the lowest ID once that is stable, which begins a term. */
+const HEAD_MOVES_MS = defaultMeshSettings.membership.holdDownMs + 2000
 
 export class SlowNet {
   readonly net: Testnet
@@ -25,6 +28,7 @@ export class SlowNet {
       await createTestnet(3, { actors, links: true, teardown: onTestFinished, ...options }),
     )
     await slow.call(0, 'count')
+    await sleep(HEAD_MOVES_MS)
     await slow.net.settled()
     return slow
   }
