@@ -123,6 +123,11 @@ export interface Tags {
   readonly base?: Base | undefined
   /** The record may have answers of other actors, in a trail. Nothing shows whose, so an erasure removes it (trails.ts). */
   readonly hasQuotes?: boolean | undefined
+  /**
+   * A large snapshot for a change that has replaced most of the state, as the change before it had: a checkpoint of weights, say.
+   * The history does not keep its body, because a day of such records would fill any disk.
+   */
+  readonly isRewrite?: boolean | undefined
 }
 
 export interface RecordHead {
@@ -230,6 +235,7 @@ type HeaderLine = [
   changedAt?: BlockPosition | null,
   base?: Base | null,
   hasQuotes?: boolean | null,
+  isRewrite?: boolean | null,
 ]
 const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
@@ -415,7 +421,7 @@ function lineOf(record: RecordPart): HeaderLine {
   const line: HeaderLine = [actor, incarnation, epoch, sequence, kindNumber, part, parts, bytes.length]
   if (tags !== undefined) {
     const { wakeAt = null, tally = null, hasWaitingWork = null, absence = null, endedAt = null } = tags
-    const { isHalted = null, changedAt = null, base = null, hasQuotes = null } = tags
+    const { isHalted = null, changedAt = null, base = null, hasQuotes = null, isRewrite = null } = tags
     line.push(
       note ?? null,
       wakeAt,
@@ -427,6 +433,7 @@ function lineOf(record: RecordPart): HeaderLine {
       changedAt,
       base,
       hasQuotes,
+      isRewrite,
     )
     while (line.at(-1) === null) line.pop()
   } else if (note !== undefined) line.push(note)
@@ -486,6 +493,7 @@ const headerLines = list(
     maybe(flag),
     maybe(tuple(count, count)),
     maybe(base),
+    maybe(flag),
     optional(flag),
   ),
 )
@@ -544,6 +552,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
       changedAt,
       base,
       hasQuotes,
+      isRewrite,
     ] = line
     const entry = {
       actor,
@@ -569,6 +578,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
               ...(changedAt && { changedAt }),
               ...(base && { base }),
               ...(hasQuotes && { hasQuotes }),
+              ...(isRewrite && { isRewrite }),
             },
       at,
     }
