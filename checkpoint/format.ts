@@ -5,7 +5,7 @@
 //   data of another release would pass for damaged, and be set aside or written over.
 
 /** Raise it with each change that makes one release misread what another has stored. It is stored as one digit. */
-export const FORMAT = 5
+export const FORMAT = 6
 
 export const FORMAT_OF_0_4 = 3
 

@@ -355,7 +355,7 @@ export class MeshCore {
       case 'openJournal':
         return this.#journals.want(input.class, input.token)
       case 'appendJournal':
-        return this.#journals.append(input.journal, input.block, input.token, input.recordBytes)
+        return this.#journals.append(input.journal, input.block, input.token, input.largeBytes)
       case 'rollJournal':
         return this.#journals.roll(input.journal)
       case 'confirmJournal':

@@ -40,8 +40,8 @@ export type MeshInput =
       readonly token: number
       readonly journal: LogKey
       readonly block: Uint8Array
-      /** The approximate size of a record that spans several blocks, so that the journal is not rolled in its middle. */
-      readonly recordBytes?: number | undefined
+      /** The size of a large record that is being written meanwhile, so that the journal is not rolled in its middle. */
+      readonly largeBytes?: number | undefined
     }
   | { readonly type: 'rollJournal'; readonly journal: LogKey }
   | { readonly type: 'confirmJournal'; readonly token: number; readonly journal: LogKey }

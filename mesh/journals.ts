@@ -85,7 +85,7 @@ export class Journals {
     else this.#open(journalClass, [token])
   }
 
-  append(key: LogKey, block: Uint8Array, token: number, recordBytes = 0): void {
+  append(key: LogKey, block: Uint8Array, token: number, largeBytes = 0): void {
     const journal = this.#written.get(key)
     // [no-append-after-close] The journal is gone, or its final length is fixed.
     if (!journal || journal.state === 'closing') return
@@ -94,9 +94,10 @@ export class Journals {
     journal.writer.append(block, (blockNumber) => {
       slot.blockNumber = blockNumber
     })
-    // Count a large record as live. Otherwise a large snapshot would roll the journal half-way, and start over.
+    // Count a large record as live. Otherwise the next small block would roll a journal that has nothing else.
     const { size, known } = journal.alive
-    if (recordBytes > size.bytes) journal.alive = { size: { ...size, bytes: recordBytes }, known }
+    if (largeBytes > size.bytes) journal.alive = { size: { ...size, bytes: largeBytes }, known }
+    if (largeBytes > 0) return // [large-record-gets-room]
     const mostlyHistory = isMostlyHistory(sizeOf(journal), journal.alive.size, journal.limits)
     if (mostlyHistory && journal.state === 'current') this.roll(key)
   }

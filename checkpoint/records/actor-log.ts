@@ -18,6 +18,8 @@
 //   record that is written again completes only with its last write, for the same reason.
 // - [prepared-state-stays] A patch fits only the state that it was made on. So while a transaction is prepared, only the
 //   record that resolves it changes the state, or ends the actor.
+// - [rewrite-is-a-snapshot] A large change that replaces most of the state is written as a snapshot, and only so. Otherwise
+//   weights would be written twice, or their old version would stay on the disks as the base of a delta.
 // - [rewrite-after-roll] No caller waits for a rolled journal, whose replicas may be gone. If records there are not
 //   acknowledged yet, they are written into the next one at once. The first acknowledgement counts.
 
@@ -49,6 +51,7 @@ import {
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
 import type { ReplayedActor, StateAndInit } from './replay.ts'
+import { type Bytes, isRope, lend, type Rope } from './rope.ts'
 import { inSlices, type Slicing } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
@@ -57,6 +60,11 @@ import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
 const MAX_FOLDED = 100
 /** From this size on, a snapshot without a change yields to other records [large-copies-yield]: a few of them fill a block. */
 const LARGE_COPY_BYTES = 16 * 1024
+
+/** From this size on, a change can be a rewrite [rewrite-is-a-snapshot], and a snapshot is too costly to write for compaction. */
+const LARGE_STATE_BYTES = 1024 * 1024
+/** While large changes of this size wait for the replicas, the actor makes no further ones. */
+const MOST_LENT_BYTES = 64 * 1024 * 1024
 
 /** Waking a small actor reads at most this many blocks. If its chain has more, the actor writes a snapshot before it sleeps. */
 const MOST_BLOCKS = 9
@@ -72,7 +80,7 @@ interface PendingRecord {
 }
 
 interface ActorChange {
-  readonly patches: Uint8Array
+  readonly patches: Bytes
   /** Undefined without a caller: the actor ran an alarm, or its task queue changed. */
   readonly call: SettledCall | undefined
   readonly taskQueue: readonly TaskQueueChange[]
@@ -91,10 +99,18 @@ interface Snapshot {
   readonly tags: Tags | undefined
 }
 
-/** A snapshot that is encoded in slices. `parts` is undefined until the last slice is done. */
+/** A snapshot that is encoded in slices. `body` is undefined until the last slice is done. */
 interface Making {
   readonly snapshot: Snapshot
-  parts: readonly Uint8Array[] | undefined
+  body: Rope | undefined
+}
+
+/** A large patch or snapshot that may share arrays with the state, until record `sequence` is acknowledged [lent-bytes-stay]. */
+interface Loan {
+  readonly sequence: number
+  /** 0 for a snapshot, which takes no memory beside the state's arrays, and of which there is only one at a time. */
+  readonly patchBytes: number
+  readonly end: () => void
 }
 
 interface First {
@@ -160,7 +176,6 @@ const NO_CHANGE: ActorChange = {
   method: '',
   key: undefined,
 }
-const NOTHING = new Uint8Array()
 
 const isDeletion = ([kind]: TaskQueueChange): boolean => kind === 'deleted'
 
@@ -220,6 +235,10 @@ export class ActorLog implements RecordSource {
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
   #sliced: Making | undefined
+  /** Made on demand. */
+  #loans: Loan[] | undefined
+  /** Set if the last change of the state was a rewrite: its record, and whether the change before it was a rewrite too. */
+  #rewrite: { readonly sequence: number; readonly isRepeated: boolean } | undefined
   /** Until record `sequence` is acknowledged, this log is written only together with `logs` [tied-records-share-block]. */
   #tie: { readonly logs: readonly ActorLog[]; readonly sequence: number } | undefined
   /** The state and tables of a new actor's record 1. They are held until the batcher takes that record. */
@@ -315,6 +334,18 @@ export class ActorLog implements RecordSource {
     return this.bytes >= LARGE_COPY_BYTES && this.#pending.every(({ change, asDelta }) => !change && !asDelta)
   }
 
+  get largeBytes(): number {
+    if (this.#sliced !== undefined) return this.#sliced.body?.length ?? 0
+    return this.#isSmall ? 0 : this.#pending.reduce((sum, item) => sum + sizeOf(item), 0)
+  }
+  /** The next change should wait for the earlier ones, which would otherwise fill the memory. */
+  get isCongested(): boolean {
+    return (
+      this.#loans !== undefined &&
+      this.#loans.reduce((sum, { patchBytes }) => sum + patchBytes, 0) > MOST_LENT_BYTES
+    )
+  }
+
   /** The last acknowledged sequence. */
   get durable(): number {
     return this.#durable
@@ -338,6 +369,8 @@ export class ActorLog implements RecordSource {
   }
   /** If the actor goes on changing as it did, its first record in the next journal is a snapshot, even without compaction. */
   get rewritesSoon(): boolean {
+    // For a large state, a wrong forecast would cost a copy. So only a rewrite that is under way counts.
+    if (this.#chain.snapshotBytes >= LARGE_STATE_BYTES) return (this.#rewrite?.sequence ?? 0) > this.#durable
     return this.#isSmall || (this.#isRecent && (this.#wasShortLived || this.#chain.isHalfSpent))
   }
   /** The chain has at most two links. */
@@ -402,7 +435,7 @@ export class ActorLog implements RecordSource {
 
   /** Applies a change in memory, and queues its record [atomic-log-step]. A `deferred` record waits [deferred-gets-written]. */
   commit(
-    patches: Uint8Array | undefined,
+    patches: Bytes | undefined,
     call: SettledCall | undefined,
     taskQueue: readonly TaskQueueChange[] = [],
     deferred = false,
@@ -419,8 +452,8 @@ export class ActorLog implements RecordSource {
     this.wakeAt = undefined // The change may have added work, so the old time is void [record-says-when-due].
     const chain = this.#isSmall ? undefined : this.#chain
     this.#copies.apply(change.patches, makeRef, this.#stateBytes, chain)
-    this.#stateBytes += change.patches.length
-    if (patches !== undefined) this.#revision++
+    if (patches === undefined) this.#stateBytes += NO_PATCH.length
+    else this.#patched(patches, deferred)
     if (patches !== undefined && this.#absence === undefined) this.#changedAt = this.#sequence + 1
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
@@ -445,6 +478,33 @@ export class ActorLog implements RecordSource {
     observed?.()
   }
 
+  /** Accounts for `patches`, which the state has just got, and which will be in the next record. */
+  #patched(patches: Bytes, deferred: boolean): void {
+    const { length } = patches
+    const sequence = this.#sequence + 1
+    const isRewrite = length >= LARGE_STATE_BYTES && this.#chain.isRewrittenBy(length)
+    this.#rewrite = isRewrite ? { sequence, isRepeated: this.#rewrite !== undefined } : undefined
+    this.#stateBytes = isRewrite ? Math.max(this.#stateBytes, length) : this.#stateBytes + length
+    this.#revision++
+    if (!isRope(patches)) return
+    // A deferred record may never be written, and a `Loan` would keep its patch in memory. Without one, an array is copied once.
+    if (deferred) lend(patches)
+    else this.#addLoan({ sequence, patchBytes: length, end: lend(patches) })
+  }
+
+  #addLoan(loan: Loan): void {
+    this.#loans ??= []
+    this.#loans.push(loan)
+  }
+
+  #endLoans(loans: readonly Loan[]): void {
+    // An acknowledged delta may still be restated, from the same bytes.
+    const isOver = ({ sequence }: Loan): boolean => sequence <= this.#durable && sequence < this.#end.keptFrom
+    for (const loan of loans) if (isOver(loan)) loan.end()
+    const open = loans.filter((loan) => !isOver(loan))
+    this.#loans = open.length > 0 ? open : undefined
+  }
+
   /**
    * Replaces the state by its migrated form, in a snapshot of its own. A large state gets a delta instead if there are `patches`,
    * which must lead to the new state, and may be given only if `version` and `init` stay the same.
@@ -457,6 +517,7 @@ export class ActorLog implements RecordSource {
     if (this.#absence === undefined) this.#changedAt = sequence
     this.#version = version
     this.#init = init
+    this.#rewrite = undefined
     this.#revision++
     if (patches === undefined || this.#isSmall) {
       this.#copies.replace(state)
@@ -606,7 +667,7 @@ export class ActorLog implements RecordSource {
     if (this.#tie && this.#journal && this.#journal !== journal) this.rolled(this.#journal)
     const sliced = this.#sliced
     if (sliced !== undefined)
-      return sliced.parts === undefined ? [] : this.#takeSliced(sliced.snapshot, sliced.parts, journal)
+      return sliced.body === undefined ? [] : this.#takeSliced(sliced.snapshot, sliced.body, journal)
     const pending = this.#pending
     const last = pending.at(-1)
     if (last === undefined) return []
@@ -682,7 +743,7 @@ export class ActorLog implements RecordSource {
       head,
       unrecorded: this.unrecorded && !isAsleep ? -1 : (this.unrecorded?.changes ?? 0),
       folded: foldedOf(pending),
-      tags: this.#tags(),
+      tags: this.#rewrite?.isRepeated ? { ...this.#tags(), isRewrite: true } : this.#tags(),
     }
     const tables = this.#tables(answers !== undefined && answers.size > 0 ? answers.toData() : undefined)
     if (slicing !== undefined && Math.max(this.#stateBytes, this.keys?.bytes ?? 0) >= slicing.largeBytes) {
@@ -698,12 +759,13 @@ export class ActorLog implements RecordSource {
   }
 
   async #encodeInSlices(snapshot: Snapshot, whole: LargeSnapshot, slicing: Slicing): Promise<void> {
-    const sliced: Making = { snapshot, parts: undefined }
+    const sliced: Making = { snapshot, body: undefined }
     this.#sliced = sliced
     const isWanted = (): boolean => this.#sliced === sliced
-    const parts = await inSlices(encodeLarge(whole, slicing.sliceBytes), slicing.pause, isWanted)
-    if (parts === undefined || !isWanted()) return
-    sliced.parts = parts
+    const body = await inSlices(encodeLarge(whole, slicing.sliceBytes), slicing.pause, isWanted)
+    if (body === undefined || !isWanted()) return
+    sliced.body = body
+    this.#addLoan({ sequence: snapshot.head.sequence, patchBytes: 0, end: lend(body) })
     this.#options.mark(this)
   }
 
@@ -711,11 +773,10 @@ export class ActorLog implements RecordSource {
    * The finished snapshot, and the changes that came meanwhile as deltas [consistent-sliced-snapshot]. If those changes need
    * another snapshot, they stay pending.
    */
-  #takeSliced(snapshot: Snapshot, parts: readonly Uint8Array[], journal: LogKey): readonly EncodedRecord[] {
+  #takeSliced(snapshot: Snapshot, body: Rope, journal: LogKey): readonly EncodedRecord[] {
     this.#sliced = undefined
-    const bytes = parts.reduce((sum, { length }) => sum + length, 0)
-    this.#beginChain(snapshot, bytes, journal)
-    const made = { ...recordOf(snapshot, NOTHING), parts }
+    this.#beginChain(snapshot, body.length, journal)
+    const made = recordOf(snapshot, body)
     const last = this.#pending.at(-1)
     if (last === undefined) return [made]
     const deltas = this.#deltas(this.#pending)
@@ -772,12 +833,19 @@ export class ActorLog implements RecordSource {
     this.#chain = new Chain(bytes)
   }
 
-  acknowledged(sequence: number, journal: LogKey, blockNumber: number, blockBytes = 0, blocks = 1): void {
+  acknowledged(
+    sequence: number,
+    journal: LogKey,
+    blockNumber: number,
+    blockBytes = 0,
+    earlierBlocks: readonly number[] = [],
+  ): void {
     if (this.#failure !== undefined || sequence <= this.#durable) return
     invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.owner)
     this.#chain.addBlock(blockBytes)
-    this.#end.acknowledged(journal, this.#options.life.epoch, sequence, blockNumber + 1 - blocks, blockNumber)
+    this.#end.acknowledged(journal, this.#options.life.epoch, sequence, earlierBlocks, blockNumber)
     this.#durable = sequence
+    if (this.#loans !== undefined) this.#endLoans(this.#loans)
     this.#acknowledgedIn = journal
     if (this.#tie && this.#tie.sequence <= sequence) this.#tie = undefined
     if (typeof this.#changedAt === 'number' && this.#changedAt <= sequence) {
@@ -838,6 +906,7 @@ export class ActorLog implements RecordSource {
     // Check a lower bound first. Otherwise a delta with a large array would be encoded only to be dropped.
     const leastBytes = pending.reduce((sum, item) => sum + sizeOf(item), 0)
     if (this.#chain.isTooLongWith(pending.length, leastBytes)) return undefined
+    if (leastBytes >= LARGE_STATE_BYTES && this.#chain.isRewrittenBy(leastBytes)) return undefined // [rewrite-is-a-snapshot]
     const records: EncodedRecord[] = []
     const bodies: Restated[] = []
     const { actor, incarnation, epoch } = this.#options.life
@@ -888,7 +957,7 @@ function foldedOf(pending: readonly PendingRecord[]): readonly FoldedChange[] {
 const sizeOf = ({ change }: PendingRecord): number =>
   change === undefined ? 0 : change.patches.length + (change.call?.result.length ?? 0)
 
-const recordOf = ({ head, folded, tags }: Snapshot, body: Uint8Array): EncodedRecord => ({
+const recordOf = ({ head, folded, tags }: Snapshot, body: Bytes): EncodedRecord => ({
   head,
   body,
   ...(folded.length > 0 && { note: folded }),

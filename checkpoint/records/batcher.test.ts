@@ -8,6 +8,10 @@ import { type EncodedRecord, PART_BYTES, readHeader } from './records.ts'
 class FakeJournal implements BlockLog {
   readonly key
   rolled = false
+  /** What `hasRoomFor` allows. */
+  room = Number.POSITIVE_INFINITY
+  rollsAsked = 0
+  readonly largeBytes: number[] = []
   readonly blocks: Uint8Array[] = []
   readonly #answers: {
     readonly resolve: (blockNumber: number) => void
@@ -16,7 +20,19 @@ class FakeJournal implements BlockLog {
   constructor(name: string) {
     this.key = logKey(name)
   }
-  append(block: Uint8Array): Promise<number> {
+  hasRoomFor(bytes: number): boolean {
+    return bytes <= this.room
+  }
+  roll(): void {
+    this.rollsAsked++
+  }
+  get unacknowledgedBytes(): number {
+    return this.blocks
+      .slice(this.blocks.length - this.#answers.length)
+      .reduce((sum, { length }) => sum + length, 0)
+  }
+  append(block: Uint8Array, largeBytes: number): Promise<number> {
+    this.largeBytes.push(largeBytes)
     this.blocks.push(block)
     return new Promise((resolve, reject) => this.#answers.push({ resolve, reject }))
   }
@@ -45,6 +61,9 @@ class Source implements RecordSource {
     this.#pending.push(bytes)
     return this
   }
+  get largeBytes(): number {
+    return this.#pending.reduce((sum, bytes) => sum + bytes, 0)
+  }
   take(journal: string): readonly EncodedRecord[] {
     this.taken.push(journal)
     const actor = parseActorKey(`T/${this.name}`)
@@ -53,8 +72,14 @@ class Source implements RecordSource {
       body: new Uint8Array(bytes),
     }))
   }
-  acknowledged(sequence: number, journal: string, blockNumber: number): void {
-    this.acks.push(`${sequence}@${journal}[${blockNumber}]`)
+  acknowledged(
+    sequence: number,
+    journal: string,
+    blockNumber: number,
+    _: number,
+    earlier: readonly number[] = [],
+  ): void {
+    this.acks.push(`${sequence}@${journal}[${[...earlier, blockNumber]}]`)
   }
   cutOff(journal: string): void {
     this.cuts.push(journal)
@@ -153,13 +178,13 @@ describe('batcher', () => {
     expect(journal.blocks).toEqual([])
   })
 
-  test.each([10, 300_000])(
+  test.each([10, 250_000])(
     '[large-copies-yield]: copies of large states take turns with changes of %i bytes',
     async (bytes) => {
       const journal = new FakeJournal('j')
       const batcher = make([journal])
       for (const name of 'abcdef')
-        batcher.mark(Object.assign(new Source(name).add(500_000), { isLargeCopy: true }))
+        batcher.mark(Object.assign(new Source(name).add(262_144), { isLargeCopy: true }))
       const called = new Source('x')
       await settle()
       for (let n = 0; n < 6; n++) {
@@ -315,45 +340,139 @@ describe('batcher', () => {
     expect(batcher.backlogBytes).toBe(0)
   })
 
-  test('[records-in-sequence]: a large record is split, its parts stay together and in order, and others follow', async () => {
-    const journal = new FakeJournal('J')
-    const batcher = make([journal])
-    const [large, small] = [new Source('l').add(2.5 * PART_BYTES), new Source('s').add(10)]
-    batcher.mark(large)
-    batcher.mark(small)
-    await settle()
-    expect(journal.blocks.map(names)).toEqual([['l1/0'], ['l1/1']]) // full ones, so a second hides the trip
-    for (let turn = 0; turn < 5; turn++) {
-      await settle()
+  /** Acknowledges one block in each `tripMs`, until none is in flight. */
+  async function acknowledgeAll(
+    journal: FakeJournal,
+    clock: FakeClock,
+    tripMs: number,
+    each = () => {},
+  ): Promise<void> {
+    for (await settle(); journal.unacknowledgedBytes > 0; await settle()) {
+      each()
+      await clock.pass(tripMs)
       journal.acknowledge()
     }
+  }
+
+  test('[records-in-sequence]: other actors pass between the parts of a large record, and its own next record does not', async () => {
+    const journal = new FakeJournal('J')
+    const clock = new FakeClock()
+    const batcher = make([journal], [], clock)
+    const large = new Source('l').add(4.5 * PART_BYTES)
+    batcher.mark(large)
     await settle()
-    expect(journal.blocks.map(names)).toEqual([['l1/0'], ['l1/1'], ['l1/2'], ['s1']])
-    expect(large.acks).toEqual(['1@J[2]'])
+    batcher.mark(large.add(10))
+    batcher.mark(new Source('s').add(10))
+    await acknowledgeAll(journal, clock, 100)
+    expect(journal.blocks.map(names).join(' ')).toBe('l1/0 l1/1 l1/2 s1 l1/3 l1/4 l2')
+    expect(large.acks).toEqual(['1@J[0,1,2,4,5]', '2@J[6]'])
+  })
+
+  test.each([
+    { link: 'fast', tripMs: 1, leastParts: 60, mostParts: 73 },
+    { link: 'slow', tripMs: 500, leastParts: 2, mostParts: 4 },
+  ])(
+    '[bounded-bytes-ahead]: on a $link link, at most $mostParts parts are ahead of a small record',
+    async ({ tripMs, leastParts, mostParts }) => {
+      const journal = new FakeJournal('J')
+      const clock = new FakeClock()
+      make([journal], [], clock).mark(new Source('l').add(300 * PART_BYTES))
+      let most = 0
+      await acknowledgeAll(journal, clock, tripMs, () => {
+        most = Math.max(most, Math.round(journal.unacknowledgedBytes / PART_BYTES))
+      })
+      expect(most).toBeGreaterThanOrEqual(leastParts)
+      expect(most).toBeLessThanOrEqual(mostParts)
+    },
+  )
+
+  test('[short-transfers-overtake]: a shorter record passes a long one, which goes on meanwhile', async () => {
+    const journal = new FakeJournal('J')
+    const clock = new FakeClock()
+    const batcher = make([journal], [], clock)
+    batcher.mark(new Source('l').add(40 * PART_BYTES))
+    batcher.mark(new Source('m').add(5 * PART_BYTES))
+    await acknowledgeAll(journal, clock, 500)
+    const order = journal.blocks.flatMap(names)
+    expect(order.indexOf('m1/4')).toBeGreaterThan(order.indexOf('l1/3'))
+    expect(order.indexOf('m1/4')).toBeLessThan(order.indexOf('l1/7'))
+  })
+
+  test('[large-record-gets-room]: a large record waits for a new journal, while small ones go on', async () => {
+    const full = Object.assign(new FakeJournal('J'), { room: 0 })
+    const journals = [full]
+    const clock = new FakeClock()
+    const batcher = make(journals, [], clock)
+    const large = new Source('l').add(10 * PART_BYTES)
+    batcher.mark(large)
+    batcher.mark(new Source('s').add(10))
+    await acknowledgeAll(full, clock, 1)
+    expect(full.blocks.map(names)).toEqual([['s1']])
+    expect(full.rollsAsked).toBeGreaterThan(0)
+
+    const next = new FakeJournal('K')
+    journals.push(next)
+    full.rolled = true
+    batcher.rolled()
+    await acknowledgeAll(next, clock, 1)
+    expect(large.taken).toEqual(['K'])
+    expect(new Set(next.largeBytes)).toEqual(new Set([10 * PART_BYTES]))
+    expect(clock.timers.size).toBe(0)
+  })
+
+  test('[large-record-gets-room]: during a large record no roll is asked for, and only a much shorter one joins', async () => {
+    const journal = new FakeJournal('J')
+    const clock = new FakeClock()
+    const batcher = make([journal], [], clock)
+    const first = new Source('a').add(40 * PART_BYTES)
+    batcher.mark(first)
+    await settle()
+    journal.room = 0
+    const long = new Source('l').add(30 * PART_BYTES)
+    const short = new Source('s').add(10 * PART_BYTES)
+    batcher.mark(long)
+    batcher.mark(short)
+    await acknowledgeAll(journal, clock, 100, () => expect(journal.rollsAsked).toBe(0))
+    expect([first, short, long].map(({ acks }) => acks.length)).toEqual([1, 1, 0])
+    expect(journal.rollsAsked).toBeGreaterThan(0)
+  })
+
+  test('[large-record-gets-room]: if no new journal comes, the record goes into the full one', async () => {
+    const journal = Object.assign(new FakeJournal('J'), { room: 0 })
+    const clock = new FakeClock()
+    const large = new Source('l').add(10 * PART_BYTES)
+    make([journal], [], clock).mark(large)
+    await clock.pass(3000)
+    await acknowledgeAll(journal, clock, 1)
+    expect(large.acks).toHaveLength(1)
   })
 
   test('if a journal rolls in the middle of a large record, the record starts again in the next one', async () => {
     const journals = [new FakeJournal('J')]
     const batcher = make(journals)
-    const large = new Source('l').add(2.5 * PART_BYTES)
+    const large = new Source('l').add(4.5 * PART_BYTES)
     batcher.mark(large)
     await settle()
     journals[0]!.rolled = true
     journals.push(new FakeJournal('K'))
+    batcher.rolled()
     journals[0]!.acknowledge()
     await settle()
     journals[1]!.acknowledge()
     await settle()
-    expect(journals.map((journal) => journal.blocks.map(names))).toEqual([[['l1/0'], ['l1/1']], [['l2']]])
+    expect(journals.map((journal) => journal.blocks.map(names))).toEqual([
+      [['l1/0'], ['l1/1'], ['l1/2']],
+      [['l2']],
+    ])
     expect(large.cuts).toEqual(['J'])
     expect(large.acks).toEqual(['2@K[0]'])
   })
 
-  // One block; two on their way, the second with the record's end; and two of three.
+  // One block; three on their way, the last with the record's end; and three of five.
   test.each([
     { bytes: 10, blocks: 1 },
-    { bytes: 1.5 * PART_BYTES, blocks: 2 },
-    { bytes: 2.5 * PART_BYTES, blocks: 2 },
+    { bytes: 2.5 * PART_BYTES, blocks: 3 },
+    { bytes: 4.5 * PART_BYTES, blocks: 3 },
   ])(
     '[stop-after-failed-append]: after a failed append nothing more is written or acknowledged',
     async ({ bytes, blocks }) => {

@@ -7,10 +7,14 @@
 // Processors may be slower than that, or busy with other work. Distance makes all round trips equally long, but queues make
 // them vary. So the gap also grows with their jitter, because small blocks would only add to the load.
 //
+// A record that is too large for a block becomes a *transfer*, whose blocks pass between the others (transfers.ts).
+//
 // - [take-records-late] Records are taken from an actor only when their block is formed, for the journal of that block.
 //   An actor's first record in a journal is unlike the others, and the journal may have rolled since the change was made.
-// - [records-in-sequence] The records of one actor are in one journal in the order of their sequence, and the parts of
-//   a record are next to each other. Otherwise a large state is put together wrongly.
+// - [records-in-sequence] The records of one actor are in one journal in the order of their sequence, and so are the
+//   parts of a record. So nothing is taken from an actor during its transfer. Otherwise a large state is put together wrongly.
+// - [large-record-gets-room] A journal is rolled for its size before a large record, and not during it. Otherwise the record
+//   would be cut off, and written again.
 // - [tied-records-share-block] The records of tied sources are taken together and put into one block, also when they are
 //   written again after a roll. Otherwise a crash between two blocks would leave half of a transaction.
 // - [stop-after-failed-append] After a failed append nothing more is written: the outcome of the blocks in flight is
@@ -27,18 +31,26 @@
 import { invariant, must } from '../../mesh/invariant.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } from './records.ts'
+import { bytesOf, Transfer, type TransferProgress, Transfers } from './transfers.ts'
 
 /** The methods of an open journal that the batcher uses. */
 export interface BlockLog {
   readonly key: LogKey
   readonly rolled: boolean
-  append(block: Uint8Array, recordBytes: number, parts: readonly RecordPart[], stamp: number): Promise<number>
+  /** `largeBytes`: the size of the largest transfer under way if that is a large record, else 0 [large-record-gets-room]. */
+  append(block: Uint8Array, largeBytes: number, parts: readonly RecordPart[], stamp: number): Promise<number>
+  /** False if a record of this size had better go into a new journal. */
+  hasRoomFor(bytes: number): boolean
+  /** Asks for a new journal. That takes a round trip to the head, and nothing happens while there is no head. */
+  roll(): void
 }
 
 /** One actor's queue of changes. */
 export interface RecordSource {
   /** The source has a large state to write, but no change for which a caller would wait [large-copies-yield]. */
   readonly isLargeCopy?: boolean
+  /** About the size of the records that the next `take` returns. May be 0 if they are small [large-record-gets-room]. */
+  readonly largeBytes?: number
   /** The sources whose records count only together, including this one. Becomes undefined if one of them fails in `take`. */
   readonly tied?: readonly RecordSource[] | undefined
   /**
@@ -47,15 +59,15 @@ export interface RecordSource {
    */
   take(journal: LogKey): readonly EncodedRecord[]
   /**
-   * The records of one `take`, up to `sequence`, are acknowledged. They are in `blocks` consecutive blocks, of which the last is
-   * `blockNumber` and has the size `blockBytes`.
+   * The records of one `take`, up to `sequence`, are acknowledged. They end in the block `blockNumber`, which has the size
+   * `blockBytes`. Those of a transfer begin in `earlierBlocks`.
    */
   acknowledged(
     sequence: number,
     journal: LogKey,
     blockNumber: number,
     blockBytes: number,
-    blocks: number,
+    earlierBlocks?: readonly number[],
   ): void
   /** `journal` has rolled before all taken records were appended, so the next `take` must make up for the missing records. */
   cutOff(journal: LogKey): void
@@ -68,6 +80,8 @@ export interface BatcherOptions {
   readonly failed: (cause: unknown) => void
   /** A block is closed beyond this size, which limits what a restore of one small actor has to fetch. */
   readonly blockBytes?: number
+  /** The size of the parts of a transfer. */
+  readonly partBytes?: number
   /** The stamp for a block that is being formed. */
   readonly stamp: () => number
   readonly clock: {
@@ -92,25 +106,26 @@ const FULL_BATCH = 8
 const AWAITED_SHARE = 0.75
 /** …or for the last block's round trip, up to this time. */
 const MOST_LINGER_MS = 10
+/** Records with up to this many parts together go into one block. Larger ones are a transfer. */
+const WHOLE_PARTS = 2
+/** From this many parts on, a record is large [large-record-gets-room]. Writing a smaller one again costs less than a roll. */
+const LARGE_PARTS = 8
+/** A large record waits this long for a new journal. After that it goes into the full one, because there may be no head. */
+const ROLL_WAIT_MS = 3000
 
-interface Flushed {
-  readonly source: RecordSource
-  readonly sequence: number
-  /** The number of consecutive blocks that have the records of this `take`. */
-  blocks: number
-}
+/** What a block has of one source. */
+type Content =
+  | { readonly source: RecordSource; readonly sequence: number; readonly transfer?: undefined }
+  | { readonly transfer: Transfer<RecordSource>; readonly bytes: number; readonly isLast: boolean }
 
-interface BatchedPart {
-  readonly part: RecordPart
-  /** Set on the last part of the last record of a source. */
-  readonly done?: Flushed
-}
-
-interface SentBatch {
-  readonly pieces: readonly BatchedPart[]
+interface SentBlock {
+  readonly contents: readonly Content[]
   readonly bytes: number
-  readonly changes: number
+  /** Undefined for a block of a transfer, which counts in the transfers' window, and not in the pace of the other blocks. */
+  readonly changes: number | undefined
   readonly at: number
+  /** No other block was in flight. */
+  readonly wasAlone: boolean
   /** Undefined until the block is acknowledged. */
   blockNumber: number | undefined
 }
@@ -119,17 +134,24 @@ interface SentBatch {
 interface Flight {
   readonly journal: BlockLog
   /** Oldest first. */
-  readonly sent: SentBatch[]
+  readonly sent: SentBlock[]
+  readonly transfers: Transfers<RecordSource>
+  /** When the last block was acknowledged. */
+  acknowledgedAt: number
+  // These four leave out the blocks of transfers.
+  blocks: number
   bytes: number
   changes: number
+  lastSentAt: number
+  /** Set once a large record has asked for a new journal. */
+  rollWait?: { readonly timer: { cancel(): void }; isOver: boolean }
 }
 
 export class Batcher {
   readonly #options: Required<BatcherOptions>
   readonly #dirty = new Set<RecordSource>()
-  /** The pieces that did not fit into the last block. They go first into the next block, which must be in `#restJournal`. */
-  #rest: BatchedPart[] = []
-  #restJournal: BlockLog | undefined
+  /** Sources with records that have to wait: for their own transfer, or for room [large-record-gets-room]. */
+  readonly #held = new Set<RecordSource>()
   /** The blocks in flight in the newest journal. Once that journal has rolled, no block waits for them. */
   #flight: Flight | undefined
   /** The timer that delays the next block until its gap is over [paced-pipeline]. */
@@ -137,6 +159,8 @@ export class Batcher {
   /** The round trips of the last blocks. `#jitterMs` is the median of the differences from one trip to the next. */
   readonly #trips: number[] = []
   #jitterMs = 0
+  /** The round trip of the last block that had no other ahead of it. */
+  #idleTripMs = 0
   #forming = false
   #isStopped = false
   /** Changes since the last block was formed. */
@@ -147,12 +171,28 @@ export class Batcher {
   #linger: { readonly changes: number; readonly timer: { cancel(): void } } | undefined
 
   constructor(options: BatcherOptions) {
-    this.#options = { blockBytes: 256 * 1024, ...options }
+    this.#options = { blockBytes: 256 * 1024, partBytes: PART_BYTES, ...options }
   }
 
   /** Bytes that are not acknowledged yet, for back-pressure. */
   get backlogBytes(): number {
     return this.#flight?.bytes ?? 0
+  }
+
+  /** The transfers that are not acknowledged yet. */
+  get transfers(): readonly TransferProgress[] {
+    const flight = this.#flight
+    if (flight === undefined || flight.journal.rolled) return []
+    const journal = flight.journal.key
+    const progressedAt = flight.acknowledgedAt
+    return Array.from(flight.transfers.all, ({ actor, bytes, acknowledgedBytes, since }) => ({
+      actor,
+      bytes,
+      acknowledgedBytes,
+      since,
+      progressedAt: Math.max(since, progressedAt),
+      journal,
+    }))
   }
 
   /** Notes that `source` has another change to write, and schedules a block. */
@@ -165,6 +205,7 @@ export class Batcher {
 
   /** Call this when the journal has rolled. Waiting records then go into the next journal, without waiting for the old blocks. */
   rolled(): void {
+    if (this.#flight?.journal.rolled) this.#endFlight()
     this.#endGap()
     this.#schedule()
   }
@@ -172,39 +213,44 @@ export class Batcher {
   stop(): void {
     this.#isStopped = true
     this.#dirty.clear()
-    this.#rest = []
+    this.#held.clear()
+    this.#flight?.rollWait?.timer.cancel()
+    this.#flight = undefined
     this.#endLinger()
     this.#endGap()
   }
 
   #schedule(): void {
-    if (this.#forming || this.#isStopped || this.#linger !== undefined || this.#gap !== undefined) return
-    if (this.#dirty.size === 0 && this.#rest.length === 0) return
+    if (this.#forming || this.#isStopped) return
+    const isBatchDue = this.#armGap()
+    if (!isBatchDue && !this.#flight?.transfers.isDue) return
+    this.#forming = true
+    void this.#form(isBatchDue)
+  }
+
+  /** Returns whether a block of small records is due. If it is due later, sets the timer for that. */
+  #armGap(): boolean {
+    if (this.#dirty.size === 0 || this.#linger !== undefined || this.#gap !== undefined) return false
     const waitMs = this.#waitMs()
-    // A timer cannot wait for less than a millisecond.
-    if (waitMs < 1) {
-      this.#forming = true
-      void this.#form()
-    } else if (Number.isFinite(waitMs))
+    if (waitMs < 1) return true // A timer cannot wait for less than a millisecond.
+    if (Number.isFinite(waitMs))
       this.#gap = this.#options.clock.setTimer(waitMs, () => {
         this.#endGap()
         this.#schedule()
       })
+    return false
   }
 
   /** How long the next block has to wait, unless an acknowledgement comes first [paced-pipeline]. */
   #waitMs(): number {
     const flight = this.#flight
-    const newest = flight?.sent.at(-1)
-    if (flight === undefined || newest === undefined || flight.journal.rolled) return 0
+    if (flight === undefined || flight.blocks === 0 || flight.journal.rolled) return 0
     const { clock, blockBytes } = this.#options
-    const { sent, bytes, changes } = flight
-    const blocks = sent.length
-    const fullBlocks = Math.min(blocks, Math.round(bytes / blockBytes)) // A large record makes a larger block.
+    const { blocks, bytes, changes, lastSentAt } = flight
+    const fullBlocks = Math.min(blocks, Math.round(bytes / blockBytes)) // Tied records can make a larger block.
     if (blocks >= MOST_BLOCKS || fullBlocks >= MOST_FULL_BLOCKS) return Number.POSITIVE_INFINITY
-    if (this.#rest.length > 0) return 0
     const expectedMs = GAP_MS.least + blocks * GAP_MS.perBlock + changes * GAP_MS.perChange
-    return newest.at + Math.max(expectedMs, GAP_PER_JITTER * this.#jitterMs) - clock.now()
+    return lastSentAt + Math.max(expectedMs, GAP_PER_JITTER * this.#jitterMs) - clock.now()
   }
 
   #endGap(): void {
@@ -229,13 +275,17 @@ export class Batcher {
     this.#linger = undefined
   }
 
-  async #form(): Promise<void> {
+  async #form(isBatchDue: boolean): Promise<void> {
     try {
       const journal = await this.#options.journal()
       if (this.#isStopped) return
-      if (this.#restJournal !== undefined && (this.#restJournal.rolled || this.#restJournal !== journal))
-        this.#cutOff(this.#restJournal.key)
-      if (!journal.rolled) this.#send(journal)
+      if (this.#flight?.journal !== journal || journal.rolled) this.#endFlight()
+      if (!journal.rolled) {
+        this.#flight ??= this.#newFlight(journal)
+        const flight = this.#flight
+        if (isBatchDue) this.#sendBatch(flight)
+        if (flight.transfers.isDue && !journal.rolled) this.#sendParts(flight)
+      }
     } catch (error) {
       this.#fail(error)
     } finally {
@@ -244,40 +294,133 @@ export class Batcher {
     this.#schedule()
   }
 
+  #newFlight(journal: BlockLog): Flight {
+    const transfers = new Transfers<RecordSource>(this.#options.partBytes)
+    return { journal, sent: [], transfers, acknowledgedAt: 0, blocks: 0, bytes: 0, changes: 0, lastSentAt: 0 }
+  }
+
   /**
-   * `journal` rolled in the middle of a record, which therefore does not count. The record's source writes it again into the next
+   * The journal has rolled. A record whose last part is not in it does not count, so its source writes it again into the next
    * journal [records-in-sequence].
    */
-  #cutOff(journal: LogKey): void {
-    const sources = this.#rest.flatMap((piece) => (piece.done === undefined ? [] : [piece.done.source]))
-    this.#rest = []
-    this.#restJournal = undefined
-    for (const source of sources) {
-      source.cutOff(journal)
+  #endFlight(): void {
+    const flight = this.#flight
+    if (flight === undefined) return
+    this.#flight = undefined
+    flight.rollWait?.timer.cancel()
+    this.#releaseHeld()
+    for (const source of flight.transfers.sources) {
+      source.cutOff(flight.journal.key)
       this.#dirty.add(source)
     }
   }
 
-  #send(journal: BlockLog): void {
-    const { clock } = this.#options
+  /** Whatever they have waited for may be over. If not, the next block holds them again. */
+  #releaseHeld(): void {
+    for (const source of this.#held) this.#dirty.add(source)
+    this.#held.clear()
+  }
+
+  /** Sends one block with records of the actors in their turn. */
+  #sendBatch(flight: Flight): void {
+    const { blockBytes, partBytes, clock } = this.#options
+    const { journal, transfers } = flight
     const changes = this.#changes
     this.#changes = 0
-    const pieces = this.#gather(journal)
-    const first = pieces[0]?.part
-    if (first === undefined) return
-    const bytes = pieces.reduce((sum, piece) => sum + piece.part.bytes.length, 0)
-    const parts = pieces.map((piece) => piece.part)
-    const stamp = this.#options.stamp()
-    const block = encodeBlock(parts, stamp)
-    const sent: SentBatch = { pieces, bytes, changes, at: clock.now(), blockNumber: undefined }
-    if (this.#flight?.journal !== journal) this.#flight = { journal, sent: [], bytes: 0, changes: 0 }
-    const flight = this.#flight
-    invariant(flight.sent.length < MOST_BLOCKS, '[paced-pipeline]: the blocks in flight are limited')
-    flight.sent.push(sent)
+    const parts: RecordPart[] = []
+    const contents: Content[] = []
+    let bytes = 0
+    for (const source of this.#inTurn()) {
+      if (bytes >= blockBytes || journal.rolled) break
+      const { tied } = source
+      const sources = tied ?? [source]
+      for (const each of sources) this.#dirty.delete(each)
+      if (sources.some((each) => transfers.isSending(each)) || !this.#hasRoom(flight, source)) {
+        for (const each of sources) this.#held.add(each)
+        continue
+      }
+      this.#isCopyDue = source.isLargeCopy !== true
+      const taken = sources.map((each) => partsOf(each, journal.key, partBytes))
+      if (source.tied !== tied) continue // One of the records could not be made, so none is written.
+      for (const [n, own] of taken.entries()) {
+        const last = own.at(-1)
+        if (last === undefined) continue
+        const each = must(sources[n], 'the source of a record')
+        let inBlock = own
+        if (tied || bytesOf(own) <= WHOLE_PARTS * partBytes)
+          contents.push({ source: each, sequence: last.sequence })
+        else {
+          // The first parts count as a small record. So no more transfers begin than the replicas can take.
+          const transfer = new Transfer(each, own, clock.now())
+          inBlock = transfer.takeParts(partBytes)
+          transfers.add(transfer)
+          contents.push({ transfer, bytes: bytesOf(inBlock), isLast: false })
+        }
+        for (const part of inBlock) parts.push(part)
+        bytes += bytesOf(inBlock)
+      }
+    }
+    if (parts.length === 0) return
+    invariant(flight.blocks < MOST_BLOCKS, '[paced-pipeline]: the blocks in flight are limited')
+    flight.blocks++
     flight.bytes += bytes
     flight.changes += changes
-    // A part of a large record fills its block, so the first part tells the size of the record.
-    journal.append(block, first.parts * first.bytes.length, parts, stamp).then(
+    flight.lastSentAt = clock.now()
+    this.#append(flight, parts, contents, changes)
+  }
+
+  /** Sends the next block of a transfer. */
+  #sendParts(flight: Flight): void {
+    const { transfer, parts } = flight.transfers.nextBlock()
+    this.#append(flight, parts, [{ transfer, bytes: bytesOf(parts), isLast: transfer.isSent }], undefined)
+    if (transfer.isSent) this.#releaseHeld()
+  }
+
+  /** The size of the largest transfer under way, if that is a large record. Otherwise 0. */
+  #largeBytesIn({ transfers }: Flight): number {
+    let most = 0
+    for (const { bytes } of transfers.all) most = Math.max(most, bytes)
+    return most >= LARGE_PARTS * this.#options.partBytes ? most : 0
+  }
+
+  /** Whether the source's records may begin in this journal. If not, it is rolled as soon as it can be [large-record-gets-room]. */
+  #hasRoom(flight: Flight, source: RecordSource): boolean {
+    const { partBytes, clock } = this.#options
+    const { journal, transfers } = flight
+    const bytes = source.largeBytes ?? 0
+    if (bytes < LARGE_PARTS * partBytes || journal.hasRoomFor(bytes)) return true
+    // A much shorter record may join one that is under way. Those that join get ever shorter, so the roll does come.
+    if (this.#largeBytesIn(flight) > 0)
+      return transfers.all.values().some(({ unsentBytes }) => 2 * bytes <= unsentBytes)
+    journal.roll()
+    if (flight.rollWait !== undefined) return flight.rollWait.isOver
+    const timer = clock.setTimer(ROLL_WAIT_MS, () => {
+      wait.isOver = true
+      this.#releaseHeld()
+      this.#schedule()
+    })
+    const wait = { timer, isOver: false }
+    flight.rollWait = wait
+    return false
+  }
+
+  #append(
+    flight: Flight,
+    parts: readonly RecordPart[],
+    contents: readonly Content[],
+    changes: number | undefined,
+  ): void {
+    const stamp = this.#options.stamp()
+    const sent: SentBlock = {
+      contents,
+      bytes: bytesOf(parts),
+      changes,
+      at: this.#options.clock.now(),
+      wasAlone: flight.sent.length === 0,
+      blockNumber: undefined,
+    }
+    flight.sent.push(sent)
+    flight.journal.append(encodeBlock(parts, stamp), this.#largeBytesIn(flight), parts, stamp).then(
       (blockNumber) => {
         sent.blockNumber = blockNumber
         // A block is reported only after all older blocks [acks-in-order].
@@ -290,17 +433,40 @@ export class Batcher {
     )
   }
 
-  #acknowledged(flight: Flight, { pieces, bytes, changes, at }: SentBatch, blockNumber: number): void {
-    const { clock, blockBytes } = this.#options
-    flight.bytes -= bytes
-    flight.changes -= changes
-    this.#endGap()
+  #acknowledged(
+    flight: Flight,
+    { contents, bytes, changes, at, wasAlone }: SentBlock,
+    blockNumber: number,
+  ): void {
     if (this.#isStopped) return
-    this.#measureJitter(clock.now() - at)
-    // Lingering gains little for a large block, whose cost is mostly its bytes.
-    if (bytes < blockBytes / 2) this.#startLinger(changes, clock.now() - at)
-    for (const { done } of pieces)
-      done?.source.acknowledged(done.sequence, flight.journal.key, blockNumber, bytes, done.blocks)
+    const { clock, blockBytes } = this.#options
+    const { journal, transfers } = flight
+    const tripMs = clock.now() - at
+    flight.acknowledgedAt = clock.now()
+    if (wasAlone) this.#idleTripMs = tripMs
+    if (changes === undefined) transfers.blockAcknowledged(bytes, tripMs - this.#idleTripMs)
+    else {
+      flight.blocks--
+      flight.bytes -= bytes
+      flight.changes -= changes
+      this.#endGap()
+      this.#measureJitter(tripMs)
+      // Lingering gains little for a large block, whose cost is mostly its bytes.
+      if (bytes < blockBytes / 2) this.#startLinger(changes, tripMs)
+    }
+    for (const content of contents) {
+      const { transfer } = content
+      if (transfer === undefined)
+        content.source.acknowledged(content.sequence, journal.key, blockNumber, bytes)
+      else if (content.isLast) {
+        transfers.finish(transfer)
+        this.#releaseHeld()
+        transfer.source.acknowledged(transfer.sequence, journal.key, blockNumber, bytes, transfer.blocks)
+      } else {
+        transfer.blocks.push(blockNumber)
+        transfer.acknowledgedBytes += content.bytes
+      }
+    }
     this.#schedule()
   }
 
@@ -309,42 +475,6 @@ export class Batcher {
     if (trips.push(tripMs) > TIMED_TRIPS) trips.shift()
     const steps = trips.slice(1).map((each, n) => Math.abs(each - must(trips[n], 'the trip before')))
     this.#jitterMs = steps.sort((a, b) => a - b)[(steps.length - 1) >> 1] ?? 0
-  }
-
-  /** Fills one block: first with parts that were left over, then with records of the actors in their turn. */
-  #gather(journal: BlockLog): readonly BatchedPart[] {
-    const { blockBytes } = this.#options
-    const pieces: BatchedPart[] = []
-    let bytes = 0
-    const room = (next: BatchedPart): boolean =>
-      pieces.length === 0 || bytes + next.part.bytes.length <= blockBytes
-    const add = (piece: BatchedPart): void => {
-      pieces.push(piece)
-      bytes += piece.part.bytes.length
-    }
-    invariant(this.#rest.length === 0 || this.#restJournal === journal, '[records-in-sequence]')
-    for (let next = this.#rest[0]; next !== undefined && room(next); next = this.#rest[0]) {
-      this.#rest.shift()
-      add(next)
-    }
-    for (const source of this.#inTurn()) {
-      if (this.#rest.length > 0 || bytes >= blockBytes || journal.rolled) break
-      this.#isCopyDue = source.isLargeCopy !== true
-      const { tied } = source
-      for (const each of tied ?? [source]) this.#dirty.delete(each)
-      const taken = (tied ?? [source]).flatMap((each) => piecesOf(each, journal.key))
-      if (source.tied !== tied) continue // One of the records could not be made, so none is written.
-      for (const piece of taken) {
-        // Tied records may make the block larger than `blockBytes` [tied-records-share-block].
-        if (tied || (this.#rest.length === 0 && room(piece))) add(piece)
-        else this.#rest.push(piece)
-      }
-    }
-    // If this block ends within the records of a source, those records span one more block.
-    if (this.#rest.length > 0 && pieces.at(-1)?.done === undefined)
-      must(this.#rest.at(-1)?.done, 'the last piece of a source').blocks++
-    this.#restJournal = this.#rest.length > 0 ? journal : undefined
-    return pieces
   }
 
   /**
@@ -365,10 +495,11 @@ export class Batcher {
   }
 }
 
-function piecesOf(source: RecordSource, journal: LogKey): readonly BatchedPart[] {
-  const pieces: BatchedPart[] = []
-  for (const record of source.take(journal)) for (const part of cut(record, PART_BYTES)) pieces.push({ part })
-  const last = pieces.pop()?.part
-  if (last !== undefined) pieces.push({ part: last, done: { source, sequence: last.sequence, blocks: 1 } })
-  return pieces
+function partsOf(source: RecordSource, journal: LogKey, partBytes: number): readonly RecordPart[] {
+  const parts: RecordPart[] = []
+  const wholeBytes = WHOLE_PARTS * partBytes
+  for (const record of source.take(journal))
+    for (const part of cut(record, record.body.length <= wholeBytes ? wholeBytes : partBytes))
+      parts.push(part)
+  return parts
 }

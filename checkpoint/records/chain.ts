@@ -25,11 +25,10 @@ const SKIPPED_PER_BYTE = 32
 /** An inventory rewrites its list of an actor's links with each new link, so n links cost about n² times this many bytes. */
 const LINK_BYTES = 16
 const FREE_LINKS = 16
-/**
- * Only patches of these sizes count as growth. For a smaller patch, a restore should not have to read a block. A larger patch
- * would stall a restore, because only a snapshot is decoded in slices.
- */
-const GROWING_BYTES = { least: 512, most: 1024 * 1024 } as const
+/** Only patches from this size on count as growth. For a smaller patch, a restore should not have to read a block. */
+const LEAST_GROWING_BYTES = 512
+/** A large patch with this share of the state's size is written as a snapshot. That costs little more, and frees the old chain. */
+const REWRITTEN_SHARE = 3 / 4
 
 export class Chain {
   readonly snapshotBytes: number
@@ -57,7 +56,7 @@ export class Chain {
 
   /** Counts the growth of `state`. Call this before `patch`, whose encoded size is `bytes`, is applied. */
   willPatch(state: object, patch: Patch, bytes: number): void {
-    const counts = bytes >= GROWING_BYTES.least && bytes <= GROWING_BYTES.most
+    const counts = bytes >= LEAST_GROWING_BYTES
     if (!counts && this.#grown === 0) return
     const growth = leastGrowthOf(state, patch, bytes)
     this.#grown = Math.max(0, this.#grown + (counts ? growth : Math.min(0, growth)))
@@ -72,6 +71,11 @@ export class Chain {
   /** Whether a snapshot is cheaper than a chain of `links` links (links.ts). */
   isTooScatteredWith(links: number): boolean {
     return links > FREE_LINKS + Math.sqrt((this.snapshotBytes + this.#grown) / LINK_BYTES)
+  }
+
+  /** Whether a patch of `bytes`, which {@link willPatch} has counted, replaces most of the state. */
+  isRewrittenBy(bytes: number): boolean {
+    return bytes >= REWRITTEN_SHARE * (this.snapshotBytes + this.#grown)
   }
 
   /** Whether a snapshot is cheaper than `records` further deltas with `bytes` together. */

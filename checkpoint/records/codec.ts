@@ -7,7 +7,7 @@ import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
 import { type OwnForm, writeValue } from '../cbor-writer.ts'
 import { isBytes } from '../realms.ts'
 import { checkUser } from './checked.ts'
-import { isPlain, type Patch } from './patches.ts'
+import { isPlain } from './patches.ts'
 import { contentOf, type MakeRef, Reference, referentOf } from './reference.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
@@ -53,10 +53,6 @@ export function encodeUser(value: unknown, root: string): Uint8Array {
 
 /** The patch of a call that did not change the state. */
 export const NO_PATCH = encode(undefined)
-
-/** The patch's shape is checked only when it is applied. */
-export const decodePatch = (bytes: Uint8Array, makeRef: MakeRef | undefined): Patch | undefined =>
-  decodeUser(bytes, makeRef) as Patch | undefined
 
 /**
  * CBOR has no form for half of a surrogate pair, a hole in a list, or an object without a prototype. Such a value is written as

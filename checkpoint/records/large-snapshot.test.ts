@@ -1,10 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { parseActorKey } from '../../mesh/ids.ts'
 import { CallTable } from './call-table.ts'
 import { encode } from './codec.ts'
-import { decodeLarge, encodeLarge, isLarge } from './large-snapshot.ts'
+import { decodeLarge, encodeLarge } from './large-snapshot.ts'
 import { Builder, encodePieces, weigh } from './pieces.ts'
+import { cut } from './records.ts'
 import { Reference } from './reference.ts'
+import { FORMATS, formatOf, ropeOf } from './rope.ts'
 import { atOnce, inSlices } from './slices.ts'
 
 const leaf = fc.oneof(
@@ -38,6 +41,8 @@ const { value } = fc.letrec((tie) => ({
 }))
 const calls = new CallTable().toData()
 
+const HEAD = { actor: parseActorKey('T/a'), incarnation: 1, epoch: 1, sequence: 1, kind: 'snapshot' } as const
+
 describe('large snapshots', () => {
   test('a value that was split into pieces and parts comes back unchanged', () => {
     fc.assert(
@@ -56,10 +61,10 @@ describe('large snapshots', () => {
             init: Uint8Array.of(7),
             keys: [['name', 9, 0, [[0, 'digest', Uint8Array.of(1), false, 2, 0]]]] as const,
           }
-          const parts = atOnce(encodeLarge(whole, piece, part))
-          expect(isLarge(parts)).toBe(true)
-          expect(parts.every(({ length }, n) => length === part || n === parts.length - 1)).toBe(true)
-          expect(atOnce(decodeLarge(parts, undefined))).toStrictEqual(whole)
+          const body = atOnce(encodeLarge(whole, piece, part))
+          const parts = cut({ head: HEAD, body }, part).map(({ bytes }) => bytes)
+          expect(formatOf(body)).toBe(FORMATS.snapshot)
+          expect(atOnce(decodeLarge(ropeOf(parts), undefined))).toStrictEqual(whole)
         },
       ),
     )
@@ -77,17 +82,18 @@ describe('large snapshots', () => {
     expect(back.state).toEqual({ all: ['0', '1', '2', '3', '4', '5', '6', '7', '8'] })
   })
 
-  test('no piece is much larger than requested, however large the value is', () => {
+  test('no encoded piece is much larger than requested, however large the value is, and a large array is not copied', () => {
     const note = 'x'.repeat(300)
     const state = {
       map: new Map(Array.from({ length: 2000 }, (_, n) => [`k${n}`, { n, note }])),
       nested: { deep: { bytes: new Float64Array(50_000), list: Array.from({ length: 3000 }, () => note) } },
     }
     const pieces = [...encodePieces(state, 10_000)]
-    expect(Math.max(...pieces.map(({ length }) => length))).toBeLessThan(12_000)
+    expect(Math.max(...pieces.map(({ bytes, isView }) => (isView ? 0 : bytes.length)))).toBeLessThan(12_000)
+    expect(pieces.find(({ isView }) => isView)?.bytes.buffer).toBe(state.nested.deep.bytes.buffer)
     expect(pieces.length).toBeGreaterThan(150)
     const builder = new Builder(undefined)
-    for (const piece of pieces) builder.add(piece)
+    for (const { bytes } of pieces) builder.add(bytes)
     expect(builder.value).toStrictEqual(state)
   })
 
@@ -120,9 +126,9 @@ describe('large snapshots', () => {
       unrecorded: undefined,
       version: 3,
     }
-    const parts = atOnce(encodeLarge(whole, 10, 20))
+    const parts = atOnce(encodeLarge(whole, 10, 20)).segments
     for (let count = 1; count < parts.length; count++)
-      expect(() => atOnce(decodeLarge(parts.slice(0, count), undefined))).toThrow()
+      expect(() => atOnce(decodeLarge(ropeOf(parts.slice(0, count)), undefined))).toThrow()
     let pauses = 0
     const pause = async (): Promise<void> => void pauses++
     expect(await inSlices(encodeLarge(whole, 10, 20), pause, () => pauses < 2)).toBe(undefined)

@@ -74,6 +74,11 @@ export class ChainEnd {
     return this.#last !== undefined && this.#nextLinkFrom === undefined
   }
 
+  /** The sequence of the oldest delta whose body is kept here, to be restated. Infinity if there is none. */
+  get keptFrom(): number {
+    return (this.#wholeTail ?? this.#tail)[0]?.[0] ?? Number.POSITIVE_INFINITY
+  }
+
   begin(sequence: number): void {
     this.#nextLinkFrom = sequence
   }
@@ -83,17 +88,23 @@ export class ChainEnd {
     this.#wholeTail?.push(delta)
   }
 
-  /** The records up to `sequence` are acknowledged. Those of the last `take` are in the blocks from `first` to `blockNumber`. */
-  acknowledged(journal: LogKey, epoch: number, sequence: number, first: number, blockNumber: number): void {
+  /** The records up to `sequence` are acknowledged. Those of the last `take` are in `earlierBlocks` and in `blockNumber`. */
+  acknowledged(
+    journal: LogKey,
+    epoch: number,
+    sequence: number,
+    earlierBlocks: readonly number[],
+    blockNumber: number,
+  ): void {
     if (this.#nextLinkFrom !== undefined) {
       if (sequence < this.#nextLinkFrom) return // [base-is-in-last-link]
       this.#nextLinkFrom = undefined
-      this.#last = { journal, epoch, sequence, blocks: [first], before: this.#last }
+      this.#last = { journal, epoch, sequence, blocks: [], before: this.#last }
     }
     const last = must(this.#last, 'the link that was acknowledged')
     last.sequence = sequence
-    for (let block = Math.max(first, (last.blocks.at(-1) ?? -1) + 1); block <= blockNumber; block++)
-      last.blocks.push(block)
+    for (const block of earlierBlocks) last.blocks.push(block)
+    if (last.blocks.at(-1) !== blockNumber) last.blocks.push(blockNumber)
     if (this.#tail.length > 0) this.#tail = this.#tail.filter(([each]) => each > sequence) // [base-is-acknowledged]
   }
 

@@ -158,10 +158,13 @@ function patchedText(text: string, pieces: readonly unknown[]): string {
   return spans.reduce((whole, { items, from, to }) => whole + items.slice(from, to), '')
 }
 
+/** By buffer, how many records or threads are still reading its bytes. No patch changes such a buffer [lent-bytes-stay]. */
+export const lentBuffers = new WeakMap<ArrayBufferLike, number>()
+
 /** Works in place if no item moves. Otherwise a replay would copy megabytes for each record that has changed one number. */
 function patchedBinary(old: Binary, pieces: readonly unknown[], owned?: WeakSet<object>): Binary {
   const spans = spansOf(old, pieces, isBinary)
-  let isInPlace = owned === undefined || owned.has(old)
+  let isInPlace = (owned === undefined || owned.has(old)) && !lentBuffers.get(old.buffer)
   let length = 0
   for (const { items, from, to } of spans) {
     if (items === old && from !== length) isInPlace = false

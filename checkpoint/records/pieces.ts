@@ -3,8 +3,9 @@
 //
 //     [ITEMS, values]    the next values in the current container; in objects and Maps key, value, key, value…
 //     [OPEN, kind]       the next value is a container with pieces of its own, up to its [CLOSE]
-//     [BYTES, type, n]   the next value is a typed array of n bytes, which follow in [CHUNK, bytes]
+//     [BYTES, type, n]   the next value is a typed array of n bytes, which follow as they are, in one piece or several
 
+import { must } from '../../mesh/invariant.ts'
 import { anything, count, list } from '../shapes.ts'
 import { decodeUser, encode } from './codec.ts'
 import { isPlain } from './patches.ts'
@@ -14,7 +15,6 @@ const ITEMS = 0
 const OPEN = 1
 const CLOSE = 2
 const BYTES = 3
-const CHUNK = 4
 
 /** `bare`: an object without a prototype. */
 type ContainerKind = 'array' | 'object' | 'bare' | 'map' | 'set'
@@ -23,14 +23,21 @@ type ValuePiece =
   | readonly [typeof OPEN, ContainerKind]
   | readonly [typeof CLOSE]
   | readonly [typeof BYTES, string, number]
-  | readonly [typeof CHUNK, Uint8Array]
+
+/** `isView`: `bytes` are a whole typed array of the value itself. Otherwise they are the output of an encoder. */
+export interface Piece {
+  readonly bytes: Uint8Array
+  readonly isView: boolean
+}
+
+const pieceOf = (piece: ValuePiece): Piece => ({ bytes: encode(piece), isView: false })
 
 /** Approximate size of a piece: a few milliseconds of work if it consists of many small objects. */
 export const PIECE_BYTES = 128 * 1024
 
-type MakeView = (bytes: Uint8Array<ArrayBuffer>) => ArrayBufferView
+type MakeView = (bytes: { readonly buffer: ArrayBufferLike }) => ArrayBufferView
 const ARRAYS: Readonly<Record<string, MakeView>> = {
-  Uint8Array: (bytes) => bytes,
+  Uint8Array: ({ buffer }) => new Uint8Array(buffer),
   Buffer: ({ buffer }) => Buffer.from(buffer),
   Uint8ClampedArray: ({ buffer }) => new Uint8ClampedArray(buffer),
   Int8Array: ({ buffer }) => new Int8Array(buffer),
@@ -45,22 +52,22 @@ const ARRAYS: Readonly<Record<string, MakeView>> = {
 }
 
 /** Encodes a value piece by piece. The codec must accept the value. */
-export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generator<Uint8Array, void> {
+export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generator<Piece, void> {
   let items: unknown[] = []
   let weight = 0
-  function* flush(): Generator<Uint8Array, void> {
+  function* flush(): Generator<Piece, void> {
     if (items.length === 0) return
-    yield encode([ITEMS, items] satisfies ValuePiece)
+    yield pieceOf([ITEMS, items])
     items = []
     weight = 0
   }
   // One loop for all children: making a generator for each child would take as long as encoding the child.
-  function* visit(children: Iterable<unknown>): Generator<Uint8Array, void> {
+  function* visit(children: Iterable<unknown>): Generator<Piece, void> {
     for (const item of children) {
       const bytes = weigh(item, pieceBytes)
       if (bytes > pieceBytes && isDivisible(item)) {
         yield* flush()
-        yield* ArrayBuffer.isView(item) ? chunks(item, pieceBytes) : container(item)
+        yield* ArrayBuffer.isView(item) ? typedArray(item) : container(item)
         continue
       }
       items.push(item)
@@ -68,21 +75,20 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
       if (weight >= pieceBytes) yield* flush()
     }
   }
-  function* container(item: object): Generator<Uint8Array, void> {
-    yield encode([OPEN, kindOf(item)] satisfies ValuePiece)
+  function* container(item: object): Generator<Piece, void> {
+    yield pieceOf([OPEN, kindOf(item)])
     yield* visit(childrenOf(item))
     yield* flush()
-    yield encode([CLOSE] satisfies ValuePiece)
+    yield pieceOf([CLOSE])
   }
   yield* visit([value])
   yield* flush()
 }
 
-function* chunks(view: ArrayBufferView, pieceBytes: number): Generator<Uint8Array, void> {
-  const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
-  yield encode([BYTES, view.constructor.name, bytes.length] satisfies ValuePiece)
-  for (let at = 0; at < bytes.length; at += pieceBytes)
-    yield encode([CHUNK, bytes.subarray(at, at + pieceBytes)] satisfies ValuePiece)
+function* typedArray(view: ArrayBufferView): Generator<Piece, void> {
+  yield pieceOf([BYTES, view.constructor.name, view.byteLength])
+  if (view.byteLength > 0)
+    yield { bytes: new Uint8Array(view.buffer, view.byteOffset, view.byteLength), isView: true }
 }
 
 /** Rebuilds a value from its pieces, which must arrive in order. */
@@ -90,7 +96,8 @@ export class Builder {
   readonly #makeRef: MakeRef | undefined
   #bytesLeft: number
   readonly #open: Container[] = []
-  #bytes: { readonly view: MakeView; readonly bytes: Uint8Array<ArrayBuffer>; at: number } | undefined
+  /** The typed array whose bytes come next. `bytes` is allocated for the first piece that has only some of them. */
+  #array: { readonly view: MakeView; readonly length: number; bytes?: Uint8Array; at: number } | undefined
   #value: { readonly value: unknown } | undefined
 
   /**
@@ -102,8 +109,17 @@ export class Builder {
     this.#bytesLeft = most
   }
 
-  /** Throws if `bytes` are not a result of {@link encodePieces}. */
+  /** The next piece has bytes of a typed array, so it may be split anywhere. */
+  get isInArray(): boolean {
+    return this.#array !== undefined
+  }
+
+  /**
+   * Throws if `bytes` are not a result of {@link encodePieces}. If they are a whole typed array and fill their buffer, the value
+   * takes that buffer without a copy.
+   */
   add(bytes: Uint8Array): void {
+    if (this.isInArray) return this.#fillArray(bytes)
     const piece = decodeUser(bytes, this.#makeRef) as ValuePiece
     if (piece[0] === ITEMS) for (const item of list(anything)(piece[1])) this.#put(item)
     else if (piece[0] === OPEN) {
@@ -116,9 +132,9 @@ export class Builder {
       if (view === undefined) throw new Error(`there is no typed array ${piece[1]}`)
       if (count(piece[2]) > this.#bytesLeft) throw new Error(`a typed array of ${piece[2]} bytes in fewer`)
       this.#bytesLeft -= piece[2]
-      this.#bytes = { view, bytes: new Uint8Array(piece[2]), at: 0 }
-      this.#chunk(new Uint8Array()) // an empty array is complete at once
-    } else this.#chunk(piece[1])
+      this.#array = { view, length: piece[2], at: 0 }
+      if (piece[2] === 0) this.#fillArray(new Uint8Array())
+    } else throw new TypeError('a piece of no kind that is known here')
   }
 
   get isComplete(): boolean {
@@ -131,14 +147,15 @@ export class Builder {
     return this.#value.value
   }
 
-  #chunk(chunk: Uint8Array): void {
-    const into = this.#bytes
-    if (into === undefined) throw new TypeError('a chunk that belongs to no typed array')
-    into.bytes.set(chunk, into.at)
-    into.at += chunk.length
-    if (into.at < into.bytes.length) return
-    this.#bytes = undefined
-    this.#put(into.view(into.bytes))
+  #fillArray(piece: Uint8Array): void {
+    const array = must(this.#array, 'a typed array that has begun')
+    const isWhole = piece.length === array.length && piece.buffer.byteLength === array.length
+    array.bytes ??= isWhole ? piece : new Uint8Array(array.length)
+    if (array.bytes !== piece) array.bytes.set(piece, array.at)
+    array.at += piece.length
+    if (array.at < array.length) return
+    this.#array = undefined
+    this.#put(array.view(array.bytes))
   }
 
   #put(value: unknown): void {

@@ -4,7 +4,7 @@
 //
 // The header has the stamp of the block, and for each record its actor, numbers, length and kind. So an
 // inventory or a history can be built without decoding a body. A body that is larger than a part is split into several
-// entries, in one block or in consecutive ones. A record counts only if all its parts are there, so a journal that is
+// entries, between which other actors' records may lie. A record counts only if all its parts are there, so a journal that is
 // cut in the middle of a record ends before it.
 
 import { must } from '../../mesh/invariant.ts'
@@ -36,12 +36,13 @@ import {
 } from './call-table.ts'
 import { decode, encode } from './codec.ts'
 import { type KeyTableData, keyTableData, type SettledKey } from './key-table.ts'
+import { type Bytes, FORMATS, formatOf, isRope, joined, RopeReader, RopeWriter } from './rope.ts'
 import { type TaskQueueChange, type TaskQueueData, taskQueueChange, taskQueueData } from './task-queue.ts'
 
 const VERSION = 4
 const PREFIX_BYTES = 5
-/** Small enough for other records to pass between the parts of a large snapshot, large enough that there are few parts. */
-export const PART_BYTES = 1024 * 1024
+/** A link of 2 Mbit/s carries a part in half a second, and a small record waits behind two parts at least (transfers.ts). */
+export const PART_BYTES = 128 * 1024
 
 /** Reads an item of a tuple that is missing at the end, or null before a later item. */
 const maybe = <Value>(read: ShapeReader<Value>) => optional(nullable(read))
@@ -164,7 +165,7 @@ export interface SnapshotBody {
 
 /** A call with its change, or a change of the task queue without a call. */
 export interface DeltaBody {
-  readonly patches: Uint8Array
+  readonly patches: Bytes
   readonly calls: readonly SettledCall[]
   readonly taskQueue: readonly TaskQueueChange[]
   /** The entry for the key table, if the call has an idempotency key or a session. */
@@ -180,7 +181,7 @@ export interface DeltaBody {
 }
 
 /** An earlier delta that a later delta repeats (links.ts). */
-export type Restated = readonly [sequence: number, body: Uint8Array]
+export type Restated = readonly [sequence: number, body: Bytes]
 
 /** The note of a delta or folded change that stands for a record of `kind`. A history then shows that kind, and not a call. */
 export const upkeepNote = (kind: RecordKind): string => `#${kind} `
@@ -194,9 +195,7 @@ export type Note = string | readonly FoldedChange[]
 /** A record ready to be put into a block. */
 export interface EncodedRecord {
   readonly head: RecordHead
-  readonly body: Uint8Array
-  /** Replaces `body` if the record was encoded in parts, as a large snapshot is. */
-  readonly parts?: readonly Uint8Array[]
+  readonly body: Bytes
   readonly note?: Note | undefined
   readonly tags?: Tags | undefined
 }
@@ -297,7 +296,24 @@ export function snapshotOf<State>(
   }
 }
 
-export function encodeDelta(delta: DeltaBody): Uint8Array {
+const NOTHING = new Uint8Array()
+
+/**
+ * A delta with a large patch is a rope, so that the patch is not copied. Its frames are the delta without its patch and without
+ * the bodies that it restates, then the patch, and then those bodies.
+ */
+export function encodeDelta(delta: DeltaBody): Bytes {
+  const { patches, restated } = delta
+  if (!isRope(patches) && !restated?.some(([, body]) => isRope(body))) return encodeSmallDelta(delta)
+  const writer = new RopeWriter(FORMATS.delta, PART_BYTES)
+  const sequences = restated?.map(([sequence]): Restated => [sequence, NOTHING])
+  writer.frame(encodeSmallDelta({ ...delta, patches: NOTHING, restated: sequences }))
+  writer.sharedFrame(patches)
+  for (const [, body] of restated ?? []) writer.sharedFrame(body)
+  return writer.finish()
+}
+
+function encodeSmallDelta(delta: DeltaBody): Uint8Array {
   const { patches, calls, taskQueue, key, restated, unrecorded, isHandOver, fields } = delta
   const lines = calls.map(
     ({ caller, n, path, lowWaterMarks: { own, all, confirmed }, result, retryOf }): SettledCallLine => {
@@ -355,7 +371,16 @@ const deltaFields = tuple<DeltaLine>(
 )
 
 /** Throws if `body` is not a delta's body. */
-export function decodeDelta(body: Uint8Array): DeltaBody {
+export function decodeDelta(body: Bytes): DeltaBody {
+  if (formatOf(body) !== FORMATS.delta) return decodeSmallDelta(joined(body))
+  const reader = new RopeReader(body)
+  const delta = decodeSmallDelta(joined(reader.frame()))
+  const patches = reader.frame()
+  const restated = delta.restated?.map(([sequence]): Restated => [sequence, reader.frame()])
+  return { ...delta, patches, restated }
+}
+
+function decodeSmallDelta(body: Uint8Array): DeltaBody {
   const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isHandOver, fields] = deltaFields(
     decode(body),
   )
@@ -386,12 +411,14 @@ export interface RecordPart extends RecordHead, Pick<EncodedRecord, 'note' | 'ta
   readonly bytes: Uint8Array
 }
 
-/** Splits a record into parts of at most `partBytes`, unless it was encoded in parts. */
+/** Splits a record into parts of at most `partBytes`, which are views of its body. */
 export function cut(
-  { head, body, parts, note, tags }: EncodedRecord,
+  { head, body, note, tags }: EncodedRecord,
   partBytes = PART_BYTES,
 ): readonly RecordPart[] {
-  const all = parts ?? slices(body, partBytes)
+  const all = isRope(body)
+    ? body.segments.flatMap((each) => slices(each, partBytes))
+    : slices(body, partBytes)
   // Field by field: a part is made for every call, and spreading `head` takes several times as long.
   const { actor, incarnation, epoch, sequence, kind } = head
   return all.map((bytes, part) => ({

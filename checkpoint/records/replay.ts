@@ -4,12 +4,13 @@
 import { must } from '../../mesh/invariant.ts'
 import { CallTable } from './call-table.ts'
 import { Chain } from './chain.ts'
-import { decodePatch, decodeUser, NO_PATCH } from './codec.ts'
+import { decodeUser, NO_PATCH } from './codec.ts'
 import { type ActorEpoch, headerOf } from './journal-inventory.ts'
 import { kept } from './kept.ts'
 import { KeyTable, slicesOf } from './key-table.ts'
-import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
-import { patched } from './patches.ts'
+import { decodeLarge, type LargeSnapshot } from './large-snapshot.ts'
+import { decodePatch, decodingValue } from './large-value.ts'
+import { type Patch, patched } from './patches.ts'
 import { PIECE_BYTES } from './pieces.ts'
 import {
   type BlockEntry,
@@ -22,6 +23,7 @@ import {
   type Tags,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
+import { type Bytes, FORMATS, formatOf, joined, ropeOf } from './rope.ts'
 import { atOnce, type Sliced } from './slices.ts'
 import { TaskQueue } from './task-queue.ts'
 
@@ -85,7 +87,7 @@ const DELTA_WORK = 1024
 
 interface AssembledRecord {
   readonly entry: BlockEntry
-  readonly parts: readonly Uint8Array[]
+  readonly body: Bytes
 }
 
 /**
@@ -108,10 +110,11 @@ export function* replaying(
 ): Sliced<ReplayedActor | undefined> {
   const [first, ...records] = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo)
   if (first === undefined || first.entry.kind === 'delta') return undefined
-  const { parts } = first
-  const snapshot = isLarge(parts) ? yield* decodeLarge(parts, makeRef) : decodeSmall(joined(parts), makeRef)
+  const { body } = first
+  const isLarge = formatOf(body) === FORMATS.snapshot
+  const snapshot = isLarge ? yield* decodeLarge(body, makeRef) : decodeSmall(joined(body), makeRef)
   let { state, unrecorded, fields = [] } = snapshot
-  let bytes = parts.reduce((sum, { length }) => sum + length, 0)
+  let bytes = body.length
   let work = 0
   const chain = new Chain(bytes)
   for (const { length } of blocks) chain.addBlock(length)
@@ -127,7 +130,7 @@ export function* replaying(
   let { kind } = last
   let endsWithCall = isWrittenForCall(first.entry)
   for (const record of records)
-    for (const [sequence, delta, size] of unfolded(record.entry, joined(record.parts))) {
+    for (const [sequence, delta, size] of unfolded(record.entry, record.body)) {
       chain.add(1, size)
       bytes += delta.patches.length
       work += delta.patches.length + DELTA_WORK
@@ -135,7 +138,7 @@ export function* replaying(
         yield undefined
         work = 0
       }
-      const patch = decodePatch(delta.patches, makeRef)
+      const patch = (yield* decodingValue(delta.patches, makeRef)) as Patch | undefined
       if (patch !== undefined) {
         chain.willPatch(state, patch, delta.patches.length)
         state = patched(state, patch) as object
@@ -194,11 +197,10 @@ export function* restating(
   const deltas: Restated[] = []
   for (const [n, record] of records.entries()) {
     if ((n + 1) % HEADERS_PER_SLICE === 0) yield undefined
-    const text = joined(record.parts)
-    const { restated, ...own } = decodeDelta(text)
+    const { restated, ...own } = decodeDelta(record.body)
     for (const each of restated ?? []) deltas.push(each)
     // Leave out empty deltas. Otherwise each compaction would add one more to those that are restated.
-    if (!isEmpty(own)) deltas.push([record.entry.sequence, restated ? encodeDelta(own) : text])
+    if (!isEmpty(own)) deltas.push([record.entry.sequence, restated ? encodeDelta(own) : record.body])
   }
   return { deltas, tags: last.tags, hasQuotes: records.some(({ entry }) => entry.tags?.hasQuotes) }
 }
@@ -206,12 +208,13 @@ export function* restating(
 const isEmpty = ({ patches, calls, taskQueue, key, unrecorded, fields }: DeltaBody): boolean =>
   calls.length + taskQueue.length === 0 &&
   !(key ?? unrecorded ?? fields) &&
-  Buffer.compare(patches, NO_PATCH) === 0
+  patches.length === NO_PATCH.length &&
+  Buffer.compare(joined(patches), NO_PATCH) === 0
 
 /** The deltas that a record restates, and then the record's own delta. */
 function* unfolded(
   { sequence }: BlockEntry,
-  text: Uint8Array,
+  text: Bytes,
 ): Iterable<readonly [sequence: number, delta: DeltaBody, bytes: number]> {
   const own = decodeDelta(text)
   let bytes = text.length
@@ -254,9 +257,6 @@ function decodeSmall(body: Uint8Array, makeRef: MakeRef | undefined): LargeSnaps
   return { ...snapshot, state: decodeUser(snapshot.state, makeRef) as object }
 }
 
-const joined = (parts: readonly Uint8Array[]): Uint8Array =>
-  (parts.length === 1 && parts[0]) || Buffer.concat(parts)
-
 /** Decoding the headers of this many blocks takes a millisecond, or some tens if they are crowded. */
 const HEADERS_PER_SLICE = 256
 
@@ -273,7 +273,8 @@ function* wholeRecords(life: ActorEpoch, blocks: readonly Uint8Array[]): Sliced<
       previous = entry
       parts.push(block.subarray(entry.offset, entry.offset + entry.length))
       // The blocks may begin in the middle of a record that is older than the snapshot, and stays incomplete.
-      if (entry.part === entry.parts - 1 && parts.length === entry.parts) whole.push({ entry, parts })
+      if (entry.part === entry.parts - 1 && parts.length === entry.parts)
+        whole.push({ entry, body: (parts.length === 1 && parts[0]) || ropeOf(parts) })
     }
   }
   return whole

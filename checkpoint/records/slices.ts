@@ -24,6 +24,12 @@ export function atOnce<Result>(work: Sliced<Result>): Result {
 }
 
 /** Runs slice by slice, with a pause after each. If `isWanted` returns false, it stops there and resolves with undefined. */
+export function inSlices<Result>(work: Sliced<Result>, pause: () => Promise<void>): Promise<Result>
+export function inSlices<Result>(
+  work: Sliced<Result>,
+  pause: () => Promise<void>,
+  isWanted: () => boolean,
+): Promise<Result | undefined>
 export async function inSlices<Result>(
   work: Sliced<Result>,
   pause: () => Promise<void>,

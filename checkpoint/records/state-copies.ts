@@ -10,9 +10,10 @@
 
 import { invariant } from '../../mesh/invariant.ts'
 import type { Chain } from './chain.ts'
-import { decodePatch } from './codec.ts'
+import { decodePatch } from './large-value.ts'
 import { type Patch, patched } from './patches.ts'
 import type { MakeRef } from './reference.ts'
+import type { Bytes } from './rope.ts'
 
 /** Applying a small patch takes about as long as copying containers of a state with this many bytes. */
 const PATCH_WORK_BYTES = 1000
@@ -78,7 +79,7 @@ export class StateCopies {
   }
 
   /** Applies an encoded patch, as a replay does. `stateBytes`: about the size of the encoded state. */
-  apply(bytes: Uint8Array, makeRef: MakeRef | undefined, stateBytes: number, chain?: Chain): void {
+  apply(bytes: Bytes, makeRef: MakeRef | undefined, stateBytes: number, chain?: Chain): void {
     const patch = decodePatch(bytes, makeRef)
     if (patch === undefined) return
     chain?.willPatch(this.#newest.state, patch, bytes.length)
@@ -88,7 +89,8 @@ export class StateCopies {
     for (const copy of this.#older) {
       copy.missed?.push(patch)
       copy.missedBytes += bytes.length + PATCH_WORK_BYTES
-      if (copy.missedBytes > stateBytes) copy.missed = undefined
+      // A copy that has missed half of the state's size would only keep old arrays in memory.
+      if (copy.missedBytes > stateBytes || bytes.length > stateBytes / 2) copy.missed = undefined
     }
     this.prune()
   }

@@ -21,7 +21,7 @@ async function written() {
   await journal.close()
   const whole = await readFile(paths[0])
   const flipped = (at: number) => whole.map((byte, i) => (i === at ? byte ^ 1 : byte))
-  return { paths, whole, flipped, last: whole.lastIndexOf('AMF5') }
+  return { paths, whole, flipped, last: whole.lastIndexOf('AMF6') }
 }
 
 test('[sync-both-files] hardStateNotSynced: a change is synced in both files before it is acknowledged', async () => {

@@ -684,8 +684,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       key,
       class: journalClass,
       rolled: false,
-      append: (block, recordBytes) =>
-        this.#inJournal(key, (token) => ({ type: 'appendJournal', token, journal: key, block, recordBytes })),
+      append: (block, largeBytes) =>
+        this.#inJournal(key, (token) => ({ type: 'appendJournal', token, journal: key, block, largeBytes })),
       confirm: () => this.#inJournal(key, (token) => ({ type: 'confirmJournal', token, journal: key })),
     }
     this.#journals.set(key, journal)

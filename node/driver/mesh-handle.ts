@@ -65,9 +65,9 @@ export interface OpenJournal {
    * block's number when a majority of the replicas has it on disk. Rejects with {@link Fenced} if this boot lost
    * its journals; then nobody knows whether the block survives. Never settles if the journal was rolled and closed
    * without the block: its records must then be written again into the next journal.
-   * `recordBytes` is about the size of a record of which the block has a part. The journal makes room for all of it.
+   * `largeBytes` is the size of a large record that is being written meanwhile. The journal is not rolled for its size then.
    */
-  append(block: Uint8Array, recordBytes?: number): Promise<number>
+  append(block: Uint8Array, largeBytes?: number): Promise<number>
   /** Starts a confirmation round. Resolves when a majority of the replicas has said that the log is not sealed. */
   confirm(): Promise<void>
   /** True once the journal was rolled: then append to `journal(class)` again instead. */

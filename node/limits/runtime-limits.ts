@@ -2,6 +2,7 @@
 
 import { MAX_ANSWER_BYTES } from '../../checkpoint/records/key-table.ts'
 import { PIECE_BYTES } from '../../checkpoint/records/pieces.ts'
+import { PART_BYTES } from '../../checkpoint/records/records.ts'
 
 export interface RuntimeLimits {
   /** Waiting and running calls per actor. More are refused, because the actor would never catch up with such a long queue. */
@@ -16,7 +17,7 @@ export interface RuntimeLimits {
   readonly watchLimit: number
   /** The encoded values and inputs of all watches at a host. Beyond that, the largest ones end. */
   readonly watchBytes: number
-  /** Encoded size of a call's arguments, of its result and of its change, which must fit into one frame. */
+  /** Encoded size of a call's arguments, and of its result, which must fit into one frame. */
   readonly maxBytes: number
   /** An actor is passivated after this time without a call, unless its type says otherwise. 0: never. */
   readonly idleMs: number
@@ -34,6 +35,8 @@ export interface RuntimeLimits {
   readonly largeBytes: number
   /** …of about this size each. */
   readonly sliceBytes: number
+  /** A large record is written in parts of this size, between which other records pass. */
+  readonly partBytes: number
 }
 
 export const defaultLimits: RuntimeLimits = {
@@ -59,6 +62,7 @@ export const defaultLimits: RuntimeLimits = {
   // Encoding this much takes some milliseconds, as a slice does.
   largeBytes: 256 * 1024,
   sliceBytes: PIECE_BYTES,
+  partBytes: PART_BYTES,
 }
 
 /** About the memory that an unanswered call takes, in bytes. */

@@ -81,7 +81,7 @@ export class Workload {
         idleMs,
         ...this.#profile.limits,
         ...(this.#profile.isChained && { smallBytes: 0 }),
-        ...(isSliced && { largeBytes: 0, sliceBytes: 24 }),
+        ...(isSliced && { largeBytes: 0, sliceBytes: 24, partBytes: 192 }),
       },
     })
     this.runtimes.set(peer.id, runtime)

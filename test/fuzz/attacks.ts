@@ -72,7 +72,7 @@ function patched(patches: readonly unknown[], calls: readonly SettledCall[] = []
       ...part,
       sequence: 2,
       kind: 'delta',
-      bytes: encodeDelta({ patches: cbor(patches), calls, taskQueue: [] }),
+      bytes: encodeDelta({ patches: cbor(patches), calls, taskQueue: [] }) as Uint8Array,
     },
   ]
   return Buffer.from(encodeBlock(records))
@@ -145,6 +145,6 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
   },
   'archive-markers': ofArchive,
   'archive-leases': ofArchive,
-  'hard-state-file': { 'headers that claim the rest': claims('AMF5', Buffer.from(noHardState)) },
+  'hard-state-file': { 'headers that claim the rest': claims('AMF6', Buffer.from(noHardState)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },
 }

@@ -55,15 +55,15 @@ export const entries: Envelope = (bytes) => {
 
 /** After `skipped` bytes, frames that begin with their length. */
 export const frames =
-  (skipped: number): Envelope =>
+  (skipped: number, lengthBytes = 4): Envelope =>
   (bytes) => {
     const parts: Buffer[] = []
     for (let at = skipped; at < bytes.length; at += parts.at(-1)!.length) {
-      const length = bytes.readUInt32BE(at)
-      at += 4
+      const length = bytes.readUIntBE(at, lengthBytes)
+      at += lengthBytes
       parts.push(bytes.subarray(at, at + length))
     }
-    const framed = (part: Buffer): Buffer[] => [uint32(part.length), part]
+    const framed = (part: Buffer): Buffer[] => [Buffer.alloc(lengthBytes - 4), uint32(part.length), part]
     return {
       parts,
       join: (changed) => Buffer.concat([bytes.subarray(0, skipped), ...changed.flatMap(framed)]),

@@ -158,6 +158,9 @@ export class Activation {
   get isComputing(): boolean {
     return this.#live?.executor.isComputing === true
   }
+  get isStoring(): boolean {
+    return this.#init.services.journals.isTransferring(this.entry.key)
+  }
   get isLeaving(): boolean {
     return this.#life.isLeaving
   }

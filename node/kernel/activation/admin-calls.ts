@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { isEnding, isTaken } from '../../../checkpoint/records/records.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { CodedError, MeshError } from '../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../call/call-errors.ts'
@@ -24,7 +25,6 @@ import { quarantinedError, workOf } from './poison-checks.ts'
 import {
   deletionOf,
   EXISTS,
-  encodeWithin,
   endTrial,
   optionsOfAdminCall,
   type Replacement,
@@ -150,7 +150,7 @@ async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal):
   // An actor keeps its constructor's arguments, unless those are for another version of the class, or this is an import.
   const keepsInit = log.living?.version === parts.info.version && call.frame.method !== IMPORT
   const stored = keepsInit ? { ...replacement.stored, init: log.living.init } : replacement.stored
-  const patches = encodeWithin(services, replacing(stored.state))
+  const patches = replacing(stored.state)
   // Announce the version before the record, so that no host with an older class gets this state [owner-can-read-state].
   await services.reports.announce(entry, stored.version, signal)
   const isWanted = (): boolean => !signal.aborted && call.isQueued && services.clock.now() < call.deadline
@@ -172,7 +172,7 @@ async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal):
   }
 }
 
-function replace(call: PendingCall, parts: Parts, replacement: Replacement, patches: Uint8Array): void {
+function replace(call: PendingCall, parts: Parts, replacement: Replacement, patches: Bytes): void {
   const { log, services } = parts
   const { entry } = log
   const { stored, label } = replacement
@@ -200,7 +200,7 @@ function commit(
   log: ActorLog,
   changes: readonly TaskQueueChange[],
   label = `${frame.method} `,
-  patches?: Uint8Array,
+  patches?: Bytes,
 ): void {
   const settled = { ...frame.id, lowWaterMarks: frame.lowWaterMarks, result: encode(log.sequence + 1) }
   log.commit(patches, settled, changes, false, label)

@@ -12,6 +12,9 @@
 // - [checkpointed-call-outlives-caller] Such a call goes on if its caller dies. A cancellation, a time-out that the caller has
 //   set, or an admin call ends it, after its next checkpoint is stored. So does the end of its lease while the caller lives,
 //   because a cancellation can get lost in a failover.
+// - [one-checkpoint-under-way] Under a relaxed durability, the next run begins while the checkpoint is being stored. The checkpoint
+//   after it waits for that. So a crash undoes two runs at most, and unwritten checkpoints do not pile up in memory. All that the
+//   next run tells others waits at the output gate, as ever.
 // - [progress-clears-blame] A checkpoint that changes the state ends the poison check of its call.
 // - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
 
@@ -61,8 +64,8 @@ export function noteProgress(
 }
 
 /**
- * Resolves when the checkpoint is durable, and the method may run again. Rejects if the call ends here, and never settles if it
- * moves.
+ * Resolves when the method may run again: once the checkpoint is durable, or at once under a relaxed durability. Rejects if the call
+ * ends here, and never settles if it moves.
  */
 export async function passCheckpoint(
   parts: CheckpointParts,
@@ -70,25 +73,45 @@ export async function passCheckpoint(
   run: WriteRun,
   outcome: MethodSuccess,
 ): Promise<void> {
-  const { pending, services, log } = parts
+  const { info, services, log } = parts
+  const { method, durability } = call.frame
+  const isRelaxed = durability === undefined && info.relaxed(method) !== undefined
+  if (isRelaxed) await log.whenDurable(run.base) // [one-checkpoint-under-way]
   await record(parts, call, run, outcome)
+  const clearsBlame = outcome.patches !== undefined && call.endPoisonCheck !== undefined
+  if (isRelaxed && !clearsBlame && nextStep(parts, call) === 'run') return
   await log.whenDurable(log.sequence)
-  if (outcome.patches !== undefined && call.endPoisonCheck !== undefined) {
-    call.endPoisonCheck()
+  if (clearsBlame) {
+    call.endPoisonCheck?.()
     call.endPoisonCheck = undefined
     await services.poisonChecks.deregistered() // [progress-clears-blame]: the very next run may meet a crash.
   }
-  const now = services.clock.now()
-  if (now >= call.deadline) call.cancellation.cancel()
-  if (call.cancellation.isCancelled) throw call.cancellation.signal.reason
-  if (Iterator.from(pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now))
-    throw endedByAdmin(call.frame)
+  switch (nextStep(parts, call)) {
+    case 'run':
+      return
+    case 'cancel':
+      call.cancellation.cancel()
+      throw call.cancellation.signal.reason
+    case 'yieldToAdmin':
+      throw endedByAdmin(call.frame)
+    case 'park':
+      call.isParked = true // [call-moves-at-checkpoint]
+      call.awaitsMove = true
+      parts.parked()
+      await new Promise(() => {})
+  }
+}
+
+/** What the call does after a checkpoint. For all but `run`, the checkpoint has to be durable first. */
+function nextStep(parts: CheckpointParts, call: ResumableCall): 'run' | 'cancel' | 'yieldToAdmin' | 'park' {
+  const now = parts.services.clock.now()
+  if (now >= call.deadline || call.cancellation.isCancelled) return 'cancel'
+  if (
+    Iterator.from(parts.pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now)
+  )
+    return 'yieldToAdmin'
   const isLong = now - (call.runsSince ?? now) >= LONG_CALL_MS
-  if (goesOn(parts, call) && !(isLong && parts.isMoving())) return
-  call.isParked = true // [call-moves-at-checkpoint]
-  call.awaitsMove = true
-  parts.parked()
-  await new Promise(() => {})
+  return goesOn(parts, call) && !(isLong && parts.isMoving()) ? 'run' : 'park'
 }
 
 const goesOn = ({ isOver }: WriteParts, call: ResumableCall): boolean =>

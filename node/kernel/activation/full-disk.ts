@@ -10,9 +10,11 @@
 //   discarded, it would repeat its outside effects for as long as the disk is full.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { decodePatch, encode } from '../../../checkpoint/records/codec.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { growthOf } from '../../../checkpoint/records/growth.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { typeOfActor } from '../../../mesh/ids.ts'
 import type { Quota } from '../../driver/quota.ts'
@@ -104,7 +106,7 @@ export class FreedSpace {
   #bytes = 0
 
   /** Call this before `patches` are applied to `state`. */
-  count(state: object, patches: Uint8Array | undefined, makeRef: MakeRef): void {
+  count(state: object, patches: Bytes | undefined, makeRef: MakeRef): void {
     this.#bytes = Math.max(0, this.#bytes - growthBy(state, patches, makeRef))
   }
 
@@ -119,7 +121,7 @@ export class FreedSpace {
 /** Whether a change makes the actor smaller, counting its state and its task queue. */
 export function shrinks(
   state: object,
-  patches: Uint8Array | undefined,
+  patches: Bytes | undefined,
   tasks: readonly TaskQueueChange[],
   makeRef: MakeRef,
 ): boolean {
@@ -127,7 +129,7 @@ export function shrinks(
   return growth.reduce((sum, bytes) => sum + bytes, growthBy(state, patches, makeRef)) < 0
 }
 
-function growthBy(state: object, patches: Uint8Array | undefined, makeRef: MakeRef): number {
+function growthBy(state: object, patches: Bytes | undefined, makeRef: MakeRef): number {
   const patch = patches && decodePatch(patches, makeRef)
   return patch ? growthOf(state, patch) : 0
 }

@@ -1,10 +1,12 @@
 // Shows a change to the guards of its class (guards.ts), and takes their claims.
 
-import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
+import { patched } from '../../../checkpoint/records/patches.ts'
+import { type Bytes, isRope } from '../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { CodeOrigin } from '../../api/running-call.ts'
 import { billedTime } from '../../ports/timing.ts'
-import { stateAfter } from '../draft/draft.ts'
+import { stateAfter, viewOf } from '../draft/draft.ts'
 import { isSend } from './callers.ts'
 import type { Claimant, EndClaim, KeyClaim, ProposedChange } from './guards.ts'
 import type { ActorParts, HostedActor } from './live-actor-init.ts'
@@ -53,7 +55,7 @@ interface UnrecordedChange extends Claimant, Pick<ProposedChange, 'onCost'> {
   /** Only the record of a call creates a provisional actor. */
   readonly by: 'call' | 'hook' | 'companion'
   readonly work: BlamedWork
-  readonly patches: Uint8Array | undefined
+  readonly patches: Bytes | undefined
   readonly taskQueue: readonly TaskQueueChange[]
 }
 
@@ -65,7 +67,12 @@ export function checkChange(parts: ActorParts, change: UnrecordedChange): Pendin
   const creates = log.absence === 'provisional' && by === 'call'
   if (!creates && (log.absence !== undefined || patches === undefined)) return undefined
   const patch = patches && decodePatch(patches, services.makeRef)
-  const [before, after] = [creates ? undefined : log.state, stateAfter(log.state, patch)]
+  const before = creates ? undefined : log.state
+  // The state will take the values of a large patch as they are, so the app's code may see them only through a view.
+  const isShared = patch !== undefined && patches !== undefined && isRope(patches)
+  const after = isShared
+    ? viewOf(patched(log.state, patch, new WeakSet()) as object)
+    : stateAfter(log.state, patch)
   const next = patches && { log, patches, patch }
   return takeClaims(claimsFor(parts, work, { before, after, isOfHook: by === 'hook', onCost, next }), change)
 }
@@ -74,7 +81,7 @@ export function checkChange(parts: ActorParts, change: UnrecordedChange): Pendin
 export function checkCall(
   parts: ActorParts & { readonly isOver: () => boolean },
   call: MethodCall,
-  patches: Uint8Array | undefined,
+  patches: Bytes | undefined,
   taskQueue: readonly TaskQueueChange[] = [],
   partners?: readonly string[],
 ): Promise<void> | undefined {

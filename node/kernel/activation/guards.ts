@@ -12,6 +12,7 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { Patch } from '../../../checkpoint/records/patches.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Attribution } from '../../api/running-call.ts'
 
@@ -20,7 +21,7 @@ export interface ChangeGuard {
   /** Throws to refuse the change. A change that has passed may still never be recorded. */
   check(change: ProposedChange): KeyClaim | undefined
   /** The log has just got these encoded patches, whether or not they were the `next` ones of a check. */
-  recorded?(log: ActorLog, patches: Uint8Array): void
+  recorded?(log: ActorLog, patches: Bytes): void
 }
 
 export interface ProposedChange {
@@ -37,7 +38,7 @@ export interface ProposedChange {
   readonly onCost?: ((ms: number) => void) | undefined
   /** Set if these patches are the log's next change. `patch` is their decoded form. */
   readonly next?:
-    | { readonly log: ActorLog; readonly patches: Uint8Array; readonly patch: Patch | undefined }
+    | { readonly log: ActorLog; readonly patches: Bytes; readonly patch: Patch | undefined }
     | undefined
 }
 

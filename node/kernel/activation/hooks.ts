@@ -3,6 +3,7 @@
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { within } from '../../ports/timing.ts'
@@ -45,7 +46,7 @@ export interface HookParts extends LiveActorInit {
 /** A change by a hook, which the log does not have yet. */
 interface HookChange {
   /** Encoded. Undefined if the state did not change. */
-  readonly patches: Uint8Array | undefined
+  readonly patches: Bytes | undefined
   readonly taskQueue: readonly TaskQueueChange[]
   readonly outputs: readonly RunOutput[]
   /** The sends of `onDeactivate`. */

@@ -6,11 +6,12 @@
 // The kernel calls an observer in the middle of its own work. So an observer only takes note, and never throws.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 
 export interface ActorObserver {
   /** The next record applies these encoded patches to `state`. */
-  patching?(state: object, patches: Uint8Array): void
+  patching?(state: object, patches: Bytes): void
   /** A record, maybe not yet durable, has changed the state, an alarm, or a section visibly. Or a `volatile` field may be new. */
   changed?(): void
   /** Any read may give another result now, whatever `patching` has said: after a start, a restore or an alarm, for example. */

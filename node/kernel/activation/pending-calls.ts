@@ -234,6 +234,8 @@ interface PendingCallsOwner {
   /** Whether a live actor takes the calls out of the mailbox. */
   readonly hasObject: boolean
   readonly isComputing?: boolean
+  /** A large record of the actor is on its way to the replicas, and makes progress. */
+  readonly isStoring?: boolean
   used?(): void
 }
 
@@ -351,8 +353,9 @@ export class PendingCalls {
       each.deadline = Math.max(each.deadline, call.awaitedUntil)
   }
 
-  /** Whether the call computes, or is queued behind a computation. Only then may it run long [only-computations-run-long]. */
+  /** Whether the call computes, or waits for a computation or a large record. Only then may it run long [only-computations-run-long]. */
   #runsLong(call: PendingCall): boolean {
+    if (this.owner.isStoring && !call.frame.transaction) return true
     if (!call.isQueued) return this.#computes(call)
     return !call.frame.transaction && !call.frame.system && this.#isHeldByComputation()
   }
@@ -632,7 +635,7 @@ export class PendingCalls {
     const pauseMs = (): number =>
       Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
     const look = (): void => {
-      if (outlivesCaller(call, this.#services) && this.#computes(call))
+      if (outlivesCaller(call, this.#services) && this.#runsLong(call))
         call.deadline = Math.max(call.deadline, this.clock.now() + DEFAULT_TIMEOUT_MS)
       if (leftMs() > 0) call.timer = this.clock.setTimer(pauseMs(), look)
       else call.cancellation.cancel()
@@ -641,10 +644,15 @@ export class PendingCalls {
     // Say `running` at once. If each level of nested calls waited for its caller's next poll, the first lease could expire.
     if (call.waits && call.source === 'caller')
       call.waits.onLong = () => this.#computes(call) && tell(call, RUNNING)
+    const giveUpSoon = (): void => {
+      // A method that waits for its large checkpoint does not ignore the cancellation, and ends once that is stored.
+      const isAtCheckpoint = (): boolean => checkpointsOf(call) !== undefined && this.owner.isStoring === true
+      call.timer = this.clock.setTimer(GRACE_MS, () => (isAtCheckpoint() ? giveUpSoon() : resolve(undefined)))
+    }
     call.cancellation.listen(() => {
       if (call.timer === undefined) return
       call.timer.cancel()
-      call.timer = this.clock.setTimer(GRACE_MS, () => resolve(undefined))
+      giveUpSoon()
     })
     run.finally(() => unwatch(call)).then(resolve, reject)
     return promise

@@ -15,6 +15,7 @@
 
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import type { ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
@@ -190,7 +191,7 @@ export class SleepingReader {
     this.#estate.executor = executor
     // Decode a copy: an activation changes the replayed state in place, maybe while a read of this reader still runs.
     const own = { state: decodeUser(stored.state, makeRef) as object, version, fields }
-    const initial = decodeUser(executor.initial, makeRef) as object
+    const initial = decodeInitial(executor.initial, makeRef)
     if (shapes.digestOf(info) === undefined) shapes.learn(info, initial)
     if (withNewFields(own, initial) !== own) return this.#wake() // [converted-once]
     this.#state = { copy: new StateCopies(own.state).newest, bytes: stored.state.length, fields }

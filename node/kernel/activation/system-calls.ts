@@ -3,17 +3,18 @@
 // admin-calls.ts the others.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { decode, decodeArguments, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
-import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import { checkUser, decode, decodeArguments, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { encodeValue } from '../../../checkpoint/records/large-value.ts'
+import { VALUE } from '../../../checkpoint/records/patches.ts'
 import { isKept } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateAndInit, StoredState } from '../../../checkpoint/records/replay.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { TaskQueue, type TaskQueueChange, taskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import { CodedError, MeshError } from '../../api/errors.ts'
 import type { CodeOrigin } from '../../api/running-call.ts'
 import { runAppCode } from '../call/app-code.ts'
-import { tooLarge } from '../execute/method-errors.ts'
 import { UnfitState, whySchemaRefuses } from '../execute/migration.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
@@ -153,14 +154,8 @@ export async function currentOf(
   }
 }
 
-/** Encodes patches. Throws TOO_LARGE. */
-export function encodeWithin({ limits }: HostServices, value: unknown): Uint8Array {
-  const encoded = encode(value)
-  if (encoded.length > limits.maxBytes) throw tooLarge('state', encoded.length, limits.maxBytes)
-  return encoded
-}
-
-export const replacing = (state: object): Patch => [VALUE, state]
+/** The encoded patch that replaces the whole state. */
+export const replacing = (state: object): Bytes => encodeValue([VALUE, state], checkUser(state, 'state'))
 
 /**
  * The changes of the task queue for a restore. Restored alarms replace those for the same methods, which a recreated actor may

@@ -1,7 +1,8 @@
 // What the calls of one transaction have changed in an actor so far. Its later calls see that, and nobody else does.
 
-import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import { patched } from '../../../checkpoint/records/patches.ts'
+import { type Bytes, joined } from '../../../checkpoint/records/rope.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { must } from '../../../mesh/invariant.ts'
@@ -76,7 +77,7 @@ export class Tentative {
     if (this.#patches.length <= 1) return this.#patches[0]
     const { state } = this.#parts.log
     const patch = difference(state, this.#state)
-    return patch && encodePatch(state, patch)
+    return patch && joined(encodePatch(state, patch))
   }
 
   /** The index rows that all changes together move (transaction/ranges.ts). Cached, so ask only after the last change. */
@@ -111,13 +112,14 @@ export class Tentative {
   /** Adds the change of a call that has returned. Throws, and adds nothing, if the change is too large or a guard refuses it. */
   add(
     call: Pick<CallFrame, 'method' | 'args' | 'id'>,
-    patches: Uint8Array | undefined,
+    change: Bytes | undefined,
     tasks: readonly TaskQueueChange[],
     onCost: (ms: number) => void,
   ): void {
     const { entry, info, log, services } = this.#parts
-    const bytes = this.bytes + (patches?.length ?? 0)
+    const bytes = this.bytes + (change?.length ?? 0)
     if (bytes > MOST_CHANGE_BYTES) throw changesTooMuch(entry.key)
+    const patches = change && joined(change) // [large-patch-has-one-owner]
     if (services.guardsOf(info).length > 0) {
       const isDeleted = tasks.some(([kind]) => kind === 'deleted')
       const before = log.absence ? undefined : log.state

@@ -8,6 +8,7 @@ import { COLLIDING, wouldCrowd } from '../../../checkpoint/collisions.ts'
 import { classHere, typeOf } from '../../../checkpoint/realms.ts'
 import { isIndex, isOrdinary } from '../../../checkpoint/records/checked.ts'
 import { checkUser, encode, memberPath, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { encodeValue } from '../../../checkpoint/records/large-value.ts'
 import {
   type Binary,
   type Collection,
@@ -19,6 +20,7 @@ import {
   VALUE,
 } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { must } from '../../../mesh/invariant.ts'
 
 type ObjectMembers = Readonly<Record<string, unknown>>
@@ -57,6 +59,8 @@ function ofSequences<Sequence extends string | Binary>(before: Sequence, after: 
 
 /** Large binary data is compared in blocks of this size. Smaller blocks would take longer to compare than to copy. */
 const BLOCK_BYTES = 2048
+/** If less of an array is unchanged, the patch has the whole array, which a state takes without copying it. */
+const LEAST_KEPT_SHARE = 1 / 8
 
 export const isLargeBinary = (value: unknown): value is Binary =>
   types.isTypedArray(value) && value.byteLength > 8 * BLOCK_BYTES
@@ -66,18 +70,22 @@ function ofBlocks(before: Binary, after: Binary): Patch | undefined {
   if (areEqual(before, after)) return undefined
   const [old, present] = [asBuffer(bytesOf(before)), bytesOf(after)]
   const pieces: unknown[] = []
+  let keptBytes = 0
   const isKept = (at: number): boolean => {
     const end = Math.min(at + BLOCK_BYTES, old.length)
+    // Where all numbers have changed, the first bytes nearly always settle it, in a small part of the time of `compare`.
+    if (old[at] !== present[at] || old[end - 1] !== present[end - 1]) return false
     return old.compare(present, at, end, at, end) === 0
   }
   for (let from = 0, to = 0; from < old.length; from = to) {
     const keeps = isKept(from)
     do to = Math.min(to + BLOCK_BYTES, old.length)
     while (to < old.length && isKept(to) === keeps)
+    if (keeps) keptBytes += to - from
     const range = [from / after.BYTES_PER_ELEMENT, to / after.BYTES_PER_ELEMENT] as const
     pieces.push(...(keeps ? range : [after.subarray(...range)]))
   }
-  return pieces.length === 1 ? [VALUE, after] : [PIECES, pieces]
+  return keptBytes < LEAST_KEPT_SHARE * old.length ? [VALUE, after] : [PIECES, pieces]
 }
 
 const cut = (sequence: string | Binary, from: number, to: number): string | Binary =>
@@ -233,11 +241,18 @@ export function pathTo(path: string, container: unknown, key: unknown): string {
   return `${path}.get(${typeof key === 'string' ? JSON.stringify(key) : isObject(key) ? '…' : String(key)})`
 }
 
-/** Encodes a patch for `before`. Throws UnserialisableValue, with the path from `root`, for a value that cannot be stored. */
-export const encodePatch = (before: unknown, patch: Patch, root: 'state' | 'result' = 'state'): Uint8Array =>
+/** Encodes a patch for the state `before`. Throws UnserialisableValue, with its path, for a value that cannot be stored. */
+export const encodePatch = (before: unknown, patch: Patch): Bytes =>
+  encodeValue(
+    patch,
+    checkPatch(before, patch, () => 'state', 0, true),
+  )
+
+/** Like {@link encodePatch}, for the result of a watch. That travels in one frame, and browsers decode it, so it is plain CBOR. */
+export const encodeResultPatch = (before: unknown, patch: Patch): Uint8Array =>
   encode(
     patch,
-    checkPatch(before, patch, () => root, 0, root === 'state'),
+    checkPatch(before, patch, () => 'result', 0, false),
   )
 
 export const crowded = (path: string): Error =>

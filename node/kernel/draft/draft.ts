@@ -8,6 +8,7 @@ import { types } from 'node:util'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type Binary, type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -168,7 +169,7 @@ export class Draft implements CallState, DraftContext {
     return encodeResult(result)
   }
 
-  #encodeChange(): Uint8Array | undefined {
+  #encodeChange(): Bytes | undefined {
     if (!isObject(this.state))
       throw new MeshError(
         'BAD_STATE_CHANGE',
@@ -178,7 +179,7 @@ export class Draft implements CallState, DraftContext {
     return patch && encodePatch(this.#base.state, patch)
   }
 
-  finish(): Uint8Array | undefined {
+  finish(): Bytes | undefined {
     this.shield.lift()
     const bytes = this.#encodeChange()
     this.#isUnchanged = bytes === undefined

@@ -2,7 +2,8 @@
 
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { decodePatch, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import { Draft } from './draft.ts'

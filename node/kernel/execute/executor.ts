@@ -10,6 +10,7 @@
 //   nothing, and another one replaces it.
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { CodeOrigin } from '../../api/running-call.ts'
 import type { CallScopeInit, CallState } from '../call/scope.ts'
@@ -87,7 +88,7 @@ export interface MethodSuccess {
   readonly value?: unknown
   /** For a tracked read: all that its result depends on, if that is known. */
   readonly reads?: FootprintNode | undefined
-  readonly patches: Uint8Array | undefined
+  readonly patches: Bytes | undefined
   readonly hasCalledOut: boolean
   /** Set if the method has returned a checkpoint, and no result. `args`: the encoded arguments of the next run, if they are new. */
   readonly checkpoint?: { readonly args: Uint8Array | undefined }
@@ -98,7 +99,7 @@ export type MethodOutcome = MethodSuccess | { readonly error: ErrorFrame }
 
 export interface Executor {
   /** The encoded state that the constructor has set. A stored state gets its missing fields from `initial`. */
-  readonly initial: Uint8Array
+  readonly initial: Bytes
   /**
    * Gives the object its first state. `isInitial`: the state from its constructor. Call it once, before any work.
    * Rejects with UnfitState if the class cannot use the state, or with ExecutorLost.
@@ -118,7 +119,7 @@ export interface Executor {
   /** A write has ignored its cancellation, and was recorded as ended. If its code still computes, the executor is lost. */
   dropped?(): void
   /** A record has changed the state. */
-  changed(version: StateVersion, patches: Uint8Array): void
+  changed(version: StateVersion, patches: Bytes): void
   /** Calls `CHANGED` (reserved.ts) of a built-in actor: after a record, or with `isEnding` before the object ends. */
   notify(isEnding: boolean): void
   /** Throws ExecutorLost if the executor was lost. */

@@ -5,7 +5,9 @@
 
 import { createHash } from 'node:crypto'
 import { types } from 'node:util'
-import { checkUser, encode } from '../../../checkpoint/records/codec.ts'
+import { checkUser } from '../../../checkpoint/records/codec.ts'
+import { encodeValue } from '../../../checkpoint/records/large-value.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -24,7 +26,7 @@ import { ownInitial } from './own-state.ts'
 export interface Instance {
   readonly actor: AnyActor
   /** The encoded state that the constructor has set. Call it once. Throws if the state cannot be stored. */
-  readonly initial: () => Uint8Array
+  readonly initial: () => Bytes
 }
 
 /** Throws the constructor's errors. */
@@ -43,8 +45,8 @@ export function makeInstance(info: TypeInfo, context: ActorContext, make: () => 
   return { actor, initial: () => takeFirstState(actor, initial) }
 }
 
-function takeFirstState(actor: AnyActor, state: object): Uint8Array {
-  const bytes = encode(state, checkUser(state, 'state', 0, true))
+function takeFirstState(actor: AnyActor, state: object): Bytes {
+  const bytes = encodeValue(state, checkUser(state, 'state', 0, true))
   for (const [array, path] of checkTree(state).arrays ?? []) KeptArrays.watch(actor, array, path)
   firstStates.freezeDeeply([state]) // [first-state-is-frozen]
   return bytes

@@ -7,6 +7,7 @@
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { type Bytes, isRope } from '../../../checkpoint/records/rope.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import { hasCode, MeshError } from '../../api/errors.ts'
@@ -54,7 +55,7 @@ export interface LocalExecutorInit extends Omit<ExecutorInit, 'lost' | 'signal'>
 type Methods = Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>
 
 export class LocalExecutor implements Executor {
-  readonly initial: Uint8Array
+  readonly initial: Bytes
   readonly #info: TypeInfo
   readonly #context: Context
   /** Encoded arguments of the constructor; empty for none. */
@@ -79,7 +80,8 @@ export class LocalExecutor implements Executor {
     try {
       const { actor, initial } = init.instance ?? this.#asStart(() => this.#make(this.#context), init.origin)
       this.#instance = actor
-      this.initial = kept(this.#asStart(initial, init.origin)) // `initial` may run the app's `getState`.
+      const state = this.#asStart(initial, init.origin) // `initial` may run the app's `getState`.
+      this.initial = isRope(state) ? state : kept(state)
     } catch (error) {
       Context.end(this.#newest, this.#strayed)
       throw error
@@ -140,13 +142,7 @@ export class LocalExecutor implements Executor {
       checkpoint.args = kept(encodeArguments(args, `the checkpoint of ${this.#context.key}`))
     if (checkpoint.args && checkpoint.args.length > maxBytes)
       throw tooLarge('list of arguments', checkpoint.args.length, maxBytes)
-    checkpoint.patches = this.#withinLimit(scope.draft?.finish())
-  }
-
-  #withinLimit(patches: Uint8Array | undefined): Uint8Array | undefined {
-    const { maxBytes } = this.#limits
-    if (patches === undefined || patches.length <= maxBytes) return patches
-    throw tooLarge('change of state', patches.length, maxBytes)
+    checkpoint.patches = scope.draft?.finish()
   }
 
   #returned(work: Invocation, scope: CallScope, draft: CallState, returned: unknown): MethodOutcome {
@@ -163,7 +159,6 @@ export class LocalExecutor implements Executor {
     // With `ownState`, `finish` runs the app's `getState`, whose stray errors belong to this call.
     const patches = this.#info.ownState ? runAppCode(scope, () => draft.finish()) : draft.finish()
     if (isRead(kind)) refuseChange(this.#info, method, patches)
-    this.#withinLimit(patches)
     const { hasCalledOut } = scope
     if (!isValue) return { result, patches, hasCalledOut }
     return { result, value, reads: draft.reads?.root, patches, hasCalledOut }

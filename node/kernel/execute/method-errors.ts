@@ -1,13 +1,14 @@
 // Error messages about things that a method must not do.
 
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { MeshError } from '../../api/errors.ts'
 import { VIEW_NAME } from '../draft/draft-part.ts'
 import { isRefusedWrite } from '../draft/freezing.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
-export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array | undefined): void {
+export function refuseChange(info: TypeInfo, method: string, patches: Bytes | undefined): void {
   if (patches === undefined) return
   throw new MeshError(
     'BAD_STATE_CHANGE',

@@ -9,8 +9,10 @@
 // - [own-state-is-exclusive] Nothing runs alongside a call, not even reads, because there is only one set of fields.
 
 import { types } from 'node:util'
-import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { checkUser, decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { encodeValue } from '../../../checkpoint/records/large-value.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -55,7 +57,7 @@ export class OwnCallState implements CallState {
     return encodeUser(result, 'result')
   }
 
-  finish(): Uint8Array | undefined {
+  finish(): Bytes | undefined {
     if (!this.#isRead) asLoaded.delete(this.#actor)
     const state = asLoaded.get(this.#actor) ?? this.#base.state
     const present = stateOf(this.#type, this.#actor)
@@ -71,9 +73,9 @@ export class OwnCallState implements CallState {
   }
 }
 
-export function ownInitial(type: string, actor: AnyActor): Uint8Array {
+export function ownInitial(type: string, actor: AnyActor): Bytes {
   const state = stateOf(type, actor as OwnStateActor)
-  const bytes = encodeUser(state, 'state')
+  const bytes = encodeValue(state, checkUser(state, 'state'))
   checkTree(state)
   return bytes
 }

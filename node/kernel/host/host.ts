@@ -5,6 +5,7 @@
 
 import { isTombstone } from '../../../checkpoint/records/records.ts'
 import { asCommitted, type ReplayedActor } from '../../../checkpoint/records/replay.ts'
+import type { TransferProgress } from '../../../checkpoint/records/transfers.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
@@ -216,6 +217,11 @@ export class Host {
 
   problemOf(actor: ActorKey): string {
     return this.#activations.get(actor)?.pending.problem ?? ''
+  }
+
+  /** The large records of this host's actors that are on their way to the replicas. */
+  get transfers(): readonly TransferProgress[] {
+    return this.#init.journals.transfers
   }
 
   savedOf(actor: ActorKey): SaveProgress | undefined {

@@ -1,7 +1,7 @@
 // Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
 // of this and makes a new one.
 
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
 import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
@@ -68,6 +68,7 @@ export function makeHosting(init: HostingInit): Hosting {
     mesh,
     clock,
     records: init.reader.records,
+    partBytes: init.limits.partBytes,
     // The states in memory may depend on records that are lost, so this boot must not answer anything more.
     failed: (cause) => {
       if (mesh.boot !== boot) return
@@ -135,7 +136,7 @@ export function makeHosting(init: HostingInit): Hosting {
       strayed: (error) => warn({ key }, 'nobody caught an error of this actor', error),
     })
     executor.end()
-    return decodeUser(executor.initial, init.makeRef) as object
+    return decodeInitial(executor.initial, init.makeRef)
   }
   return { host, journals, initialState }
 }

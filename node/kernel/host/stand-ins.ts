@@ -8,7 +8,7 @@
 
 import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { isTaken } from '../../../checkpoint/records/records.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -257,7 +257,7 @@ class StandIn {
     })
     const log = new ActorLog(
       {
-        state: decodeUser(executor.initial, makeRef) as object,
+        state: decodeInitial(executor.initial, makeRef),
         calls: new CallTable(),
         taskQueue: new TaskQueue(services.sections),
         sequence: 0,

@@ -1,7 +1,7 @@
 // Tries a release on stored actors, apart from any mesh. It runs what a start runs before `onActivate`: `migrate`, the
 // constructor and `loadState`, and also the schema, the index functions and `migrateWork`. It never runs a hook or a method.
 
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
@@ -176,7 +176,7 @@ export class Release {
     try {
       const { state, fields } = await inPresentShape(info, stored, this.makeRef, async (init) => {
         executor = new LocalExecutor({ info, context, init, limits, strayed: () => {} })
-        return decodeUser(executor.initial, this.makeRef) as object
+        return decodeInitial(executor.initial, this.makeRef)
       })
       const copy = new StateCopies(state).newest
       await executor!.begin({ copy, fields, bytes: 0 }, false)

@@ -6,7 +6,7 @@ import { VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { haveSameEpochs } from '../../api/lineage.ts'
-import { difference, encodePatch } from '../../kernel/draft/diff.ts'
+import { difference, encodeResultPatch } from '../../kernel/draft/diff.ts'
 import { type FootprintNode, overlap } from '../../kernel/draft/footprint.ts'
 import type { MethodSuccess } from '../../kernel/execute/executor.ts'
 import { tooLarge } from '../../kernel/execute/method-errors.ts'
@@ -202,7 +202,7 @@ export class Feed implements WatchQuery {
     const before = (this.#returned ?? last.content).value
     const patch = difference(before, value)
     if (patch === undefined) return last
-    const next = last.followedBy(this.#within(encodePatch(before, patch, 'result')), makeRef)
+    const next = last.followedBy(this.#within(encodeResultPatch(before, patch)), makeRef)
     this.bytes += growthOf(before, patch)
     // Measure again after a large change, because the errors of `growthOf` add up.
     if (Math.abs(this.bytes - this.#measured) > this.#measured / 2) this.#measure(encode(next.content!.value))

@@ -1,8 +1,9 @@
 // The values of watches. They never change, so one value can share its unchanged parts with the next.
 
 import { createHash } from 'node:crypto'
-import { decodePatch, encode } from '../../../checkpoint/records/codec.ts'
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { frozen } from '../../../checkpoint/records/frozen.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import { type Patch, patched, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { difference } from '../../kernel/draft/diff.ts'

@@ -23,7 +23,8 @@
 //   watcher or `fresh()` wakes the actor. A live query keeps its own actor awake while there is memory, but none that it reads.
 //   Only an actor with intervals stays awake for any watch, through `isInUse`.
 
-import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { BootId } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { haveSameEpochs } from '../../api/lineage.ts'
@@ -234,7 +235,7 @@ export class WatchedActor implements ActorObserver {
     this.#changing().addEverything()
   }
 
-  patching(state: object, bytes: Uint8Array): void {
+  patching(state: object, bytes: Bytes): void {
     const patch = decodePatch(bytes, this.#init.makeRef)
     if (patch !== undefined) this.#changing().addPatch(state, patch)
   }

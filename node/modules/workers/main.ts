@@ -2,6 +2,7 @@
 // started it for everything else.
 
 import { receiveMessageOnPort, workerData } from 'node:worker_threads'
+import { atOnce } from '../../../checkpoint/records/slices.ts'
 import { type OpenServices, openServices } from '../../api/services.ts'
 import { UnfitState } from '../../kernel/execute/migration.ts'
 import { textOf, toFrame } from '../../kernel/messages/remote-error.ts'
@@ -9,9 +10,9 @@ import { importApp } from '../../kernel/type/actors-module.ts'
 import { realClock } from '../../ports/real-world.ts'
 import {
   type AnswerTo,
+  copying,
   type FromWorker,
   moved,
-  own,
   type ToWorker,
   type WorkerRequest,
   type WorkerStart,
@@ -61,7 +62,7 @@ try {
   const post = (message: FromWorker, buffers: ArrayBuffer[]): void => port.postMessage(message, buffers)
   const workerSide = new WorkerSide({ start, module: start.module, ...app, post, ask, clock: realClock })
   port.on('message', (message: ToWorker) => workerSide.hear(message))
-  const initial = own(workerSide.initial)
+  const initial = atOnce(copying(workerSide.initial))
   port.on('close', () => {
     workerSide.end()
     void closeServices().then(() => process.exit())

@@ -3,7 +3,9 @@
 
 import type { MessagePort } from 'node:worker_threads'
 import { hasOwnBuffer } from '../../../checkpoint/free-buffer.ts'
+import { type Bytes, isRope, ropeOf, segmentsOf } from '../../../checkpoint/records/rope.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
+import type { Sliced } from '../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
 import type { Invocation, MethodOutcome } from '../../kernel/execute/executor.ts'
@@ -72,7 +74,7 @@ export type ToWorker =
       readonly t: 'changed'
       /** About the size of the encoded state. */
       readonly bytes: number
-      readonly patches: Uint8Array
+      readonly patches: Bytes
     }
   /** The result of a request, if it has one. */
   | { readonly t: 'answer'; readonly call: number; readonly value: Uint8Array | undefined }
@@ -88,7 +90,7 @@ export interface WorkerRequest {
 export type AnswerTo = { readonly value: unknown } | { readonly error: ErrorFrame }
 
 export type FromWorker =
-  | { readonly t: 'ready'; readonly initial: Uint8Array }
+  | { readonly t: 'ready'; readonly initial: Bytes }
   /** The thread has services, or has used `lifetime`. When its `line` is closed, it cleans up, and then ends by itself. */
   | { readonly t: 'mustClose' }
   /** The object, or its replacement, has begun with the state. */
@@ -124,6 +126,35 @@ export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Arra
 export const ownOutput = (output: Uint8Array): Uint8Array<ArrayBuffer> =>
   hasOwnBuffer(output) ? output : own(output)
 
-/** The buffers to transfer with a message; see {@link own}. */
-export const moved = (...all: readonly (Uint8Array<ArrayBuffer> | undefined)[]): ArrayBuffer[] =>
-  all.flatMap((bytes) => (bytes === undefined || bytes.length === 0 ? [] : [bytes.buffer]))
+/** Like {@link ownOutput}. The segments of a rope from an encoder have buffers of their own. */
+export const ownEncoded = (output: Bytes): Bytes => (isRope(output) ? output : ownOutput(output))
+
+/** Copying this much takes some milliseconds, most of them for new pages of memory. */
+const COPY_BYTES = 8 * 1024 * 1024
+
+/** Like {@link own}, for any size. */
+export function* copying(bytes: Bytes): Sliced<Bytes> {
+  if (!isRope(bytes)) return own(bytes)
+  const segments: Uint8Array[] = []
+  let copied = 0
+  for (const segment of bytes.segments) {
+    const copy = Buffer.allocUnsafeSlow(segment.length)
+    for (let at = 0; at < segment.length; at += COPY_BYTES) {
+      if (copied >= COPY_BYTES) {
+        yield undefined
+        copied = 0
+      }
+      const slice = segment.subarray(at, at + COPY_BYTES)
+      copy.set(slice, at)
+      copied += slice.length
+    }
+    segments.push(copy)
+  }
+  return ropeOf(segments)
+}
+
+/** The buffers to transfer with a message. All bytes must have buffers of their own; see {@link own}. */
+export const moved = (...all: readonly (Bytes | undefined)[]): ArrayBuffer[] =>
+  all
+    .flatMap((bytes) => (bytes === undefined ? [] : segmentsOf(bytes)))
+    .flatMap(({ buffer, length }) => (length === 0 ? [] : [buffer as ArrayBuffer]))

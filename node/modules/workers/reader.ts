@@ -11,6 +11,7 @@
 //   that sends may stream for long, and so runs in the actor's own thread instead.
 // - [reader-fails-alone] The loss of the reader ends only the reads that run there.
 
+import { type Bytes, isRope, lend } from '../../../checkpoint/records/rope.ts'
 import type { Cancellation } from '../../kernel/call/cancellation.ts'
 import {
   type Executor,
@@ -87,9 +88,10 @@ export class ReaderThread {
     }
   }
 
-  changed(version: StateVersion, patches: Uint8Array): void {
-    if (this.#executor === undefined) this.#missed?.push([version, patches])
-    else this.#executor.changed(version, patches)
+  changed(version: StateVersion, patches: Bytes): void {
+    if (this.#executor !== undefined) return this.#executor.changed(version, patches)
+    if (isRope(patches)) lend(patches) // [lent-bytes-stay]
+    this.#missed?.push([version, patches])
   }
 
   end(): void {

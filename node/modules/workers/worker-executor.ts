@@ -7,7 +7,11 @@
 // - [cancelled-thread-ends] A thread that still computes for a run `GRACE_MS` after its cancellation is ended. That is no failure
 //   of the actor. If the thread might be computing for another write or step, only the cancellation of a write ends it.
 
+import { decodingPatch } from '../../../checkpoint/records/large-value.ts'
 import { encodePieces } from '../../../checkpoint/records/pieces.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { type Bytes, isRope, lend } from '../../../checkpoint/records/rope.ts'
+import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { GRACE_MS } from '../../kernel/call/nested-calls.ts'
 import { CallScope, type RunOutput } from '../../kernel/call/scope.ts'
 import {
@@ -34,6 +38,7 @@ import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
 import {
+  copying,
   EXTENSIONS,
   type FromWorker,
   isClaimed,
@@ -56,13 +61,16 @@ const BUSY_CHECKS = 5
 const GRACE_CHECKS = GRACE_MS / CHECK_MS + 2
 /** A reader takes half a second to start, so it stays for this long after a computation, in case another follows. */
 const READER_IDLE_MS = 10_000
+/** Copying this much of a typed array takes about as long as encoding one piece of small objects. */
+const ARRAY_PIECE_BYTES = 2 * 1024 * 1024
 
 export interface WorkerExecutorSettings {
   readonly clock: Clock
   readonly startThread: StartThread
-  /** Lets other work run between two pieces of a state. */
+  /** Lets other work run between two pieces of a state or a patch. */
   readonly pause: () => Promise<void>
   readonly maxBytes: number
+  readonly makeRef: MakeRef
   readonly calls: PeerCalls
   /** The classes of this peer. */
   readonly types: Pick<ActorTypes, 'all'>
@@ -117,9 +125,11 @@ class WorkerExecutor implements Executor {
   readonly #settings: WorkerExecutorSettings
   readonly #nextCheck: Debounce
   readonly #runs = new Map<number, WorkerRun>()
-  #initial: Uint8Array = new Uint8Array()
+  #initial: Bytes = new Uint8Array()
   /** Settles when the worker has made the object, or has given it a state. */
   #objectReady: PromiseWithResolvers<void> | undefined
+  /** Set while a large patch is copied for the thread. Later messages wait here, to stay in order [states-in-commit-order]. */
+  #outbox: Promise<void> | undefined
   #isOpen = false
   #next = 1
   #endedWith: ExecutorLost | undefined
@@ -164,18 +174,17 @@ class WorkerExecutor implements Executor {
     this.ready = this.#awaitObject()
   }
 
-  get initial(): Uint8Array {
+  get initial(): Bytes {
     return this.#initial
   }
 
   async begin({ copy, fields }: StateVersion, isInitial: boolean): Promise<void> {
-    const pieces = isInitial ? undefined : encodePieces(copy.state)
     copy.hold()
-    for (let piece = pieces?.next(); piece !== undefined && piece.done !== true; ) {
-      const bytes = ownOutput(piece.value)
+    let isFirst = true
+    for (const bytes of isInitial ? [] : ownPieces(copy.state)) {
+      if (!isFirst) await this.#settings.pause()
+      isFirst = false
       this.#post({ t: 'piece', bytes }, moved(bytes))
-      piece = pieces?.next()
-      if (piece?.done !== true) await this.#settings.pause()
     }
     copy.letGo()
     this.check()
@@ -225,9 +234,18 @@ class WorkerExecutor implements Executor {
       this.#lost(CANCELLED, true)
   }
 
-  changed(version: StateVersion, encoded: Uint8Array): void {
-    const patches = own(encoded)
-    this.#post({ t: 'changed', bytes: version.bytes, patches }, moved(patches))
+  changed(version: StateVersion, encoded: Bytes): void {
+    const { bytes } = version
+    if (isRope(encoded)) {
+      const endLoan = lend(encoded) // [lent-bytes-stay]
+      this.#inOrder(async () => {
+        const patches = await inSlices(copying(encoded), this.#settings.pause).finally(endLoan)
+        this.#postNow({ t: 'changed', bytes, patches }, moved(patches))
+      })
+    } else {
+      const patches = own(encoded)
+      this.#post({ t: 'changed', bytes, patches }, moved(patches))
+    }
     this.#reader?.changed(version, encoded)
   }
 
@@ -358,7 +376,22 @@ class WorkerExecutor implements Executor {
   }
 
   #post(message: ToWorker, buffers: ArrayBuffer[] = []): void {
+    if (this.#outbox === undefined) this.#postNow(message, buffers)
+    else this.#inOrder(() => this.#postNow(message, buffers))
+  }
+
+  #postNow(message: ToWorker, buffers: ArrayBuffer[]): void {
     if (this.#endedWith === undefined) this.#thread.post(message, buffers)
+  }
+
+  #inOrder(send: () => void | Promise<void>): void {
+    const sent: Promise<void> = (this.#outbox ?? Promise.resolve())
+      .then(send)
+      .catch((error: unknown) => this.#lost(`its worker could not be given a change: ${textOf(error)}`))
+      .finally(() => {
+        if (this.#outbox === sent) this.#outbox = undefined
+      })
+    this.#outbox = sent
   }
 
   #hear(message: FromWorker): void {
@@ -381,7 +414,7 @@ class WorkerExecutor implements Executor {
       case 'needsObject':
         return this.#remove(message.run)?.reject(new NeedsObject())
       case 'done':
-        return this.#done(message.run, message.outcome)
+        return this.#returned(message.run, message.outcome)
       default:
         this.#requests.hear(message)
     }
@@ -406,6 +439,17 @@ class WorkerExecutor implements Executor {
   #decline(run: number): void {
     this.#post({ t: 'cancel', run })
     this.#remove(run)?.reject(new NeedsObject())
+  }
+
+  /** Decodes a large patch in slices before the run ends, so that its commit does not block the event loop. */
+  #returned(run: number, outcome: MethodOutcome): void {
+    const patches = 'patches' in outcome ? outcome.patches : undefined
+    if (patches === undefined || !isRope(patches)) return this.#done(run, outcome)
+    const { makeRef, pause } = this.#settings
+    inSlices(decodingPatch(patches, makeRef), pause).then(
+      () => this.#done(run, outcome),
+      (error: unknown) => this.#done(run, { error: toFrame(error) }),
+    )
   }
 
   #done(run: number, outcome: MethodOutcome): void {
@@ -456,6 +500,15 @@ class WorkerExecutor implements Executor {
     this.#runs.clear()
     this.#thread.end()
   }
+}
+
+/** The pieces of a state, each with a buffer of its own, which can be transferred. */
+function* ownPieces(state: object): Iterable<Uint8Array> {
+  for (const { bytes, isView } of encodePieces(state))
+    if (!isView) yield ownOutput(bytes)
+    else
+      for (let at = 0; at < bytes.length; at += ARRAY_PIECE_BYTES)
+        yield own(bytes.subarray(at, at + ARRAY_PIECE_BYTES))
 }
 
 /** Throws ExecutorLost, because a host without room for another thread is not the fault of the class. */

@@ -2,8 +2,10 @@
 // [states-in-commit-order].
 
 import { freeBuffer } from '../../../checkpoint/free-buffer.ts'
-import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { encodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
+import { type Bytes, isRope } from '../../../checkpoint/records/rope.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorClasses, ActorContext, AnyActor } from '../../api/actor.ts'
@@ -22,7 +24,7 @@ import { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { connectionsByContext } from '../connections/actor-side.ts'
 import { declaredIndexes } from '../queries/rows/indexes.ts'
-import { EXTENSIONS, moved, ownOutput, type ToWorker, takeClaim } from './messages.ts'
+import { EXTENSIONS, moved, ownEncoded, ownOutput, type ToWorker, takeClaim } from './messages.ts'
 import { type ParentConnection, PeerProxy } from './peer-proxy.ts'
 import type { WorkerSideStart } from './thread.ts'
 
@@ -97,7 +99,7 @@ export class WorkerSide {
     this.#executor = this.#makeExecutor()
   }
 
-  get initial(): Uint8Array {
+  get initial(): Bytes {
     return this.#executor.initial
   }
 
@@ -132,7 +134,7 @@ export class WorkerSide {
 
   #begin({ isInitial, fields }: ToWorker & { readonly t: 'begin' }): void {
     const { makeRef } = this.#peer
-    const state = (isInitial ? decodeUser(this.initial, makeRef) : this.#pieces!.value) as object
+    const state = isInitial ? decodeInitial(this.initial, makeRef) : (this.#pieces!.value as object)
     this.#pieces = undefined
     this.#copies = new StateCopies(state)
     this.#fields = fields
@@ -149,7 +151,7 @@ export class WorkerSide {
 
   #changed(change: ToWorker & { readonly t: 'changed' }): void {
     this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
-    freeBuffer(change.patches)
+    if (!isRope(change.patches)) freeBuffer(change.patches) // The state has taken the arrays of a rope.
     this.#bytes = change.bytes
     this.#spare?.end()
     this.#spare = undefined
@@ -251,7 +253,7 @@ export class WorkerSide {
     if (outcome === undefined) return this.#post({ t: 'needsObject', run }, [])
     if ('error' in outcome) return this.#post({ t: 'done', run, outcome }, [])
     const result = ownOutput(outcome.result)
-    const patches = outcome.patches && ownOutput(outcome.patches)
+    const patches = outcome.patches && ownEncoded(outcome.patches)
     this.#post({ t: 'done', run, outcome: { ...outcome, result, patches } }, moved(result, patches))
   }
 }

@@ -20,7 +20,7 @@ export function workers(
   connections: ConnectionsModule,
   options: WorkersOptions,
 ): Module {
-  const { clock, pause, limits, client, types, checkOpen } = kernel.parts
+  const { clock, pause, limits, client, types, checkOpen, makeRef } = kernel.parts
   const { startThread = startWorkers(clock) } = options
   const target = (referent: VersionedReferent): Target => {
     checkOpen()
@@ -35,6 +35,6 @@ export function workers(
     changes: (type, options) => queries.relayedChanges(type, options),
     connections: (scope, context) => connections.ofRun(scope, context),
   }
-  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls, types }
+  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls, types, makeRef }
   return { provides: { openIsolated: (wanted, isolation) => openWorkerExecutor(wanted, isolation, parts) } }
 }

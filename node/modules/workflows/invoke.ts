@@ -1,6 +1,7 @@
 // How the code of a workflow runs on its live actor: in the executor, under a poison check, and past the guards.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import type { HostWork } from '../../../mesh/registry/types.ts'
 import type { CodeOrigin } from '../../api/running-call.ts'
@@ -20,7 +21,7 @@ const QUARANTINE_POLL_MS = 1000
 
 /** What a function has changed in a turn. */
 export interface TurnChange {
-  readonly patches: Uint8Array | undefined
+  readonly patches: Bytes | undefined
   readonly taskQueue: readonly TaskQueueChange[]
   readonly outputs: readonly RunOutput[]
 }

@@ -42,7 +42,9 @@
 // - [only-names-are-awaited] No later run could repeat what a timer or a socket has done. So code that waits without an
 //   open name, or goes on without having got an outcome, is a mistake.
 
-import { decode, decodePatch, encode } from '../../../checkpoint/records/codec.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { MeshError, PublicError } from '../../api/errors.ts'
 import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
@@ -694,7 +696,7 @@ export class WorkflowRun {
   }
 
   /** Whether `patches` consume what a wait has found: they come from the `until` itself, or change what `AwaitedName.wait` reads. */
-  async #takesFromState({ request, wait }: AwaitedName, patches: Uint8Array): Promise<boolean> {
+  async #takesFromState({ request, wait }: AwaitedName, patches: Bytes): Promise<boolean> {
     if (request.kind === 'until') return true
     if (wait === undefined) return false
     const { log, taskQueue, services } = this.#parts

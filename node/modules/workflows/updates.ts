@@ -6,9 +6,10 @@
 // - [update-rerun-must-match] Otherwise the update runs again on the new state. That run counts only if the update is repeatable:
 //   on its first state, it must still make its first patch.
 
-import { decodePatch } from '../../../checkpoint/records/codec.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import { isPlain, patched } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { joined } from '../../../checkpoint/records/rope.ts'
 import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { MeshError } from '../../api/errors.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
@@ -132,7 +133,8 @@ export class Updates {
     const scope = new CallScope({ ...unused, chain, deadline, supervisor }, owner, draft, strayed)
     try {
       const fields = scope.run(() => storing(draft, () => fieldsIn(draft, change)))
-      return { ...fields, patch: draft.finish() }
+      const patch = draft.finish()
+      return { ...fields, patch: patch && joined(patch) } // [large-patch-has-one-owner]
     } catch (error) {
       return { ...DROPPED, error: this.#thrown('update', explainFrozen(error)) }
     } finally {

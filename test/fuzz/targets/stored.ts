@@ -23,6 +23,7 @@ import {
 import type { KeyTableData } from '../../../checkpoint/records/key-table.ts'
 import { decodeLarge, encodeLarge } from '../../../checkpoint/records/large-snapshot.ts'
 import { ENTRIES, KEYS, PIECES, VALUE } from '../../../checkpoint/records/patches.ts'
+import { encodePieces } from '../../../checkpoint/records/pieces.ts'
 import {
   cut,
   type EncodedRecord,
@@ -34,6 +35,7 @@ import {
 } from '../../../checkpoint/records/records.ts'
 import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
 import { replay } from '../../../checkpoint/records/replay.ts'
+import { type Bytes, FORMATS, joined, RopeWriter, ropeOf } from '../../../checkpoint/records/rope.ts'
 import { atOnce } from '../../../checkpoint/records/slices.ts'
 import type { TaskQueueChange, TaskQueueData } from '../../../checkpoint/records/task-queue.ts'
 import { entryHeader } from '../../../checkpoint/store/entries.ts'
@@ -165,21 +167,32 @@ const patches = [
   [KEYS, [], 'map', [KEYS, [], 'a', [KEYS, [], 'b', [VALUE, 2]]], 'set', [KEYS, [2], 3, [VALUE, true]]],
 ]
 const rest = { calls, taskQueue, unrecorded: calls, version: 1, keys, init: none }
-const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)))
-const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uint8Array): EncodedRecord => ({
+const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)).segments)
+const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Bytes): EncodedRecord => ({
   head: { ...life, sequence, kind },
-  body: copy(body),
+  body: copy(joined(body)),
   note: kind === 'delta' ? 'm' : [[sequence, 'm', boot]],
   tags: kind === 'snapshot' ? { wakeAt: 9, tally: [2, 1, 0] } : undefined,
 })
 const snapshot = record(1, 'snapshot', encodeSnapshot({ state: encode(state), ...rest }))
+function inPieces(patch: unknown): Bytes {
+  const writer = new RopeWriter(FORMATS.value, 64)
+  for (const { bytes } of encodePieces(patch, 32)) writer.sharedFrame(bytes)
+  return writer.finish()
+}
 const deltas = patches.map((each, at) => {
   const call = { caller: boot, n: 2 + at, path: '', lowWaterMarks: { own: 2, all: 2 }, result: none }
   const line = { ...callKey, until: 9, result: none, isError: false }
   return record(
     2 + at,
     'delta',
-    encodeDelta({ patches: encode(each), calls: [call], taskQueue: changes, key: line }),
+    // Every second delta has the form of a large one.
+    encodeDelta({
+      patches: at % 2 === 0 ? encode(each) : inPieces(each),
+      calls: [call],
+      taskQueue: changes,
+      key: line,
+    }),
   )
 })
 const blockOf = (records: readonly EncodedRecord[], partBytes?: number): Uint8Array =>
@@ -290,10 +303,10 @@ export const stored: Targets = {
   }),
   'large-snapshots': target({
     seeds: [large],
-    envelope: envelopes.frames(1),
+    envelope: envelopes.frames(1, 6),
     share: 50,
     refusal: Error,
-    read: (bytes) => atOnce(decodeLarge([bytes.subarray(0, 50), bytes.subarray(50)], makeRef)).state,
+    read: (bytes) => atOnce(decodeLarge(ropeOf([bytes.subarray(0, 50), bytes.subarray(50)]), makeRef)).state,
     check: checkValue,
   }),
   ciphertexts: target({

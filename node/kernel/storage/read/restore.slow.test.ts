@@ -77,7 +77,8 @@ class Stage {
     if (records.length > 0)
       current.underWay.push(() => {
         current.length = length
-        log.acknowledged(records.at(-1)!.head.sequence, current.journal, length - 1, 0, records.length)
+        const earlier = records.slice(1).map((_, n) => length - records.length + n)
+        log.acknowledged(records.at(-1)!.head.sequence, current.journal, length - 1, 0, earlier)
       })
   }
 

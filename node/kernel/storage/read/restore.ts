@@ -171,7 +171,7 @@ export async function deltasAfter(
   const blocks = await reader.read(linksOf(last, kept))
   const range = { after: kept.sequence, upTo: last.sequence }
   const work = restating({ ...identity, epoch: last.epoch }, blocks, range)
-  const read = must(await inSlices(work, slicing.pause), 'the result of work that is never cancelled')
+  const read = await inSlices(work, slicing.pause)
   if (read.hasQuotes) return undefined // Restated deltas would carry the answers in old trails past an erasure.
   return read.deltas.reduce((sum, [, text]) => sum + text.length, 0) > MOST_RESTATED_BYTES ? undefined : read
 }

@@ -11,9 +11,11 @@ import {
   isFreed,
   type RecordPart,
 } from '../../../../checkpoint/records/records.ts'
+import type { TransferProgress } from '../../../../checkpoint/records/transfers.ts'
 import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
+import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
 import { classKey, sameClass } from '../../../../mesh/registry/class.ts'
 import { isBeforeErasure, isDoomed } from '../../../../mesh/registry/erasure.ts'
 import { blockAppended } from '../../../api/channels.ts'
@@ -28,8 +30,14 @@ import type { RecordCache } from '../read/record-cache.ts'
 /** If more bytes of one class are on their way to the replicas, actors stop executing calls. */
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024
 
+/** A journal with less than this share of its full size is not worth a roll. */
+const NEARLY_EMPTY = 1 / 4
+
 /** A block that is unacknowledged for this long has lost its majority. Its journal then no longer holds back the watermark. */
 const STALLED_MS = 5000
+
+/** A part takes this long at 100 kbit/s. Without an acknowledgement for longer, calls get no more time for a transfer. */
+const STALLED_TRANSFER_MS = 10_000
 
 /** How long `confirmLately` is content with a confirmation. After half of that time, it begins the next. */
 const LATELY_MS = 1000
@@ -41,6 +49,7 @@ export interface JournalWriterInit {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly records: RecordCache
+  readonly partBytes: number
   /** An append failed, so this boot's actors cannot continue. */
   readonly failed: (cause: unknown) => void
 }
@@ -134,6 +143,7 @@ export class JournalWriter {
         journal: async () => this.#writtenOf(await this.current(wanted)),
         failed: this.#init.failed,
         clock: this.#init.clock,
+        partBytes: this.#init.partBytes,
         stamp: () => this.#init.mesh.stamps.read(),
       })
       this.#batchers.push(batcher)
@@ -148,6 +158,19 @@ export class JournalWriter {
       this.#sides.set(key, side)
     }
     return side
+  }
+
+  /** The large records that are on their way to the replicas. */
+  get transfers(): readonly TransferProgress[] {
+    return this.#batchers.flatMap(({ transfers }) => transfers)
+  }
+
+  /** Whether a large record of the actor is on its way, while the replicas go on acknowledging parts. */
+  isTransferring(actor: ActorKey): boolean {
+    const now = this.#init.clock.now()
+    return this.transfers.some(
+      (each) => each.actor === actor && now - each.progressedAt < STALLED_TRANSFER_MS,
+    )
   }
 
   /** The acknowledged length of a journal that this boot has open; undefined for any other journal. */
@@ -221,6 +244,8 @@ export class JournalWriter {
         return journal.rolled
       },
       append: (...block) => this.#append(journal, written, ...block),
+      hasRoomFor: (bytes) => this.#hasRoom(written, bytes),
+      roll: () => this.#init.mesh.roll(journal.key),
       stamps: [],
       acknowledged: 0,
       bytes: 0,
@@ -229,11 +254,18 @@ export class JournalWriter {
     return written
   }
 
+  /** A record that is larger than a full journal takes one that is nearly empty. */
+  #hasRoom({ bytes: used }: AppendableJournal, bytes: number): boolean {
+    const { mesh } = this.#init
+    const full = journalBytesFor(registryOf(mesh).journals.coldBytes, mesh.settings)
+    return used + bytes <= full || used < NEARLY_EMPTY * full
+  }
+
   async #append(
     journal: OpenJournal,
     written: AppendableJournal,
     block: Uint8Array,
-    recordBytes: number,
+    largeBytes: number,
     parts: readonly RecordPart[],
     stamp: number,
   ): Promise<number> {
@@ -244,7 +276,7 @@ export class JournalWriter {
     written.bytes += block.length
     const waiting = this.#listeners.map((listener) => listener(journal.key, parts))
     const since = blockAppended.hasSubscribers ? clock.now() : undefined
-    const blockNumber = await journal.append(block, recordBytes)
+    const blockNumber = await journal.append(block, largeBytes)
     if (since !== undefined)
       blockAppended.publish({ peer: mesh.self, bytes: block.length, durationMs: clock.now() - since })
     written.stamps.shift()
@@ -349,8 +381,8 @@ export class JournalWriter {
         if (record === undefined) resolve(undefined)
         return record ? [record] : []
       },
-      acknowledged: (_sequence, journal, blockNumber, _bytes, length) =>
-        resolve({ journal, blocks: Array.from({ length }, (_, n) => blockNumber + 1 - length + n) }),
+      acknowledged: (_sequence, journal, blockNumber, _bytes, earlierBlocks = []) =>
+        resolve({ journal, blocks: [...earlierBlocks, blockNumber] }),
       cutOff: () => {},
     })
     for (;;) {

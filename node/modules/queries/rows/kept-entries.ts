@@ -9,6 +9,7 @@
 
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { Patch } from '../../../../checkpoint/records/patches.ts'
+import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import { Footprint, overlap } from '../../../kernel/draft/footprint.ts'
 import type { IndexInfo } from './indexes.ts'
 
@@ -31,7 +32,7 @@ interface ForRevision {
 
 const ofLogs = new WeakMap<object, ForRevision>()
 /** By the patches of a change that has passed its check, and may never be recorded. */
-const ofChanges = new WeakMap<Uint8Array, ForRevision>()
+const ofChanges = new WeakMap<Bytes, ForRevision>()
 
 /** The kept entries of `log`, unless its state has changed since they were made [kept-entries-fit-state]. */
 function presentOf(log: object): KeptEntries | undefined {
@@ -65,14 +66,14 @@ export function sparedBy(log: ActorLog, patch: Patch | undefined): KeptEntries {
 }
 
 /** Notes that `entries` will be the actor's entries if `patches` are the next change of `log`. */
-export function expectEntries(log: ActorLog, patches: Uint8Array, entries: KeptEntries): void {
+export function expectEntries(log: ActorLog, patches: Bytes, entries: KeptEntries): void {
   const most = SPARE_BYTES + TIMES_STATE * (log.bytes + patches.length)
   for (const [index, { encoded }] of entries) if (encoded.length > most) entries.delete(index)
   ofChanges.set(patches, { log, revision: log.revision + 1, entries })
 }
 
 /** Call it when `log` has got `patches`. Keeps the entries that `expectEntries` has noted, and drops the old ones. */
-export function keepEntries(log: ActorLog, patches: Uint8Array): void {
+export function keepEntries(log: ActorLog, patches: Bytes): void {
   const expected = ofChanges.get(patches)
   replace(log, expected?.log === log ? expected : undefined)
 }

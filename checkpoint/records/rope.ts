@@ -1,0 +1,158 @@
+// Bytes in several segments. Joining 500 MB would block the event loop for half a second, and double their memory. So a large
+// patch or snapshot is a *rope* from its encoder to the blocks of the journal, and a large typed array is one of its segments.
+//
+// A rope's content is a format byte and then *frames*: length (6 bytes, big endian) · bytes.
+//
+// - [lent-bytes-stay] A segment may be an array of the state itself. While the rope is lent, a patch copies such an array
+//   instead of changing it. Otherwise the record would have bytes of a later state.
+
+import { must } from '../../mesh/invariant.ts'
+import { freeOutput } from '../free-buffer.ts'
+import { lentBuffers } from './patches.ts'
+
+/** Plain data, so that it can go to another thread. */
+export interface Rope {
+  readonly segments: readonly Uint8Array[]
+  readonly length: number
+}
+
+export type Bytes = Uint8Array | Rope
+
+/** The first byte of a rope. No CBOR body, state or patch begins with one of these. */
+export const FORMATS = { snapshot: 1, delta: 2, value: 3 } as const
+
+const LENGTH_BYTES = 6
+
+export const isRope = (bytes: Bytes): bytes is Rope => !ArrayBuffer.isView(bytes)
+
+export const segmentsOf = (bytes: Bytes): readonly Uint8Array[] => (isRope(bytes) ? bytes.segments : [bytes])
+
+export const ropeOf = (segments: readonly Uint8Array[]): Rope => ({
+  segments,
+  length: segments.reduce((sum, { length }) => sum + length, 0),
+})
+
+export const formatOf = (bytes: Bytes): number | undefined => (isRope(bytes) ? bytes.segments[0] : bytes)?.[0]
+
+/** Copies the segments of a rope into one array, unless there is only one. */
+export function joined(bytes: Bytes): Uint8Array {
+  if (!isRope(bytes)) return bytes
+  return (bytes.segments.length === 1 && bytes.segments[0]) || Buffer.concat(bytes.segments)
+}
+
+/** Keeps patches from changing the segments, until the returned function is called [lent-bytes-stay]. */
+export function lend({ segments }: Rope): () => void {
+  const count = (step: number): void => {
+    for (const { buffer } of segments) lentBuffers.set(buffer, (lentBuffers.get(buffer) ?? 0) + step)
+  }
+  count(1)
+  return () => count(-1)
+}
+
+export class RopeWriter {
+  readonly #segments: Uint8Array[] = []
+  readonly #segmentBytes: number
+  /** What the next segment will have. The segment is allocated only when its size is known, because it may be small. */
+  #gathered: Uint8Array[] = []
+  #size = 0
+  /** The outputs that end in the next segment. Their buffers are freed once that segment has copied them. */
+  #outputs: Uint8Array[] = []
+
+  /** Small frames are gathered into segments of `segmentBytes`. */
+  constructor(format: number, segmentBytes: number) {
+    this.#segmentBytes = segmentBytes
+    this.#gather(Uint8Array.of(format))
+  }
+
+  /** Copies `output` into a frame, and frees it. It must come from an encoder, and must not be used again. */
+  frame(output: Uint8Array): void {
+    this.#gatherLength(output)
+    this.#gather(output)
+    this.#outputs.push(output)
+  }
+
+  /** Makes a frame of `bytes` without a copy: they become segments of the rope. */
+  sharedFrame(bytes: Bytes): void {
+    this.#gatherLength(bytes)
+    this.#endSegment()
+    for (const segment of segmentsOf(bytes)) this.#segments.push(segment)
+  }
+
+  finish(): Rope {
+    this.#endSegment()
+    return ropeOf(this.#segments)
+  }
+
+  #gatherLength({ length }: Bytes): void {
+    const prefix = Buffer.alloc(LENGTH_BYTES)
+    prefix.writeUIntBE(length, 0, LENGTH_BYTES)
+    this.#gather(prefix)
+  }
+
+  #gather(bytes: Uint8Array): void {
+    for (let from = 0; from < bytes.length; ) {
+      const taken = bytes.subarray(from, from + this.#segmentBytes - this.#size)
+      this.#gathered.push(taken)
+      this.#size += taken.length
+      from += taken.length
+      if (this.#size === this.#segmentBytes) this.#endSegment()
+    }
+  }
+
+  #endSegment(): void {
+    if (this.#size === 0) return
+    const segment = new Uint8Array(this.#size)
+    let at = 0
+    for (const bytes of this.#gathered) {
+      segment.set(bytes, at)
+      at += bytes.length
+    }
+    this.#segments.push(segment)
+    this.#gathered = []
+    this.#size = 0
+    for (const output of this.#outputs.splice(0)) freeOutput(output)
+  }
+}
+
+/** Reads the frames of a {@link RopeWriter}, however the bytes were split into segments since. */
+export class RopeReader {
+  readonly #segments: readonly Uint8Array[]
+  #segment = 0
+  #at = 0
+  #left: number
+
+  /** Skips the format byte. */
+  constructor(bytes: Bytes) {
+    this.#segments = segmentsOf(bytes)
+    this.#left = bytes.length
+    this.#read(1)
+  }
+
+  /** Number of unread bytes. */
+  get left(): number {
+    return this.#left
+  }
+
+  /** The next frame, as views. Throws if the bytes end before it does. */
+  frame(): Rope {
+    const prefix = Buffer.from(joined(this.#read(LENGTH_BYTES)))
+    return this.#read(prefix.readUIntBE(0, LENGTH_BYTES))
+  }
+
+  #read(length: number): Rope {
+    if (length > this.#left) throw new Error('a record that ends in the middle')
+    this.#left -= length
+    const segments: Uint8Array[] = []
+    for (let wanted = length; wanted > 0; ) {
+      const segment = must(this.#segments[this.#segment], 'a segment with the unread bytes')
+      const taken = segment.subarray(this.#at, this.#at + wanted)
+      if (taken.length > 0) segments.push(taken)
+      wanted -= taken.length
+      this.#at += taken.length
+      if (this.#at < segment.length) continue
+      this.#segment++
+      this.#at = 0
+    }
+    return { segments, length }
+  }
+}
