@@ -370,8 +370,12 @@ export class ActorLog implements RecordSource {
   /** If the actor goes on changing as it did, its first record in the next journal is a snapshot, even without compaction. */
   get rewritesSoon(): boolean {
     // For a large state, a wrong forecast would cost a copy. So only a rewrite that is under way counts.
-    if (this.#chain.snapshotBytes >= LARGE_STATE_BYTES) return (this.#rewrite?.sequence ?? 0) > this.#durable
+    if (this.#chain.snapshotBytes >= LARGE_STATE_BYTES) return this.#isRewriting
     return this.#isSmall || (this.#isRecent && (this.#wasShortLived || this.#chain.isHalfSpent))
+  }
+  /** The last change of the state was a rewrite, and is not acknowledged yet. */
+  get #isRewriting(): boolean {
+    return this.#rewrite !== undefined && this.#rewrite.sequence > this.#durable
   }
   /** The chain has at most two links. */
   get #isRecent(): boolean {
@@ -743,7 +747,8 @@ export class ActorLog implements RecordSource {
       head,
       unrecorded: this.unrecorded && !isAsleep ? -1 : (this.unrecorded?.changes ?? 0),
       folded: foldedOf(pending),
-      tags: this.#rewrite?.isRepeated ? { ...this.#tags(), isRewrite: true } : this.#tags(),
+      tags:
+        this.#isRewriting && this.#rewrite?.isRepeated ? { ...this.#tags(), isRewrite: true } : this.#tags(),
     }
     const tables = this.#tables(answers !== undefined && answers.size > 0 ? answers.toData() : undefined)
     if (slicing !== undefined && Math.max(this.#stateBytes, this.keys?.bytes ?? 0) >= slicing.largeBytes) {
