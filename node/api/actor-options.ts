@@ -18,6 +18,8 @@ type Inferred = string & {}
  *
  * The last two are called relaxed. Only the caller can know of a lost call. A call that calls another actor, sends or
  * schedules is written, with all calls before it, before it is answered. So is a call that comes from an alarm or a send.
+ *
+ * A relaxed method that returns `this.checkpoint()` runs again while that checkpoint is being stored. Its next checkpoint waits.
  */
 export type Durability =
   | 'synced'

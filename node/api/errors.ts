@@ -144,7 +144,7 @@ export const ERRORS = catalogue({
     when: 'a read-only method changed the state, or a part of it was frozen, cloned or used after its call ([values](state.md#values)); or a transaction did not await a call',
     executed: 'no',
   },
-  TOO_LARGE: { when: 'more than 64 MiB in one change, argument list or result', executed: 'no' },
+  TOO_LARGE: { when: 'more than 64 MiB in one argument list or result', executed: 'no' },
   MESH_UNAVAILABLE: { when: 'the head or the registry is out of reach, or this node was closed', http: AWAY },
   BAD_INPUT: { when: 'a wrong option or value' },
   KV_FULL: { when: "the key's part of the [key-value store](kv.md#limits) is full", executed: 'no' },
