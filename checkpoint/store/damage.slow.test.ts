@@ -79,7 +79,8 @@ async function busyStore() {
     }
     const [one, other] = [await newLog(store, proofs), await newLog(store, proofs)]
     await append(store, proofs, one, ...Array(40).fill(900), 20_000, 20_000, 900)
-    await append(store, proofs, other, 100, 200_000, 100, 140_000)
+    await append(store, proofs, other, 100, 100_000, 100, 120_000)
+    await append(store, proofs, await newLog(store, proofs), 100, 200_000, 100)
     await store.persist({ journalLowWaterMark: proofs.size })
     if (isLast) return { directory, store, proofs, one }
     await store.close()
@@ -108,7 +109,7 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
 describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
   const HARMLESS = ['hard-state', 'hard-state.copy', 'lengths', 'place.info']
   const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS']
-  const SEGMENTS = ['segments/\\w+\\.10\\.\\d+', 'segments/\\w+\\.12']
+  const SEGMENTS = ['segments/\\w+\\.10\\.10\\.\\d+', 'segments/\\w+\\.12', 'segments/\\w+\\.1024']
   const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST', ...SEGMENTS]
   it.each([...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])('%s', async (kind) => {
     const { directory, store, proofs } = await busyStore()
@@ -154,7 +155,7 @@ async function stateOf(directory: string, log: LogKey) {
 
 /** A killed store whose only copy of four large blocks is in rocksdb's WAL, which has a wrong bit in the third. */
 async function flippedWal() {
-  const { directory, store, log } = await oneLog(Array(4).fill(140_000))
+  const { directory, store, log } = await oneLog(Array(4).fill(120_000))
   await store.sync()
   const killed = await afterKill(directory)
   await store.close()
@@ -368,9 +369,9 @@ describe('damage while the store is open', () => {
   /** Writes until rocksdb has rewritten its older tables. Only a purge moves blobs. */
   async function churn(store: LogStore): Promise<void> {
     const log = await store.createLog()
-    for (let i = 0; i < 80; i += 1) await store.append(log, randomBytes(140_000))
+    for (let i = 0; i < 80; i += 1) await store.append(log, randomBytes(120_000))
     await store.purge().catch(() => {}) // The next write reports a failure.
-    await store.append(log, randomBytes(140_000))
+    await store.append(log, randomBytes(120_000))
   }
 
   it.each(['sst', 'blob'])('in a %s costs one block, until the log is repaired', async (kind) => {

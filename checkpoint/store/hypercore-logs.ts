@@ -30,14 +30,13 @@ import {
   headBefore,
   manifestOf,
   type Proof,
-  roomForProof,
   type Signer,
   seamOf,
   signerOf,
+  signNext,
   type TreeHead,
   treeOf,
   verifyProofs,
-  withHeader,
 } from './hypercore-proof.ts'
 import { markerIn } from './place.ts'
 import { RepairGate } from './repair-gate.ts'
@@ -382,8 +381,9 @@ export interface NewLog {
 export class OpenLog {
   /** Changes when the corestore is replaced. */
   core: Hypercore
+  /** Only for a log that this store has created. */
+  readonly signer: Signer | undefined
   readonly #shared: CorestoreParts
-  readonly #signer: Signer | undefined
   readonly #publicKey: Buffer
   readonly #verifier: Verifier
   readonly #settling = new SharedRun(() => this.#settle())
@@ -396,7 +396,7 @@ export class OpenLog {
     this.#shared = shared
     shared.opened.add(this)
     this.#publicKey = writerOf(core)
-    this.#signer = keyPair && signerOf(keyPair)
+    this.signer = keyPair && signerOf(keyPair)
     this.#verifier = Verifier.fromManifest(manifestOf(this.#publicKey))
     const { length, roots, signature } = core.core.state
     this.#head = { length, roots, signature }
@@ -417,7 +417,7 @@ export class OpenLog {
   }
 
   get writable(): boolean {
-    return this.#signer !== undefined
+    return this.signer !== undefined
   }
 
   /** True if hypercore has all blocks. */
@@ -427,18 +427,11 @@ export class OpenLog {
 
   /** Signs the next block and returns its proof. */
   append(block: Uint8Array): Buffer {
-    if (this.#signer === undefined) throw new Error('append to a log of another writer')
-    const { length: blockNumber, roots, signature: seam } = this.#head
-    const seamLength = seam?.byteLength ?? 0
-    const [proof, stored] = roomForProof(roots, seamLength + block.byteLength) // One copy of the block serves both.
-    seam?.copy(stored)
-    stored.set(block, seamLength)
-    const tree = treeOf(roots, blockNumber)
-    tree.append(stored)
-    const signature = this.#signer.sign(tree)
-    this.#head = { length: tree.length, roots: tree.roots, signature }
+    if (this.signer === undefined) throw new Error('append to a log of another writer')
+    const { head, proof, stored } = signNext(this.#head, this.signer, block)
+    this.#head = head
     this.#waiting.push(unshared(stored))
-    return withHeader(proof, { publicKey: this.#publicKey, blockNumber, signature, roots })
+    return proof
   }
 
   /**

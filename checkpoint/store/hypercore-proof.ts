@@ -78,8 +78,25 @@ export const blockOf = (blockNumber: number, stored: Buffer): Buffer =>
 export const proofBytes = (blockNumber: number, blockBytes: number): number =>
   HEADER_BYTES + rootPositions(blockNumber).length * ROOT_BYTES + seamBytes(blockNumber) + blockBytes
 
+/** The size of a log with these roots, as hypercore counts it: its blocks with their seams. */
+export const byteLengthOf = (roots: Proof['roots']): number => roots.reduce((sum, root) => sum + root.size, 0)
+
+/** Signs the block that follows `before`. `stored` is a view of `proof`, so one copy of the block serves both. */
+export function signNext(before: TreeHead, signer: Signer, block: Uint8Array) {
+  const { length: blockNumber, roots, signature: seam } = before
+  const [proof, stored] = roomForProof(roots, seamBytes(blockNumber) + block.byteLength)
+  seam?.copy(stored)
+  stored.set(block, seamBytes(blockNumber))
+  const tree = treeOf(roots, blockNumber)
+  tree.append(stored)
+  const signature = signer.sign(tree)
+  const head: TreeHead = { length: tree.length, roots: tree.roots, signature }
+  withHeader(proof, { publicKey: signer.publicKey, blockNumber, signature, roots })
+  return { head, proof, stored }
+}
+
 /** Room for a proof, and the part of it where the stored block belongs. */
-export function roomForProof(roots: Proof['roots'], storedBytes: number): readonly [Buffer, stored: Buffer] {
+function roomForProof(roots: Proof['roots'], storedBytes: number): readonly [Buffer, stored: Buffer] {
   const start = HEADER_BYTES + roots.length * ROOT_BYTES
   const bytes = Buffer.allocUnsafe(start + storedBytes)
   return [bytes, bytes.subarray(start)]
@@ -92,7 +109,7 @@ export function encodeProof(proof: Proof): Buffer {
 }
 
 /** Completes a proof in bytes of {@link roomForProof} that have its block already. */
-export function withHeader(bytes: Buffer, proof: Omit<Proof, 'stored'>): Buffer {
+function withHeader(bytes: Buffer, proof: Omit<Proof, 'stored'>): Buffer {
   bytes[0] = VERSION
   proof.publicKey.copy(bytes, 1)
   bytes.writeUIntBE(proof.blockNumber, 1 + KEY_BYTES, INTEGER_BYTES)
@@ -145,7 +162,8 @@ export function verifyProofs(key: Buffer, proofs: readonly Proof[]): void {
 }
 
 /** Throws {@link InvalidProofError} unless the proof names the writer of that log. */
-export function writerOfProof(key: Buffer, { publicKey }: Proof): LogSigner {
+export function writerOfProof(key: Buffer, proof: Proof): LogSigner {
+  const publicKey = Buffer.from(proof.publicKey) // A view would keep the whole proof in memory.
   const manifest = manifestOf(publicKey)
   if (!Hypercore.key(manifest).equals(key)) throw new InvalidProofError("its writer is not the log's")
   return { publicKey, verifier: Verifier.fromManifest(manifest) }
@@ -178,12 +196,11 @@ export const headBefore = ({ blockNumber, roots, stored }: Proof): TreeHead => (
 
 /** A tree that can grow without any storage. */
 export function treeOf(roots: readonly TreeNode[], length: number): MerkleTreeBatch {
-  const byteLength = roots.reduce((sum, root) => sum + root.size, 0)
   return new MerkleTreeBatch({
     fork: 0,
     roots,
     length,
-    byteLength,
+    byteLength: byteLengthOf(roots),
     signature: null,
     prologue: null,
     storage: null,

@@ -165,7 +165,7 @@ describe('hypercore store: keys and hypercore itself', () => {
     const keep = await store.createLog()
     await store.append(keep, bytes('keep'))
     const log = await store.createLog()
-    for (let i = 0; i < 12; i += 1) await store.append(log, randomBytes(1024 * 1024))
+    for (let i = 0; i < 128; i += 1) await store.append(log, randomBytes(100_000))
     // A listing misses data that moves from one file to another at that moment.
     await vi.waitFor(async () => expect(await diskUsage(directory)).toBeGreaterThan(12 * 1024 * 1024), {
       timeout: 10_000,
@@ -183,7 +183,7 @@ describe('hypercore store: successive processes', () => {
     for (let round = 0; round < 6; round += 1) {
       const store = await open(directory, { writeBufferBytes: 1024 * 1024 })
       const log = await store.createLog()
-      for (let i = 0; i < 4; i += 1) await store.append(log, randomBytes(1024 * 1024))
+      for (let i = 0; i < 42; i += 1) await store.append(log, randomBytes(100_000))
       await store.drop(log)
       await store.close()
     }
@@ -417,7 +417,7 @@ describe('hypercore store: syncing', () => {
     await Promise.all([after.close(), store.close()])
   })
 
-  it.each([50_000, 200_000])('syncs by itself after half a megabyte in blocks of %i bytes', async (size) => {
+  it.each([20_000, 100_000])('syncs by itself after half a megabyte in blocks of %i bytes', async (size) => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const store = await open(directory, { walDisk })
@@ -680,7 +680,7 @@ describe('hypercore store: the write-ahead file', () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const { store, log } = await filled(directory, 0, { walDisk })
-    const blocks = [bytes('small'), randomBytes(300_000), bytes('small'), randomBytes(300_000)]
+    const blocks = [bytes('small'), randomBytes(100_000), bytes('small'), randomBytes(100_000)]
     for (const block of blocks) await store.append(log, block)
     expect((await stat(join(directory, 'write-ahead'))).size).toBeLessThan(2000)
     const killed = await open(await afterKill(directory))

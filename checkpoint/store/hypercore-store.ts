@@ -1,6 +1,6 @@
 // The LogStore on a real disk: one corestore with the logs that are in use, a file with their newest blocks
-// (write-ahead-file.ts), a file for each log that has ended (segments.ts), one with all lengths (lengths-file.ts), and a journal
-// with the hard state. opening.ts compares them.
+// (write-ahead-file.ts), a file for each log that has ended or has large blocks (segments.ts), one with all lengths
+// (lengths-file.ts), and a journal with the hard state. opening.ts compares them.
 //
 // - [serial-log-operations] An operation that changes a log overlaps no other on that log (turns.ts). Every promise about a
 //   log depends on this.
@@ -14,6 +14,8 @@
 //   peer writes a second history.
 // - [log-created-lazily] A new log is in no corestore before its first block. If the process ends before it has written
 //   hard state for the log, nothing of the log is left.
+// - [large-blocks-written-once] A log that gets large blocks grows in a file of its own. In the corestore, each block would be
+//   written twice, and once more when the log has ended, and its space would be free only after a compaction.
 
 import { logKey } from '../../mesh/ids.ts'
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
@@ -37,7 +39,7 @@ import {
   type OpenLog,
   type Unreadable,
 } from './hypercore-logs.ts'
-import { blockOf, decodeProof, type Proof, signerOf, verifyProofs } from './hypercore-proof.ts'
+import { blockOf, decodeProof, type Proof, type Signer, signerOf, verifyProofs } from './hypercore-proof.ts'
 import { importSteps } from './import-steps.ts'
 import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
@@ -52,6 +54,7 @@ import {
 import { isNoRoom, untilRoom } from './room.ts'
 import { replaceInUse } from './salvage.ts'
 import type { SegmentFile } from './segment-file.ts'
+import { LEAST_ROOM } from './segment-tables.ts'
 import type { Segments } from './segments.ts'
 import { SharedRun } from './shared-run.ts'
 import { Turns } from './turns.ts'
@@ -63,6 +66,12 @@ export interface HypercoreStoreOptions extends OpeningOptions {
 
 /** An open log costs 14 to 18 KB, so this many take 16 MB. Logs created here stay open in addition. */
 const MAX_OPEN_LOGS = 1024
+/** The size of one part of a large record [large-blocks-written-once]. */
+const LARGE_BLOCK_BYTES = 128 * 1024
+/** A large block waits for this many steps of its log's move to a file. With more than one, the move catches up with the writer. */
+const STEPS_PER_LARGE_BLOCK = 4
+/** A seal or a command of the registry waits for all unsynced bytes. These take about 2 ms. */
+const MOST_UNSYNCED_BYTES = 512 * 1024
 
 /**
  * Opens the store in a directory, or creates one. Throws a {@link StoreError} with one of the codes DIRECTORY_IN_USE,
@@ -91,13 +100,17 @@ class HypercoreStore implements LogStore {
   readonly #open = new Map<LogKey, OpenLog>()
   /** New logs without a block [log-created-lazily]. */
   readonly #new = new Map<LogKey, NewLog>()
+  /** For the logs in files to which this object may append [only-creator-appends]. */
+  readonly #signers = new Map<LogKey, Signer>()
   readonly #syncing = new SharedRun(() =>
-    this.#guard('A sync failed', () => this.#lengths.covering(() => this.#ahead.sync())),
+    this.#guard('A sync failed', () => this.#lengths.covering(() => this.#syncBlocks())),
   )
   readonly #persisting = new SharedRun(() =>
     this.#guard('Writing hard state failed', () => this.#persistPending()),
   )
   #pending: HardStatePatch[] = []
+  /** Of the blocks that have come since the last sync began. */
+  #unsyncedBytes = 0
   #damaged: (log: LogKey, blockNumber: number) => void = () => {}
   #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
@@ -129,6 +142,9 @@ class HypercoreStore implements LogStore {
   append(log: LogKey, block: Uint8Array): Promise<{ length: number; proof: Uint8Array }> {
     return this.#inTurn(log, async () => {
       if (block.byteLength > MAX_BLOCK_BYTES) throw new BlockTooLargeError(block.byteLength, MAX_BLOCK_BYTES)
+      if (block.byteLength >= LARGE_BLOCK_BYTES) await this.#continueInFile(log)
+      const signer = this.#signers.get(log)
+      if (signer !== undefined) return this.#appendToFile(this.#segments.get(log)!, signer, block)
       const open = this.#open.get(log) ?? (await this.#begin(log))
       if (!open?.writable) throw new NotWritableError(log) // [only-creator-appends]
       while (this.#ahead.isFull) await this.#syncing.request()
@@ -136,6 +152,39 @@ class HypercoreStore implements LogStore {
       await this.#write(log, open, [proof])
       return { length: open.length, proof }
     })
+  }
+
+  /** Works towards a file for a log to which this object appends [large-blocks-written-once]. */
+  async #continueInFile(log: LogKey): Promise<void> {
+    const created = this.#new.get(log)
+    const signer = created ? signerOf(created.keyPair) : this.#open.get(log)?.signer
+    if (signer === undefined) return
+    if (created) await untilRoom(() => this.#segments.create(log, LEAST_ROOM))
+    else await this.#moveWhileInUse(log)
+    this.#new.delete(log)
+    if (this.#segments.get(log)) this.#signers.set(log, signer)
+  }
+
+  /** Takes a few steps only, because the next block waits. A log that is damaged, or finds no room, stays in the corestore. */
+  async #moveWhileInUse(log: LogKey): Promise<void> {
+    try {
+      let outcome: MoveOutcome | 'copied' = 'more'
+      for (let step = 0; step < STEPS_PER_LARGE_BLOCK && outcome === 'more'; step++)
+        outcome = await this.#copyStep(log, LEAST_ROOM)
+      if (outcome === 'copied') await this.#switchToFile(log)
+    } catch (error) {
+      this.#reportIfDamage(error)
+    }
+  }
+
+  async #appendToFile(file: SegmentFile, signer: Signer, block: Uint8Array) {
+    const proof = await untilRoom(() => file.append(block, signer)).catch((error: unknown) => {
+      // The writer can neither skip a block nor wait for a repair [store-fails-for-good].
+      throw error instanceof DamagedCopyError ? new Error(`${file.path} was cut or deleted`) : error
+    })
+    this.#segments.written(file)
+    this.#written(file.log, file.length, block.byteLength)
+    return { length: file.length, proof }
   }
 
   async importLog(length: number, blocks: AsyncIterable<readonly Uint8Array[]>): Promise<ImportedLog> {
@@ -184,8 +233,12 @@ class HypercoreStore implements LogStore {
     const run = decoded.filter((proof) => proof.blockNumber >= held)
     const last = run.at(-1)
     if (last === undefined || run.some((proof, i) => proof.blockNumber !== held + i)) return held
-    if (file !== undefined || (found === undefined && end !== undefined))
-      return untilRoom(() => this.#ingestIntoFile(log, run, end ?? 0))
+    const isLarge = run.some(
+      ({ blockNumber, stored }) => blockOf(blockNumber, stored).length >= LARGE_BLOCK_BYTES,
+    )
+    if (found !== undefined && isLarge) await this.#moveWhileInUse(log) // [large-blocks-written-once]
+    if (this.#segments.get(log) || (found === undefined && (isLarge || end !== undefined)))
+      return untilRoom(() => this.#ingestIntoFile(log, run, end))
     const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
     while (this.#ahead.isFull) await this.#syncing.request()
     open.ingest(run)
@@ -197,23 +250,22 @@ class HypercoreStore implements LogStore {
     return open.length
   }
 
-  async #ingestIntoFile(log: LogKey, run: readonly Proof[], end: number): Promise<number> {
-    const { blockNumber: held } = run[0]!
+  async #ingestIntoFile(log: LogKey, run: readonly Proof[], end: number | undefined): Promise<number> {
     let file = this.#segments.get(log)
-    try {
-      if (file === undefined || held + run.length > file.capacity) {
-        verifyProofs(keyOf(log), run.slice(-1)) // Or a peer could have files written for blocks that do not exist.
-        const capacity = Math.max(end, held + run.length)
-        file = await (file ? this.#segments.enlarge(file, capacity) : this.#segments.create(log, capacity))
-      }
-      await file.ingest(run)
-    } catch (error) {
-      if (!(error instanceof DamagedCopyError)) throw error
-      this.#damaged(log, error.blockNumber)
-      return held
+    if (file === undefined) {
+      verifyProofs(keyOf(log), run.slice(-1)) // Or a peer could have files written for blocks that do not exist.
+      file = await this.#segments.create(log, Math.max(end ?? LEAST_ROOM, run.length))
     }
-    await file.finishIfFull()
-    this.#lengths.written(log, file.length)
+    const { byteLength } = file
+    try {
+      await file.ingest(run)
+      if (end === undefined) this.#segments.written(file)
+      else await file.close() // [segment-synced-when-written]
+      this.#written(log, file.length, end === undefined ? file.byteLength - byteLength : 0)
+      if (end !== undefined && file.length >= end) await file.finish()
+    } catch (error) {
+      this.#reportIfDamage(error)
+    }
     return file.length
   }
 
@@ -278,9 +330,17 @@ class HypercoreStore implements LogStore {
 
   moveToFile(log: LogKey, end: number): Promise<MoveOutcome> {
     return this.#moves.take(log, async () => {
-      const outcome = await this.#besideReads(log, () => this.#copyStep(log, end))
-      return outcome === 'copied' ? this.#inTurn(log, () => this.#switchToFile(log)) : outcome
+      let outcome = await this.#besideReads(log, () => this.#copyStep(log, end))
+      if (outcome === 'copied') outcome = await this.#inTurn(log, () => this.#switchToFile(log))
+      if (outcome === 'done') await this.#inTurn(log, () => this.#finishFile(log, end))
+      return outcome
     })
+  }
+
+  async #finishFile(log: LogKey, end: number): Promise<void> {
+    this.#signers.delete(log)
+    const file = this.#segments.get(log)
+    if (file !== undefined && file.length >= end) await file.finish() // [finished-file-is-only-copy]
   }
 
   /** Writes only the draft, which no read sees [reads-overlap]. */
@@ -303,13 +363,13 @@ class HypercoreStore implements LogStore {
     const file = await this.#segments.commitDraft(log).catch(onlyNoRoom)
     if (file === 'no room') return file
     await this.#leaveCorestore(log, open)
-    await file.finishIfFull() // [finished-file-is-only-copy]
     return 'done'
   }
 
   drop(log: LogKey): Promise<void> {
     return this.#inTurn(log, async () => {
       this.#new.delete(log)
+      this.#signers.delete(log)
       await this.#lengths.remove(log)
       await this.#segments.remove(log)
       const open = await this.#settled(log)
@@ -353,6 +413,7 @@ class HypercoreStore implements LogStore {
     await this.#guard('Closing failed', () => this.#ahead.finish()).catch(() => {})
     await this.#garbage.idle()
     try {
+      await this.#segments.close()
       await this.#ahead.close()
       await this.#lengths.close()
       await this.#journal.close()
@@ -365,9 +426,20 @@ class HypercoreStore implements LogStore {
   }
 
   async #write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
-    if (this.#ahead.isSyncDue) this.#syncing.request().catch(() => {}) // the next operation reports it [store-fails-for-good]
     await this.#ahead.write(log, open, proofs)
-    this.#lengths.written(log, open.length)
+    const bytes = proofs.reduce((sum, { byteLength }) => sum + byteLength, 0)
+    this.#written(log, open.length, bytes)
+  }
+
+  #written(log: LogKey, length: number, unsyncedBytes: number): void {
+    this.#lengths.written(log, length)
+    this.#unsyncedBytes += unsyncedBytes
+    if (this.#unsyncedBytes >= MOST_UNSYNCED_BYTES) this.#syncing.request().catch(() => {}) // the next operation reports it [store-fails-for-good]
+  }
+
+  async #syncBlocks(): Promise<void> {
+    this.#unsyncedBytes = 0
+    await Promise.all([this.#ahead.sync(), this.#segments.sync()])
   }
 
   async #persistPending(): Promise<void> {
@@ -390,6 +462,11 @@ class HypercoreStore implements LogStore {
   #writePlace(stopped: boolean): Promise<void> {
     const store = this.#journal.table.storeId
     return writePlace(this.#files.directory.path, { store, stopped, marker: this.#logs.marker })
+  }
+
+  #reportIfDamage(error: unknown): void {
+    if (!(error instanceof DamagedCopyError)) throw error
+    this.#damaged(error.log, error.blockNumber)
   }
 
   #report(unreadable: Unreadable): void {

@@ -159,7 +159,6 @@ class StoreOpener {
       this.#options,
     )
     this.#keep(ahead)
-    for (const file of unfinished) await file.finishIfFull()
     const orphans = [...held.keys()].filter((log) => found.hardState.logs[log] === undefined)
     return { directory, logs, segments, journal, lengths, wal, ahead, lock, repairs, orphans, unreadable }
   }

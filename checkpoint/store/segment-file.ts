@@ -1,21 +1,24 @@
-// A log that has ended, as one file of its signed blocks (ADR 0069). Only a repair writes a block twice.
+// A log as one file of its signed blocks (ADR 0069): a log that has ended, or one with large blocks. Only a repair writes a
+// block twice.
 //
 //     entry 0, entry 1, … entry n − 1 | block 0, signature 0, block 1, signature 1, …
 //
-// The number of blocks is known beforehand, so their table comes first, and a copy can grow in place while it is fetched.
+// The table of entries comes before its blocks, so the file can grow in place. segment-tables.ts says what follows a full table.
 // An entry says where its block is, and has the root of the Merkle tree that the block has completed. Seven blocks have
 // the roots of blocks 3, 5 and 6, as in a Fenwick tree. So a proof needs no hashing, and nothing is kept in memory.
 //
-// The file is named `key.blocks` while it grows, and `key.blocks.bytes` when it is finished. So a start reads only the
+// The file is named `key.tables` while it grows, and `key.tables.blocks.bytes` when it is finished. So a start reads only the
 // unfinished ones, however much is stored.
 //
-// - [segment-synced-when-written] `ingest` syncs the file itself. So the store's sync, for which calls wait, has nothing
-//   of a copy to write.
+// - [name-follows-sync] A name that counts blocks is given only after they are synced, because no start checks them.
+// - [table-named-before-use] A new table is durably in the name before it gets an entry. Otherwise a power failure loses
+//   synced blocks.
 // - [segment-reads-are-checked] Each entry and each block has a checksum, which also covers its log and its place.
 //   Damage costs only the blocks that it has hit.
 // - [unfinished-segment-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
 //   recorded, a block counts only after it was read.
 
+import { fstatSync, writevSync } from 'node:fs'
 import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -26,21 +29,25 @@ import { codeOf, DamagedCopyError } from './errors.ts'
 import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './files.ts'
 import {
   blockOf,
+  byteLengthOf,
+  decodeProof,
   encodeProof,
   headAfter,
   headBefore,
+  type LogSigner,
   type Proof,
   proofBytes,
   rootPositions,
   SIGNATURE_BYTES,
   type Signer,
   seamBytes,
-  seamOf,
+  signNext,
   type TreeHead,
   treeOf,
   writerOfProof,
 } from './hypercore-proof.ts'
 import { untilRoom } from './room.ts'
+import { ENTRY_BYTES, SegmentTables } from './segment-tables.ts'
 import { Turns } from './turns.ts'
 
 /** Where the fields of an entry begin. Integers are big endian. */
@@ -53,12 +60,13 @@ const AT = {
   blockCheck: 80,
   check: 84,
 } as const
-const ENTRY_BYTES = 88
 /** One read takes at most this many blocks, and ends after the block with which they reach this size. */
 const WINDOW_BLOCKS = 512
 const WINDOW_BYTES = 4 * 1024 * 1024
 const PAGE_BYTES = 4096
 const NO_DESCRIPTOR_PAUSE_MS = 100
+/** Handing a write to a thread takes longer than writing this much to the operating system's cache. */
+const INLINE_WRITE_BYTES = 32 * 1024
 
 /** A draft is still being imported, or copied from another place in this store, and is deleted after a crash. */
 type SegmentStage = 'draft' | 'growing' | 'finished'
@@ -76,49 +84,63 @@ interface SegmentEntry {
 
 type Signed = SegmentEntry & Pick<Proof, 'stored' | 'signature'>
 
-/** Only reads may overlap. Calls that meet damage throw {@link DamagedCopyError}. */
+/** Bytes that follow each other in the file. */
+interface Extent {
+  readonly position: number
+  readonly pieces: Buffer[]
+}
+
+/** Only reads and {@link sync} may overlap other calls. Calls that meet damage throw {@link DamagedCopyError}. */
 export class SegmentFile {
   readonly log: LogKey
-  /** The number of blocks for which the table has room. */
-  readonly capacity: number
   readonly #directory: string
+  #tables: SegmentTables
   #stage: SegmentStage
-  #length: number
+  #length = 0
   /** The end of the last signature in the file. */
   #bytes: number
   /** Only while the file grows. */
   #head: TreeHead | undefined
+  #writer: LogSigner | undefined
+  /** Open from the first new block until {@link close}. */
+  #appending: FileHandle | undefined
+  #hasUnsynced = false
+  /** Stays rejected after a failed sync, because the operating system reports lost bytes only once. */
+  #lastSync: Promise<void> = Promise.resolve()
   /** The descriptor of the reads that are running, and their number. */
   #readers: { readonly file: Promise<FileHandle>; count: number } | undefined
 
-  /** Touches no file. `bytes`: the size of a finished one. */
-  constructor(directory: string, log: LogKey, capacity: number, stage: SegmentStage, bytes?: number) {
+  private constructor(directory: string, log: LogKey, tables: SegmentTables, stage: SegmentStage) {
     this.#directory = directory
     this.log = log
-    this.capacity = capacity
+    this.#tables = tables
     this.#stage = stage
-    this.#length = stage === 'finished' ? capacity : 0
-    this.#bytes = bytes ?? capacity * ENTRY_BYTES
+    this.#bytes = tables.tableOf(0).shift
   }
 
-  /** Undefined for any other file. */
+  /** Touches no file. Undefined for any other name. */
   static named(directory: string, name: string): SegmentFile | undefined {
-    const [, log, capacity, end] = /^([0-9a-f]{64})\.([1-9]\d*)(?:\.(draft|[1-9]\d*))?$/.exec(name) ?? []
-    if (log === undefined) return undefined
-    return end === undefined || end === 'draft'
-      ? new SegmentFile(directory, log as LogKey, Number(capacity), end ?? 'growing')
-      : new SegmentFile(directory, log as LogKey, Number(capacity), 'finished', Number(end))
+    const [, log, tables, draft, length, bytes] =
+      /^([0-9a-f]{64})\.([1-9]\d*(?:\+[1-9]\d*)*)(?:\.(draft)|\.([1-9]\d*)\.([1-9]\d*))?$/.exec(name) ?? []
+    if (tables === undefined) return undefined
+    const stage = draft ? 'draft' : length ? 'finished' : 'growing'
+    const file = new SegmentFile(directory, log as LogKey, SegmentTables.named(tables), stage)
+    if (stage !== 'finished') return file
+    file.#length = Number(length)
+    file.#bytes = Number(bytes)
+    return file.#length <= file.#tables.capacity ? file : undefined
   }
 
-  static async draft(directory: string, log: LogKey, capacity: number): Promise<SegmentFile> {
-    const file = new SegmentFile(directory, log, capacity, 'draft')
+  /** `room`: the number of blocks that the log is expected to get. */
+  static async draft(directory: string, log: LogKey, room: number): Promise<SegmentFile> {
+    const file = new SegmentFile(directory, log, new SegmentTables(room), 'draft')
     await writeFile(file.path, '', { mode: 0o600 })
     return file
   }
 
   get path(): string {
-    const end = { draft: '.draft', growing: '', finished: `.${this.#bytes}` }[this.#stage]
-    return join(this.#directory, `${this.log}.${this.capacity}${end}`)
+    const end = { draft: '.draft', growing: '', finished: `.${this.#length}.${this.#bytes}` }[this.#stage]
+    return join(this.#directory, `${this.log}.${this.#tables.name}${end}`)
   }
   get stage(): SegmentStage {
     return this.#stage
@@ -131,14 +153,15 @@ export class SegmentFile {
   }
   /** The size of the blocks with their seams, as hypercore counts it. */
   get byteLength(): number {
-    return Math.max(0, this.#bytes - this.capacity * ENTRY_BYTES - SIGNATURE_BYTES)
+    if (this.#length === 0) return 0
+    return this.#bytes - this.#tables.tableOf(this.#length - 1).shift - SIGNATURE_BYTES
   }
 
   /** Finds the length of a file that is unfinished, or was cut. `promised` blocks were synced. */
   async recover(promised: number): Promise<void> {
     await this.commit() // A killed process leaves blocks that are not synced.
     this.#length = 0
-    this.#bytes = this.capacity * ENTRY_BYTES
+    this.#bytes = this.#tables.tableOf(0).shift
     await this.#recoverFrom(Math.max(0, promised - 1))
     if (this.#length === 0) await this.#recoverFrom(0)
   }
@@ -147,7 +170,8 @@ export class SegmentFile {
   async #recoverFrom(from: number): Promise<void> {
     try {
       await this.#reading(async (file) => {
-        for await (const { blockNumber, end } of this.#signed(file, from, this.capacity, () => true)) {
+        const { capacity } = this.#tables
+        for await (const { blockNumber, end } of this.#signed(file, from, capacity, () => true)) {
           this.#length = blockNumber + 1
           this.#bytes = end
         }
@@ -165,45 +189,89 @@ export class SegmentFile {
   }
 
   /** Spares the next start the reading of a file that has all its blocks. It does no harm if a crash undoes that. */
-  async finishIfFull(): Promise<void> {
-    if (this.#stage !== 'growing' || this.#length < this.capacity) return
+  async finish(): Promise<void> {
+    if (this.#stage !== 'growing' || this.#length === 0) return
+    await this.close() // [name-follows-sync]
     this.#head = undefined
+    this.#writer = undefined
+    // A file that is gone or was cut must not get its size back, or the next start would miss the loss.
+    const size = await this.#reading(async (file) => (await file.stat()).size)
+    if (size < this.#bytes) throw new DamagedCopyError(this.log, this.#length - 1)
     await untilRoom(() => truncate(this.path, this.#bytes))
     await this.#rename('finished')
   }
 
   async remove(): Promise<void> {
+    this.#hasUnsynced = false
+    await this.close()
     await rm(this.path, { force: true })
     await syncDirectory(this.#directory)
   }
 
-  /** Takes a run of proofs that begins at the current length, and fits. Takes nothing if one is wrong. */
-  ingest(run: readonly Proof[]): Promise<void> {
-    if (this.#length + run.length > this.capacity) throw new Error('a segment has no room for these blocks')
-    return this.#writing(async (file) => {
-      // Writing behind the end of a file that was cut would leave a hole, and hide the loss from the next start.
-      if (this.#length > 0 && (await file.stat()).size < this.#bytes)
-        throw new DamagedCopyError(this.log, this.#length - 1)
-      const { head, entries, pieces, end } = this.#laidOut(this.#head ?? (await this.#readHead(file)), run)
-      const [{ bytesWritten }] = await Promise.all([
-        file.writev(pieces, this.#bytes),
-        writeAll(file, entries, this.#length * ENTRY_BYTES),
-      ])
-      if (this.#bytes + bytesWritten < end)
-        await writeAll(file, Buffer.concat(pieces).subarray(bytesWritten), this.#bytes + bytesWritten)
-      await syncBesideCalls(file) // [segment-synced-when-written]
-      this.#head = head
-      this.#length = head.length
-      this.#bytes = end
+  /** Resolves when the blocks of all finished calls of {@link ingest} and {@link append} survive a power failure. */
+  sync(): Promise<void> {
+    this.#lastSync = this.#lastSync.then(() => {
+      if (!this.#hasUnsynced) return
+      this.#hasUnsynced = false
+      return this.#appending!.datasync()
     })
+    return this.#lastSync
+  }
+
+  /** Syncs, and gives up the descriptor until the next block comes. */
+  async close(): Promise<void> {
+    const file = this.#appending
+    if (file === undefined) return
+    try {
+      await (this.#hasUnsynced ? besideCalls(() => this.sync()) : this.#lastSync)
+    } finally {
+      this.#appending = undefined
+      await file.close()
+    }
+  }
+
+  /** Takes a run of proofs that begins at the current length. Takes nothing if one is wrong. Does not sync. */
+  async ingest(run: readonly Proof[]): Promise<void> {
+    const before = this.#head ?? (await this.#readHead())
+    this.#writer ??= writerOfProof(Buffer.from(this.log, 'hex'), run[0]!)
+    await this.#add(run, headAfter(before, this.#writer, run))
+  }
+
+  /** Signs and writes the next block, and returns its proof. Does not sync. */
+  async append(block: Uint8Array, signer: Signer): Promise<Buffer> {
+    const { head, proof } = signNext(this.#head ?? (await this.#readHead()), signer, block)
+    await this.#add([decodeProof(proof)], head)
+    return proof
+  }
+
+  /** Can be repeated after an error. `head`: the log with the blocks of `run`. */
+  async #add(run: readonly Proof[], head: TreeHead): Promise<void> {
+    this.#appending ??= await this.#open('r+')
+    const file = this.#appending
+    // Writing behind the end of a file that was cut would leave a hole, and hide the loss from the next start.
+    const { size, nlink } = fstatSync(file.fd)
+    if (nlink === 0) throw new DamagedCopyError(this.log, 0)
+    if (this.#length > 0 && size < this.#bytes) throw new DamagedCopyError(this.log, this.#length - 1)
+    if (this.#stage === 'finished') await this.#rename('growing')
+    for (const { blockNumber, roots } of run) {
+      if (blockNumber < this.#tables.capacity) continue
+      await this.#rename(this.#stage, this.#tables.extended(byteLengthOf(roots)))
+      await syncDirectory(this.#directory) // [table-named-before-use]
+    }
+    const { extents, end } = this.#laidOut(run, head)
+    for (const extent of extents) await writeExtent(file, extent)
+    this.#hasUnsynced = true
+    this.#head = head
+    this.#length = head.length
+    this.#bytes = end
   }
 
   /**
    * Signs the next blocks of a draft, and writes them. Nothing is synced before {@link commit}. Each block needs a signature,
    * because a copy may end with any of them, and the next block begins with it. For small blocks, that sets the speed.
    */
-  async append(blocks: readonly Uint8Array[], signer: Signer): Promise<void> {
-    if (this.#stage !== 'draft' || this.#length + blocks.length > this.capacity)
+  async import(blocks: readonly Uint8Array[], signer: Signer): Promise<void> {
+    if (this.#stage !== 'draft' || this.#length + blocks.length > this.#tables.tableOf(0).end)
       throw new Error('a segment cannot take these blocks')
     const { publicKey } = signer
     const tree = treeOf(this.#head?.roots ?? [], this.#length)
@@ -241,37 +309,47 @@ export class SegmentFile {
 
   /** Writes a run of blocks that the file has anew, also if it is gone. Changes nothing else that can be read. */
   async overwrite(run: readonly Proof[]): Promise<void> {
+    await this.close() // The descriptor may be that of a deleted file.
     await writeFile(this.path, '', { flag: 'a', mode: 0o600 })
     await syncDirectory(this.#directory)
     const [first] = run
     if (first === undefined) return
-    const { entries, pieces, start } = this.#laidOut(headBefore(first), run)
-    // The seam of the first block is the signature of the one before it.
-    const seam = seamOf(first.blockNumber, first.stored)
+    const head = headAfter(headBefore(first), writerOfProof(Buffer.from(this.log, 'hex'), first), run)
+    const { extents } = this.#laidOut(run, head)
+    const table = this.#tables.tableOf(first.blockNumber)
+    const soundBytes =
+      first.blockNumber === table.first ? table.position : extents[0]!.position + SIGNATURE_BYTES
     await this.#writing(async (file) => {
       // A file that was cut is repaired from its beginning, because a hole would hide the loss.
-      if (first.blockNumber > 0 && (await file.stat()).size < start) throw new DamagedCopyError(this.log, 0)
-      await writePages(file, Buffer.concat([seam, ...pieces]), start - seam.byteLength)
-      await writePages(file, entries, first.blockNumber * ENTRY_BYTES)
-      await syncBesideCalls(file)
+      if ((await file.stat()).size < soundBytes) throw new DamagedCopyError(this.log, 0)
+      for (const { pieces, position } of extents) await writePages(file, Buffer.concat(pieces), position)
+      await besideCalls(() => file.datasync())
     })
   }
 
-  /** Verifies a run that follows `before`. Returns its entries, and the pieces that lie from `start` to `end`. */
-  #laidOut(before: TreeHead, run: readonly Proof[]) {
-    const head = headAfter(before, writerOfProof(Buffer.from(this.log, 'hex'), run[0]!), run)
-    const { byteLength } = treeOf(before.roots, before.length)
-    const start = this.capacity * ENTRY_BYTES + byteLength + seamBytes(before.length)
-    const entries = Buffer.allocUnsafe(run.length * ENTRY_BYTES)
-    const pieces: Buffer[] = []
-    let end = start
-    for (const [n, proof] of run.entries()) {
-      const block = blockOf(proof.blockNumber, proof.stored)
-      this.#encode(entries.subarray(n * ENTRY_BYTES), proof, end, (run[n + 1] ?? head).roots.at(-1)!)
-      pieces.push(block, proof.signature)
-      end += block.byteLength + SIGNATURE_BYTES
+  /** The blocks and then the entries of a verified run, for each table that it touches, and the end of its last block. */
+  #laidOut(run: readonly Proof[], head: TreeHead): { extents: readonly Extent[]; end: number } {
+    const extents: Extent[] = []
+    let end = 0
+    for (let from = 0; from < run.length; ) {
+      const first = run[from]!
+      const table = this.#tables.tableOf(first.blockNumber)
+      const proofs = run.slice(from, from + table.end - first.blockNumber)
+      const position = table.shift + byteLengthOf(first.roots)
+      const entries = Buffer.allocUnsafe(proofs.length * ENTRY_BYTES)
+      const pieces: Buffer[] = []
+      end = position + seamBytes(first.blockNumber)
+      for (const [n, proof] of proofs.entries()) {
+        const block = blockOf(proof.blockNumber, proof.stored)
+        this.#encode(entries.subarray(n * ENTRY_BYTES), proof, end, (run[from + n + 1] ?? head).roots.at(-1)!)
+        pieces.push(n === 0 ? proof.stored : block, proof.signature) // Each signature is the seam of the next block.
+        end += block.byteLength + SIGNATURE_BYTES
+      }
+      extents.push({ position, pieces })
+      extents.push({ position: this.#tables.entryPosition(first.blockNumber), pieces: [entries] })
+      from += proofs.length
     }
-    return { head, entries, pieces, start, end }
+    return { extents, end }
   }
 
   async hash(length: number): Promise<string> {
@@ -317,12 +395,14 @@ export class SegmentFile {
     })
   }
 
-  async #readHead(file: FileHandle): Promise<TreeHead> {
+  #readHead(): Promise<TreeHead> {
     const length = this.#length
-    let signature: Buffer | null = null
-    for await (const last of this.#signed(file, Math.max(0, length - 1), length, () => true))
-      signature = Buffer.from(last.signature)
-    return { length, roots: await this.#rootsAt(file, length), signature }
+    return this.#reading(async (file) => {
+      let signature: Buffer | null = null
+      for await (const last of this.#signed(file, Math.max(0, length - 1), length, () => true))
+        signature = Buffer.from(last.signature)
+      return { length, roots: await this.#rootsAt(file, length), signature }
+    })
   }
 
   /** The roots of the tree of that many blocks. */
@@ -331,7 +411,7 @@ export class SegmentFile {
     const roots = rootPositions(length).map(async (index) => {
       leaves = index - leaves + 1 // A node lies in the middle of its leaves, which have the even positions.
       const last = leaves - 1
-      const entry = this.#decode(await readAt(file, last * ENTRY_BYTES, ENTRY_BYTES), last)
+      const entry = this.#decode(await readAt(file, this.#tables.entryPosition(last), ENTRY_BYTES), last)
       if (entry === undefined) throw new DamagedCopyError(this.log, last)
       return { index, ...entry.root }
     })
@@ -349,7 +429,8 @@ export class SegmentFile {
     isWanted: (entry: SegmentEntry) => boolean | 'last',
   ): AsyncGenerator<Signed> {
     for (let next = from, end = to; next < end; ) {
-      const table = await readAt(file, next * ENTRY_BYTES, Math.min(end - next, WINDOW_BLOCKS) * ENTRY_BYTES)
+      const count = Math.min(end - next, WINDOW_BLOCKS, this.#tables.tableOf(next).end - next)
+      const table = await readAt(file, this.#tables.entryPosition(next), count * ENTRY_BYTES)
       const window: SegmentEntry[] = []
       for (let bytes = 0; next < end && bytes < WINDOW_BYTES; next++) {
         const entry = this.#decode(table.subarray(window.length * ENTRY_BYTES), next)
@@ -408,8 +489,9 @@ export class SegmentFile {
     return crc32(entry.subarray(0, AT.check), (Number.parseInt(this.log.slice(0, 8), 16) ^ blockNumber) >>> 0)
   }
 
-  async #rename(stage: SegmentStage): Promise<void> {
+  async #rename(stage: SegmentStage, tables = this.#tables): Promise<void> {
     const before = this.path
+    this.#tables = tables
     this.#stage = stage
     await untilRoom(() => renameWhenFree(before, this.path))
   }
@@ -449,6 +531,15 @@ export class SegmentFile {
   }
 }
 
+async function writeExtent(file: FileHandle, { pieces, position }: Extent): Promise<void> {
+  const bytes = pieces.reduce((sum, { byteLength }) => sum + byteLength, 0)
+  const written =
+    bytes < INLINE_WRITE_BYTES
+      ? writevSync(file.fd, pieces, position)
+      : (await file.writev(pieces, position)).bytesWritten
+  if (written < bytes) await writeAll(file, Buffer.concat(pieces).subarray(written), position + written)
+}
+
 /** Fewer bytes if the file ends, or has a bad sector. */
 async function readAt(file: FileHandle, position: number, length: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafe(length)
@@ -484,5 +575,4 @@ const syncLanes = new Turns<number>()
 let syncs = 0
 
 /** Takes at most two of the four threads that Node.js has for files, so that the sync of a call finds a free one. */
-const syncBesideCalls = (file: FileHandle): Promise<void> =>
-  syncLanes.take(syncs++ % 2, () => file.datasync())
+const besideCalls = (sync: () => Promise<void>): Promise<void> => syncLanes.take(syncs++ % 2, sync)

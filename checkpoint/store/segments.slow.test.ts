@@ -56,6 +56,8 @@ const segmentsOf = (directory: string) => filesOf(join(directory, 'segments'))
 const bytesIn = async (directory: string) =>
   (await Promise.all((await filesOf(directory)).map(sizeOf))).reduce((sum, size) => sum + size, 0)
 
+const writtenBytes = () => Number(/wchar: (\d+)/.exec(readFileSync('/proc/self/io', 'utf8'))![1])
+
 async function flip(path: string, at: (bytes: Buffer) => number): Promise<void> {
   const bytes = await readFile(path)
   bytes[at(bytes)]! ^= 1
@@ -66,14 +68,14 @@ async function expectWhole(store: LogStore, log: LogKey, proofs: readonly Buffer
   expect(Buffer.concat(await store.prove(log, 0, proofs.length + 1)).equals(Buffer.concat(proofs))).toBe(true)
 }
 
-/** The sizes of the files of segments at their syncs. */
-async function syncedSizes(directory: string, how: 'sync' | 'datasync'): Promise<number[]> {
+/** The sizes of the files of segments, or of `paths`, at their syncs. */
+async function syncedSizes(directory: string, how: 'sync' | 'datasync', paths?: string[]): Promise<number[]> {
   const probe = await openFile(join(directory, 'lengths'))
   const original = probe[how]
   const sizes: number[] = []
   vi.spyOn(Object.getPrototypeOf(probe), how).mockImplementation(async function (this: typeof probe) {
     const { ino, size } = await this.stat()
-    for (const path of await segmentsOf(directory))
+    for (const path of paths ?? (await segmentsOf(directory)))
       if ((await stat(path).catch(() => undefined))?.ino === ino) sizes.push(size)
     await original.call(this)
   } as never)
@@ -108,15 +110,14 @@ it('a log in a file gives the same answers, also between the steps and after a r
 it.runIf(process.platform === 'linux')(
   '[rewriting-follows-garbage]: storing, dropping and purging cost nothing for the other logs in files',
   async () => {
-    const writtenBytes = () => Number(/wchar: (\d+)/.exec(readFileSync('/proc/self/io', 'utf8'))![1])
     // This log stays in the corestore, and has a block in many of its blob files.
     const { directory, store, log: slow } = await oneLog(1)
     const logs = []
     let before = writtenBytes()
     for (let n = 0; n < 6; n++) {
-      logs.push(await written(store, 25, 200_000))
-      await store.append(slow, randomBytes(200_000))
-      for (let more = 0; more < 25; more++) await store.append(logs[n]!.log, randomBytes(200_000))
+      logs.push(await written(store, 50, 100_000))
+      await store.append(slow, randomBytes(100_000))
+      for (let more = 0; more < 50; more++) await store.append(logs[n]!.log, randomBytes(100_000))
       await moveToFile(store, logs[n]!.log)
     }
     expect(writtenBytes() - before).toBeLessThan(3.4 * 60 * MB)
@@ -205,7 +206,7 @@ describe('a move to a file that is interrupted', () => {
       () => vi.spyOn(SegmentFile.prototype, 'commit').mockImplementationOnce(stop),
       () => vi.spyOn(WriteAhead.prototype, 'drop').mockImplementationOnce(stop),
       () => vi.spyOn(HypercoreLogs.prototype, 'remove').mockImplementationOnce(stop),
-      () => vi.spyOn(SegmentFile.prototype, 'finishIfFull').mockImplementationOnce(stop),
+      () => vi.spyOn(SegmentFile.prototype, 'finish').mockImplementationOnce(stop),
     ]) {
       const { directory, store, log, proofs } = await oneLog()
       interrupt()
@@ -225,10 +226,10 @@ describe('a move to a file that is interrupted', () => {
     ['deleted', (path: string) => rm(path)],
     ['cut', (path: string) => truncate(path, 1000)],
   ])('by a draft that is %s begins anew, and blames no sound copy', async (_, damage) => {
-    const { directory, store, log, proofs } = await oneLog(3, MB)
+    const { directory, store, log, proofs } = await oneLog(30, 100_000)
     const heard = vi.fn()
     store.onDamage(heard)
-    expect(await store.moveToFile(log, 3)).toBe('more')
+    expect(await store.moveToFile(log, 30)).toBe('more')
     await damage((await segmentsOf(directory))[0]!)
     await moveToFile(store, log)
     await expectWhole(store, log, proofs)
@@ -236,13 +237,13 @@ describe('a move to a file that is interrupted', () => {
   })
 
   it('by a full disk or a drop leaves no draft', async () => {
-    const { directory, store, log, proofs } = await oneLog(3, MB)
-    expect(await store.moveToFile(log, 3)).toBe('more')
+    const { directory, store, log, proofs } = await oneLog(30, 100_000)
+    expect(await store.moveToFile(log, 30)).toBe('more')
     vi.spyOn(Segments.prototype, 'hasRoomFor').mockResolvedValueOnce(false)
-    expect(await store.moveToFile(log, 3)).toBe('no room')
+    expect(await store.moveToFile(log, 30)).toBe('no room')
     expect(await segmentsOf(directory)).toEqual([])
     await expectWhole(store, log, proofs)
-    expect(await store.moveToFile(log, 3)).toBe('more')
+    expect(await store.moveToFile(log, 30)).toBe('more')
     await store.drop(log)
     expect(await segmentsOf(directory)).toEqual([])
   })
@@ -306,15 +307,153 @@ describe('a copy of a log that has ended', () => {
     expect(await store.length(log)).toBe(0)
   })
 
-  it('can grow beyond that end, even if a crash leaves both files', async () => {
+  it('can grow beyond that end', async () => {
     const { directory, store, log, proofs } = await copy()
     await store.ingest(log, proofs.slice(0, 10), 10)
-    const earlier = await afterKill(directory)
     await store.ingest(log, proofs, 10)
-    await store.close()
-    await cp(join(earlier, 'segments'), join(directory, 'segments'), { recursive: true })
-    await expectWhole(await open(directory), log, proofs)
+    await expectWhole(await open(await afterKill(directory)), log, proofs)
     expect(await segmentsOf(directory)).toHaveLength(1)
+  })
+})
+
+describe('[large-blocks-written-once]: a log with large blocks', () => {
+  const LARGE = 128 * 1024
+
+  /** A writer and a replica of one log. */
+  async function pair() {
+    const writer = await oneLog(0)
+    const { log, proofs } = writer
+    const directory = await temporaryDirectory()
+    const replica = { directory, store: await open(directory) }
+    await hold(replica.store, log)
+    async function add(count: number, bytes: number): Promise<void> {
+      const from = proofs.length
+      for (let n = 0; n < count; n++)
+        proofs.push(Buffer.from((await writer.store.append(log, randomBytes(bytes))).proof))
+      expect(await replica.store.ingest(log, proofs.slice(from))).toBe(proofs.length)
+    }
+    return { writer, replica, both: [writer, replica], log, proofs, add }
+  }
+
+  it.runIf(process.platform === 'linux').each([0, 20])(
+    'after %i small ones is written once until it is cold, and a drop frees its space',
+    async (small) => {
+      const { both, log, proofs, add } = await pair()
+      if (small > 0) await add(small, 100)
+      const before = writtenBytes()
+      for (let n = 0; n < 10; n++) {
+        await add(1, MB)
+        await add(3, 100)
+      }
+      for (const { store } of both) await moveToFile(store, log)
+      expect(writtenBytes() - before).toBeLessThan(2 * 10.2 * MB)
+      for (const { store, directory } of both) {
+        await expect(store.append(log, randomBytes(LARGE))).rejects.toMatchObject({ code: 'NOT_WRITABLE' })
+        await expectWhole(store, log, proofs)
+        await store.drop(log)
+        expect(await bytesIn(directory)).toBeLessThan(MB)
+      }
+    },
+  )
+
+  it('leaves the corestore a few steps at a time, if it is long already', async () => {
+    const { both, log, proofs, add } = await pair()
+    await add(600, 10)
+    for (const end of ['.draft', '.draft', '.1024']) {
+      await add(1, LARGE)
+      for (const { directory } of both)
+        expect(await segmentsOf(directory)).toEqual([expect.stringContaining(end)])
+    }
+    await add(1, 10)
+    for (const { directory } of both) await expectWhole(await open(await afterKill(directory)), log, proofs)
+  })
+
+  it('stays in the corestore if the disk has no room for a move', async () => {
+    const { both, log, proofs, add } = await pair()
+    await add(3, 10)
+    vi.spyOn(Segments.prototype, 'hasRoomFor').mockResolvedValue(false)
+    await add(2, LARGE)
+    for (const { store, directory } of both) {
+      expect(await segmentsOf(directory)).toEqual([])
+      await expectWhole(store, log, proofs)
+    }
+  })
+
+  it('outgrows its tables, and can still be read, recovered and repaired', async () => {
+    const { both, replica, log, proofs, add } = await pair()
+    await add(1, LARGE)
+    for (const count of [1000, 23, 3000, 100]) await add(count, 10)
+    const size = proofs.length * (10 + 68) - 68 - 10 + LARGE
+    for (const { store, directory } of both) {
+      const killed = await open(await afterKill(directory))
+      await moveToFile(store, log)
+      await store.close()
+      for (const each of [killed, await open(await afterKill(directory))]) {
+        await expectWhole(each, log, proofs)
+        expect(await each.size(log)).toBe(size)
+      }
+    }
+    const store = await open(replica.directory)
+    const [path] = await segmentsOf(replica.directory)
+    const sound = await readFile(path!)
+    await rm(path!)
+    for (let at = 0; at < proofs.length; at += 1024) await store.repair(log, proofs.slice(at, at + 1100))
+    expect((await readFile(path!)).equals(sound)).toBe(true)
+  })
+
+  it('[table-named-before-use]: syncs the name of a new table', async () => {
+    const { directory, store, log } = await oneLog(1, LARGE)
+    for (let n = 1; n < 1024; n++) await store.append(log, randomBytes(1))
+    const synced = await syncedSizes(directory, 'sync', [join(directory, 'segments')])
+    await store.append(log, randomBytes(1))
+    expect(synced).toHaveLength(1)
+  })
+
+  it('is synced with the store, and not for each block', async () => {
+    const { both, add } = await pair()
+    await add(1, LARGE)
+    for (const { store, directory } of both) {
+      await store.sync()
+      const synced = await syncedSizes(directory, 'datasync')
+      for (let n = 0; n < 5; n++) await add(1, 100)
+      expect(synced).toEqual([])
+      await Promise.all([store.sync(), store.persist({})])
+      expect(synced).toEqual([await bytesIn(join(directory, 'segments'))])
+      vi.restoreAllMocks()
+    }
+  })
+
+  it('[name-follows-sync]: is synced before it is finished', async () => {
+    const { directory, store, log } = await oneLog(1, LARGE)
+    await store.append(log, randomBytes(100))
+    const synced = await syncedSizes(directory, 'datasync')
+    await moveToFile(store, log)
+    expect(synced).toEqual([await bytesIn(join(directory, 'segments'))])
+  })
+
+  it('[store-fails-for-good]: stops the store if its sync fails', async () => {
+    const { store, log } = await oneLog(1, LARGE)
+    vi.spyOn(SegmentFile.prototype, 'sync').mockRejectedValueOnce(new Error('EIO: i/o error, fdatasync'))
+    await store.append(log, randomBytes(100))
+    await expect(store.sync()).rejects.toMatchObject({ code: 'STORE_FAILED' })
+    await expect(store.append(log, randomBytes(100))).rejects.toMatchObject({ code: 'STORE_FAILED' })
+  })
+
+  it.each([
+    ['deleted', (path: string) => rm(path)],
+    ['cut', (path: string) => truncate(path, 100_000)],
+  ])('that is %s stops its writer, and waits for a repair at a replica', async (_, damage) => {
+    const { writer, replica, both, log, proofs, add } = await pair()
+    await add(2, LARGE)
+    proofs.push(Buffer.from((await writer.store.append(log, randomBytes(10))).proof))
+    for (const { directory } of both) await damage((await segmentsOf(directory))[0]!)
+    await expect(writer.store.append(log, randomBytes(10))).rejects.toMatchObject({ code: 'STORE_FAILED' })
+    const heard = vi.fn()
+    replica.store.onDamage(heard)
+    expect(await replica.store.ingest(log, proofs)).toBe(2)
+    expect(heard).toHaveBeenCalledOnce()
+    expect(await replica.store.repair(log, proofs)).toBe(3)
+    await expectWhole(replica.store, log, proofs)
   })
 })
 

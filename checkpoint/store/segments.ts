@@ -1,6 +1,8 @@
 // The logs of a store that are files of their own (segment-file.ts), and how a log becomes one: it is copied into a
 // draft, step by step, while it stays readable where it is. Calls for one log must not overlap.
 //
+// - [segment-synced-when-written] A copy of a log that has ended is synced as it is written. So the store's sync, for which
+//   calls wait, has nothing of a copy to write.
 // - [file-before-removal] A log leaves the corestore only after its file is durable.
 // - [finished-file-is-only-copy] A file is named as finished only after the corestore has durably lost the log. So a
 //   start looks for remains of the unfinished ones only.
@@ -26,6 +28,8 @@ export class Segments {
   readonly #directory: string
   readonly #files = new Map<LogKey, SegmentFile>()
   readonly #drafts = new Map<LogKey, SegmentFile>()
+  /** Files of logs in use, with blocks that have come since the last sync began. */
+  readonly #unsynced = new Set<SegmentFile>()
 
   private constructor(directory: string) {
     this.#directory = directory
@@ -34,9 +38,8 @@ export class Segments {
   /** `promised`: how many blocks of each log were synced. */
   static async open(directory: string, promised: ReadonlyMap<LogKey, number>): Promise<Segments> {
     const segments = new Segments(directory)
-    // Of two files for one log, the larger has replaced the other.
-    for (const file of (await filesIn(directory)).sort((one, other) => other.capacity - one.capacity)) {
-      if (file.stage === 'draft' || segments.#files.has(file.log)) await file.remove()
+    for (const file of await filesIn(directory)) {
+      if (file.stage === 'draft') await file.remove()
       else segments.#files.set(file.log, file)
     }
     for (const file of segments.all)
@@ -54,9 +57,20 @@ export class Segments {
     return this.#files.get(log)
   }
 
-  /** For a log that this store does not have. */
-  async create(log: LogKey, capacity: number): Promise<SegmentFile> {
-    return this.#commit(await SegmentFile.draft(this.#directory, log, capacity))
+  /** For a log that this store does not have. `room`: the number of blocks that it is expected to get. */
+  async create(log: LogKey, room: number): Promise<SegmentFile> {
+    return this.#commit(await SegmentFile.draft(this.#directory, log, room))
+  }
+
+  /** The next {@link sync} covers the blocks that `file` has got. */
+  written(file: SegmentFile): void {
+    this.#unsynced.add(file)
+  }
+
+  async sync(): Promise<void> {
+    const files = [...this.#unsynced]
+    this.#unsynced.clear()
+    await Promise.all(files.map((file) => file.sync()))
   }
 
   /** False if the disk has no room for the rest of the draft. */
@@ -66,17 +80,15 @@ export class Segments {
   }
 
   /** Copies the next blocks. True once the draft has them all. */
-  async copyStep(log: LogKey, source: SegmentSource, end: number): Promise<boolean> {
-    const capacity = Math.max(end, source.length)
-    if (this.#drafts.get(log)?.capacity !== capacity) {
-      await this.discardDraft(log)
-      this.#drafts.set(log, await SegmentFile.draft(this.#directory, log, capacity))
-    }
+  async copyStep(log: LogKey, source: SegmentSource, room: number): Promise<boolean> {
+    if (!this.#drafts.has(log))
+      this.#drafts.set(log, await SegmentFile.draft(this.#directory, log, Math.max(room, source.length)))
     const draft = this.#drafts.get(log)!
     let proofs: readonly Buffer[] | undefined
     try {
       proofs = await source.prove(draft.length, draft.length + STEP_BLOCKS, MOVE_STEP_BYTES)
       if (proofs.length > 0) await draft.ingest(proofs.map(decodeProof))
+      await draft.close() // [segment-synced-when-written]
     } catch (error) {
       await this.discardDraft(log)
       // Only the draft is lost, so the next step begins anew. A report of damage would have the sound source repaired.
@@ -106,21 +118,15 @@ export class Segments {
   ): Promise<void> {
     if (!this.#drafts.has(log))
       this.#drafts.set(log, await untilRoom(() => SegmentFile.draft(this.#directory, log, capacity)))
-    await this.#drafts.get(log)!.append(blocks, signer)
+    await this.#drafts.get(log)!.import(blocks, signer)
   }
 
   /** Makes the full draft of a new log a finished file, durably. */
   async finishImport(log: LogKey): Promise<SegmentFile> {
     const file = await this.#commit(this.#drafts.get(log)!)
     this.#drafts.delete(log)
-    await file.finishIfFull()
+    await file.finish()
     return file
-  }
-
-  /** Rewrites a file for more blocks. A writer may have sent some beyond the end, and a rescue can make them count. */
-  async enlarge(file: SegmentFile, capacity: number): Promise<SegmentFile> {
-    while (!(await this.copyStep(file.log, file, capacity)));
-    return this.commitDraft(file.log)
   }
 
   async discardDraft(log: LogKey): Promise<void> {
@@ -135,9 +141,12 @@ export class Segments {
     this.#files.delete(log)
   }
 
+  async close(): Promise<void> {
+    await Promise.allSettled(this.all.map((file) => file.close()))
+  }
+
   async #commit(draft: SegmentFile): Promise<SegmentFile> {
     await draft.commit() // [file-before-removal]
-    await this.#files.get(draft.log)?.remove()
     this.#files.set(draft.log, draft)
     return draft
   }

@@ -19,8 +19,6 @@ const MAX_AHEAD_BYTES = 16 * 1024 * 1024
  * writes for the data that fills disks. Batches of small calls stay below it.
  */
 const LARGE_BYTES = 32 * 1024
-/** A seal or a command of the registry waits for all unsynced bytes. These take about 2 ms. */
-const MOST_UNSYNCED_BYTES = 512 * 1024
 /** Blocks that arrive within this time go into hypercore together. A run costs as much as dozens of its blocks. */
 const SETTLE_AFTER_MS = 1000
 /** A run ends earlier at either size, so that hypercore blocks the event loop for only a few milliseconds. */
@@ -45,8 +43,6 @@ export class WriteAhead {
   #isPrepared = false
   /** hypercore has unsynced blocks that are not in the file. */
   #isWalBehind = false
-  /** Blocks that have come since the last sync began. */
-  #unsyncedBytes = 0
   #lastWalSync: Promise<void> = Promise.resolve()
 
   private constructor(file: WriteAheadFile, syncLogs: () => Promise<void>, maxBytes: number) {
@@ -69,15 +65,9 @@ export class WriteAhead {
     return this.#isPrepared || this.#file.size >= this.#maxBytes
   }
 
-  /** True if a sync should begin, although nobody waits for one. */
-  get isSyncDue(): boolean {
-    return this.#unsyncedBytes >= MOST_UNSYNCED_BYTES
-  }
-
   /** Resolves when the blocks that the log has just taken may be acknowledged [ack-from-write-ahead]. */
   async write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
     const bytes = proofs.reduce((sum, { byteLength }) => sum + byteLength, 0)
-    this.#unsyncedBytes += bytes
     if (bytes >= LARGE_BYTES && !this.#droppedInFile.has(log)) {
       await open.settle()
       return this.bypassed()
@@ -120,7 +110,6 @@ export class WriteAhead {
 
   /** Resolves when all earlier writes survive a power failure. One call at a time. */
   async sync(): Promise<void> {
-    this.#unsyncedBytes = 0
     if (this.isFull) return this.#beginAnew()
     if (this.#isWalBehind) {
       this.#isWalBehind = false

@@ -9,7 +9,7 @@ import { temporaryDirectory } from '../../checkpoint/store/test-support/temporar
 import type { LogKey } from '../../mesh/ids.ts'
 import { canMount, SmallDisk } from '../test-support/small-disk.ts'
 
-test.skipIf(!canMount()).each([300, 20_000, 200_000])(
+test.skipIf(!canMount()).each([300, 20_000, 100_000, 200_000])(
   '[write-awaits-room]: blocks of %i bytes wait for room, and none is lost',
   async (bytes) => {
     const disk = new SmallDisk(await temporaryDirectory(), 100)

@@ -51,7 +51,11 @@ type Side = 0 | 1
 const store = fc.constantFrom<Side[]>(0, 1)
 const log = fc.nat(3)
 const position = fc.nat(30)
-const block = fc.oneof(fc.string({ maxLength: 20 }), fc.constant('x'.repeat(5000)))
+const block = fc.oneof(
+  { weight: 10, arbitrary: fc.string({ maxLength: 20 }) },
+  { weight: 10, arbitrary: fc.constant('x'.repeat(5000)) },
+  { weight: 1, arbitrary: fc.constant('y'.repeat(140_000)) }, // The real store moves its log to a file.
+)
 
 const operation = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('create' as const), store }) },

@@ -10,7 +10,7 @@ import type { StoreHardState } from '../../mesh-types.ts'
 import { HypercoreLogs } from '../hypercore-logs.ts'
 import type { LogStore } from '../port.ts'
 import type { CrashableDisk } from './conformance-model.ts'
-import { growingFiles, losePower, sizeOf } from './watched-disk.ts'
+import { growingFiles, lastingPath, losePower, sizeOf } from './watched-disk.ts'
 
 type Method = Exclude<keyof LogStore, 'hardState' | 'repairs'>
 
@@ -103,8 +103,9 @@ export class RemoteDisk implements CrashableDisk {
     const child = this.#process!
     await this.#ended(child, () => child.kill('SIGKILL'))
     if (!power) return
-    await losePower(this.#directory, (path) => this.#safe.get(path) ?? 0, survives)
-    for (const path of (await growingFiles(this.#directory)).flat()) this.#safe.set(path, await sizeOf(path))
+    await losePower(this.#directory, (path) => this.#safe.get(lastingPath(path)) ?? 0, survives)
+    for (const path of (await growingFiles(this.#directory)).flat())
+      this.#safe.set(lastingPath(path), await sizeOf(path))
   }
 
   async logs(): Promise<number> {

@@ -1,7 +1,9 @@
 // Records how much of each file was synced, and cuts files down to that, as a power failure does.
 
+import { statSync } from 'node:fs'
 import { cp, readdir, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
+import { SegmentFile } from '../segment-file.ts'
 import { RealWalDisk } from '../wal-sync.ts'
 import { temporaryDirectory } from './temporary-directory.ts'
 
@@ -21,6 +23,22 @@ export class WatchedDisk extends RealWalDisk {
   }
 }
 
+/** Reports the syncs of all segments in this process, under their {@link lastingPath}. */
+export function watchSegments(onSynced: WatchedDisk['onSynced']): void {
+  for (const method of ['sync', 'commit'] as const) {
+    const original = SegmentFile.prototype[method]
+    SegmentFile.prototype[method] = async function (this: SegmentFile) {
+      const bytes = statSync(this.path, { throwIfNoEntry: false })?.size ?? 0
+      const syncedBytes = method === 'sync' ? Math.min(bytes, this.fileBytes) : bytes
+      await original.call(this)
+      onSynced(lastingPath(this.path), syncedBytes)
+    }
+  }
+}
+
+/** Without the part of a segment's name that changes. */
+export const lastingPath = (path: string): string => path.replace(/([0-9a-f]{64})\.[^/\\]*$/, '$1')
+
 /** The WALs of a store, oldest first. */
 export async function walsOf(directory: string): Promise<string[]> {
   const db = join(directory, 'logs', 'db')
@@ -33,10 +51,11 @@ export async function walsOf(directory: string): Promise<string[]> {
 export const sizeOf = async (path: string): Promise<number> =>
   (await stat(path).catch(() => undefined))?.size ?? 0
 
-/** The write-ahead file and the WALs of a store. A power failure can leave more of one than of another. */
+/** The write-ahead file, the WALs and the segments of a store. A power failure can leave more of one than of another. */
 export const growingFiles = async (directory: string): Promise<readonly (readonly string[])[]> => [
   [join(directory, 'write-ahead')],
   await walsOf(directory),
+  ...(await readdir(join(directory, 'segments'))).map((name) => [join(directory, 'segments', name)]),
 ]
 
 /** Simulates a power failure: of the unsynced bytes only the oldest part `survives`, from 0 for none to 1 for all. */
