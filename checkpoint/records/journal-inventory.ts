@@ -32,7 +32,8 @@ const STEP_BYTES = 4 * 1024 * 1024
 const BLOCK_RECORDS = 4
 
 /** A journal's inventory entry for one incarnation and epoch of an actor, built from block headers alone. */
-export interface InventoryTrace extends Omit<Tags, 'tally' | 'changedAt' | 'hasQuotes' | 'isRewrite'> {
+export interface InventoryTrace
+  extends Omit<Tags, 'tally' | 'changedAt' | 'hasQuotes' | 'isRewrite' | 'omittedBytes'> {
   readonly incarnation: number
   readonly epoch: number
   /** The sequence of the last record. */

@@ -128,6 +128,8 @@ export interface Tags {
    * The history does not keep its body, because a day of such records would fill any disk.
    */
   readonly isRewrite?: boolean | undefined
+  /** Only in a retained log: the size that this part had before its body was left out (omitted.ts). */
+  readonly omittedBytes?: number | undefined
 }
 
 export interface RecordHead {
@@ -236,6 +238,7 @@ type HeaderLine = [
   base?: Base | null,
   hasQuotes?: boolean | null,
   isRewrite?: boolean | null,
+  omittedBytes?: number | null,
 ]
 const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
@@ -434,6 +437,7 @@ function lineOf(record: RecordPart): HeaderLine {
       base,
       hasQuotes,
       isRewrite,
+      tags.omittedBytes ?? null,
     )
     while (line.at(-1) === null) line.pop()
   } else if (note !== undefined) line.push(note)
@@ -494,7 +498,8 @@ const headerLines = list(
     maybe(tuple(count, count)),
     maybe(base),
     maybe(flag),
-    optional(flag),
+    maybe(flag),
+    optional(count),
   ),
 )
 const timed = tuple<[number, ...unknown[]]>(number)
@@ -553,6 +558,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
       base,
       hasQuotes,
       isRewrite,
+      omittedBytes,
     ] = line
     const entry = {
       actor,
@@ -579,6 +585,7 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
               ...(base && { base }),
               ...(hasQuotes && { hasQuotes }),
               ...(isRewrite && { isRewrite }),
+              ...(typeof omittedBytes === 'number' && { omittedBytes }),
             },
       at,
     }

@@ -9,6 +9,7 @@ import { type ActorEpoch, headerOf } from './journal-inventory.ts'
 import { kept } from './kept.ts'
 import { KeyTable, slicesOf } from './key-table.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
+import { isOmitted, OmittedBody } from './omitted.ts'
 import { patched } from './patches.ts'
 import { PIECE_BYTES } from './pieces.ts'
 import {
@@ -108,6 +109,7 @@ export function* replaying(
 ): Sliced<ReplayedActor | undefined> {
   const [first, ...records] = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo)
   if (first === undefined || first.entry.kind === 'delta') return undefined
+  if (isOmitted(first.entry)) throw new OmittedBody(first.entry) // [omitted-body-is-no-state]
   const { parts } = first
   const snapshot = isLarge(parts) ? yield* decodeLarge(parts, makeRef) : decodeSmall(joined(parts), makeRef)
   let { state, unrecorded, fields = [] } = snapshot

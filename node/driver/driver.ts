@@ -151,6 +151,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         const own = this.members().find(({ peer }) => peer === this.self)?.description
         return own?.canHost === true && own.disk === undefined
       },
+      hasArchive: () => this.registry?.peers.values().some(({ canArchive }) => canArchive) ?? true,
       warn: (text) => this.warning('RETENTION_FAILED', text),
     })
     this.#door = options.door ?? doorWithoutKeys(() => this.registry)

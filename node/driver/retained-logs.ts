@@ -9,6 +9,8 @@
 // - [retain-only-committed] A journal is retained up to its committed end at most. Blocks beyond it have changes that never
 //   took effect, under numbers that other records have got since. A peer knows that end only in memory until it retires the
 //   journal. So if all replicas crash just as a journal is retired, none retains it, and an archive that is behind gets a gap.
+// - [archive-needs-bodies] The bodies of rewrites are left out (checkpoint/records/omitted.ts), unless the mesh has an archive.
+//   Its archiver reads a retained journal whenever it is behind, and would get a gap for each.
 // - [retention-never-harms] No failure here reaches the peer: a log that cannot be retained is dropped all the same.
 
 import type { ByteRange, ObjectStore } from '../../checkpoint/archive/object-store.ts'
@@ -22,6 +24,7 @@ import {
   StoredLog,
 } from '../../checkpoint/archive/stored-log.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
+import { withoutRewrites } from '../../checkpoint/records/omitted.ts'
 import { count, object, oneOf, text, tryRead } from '../../checkpoint/shapes.ts'
 import { DamagedCopyError, reasonOf } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
@@ -75,6 +78,8 @@ export interface RetainingPeer {
   readonly meshId: () => LogKey | undefined
   /** The peer can host, and its disk is not short. */
   readonly mayRetain: () => boolean
+  /** Any peer of the mesh has the option `archive`, even one that is away. */
+  readonly hasArchive: () => boolean
   readonly warn: (text: string) => void
 }
 
@@ -157,13 +162,11 @@ export class RetainedLogs {
     const held = await store.length(key)
     const length = logClass === 'journal' ? Math.min(held, end) : held // [retain-only-committed]
     const upload = new LogUpload(this.#parts, emptyLog(key), logClass === 'journal')
+    const omitsRewrites = logClass === 'journal' && !this.#peer.hasArchive() // [archive-needs-bodies]
     while (upload.length < length) {
-      const blocks = await this.#soundBlocks(
-        key,
-        upload.length,
-        Math.min(length, upload.length + STEP_BLOCKS),
-      )
-      if (blocks.length === 0) break
+      const read = await this.#soundBlocks(key, upload.length, Math.min(length, upload.length + STEP_BLOCKS))
+      if (read.length === 0) break
+      const blocks = omitsRewrites ? read.map(withoutRewrites) : read
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
       const isUrgent = this.#queued > USUAL_QUEUE || this.#awaited > 0
       const turn = isUrgent ? undefined : background.spend('compaction', 0, bytes)

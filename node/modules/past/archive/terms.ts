@@ -5,6 +5,7 @@ import { MemoryAllowance, TOO_LARGE } from '../../../../checkpoint/archive/allow
 import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../../checkpoint/archive/parts.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import { hasOmissions } from '../../../../checkpoint/records/omitted.ts'
 import { generationOf } from '../../../../mesh/generation.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
 import { markOf } from '../../../../mesh/lineage.ts'
@@ -46,6 +47,21 @@ export async function* blocksOf(
     const blocks = live || (await pastLogs.scan(log, next, to).catch(asUnavailable))
     if (blocks.length === 0) return
     next += blocks.length
+    yield blocks
+  }
+}
+
+/** Like {@link blocksOf}, for a copy of a journal. Ends before a block that lacks a body [omitted-body-is-no-state]. */
+export async function* wholeBlocksOf(
+  sources: Sources,
+  journal: LogKey,
+  from: number,
+  to: number,
+): BlockStream {
+  for await (const blocks of blocksOf(sources, journal, from, to)) {
+    const isRetired = sources.mesh.registry?.journals.has(journal) !== true
+    const end = isRetired ? blocks.findIndex(hasOmissions) : -1
+    if (end !== -1) return yield blocks.slice(0, end)
     yield blocks
   }
 }

@@ -71,11 +71,11 @@ import { isShort } from './archive-reader.ts'
 import { endedWithLoss, lacksIn, type Short } from './moment.ts'
 import {
   type BlockStream,
-  blocksOf,
   presentTerms,
   RegistryReplay,
   type RegistryTerm,
   type Terms,
+  wholeBlocksOf,
 } from './terms.ts'
 import { liveReplicasOf, type MeshWatermark } from './watermark.ts'
 
@@ -429,7 +429,7 @@ export class TimelineWriter {
       length: isOpen ? acknowledged : status.length,
       hasEnded: !isOpen,
       journal,
-      blocks: (from, to) => blocksOf(this.#init, key, from, to),
+      blocks: (from, to) => wholeBlocksOf(this.#init, key, from, to),
     }
   }
 

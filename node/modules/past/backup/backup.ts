@@ -22,7 +22,7 @@ import { isCounted } from '../../../kernel/type/reserved.ts'
 import { keyIn } from '../archive/archive-key.ts'
 import { hostsAndKeepers } from '../archive/archiver.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
-import { type BlockStream, blocksOf } from '../archive/terms.ts'
+import { type BlockStream, wholeBlocksOf } from '../archive/terms.ts'
 import type { PastParts } from '../parts.ts'
 import { BackupFilter } from './backup-filter.ts'
 import { patiently, presentMoment, serveFlushes } from './present.ts'
@@ -109,7 +109,7 @@ export class Backups {
   async *#scan(journal: JournalEntry, lease: JournalLease): BlockStream {
     const { mesh } = this.#init
     let length = 0
-    for await (const blocks of blocksOf(this.#init, journal.key, 0, lengthOf(journal))) {
+    for await (const blocks of wholeBlocksOf(this.#init, journal.key, 0, lengthOf(journal))) {
       void lease.renew()
       await mesh.background.spendAwaited(
         'backup',

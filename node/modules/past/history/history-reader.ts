@@ -11,6 +11,7 @@
 import { isError } from '../../../../checkpoint/realms.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
 import { linksOf } from '../../../../checkpoint/records/links.ts'
+import { isOmitted, OmittedBody } from '../../../../checkpoint/records/omitted.ts'
 import type { Base } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import { type ReplayedActor, replaying } from '../../../../checkpoint/records/replay.ts'
@@ -199,6 +200,8 @@ export class HistoryReader {
       if (restored?.sequence !== record) return undefined
       return { ...restored, record, at: this.#timeOf(at) }
     } catch (cause) {
+      if (cause instanceof OmittedBody)
+        throw new MeshError('BAD_INPUT', `record ${record} of ${entry.key} cannot be read: ${cause.message}`)
       throw new MeshError(
         'MESH_UNAVAILABLE',
         `record ${record} of ${entry.key} cannot be read now: ${reasonOf(cause)}. Try again later, or choose another record`,
@@ -216,15 +219,19 @@ export class HistoryReader {
     const known = new Map<number, boolean>()
     // A record whose journals are only out of reach counts as restorable.
     const isKept = (line: FoundHistoryLine): Promise<boolean> =>
-      this.#chainUpTo(entry, line, search).then(Boolean, () => true)
+      this.#chainUpTo(entry, line, search).then(Boolean, (error) => !(error instanceof OmittedBody))
     for (const line of page.toReversed()) {
       const { kind, sequence, base } = line
-      known.set(sequence, kind !== 'delta' || (known.get(base?.[2] ?? sequence - 1) ?? (await isKept(line))))
+      if (kind === 'delta') known.set(sequence, known.get(base?.[2] ?? sequence - 1) ?? (await isKept(line)))
+      else known.set(sequence, !line.isOmitted)
     }
     return known
   }
 
-  /** The blocks with the state as of a record, oldest first. Undefined if some are gone. Throws if a source cannot be asked. */
+  /**
+   * The blocks with the state as of a record, oldest first. Undefined if some are gone. Throws OmittedBody, or another error if a
+   * source cannot be asked.
+   */
   async #chainUpTo(
     { key: actor, incarnation }: ActorEntry,
     line: FoundHistoryLine,
@@ -240,9 +247,10 @@ export class HistoryReader {
         search,
         links.length === 0 ? line.copy : undefined,
       )
-      if (link === undefined || (link.base?.[2] ?? 0) >= sequence) return undefined
+      next = link?.first.tags?.base
+      if (link === undefined || (next?.[2] ?? 0) >= sequence) return undefined
+      if (isOmitted(link.first)) throw new OmittedBody(link.first)
       links.push(link)
-      next = link.base
     }
     return links.reverse().flatMap(({ blocks }) => blocks)
   }

@@ -2,6 +2,7 @@
 
 import type { ActorKey, CallerId } from '../../../../checkpoint/mesh-types.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
+import { isOmitted } from '../../../../checkpoint/records/omitted.ts'
 import {
   type Base,
   type BlockEntry,
@@ -35,6 +36,8 @@ export interface HistoryLine {
   readonly at: number
   /** Size of its body. */
   readonly bytes: number
+  /** The copy has only its header. */
+  readonly isOmitted: boolean
   /** The method that made the record. Empty if there was no call. */
   readonly method: string
   /** Null if there was no call, or if the caller cannot be read here. */
@@ -48,7 +51,8 @@ export interface HistoryLine {
 export interface RecordLink {
   /** The blocks in their order, from a snapshot on, or from the delta that names `base`. */
   readonly blocks: readonly Uint8Array[]
-  readonly base: Base | undefined
+  /** The snapshot or delta with which the link begins. */
+  readonly first: BlockEntry
 }
 
 /** Each read has twice as many blocks as the one before, up to this number. */
@@ -64,7 +68,7 @@ export async function historyOf(
     for (const entry of entries.toReversed()) {
       const key = `${entry.epoch} ${entry.sequence}`
       const { seen, bytes } = parts.get(key) ?? { seen: 0, bytes: 0 }
-      const now = { seen: seen + 1, bytes: bytes + entry.length }
+      const now = { seen: seen + 1, bytes: bytes + (entry.tags?.omittedBytes ?? entry.length) }
       // Skip a record whose last parts are beyond the copy's length, because it is not committed.
       if (entry.part !== entry.parts - now.seen) continue
       parts.set(key, now)
@@ -83,7 +87,7 @@ export async function linkUpTo(copy: ReadableJournal, record: RecordId): Promise
     if (blocks.length === 0 ? !endsRecord : own.length === 0) continue
     blocks.push(block)
     const first = own.findLast(beginsLink)
-    if (first !== undefined) return { blocks: blocks.reverse(), base: first.tags?.base }
+    if (first !== undefined) return { blocks: blocks.reverse(), first }
   }
   return undefined
 }
@@ -112,7 +116,15 @@ async function* newestFirst(
 
 function lineOf(entry: BlockEntry, bytes: number, block: Uint8Array): HistoryLine {
   const { sequence, epoch, kind, at, note, tags } = entry
-  const common = { sequence, epoch, kind, at, bytes, ...(tags?.base && { base: tags.base }) }
+  const common = {
+    sequence,
+    epoch,
+    kind,
+    at,
+    bytes,
+    isOmitted: isOmitted(entry),
+    ...(tags?.base && { base: tags.base }),
+  }
   if (typeof note === 'string' || kind === 'delta')
     return { ...common, method: String(note ?? ''), caller: callerOf(entry, block), folded: [] }
   const folded = note ?? []
