@@ -68,6 +68,10 @@ export const writeValue = (value: unknown, about: number, ownForm: OwnForm): Uin
  */
 export const writePlain = (value: unknown): Uint8Array => write(value, 0, undefined)
 
+/** The bytes of {@link writePlain}, in pieces. Each byte array of at least `leastBytes` is one of them, and is not copied. */
+export const writePlainInPieces = (value: unknown, leastBytes: number): readonly Uint8Array[] =>
+  new CborWriter().inPieces(value, leastBytes)
+
 function write(value: unknown, about: number, ownForm: OwnForm | undefined): Uint8Array {
   const writer = idle ?? new CborWriter()
   idle = undefined
@@ -87,6 +91,8 @@ class CborWriter {
   #defined = 0
   /** Undefined for plain data. */
   #ownForm: OwnForm | undefined
+  /** Only for {@link inPieces}. */
+  #apart: { readonly leastBytes: number; readonly pieces: Uint8Array[] } | undefined
 
   get isShared(): boolean {
     return this.#bytes.length === SHARED_BYTES
@@ -100,6 +106,13 @@ class CborWriter {
     this.#room(about)
     this.#value(value)
     return this.#bytes.subarray(this.#start, this.#at)
+  }
+
+  inPieces(value: unknown, leastBytes: number): readonly Uint8Array[] {
+    const pieces: Uint8Array[] = []
+    this.#apart = { leastBytes, pieces }
+    const rest = this.whole(value, 0, undefined)
+    return rest.length === 0 ? pieces : [...pieces, rest]
   }
 
   #value(value: unknown): void {
@@ -134,7 +147,7 @@ class CborWriter {
     const { length } = list
     this.#head(LIST, length)
     // A run of blocks gets its room at once, or the buffer would be copied again and again while it grows.
-    if (length > 1 && list[0] instanceof Uint8Array) this.#room(list.reduce(withBytes, 0))
+    if (length > 1 && list[0] instanceof Uint8Array && !this.#apart) this.#room(list.reduce(withBytes, 0))
     for (let index = 0; index < length; index++) this.#value(list[index])
   }
 
@@ -251,6 +264,11 @@ class CborWriter {
 
   #byteString(bytes: Uint8Array): void {
     this.#head(BYTES, bytes.length)
+    if (this.#apart !== undefined && bytes.length >= this.#apart.leastBytes) {
+      this.#apart.pieces.push(this.#bytes.subarray(this.#start, this.#at), bytes)
+      this.#start = this.#at
+      return
+    }
     this.#room(bytes.length)
     this.#bytes.set(bytes, this.#at)
     this.#at += bytes.length

@@ -1,10 +1,18 @@
 import { expect, test } from 'vitest'
-import { freeBuffer } from './free-buffer.ts'
+import { disposable, dispose, freeBuffer } from './free-buffer.ts'
 
 test('a large buffer is freed at once', () => {
   const bytes = Buffer.allocUnsafe(100_000)
   freeBuffer(bytes)
   expect(bytes.buffer.byteLength).toBe(0)
+})
+
+test('a view frees its buffer only if the maker of that buffer has allowed it', () => {
+  const allowed = disposable(Buffer.alloc(100_000))
+  const others = [Buffer.alloc(100_000), disposable(Buffer.alloc(100_000).subarray(1))]
+  for (const view of [allowed, allowed, ...others].map((bytes) => bytes.subarray(9, 10))) dispose(view)
+  expect(allowed.length).toBe(0)
+  for (const bytes of others) expect(bytes.length).toBeGreaterThan(0)
 })
 
 test('bytes that share their buffer with others stay', () => {

@@ -7,7 +7,12 @@ const LEAST_BYTES = 16 * 1024
 
 /** Frees these bytes if they are large, and a buffer of their own. All views of it are empty afterwards. */
 export function freeBuffer({ buffer, byteLength }: Uint8Array): void {
-  if (byteLength >= LEAST_BYTES && byteLength === buffer.byteLength) (buffer as ArrayBuffer).transfer(0)
+  if (byteLength < LEAST_BYTES || byteLength !== buffer.byteLength) return
+  try {
+    ;(buffer as ArrayBuffer).transfer(0)
+  } catch {
+    // Native code has made it, such as a transport of the app, and does not allow that.
+  }
 }
 
 /** Smaller buffers may be parts of a pool. */
@@ -20,4 +25,17 @@ export const hasOwnBuffer = (output: Uint8Array): output is Uint8Array<ArrayBuff
 /** Like {@link freeBuffer}, for such output. */
 export function freeOutput(output: Uint8Array): void {
   if (hasOwnBuffer(output)) freeBuffer(new Uint8Array(output.buffer))
+}
+
+const disposables = new WeakSet<ArrayBufferLike>()
+
+/** Says that the buffer of `bytes` has one user, who may {@link dispose} of it. That user gets only a view, and cannot tell. */
+export function disposable<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
+  if (hasOwnBuffer(bytes) && bytes.length === bytes.buffer.byteLength) disposables.add(bytes.buffer)
+  return bytes
+}
+
+/** Frees the whole buffer of `view`, if that is {@link disposable}. */
+export function dispose({ buffer }: Uint8Array): void {
+  if (buffer.byteLength >= OWN_BUFFER_BYTES && disposables.delete(buffer)) freeBuffer(new Uint8Array(buffer))
 }

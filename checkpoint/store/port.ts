@@ -18,6 +18,7 @@
 //    deletes nothing: it may have the only copy. `repair` makes the blocks readable again.
 //  - The proof of a block may need the next block. If only that is damaged, `prove` names the block itself.
 //  - Moving to a file changes no answer about a log, except that nobody can append to it any more.
+//  - The store keeps no view of a large block or proof that it was given, or has returned. So its caller may free them.
 //  - No bytes from a peer can make a method throw synchronously.
 
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'

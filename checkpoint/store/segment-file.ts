@@ -23,7 +23,7 @@ import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
-import { freeBuffer } from '../free-buffer.ts'
+import { disposable, freeBuffer } from '../free-buffer.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { codeOf, DamagedCopyError } from './errors.ts'
 import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './files.ts'
@@ -369,7 +369,7 @@ export class SegmentFile {
       const wanted = this.#signed(file, from, Math.min(to, this.#length), (entry) => !isLast(entry) || 'last')
       // Copied, also because a cache that keeps one block must not keep all that was read with it.
       for await (const { blockNumber, stored } of wanted)
-        blocks.push(Buffer.from(blockOf(blockNumber, stored)))
+        blocks.push(disposable(Buffer.from(blockOf(blockNumber, stored))))
       return blocks
     })
   }

@@ -80,6 +80,7 @@ export class WriteAhead {
     if (this.#run.blocks >= RUN_BLOCKS || this.#run.bytes >= RUN_BYTES) this.#endRun()
     else this.#timer ??= setTimeout(() => this.#endRun(), SETTLE_AFTER_MS)
     if (waiting) await waiting
+    if (bytes >= LARGE_BYTES) await open.settle() // The caller may free large proofs.
   }
 
   /** hypercore has blocks that are not in the file, so the next sync must cover its own. */

@@ -23,6 +23,7 @@ import {
   pathOf,
   StoredLog,
 } from '../../checkpoint/archive/stored-log.ts'
+import { dispose } from '../../checkpoint/free-buffer.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
 import { withoutRewrites } from '../../checkpoint/records/omitted.ts'
 import { count, object, oneOf, text, tryRead } from '../../checkpoint/shapes.ts'
@@ -167,6 +168,7 @@ export class RetainedLogs {
       const read = await this.#soundBlocks(key, upload.length, Math.min(length, upload.length + STEP_BLOCKS))
       if (read.length === 0) break
       const blocks = omitsRewrites ? read.map(withoutRewrites) : read
+      for (const [n, block] of read.entries()) if (block !== blocks[n]) dispose(block)
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
       const isUrgent = this.#queued > USUAL_QUEUE || this.#awaited > 0
       const turn = isUrgent ? undefined : background.spend('compaction', 0, bytes)

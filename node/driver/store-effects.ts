@@ -1,5 +1,6 @@
 // Carries out the core's effects on the store. Each result is an input for the core.
 
+import { dispose } from '../../checkpoint/free-buffer.ts'
 import { DamagedCopyError, InvalidProofError, NotHeldError } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { StoreEffect, StoreResults } from '../../mesh/effect.ts'
@@ -58,7 +59,9 @@ async function run(
     case 'ingest': {
       const { log, proofs, overwrites } = effect
       const end = coldLength(registry, log)
-      return overwrites ? store.repair(log, proofs, end) : store.ingest(log, proofs, end)
+      const length = await (overwrites ? store.repair(log, proofs, end) : store.ingest(log, proofs, end))
+      for (const proof of proofs) dispose(proof) // The core needs only their number.
+      return length
     }
     case 'prove':
       return proveSound(store, effect)

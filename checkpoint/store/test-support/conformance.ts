@@ -51,6 +51,20 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
       await store.close()
     })
 
+    it.each([70_000, 200_000])('keeps no view of blocks and proofs of %i bytes', async (size) => {
+      const { store, log } = await writerWith(0)
+      const replica = await empty()
+      const block = Buffer.alloc(size, 7)
+      const { proof } = await store.append(log, block)
+      const copy = Buffer.from(proof)
+      await replica.ingest(log, [copy])
+      await replica.drop(log)
+      await replica.ingest(log, [proof])
+      for (const given of [block, proof, ...(await store.read(log, 0, 1))]) given.fill(0)
+      for (const each of [store, replica]) expect(copy.equals((await each.prove(log, 0, 1))[0]!)).toBe(true)
+      await Promise.all([store.close(), replica.close()])
+    })
+
     it('takes empty blocks, and blocks up to the limit', async () => {
       const { store, log } = await writerWith(0)
       const large = Buffer.alloc(MAX_BLOCK_BYTES, 7)

@@ -3,7 +3,9 @@
 import { randomBytes } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import type { MeshMessage } from '../../../mesh/messages.ts'
 import { ChunkReader, LANES, Lane, writeHeader } from './chunks.ts'
+import { encodeMessage, frameOf } from './codec.ts'
 import { BATCH_BYTES, CHUNK_BYTES, COPIED_BYTES } from './limits.ts'
 import { FrameQueue } from './links/frame-queue.ts'
 
@@ -78,6 +80,23 @@ describe('chunks', () => {
     queue.push(Lane.service, payload, 0)
     expect(drain(queue).at(-1)).toBe(payload)
   })
+
+  it.each([[[200_000]], [[10, 600_000, 70_000, 5000, 70_000, 10]]])(
+    'carry proofs of %j bytes, and copy no large one',
+    (sizes) => {
+      const proofs = sizes.map((size) => randomBytes(size))
+      const message = { kind: 'fetched', log: 'log', from: 0, id: 0, proofs } as unknown as MeshMessage
+      const queue = new FrameQueue()
+      queue.push(Lane.bulk, frameOf(message)!, 0)
+      const writes = drain(queue)
+      for (const { buffer } of proofs.filter(({ length }) => length > COPIED_BYTES))
+        expect(writes.some((bytes) => bytes.buffer === buffer)).toBe(true)
+      const frames: Uint8Array[] = []
+      new ChunkReader((_, payload) => frames.push(payload)).push(Buffer.concat(writes))
+      expect(frames.map((frame) => Buffer.compare(frame, encodeMessage(message)!))).toEqual([0])
+      expect(queue.bytes).toBe(0)
+    },
+  )
 
   it('let urgent frames overtake a large one, without starving other lanes', () => {
     const queue = new FrameQueue()

@@ -7,7 +7,7 @@
 // - [bounded-lane-buffer] Each lane has a limit for buffered bytes, whatever the headers say.
 // - [violation-stops-reading] After the first violation nothing more is read.
 
-import { freeBuffer } from '../../../checkpoint/free-buffer.ts'
+import { disposable, freeBuffer } from '../../../checkpoint/free-buffer.ts'
 import { CHUNK_BYTES, MAX_FRAME_BYTES, MAX_HANDSHAKE_BYTES } from './limits.ts'
 
 /** Lanes in order of urgency. Within a lane frames keep their order. */
@@ -26,6 +26,13 @@ export const Lane = {
 } as const
 export type Lane = (typeof Lane)[keyof typeof Lane]
 export const LANES: readonly Lane[] = Object.values(Lane)
+
+/** A large frame whose parts were not copied together. None of them is empty. */
+export interface FrameInPieces {
+  readonly length: number
+  readonly pieces: readonly Uint8Array[]
+}
+export type OutgoingFrame = Uint8Array | FrameInPieces
 
 export const HEADER_BYTES = 4
 const LAST = 0x80
@@ -123,7 +130,7 @@ export class ChunkReader {
     const size = this.#sizes[lane] as number
     this.#sizes[lane] = 0
     // A frame in one piece needs no copy. It keeps its packet in memory, which has 64 KiB at most.
-    const payload = parts.length === 1 ? parts.pop()! : plainView(Buffer.concat(parts), 0, size)
+    const payload = parts.length === 1 ? parts.pop()! : plainView(disposable(Buffer.concat(parts)), 0, size)
     for (const part of parts.splice(0)) freeBuffer(part)
     this.#onFrame(lane, payload)
   }

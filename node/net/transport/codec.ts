@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { asBuffer, readPlain } from '../../../checkpoint/cbor-reader.ts'
-import { writePlain } from '../../../checkpoint/cbor-writer.ts'
+import { writePlain, writePlainInPieces } from '../../../checkpoint/cbor-writer.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { decode as decodeRecord, encode as encodeRecord } from '../../../checkpoint/records/codec.ts'
 import { livesIn } from '../../../checkpoint/records/journal-inventory.ts'
@@ -12,7 +12,8 @@ import type { Codec } from '../../../mesh/env.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { Flow, ServiceFrame } from '../../ports/ports.ts'
-import { Lane } from './chunks.ts'
+import { Lane, type OutgoingFrame } from './chunks.ts'
+import { COPIED_BYTES } from './limits.ts'
 import {
   facts,
   issued as issuedCommand,
@@ -44,6 +45,16 @@ export const decodePlain = (bytes: Uint8Array): Decoded => {
 
 /** Undefined if the message contains something that cannot be encoded. */
 export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => encode(message)
+
+/** Like {@link encodeMessage}, but large proofs are not copied. Nobody changes a proof once it is made. */
+export function frameOf(message: MeshMessage): OutgoingFrame | undefined {
+  const hasProofs = message.kind === 'append' || message.kind === 'fetched'
+  if (!hasProofs || message.proofs.every(({ length }) => length < COPIED_BYTES)) return encode(message)
+  const { proofs, ...fields } = message
+  const pieces = writePlainInPieces({ ...fields, proofs }, COPIED_BYTES) // Fields behind the proofs would need a chunk of their own.
+  return { length: pieces.reduce((sum, { length }) => sum + length, 0), pieces }
+}
+
 export const encodeFacts = (list: readonly Fact[]): Uint8Array | undefined => encode(list)
 export const encodeService = (frame: ServiceFrame): Uint8Array | undefined =>
   isBytes(frame.body) && frame.to === undefined && frame.from === undefined

@@ -8,7 +8,9 @@
 // Without either, a small message takes at least 1.4 times the processor time.
 
 import type { ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface'
-import { freeBuffer } from '../../../../checkpoint/free-buffer.ts'
+import { freeBuffer, hasOwnBuffer } from '../../../../checkpoint/free-buffer.ts'
+import { Fifo } from '../../../scheduling/fifo.ts'
+import type { RawConnection } from './strangers.ts'
 
 /** Makes an encrypter pass on each encrypted frame in one piece [one-write-per-frame]. */
 export function inOnePiece<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
@@ -20,11 +22,25 @@ export function inOnePiece<Encrypter extends ConnectionEncrypter>(encrypter: Enc
 
 function joining(stream: MessageStream): MessageStream {
   const { send } = stream
+  const { socket } = stream as Partial<RawConnection>
+  /** Large writes that the socket may still need, each with `sentBytes` after it. */
+  const unwritten = new Fifo<{ readonly bytes: Uint8Array; readonly end: number }>()
+  let sentBytes = 0
   stream.send = (data) => {
     const whole = data.subarray()
+    sentBytes += whole.length
     // The encrypter has made these packets for this one write.
-    if (!ArrayBuffer.isView(data)) for (const part of data) if (part.buffer !== whole.buffer) freeBuffer(part)
-    return send.call(stream, whole)
+    if (!ArrayBuffer.isView(data)) {
+      for (const part of data) if (part.buffer !== whole.buffer) freeBuffer(part)
+      if (socket !== undefined && hasOwnBuffer(whole)) unwritten.push({ bytes: whole, end: sentBytes })
+    }
+    const hasRoom = send.call(stream, whole)
+    while (unwritten.size > 0) {
+      const writtenBytes = sentBytes - stream.writeBufferLength - socket!.writableLength
+      if (unwritten.first!.end > writtenBytes) break
+      freeBuffer(unwritten.shift()!.bytes)
+    }
+    return hasRoom
   }
   return stream
 }

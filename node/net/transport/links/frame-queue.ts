@@ -12,12 +12,13 @@
 
 import type { Flow } from '../../../ports/ports.ts'
 import { Fifo } from '../../../scheduling/fifo.ts'
-import { HEADER_BYTES, LANES, Lane, writeHeader } from '../chunks.ts'
+import { HEADER_BYTES, LANES, Lane, type OutgoingFrame, writeHeader } from '../chunks.ts'
 import { CHUNK_BYTES, COPIED_BYTES, LARGE_FRAME_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
 
 interface QueuedFrame {
-  /** What has not been taken yet. */
+  /** What has not been taken yet: the rest of one piece, and the pieces after it. */
   rest: Uint8Array
+  readonly later: Uint8Array[] | undefined
   readonly isLarge: boolean
   readonly number: number
   readonly queuedAt: number
@@ -34,6 +35,9 @@ export interface Batch {
   /** The payload of the last chunk, if that belongs to a large frame. No other chunk does. */
   readonly largeBytes: number
 }
+
+/** A piece of this size, such as the fields before a proof, leaves together with the next chunk. */
+const LEADING_BYTES = 1024
 
 const LARGE_LANES: Partial<Record<Lane, Lane>> = {
   [Lane.protocol]: Lane.largeProtocol,
@@ -64,15 +68,17 @@ export class FrameQueue {
   }
 
   /** Returns the lane in which the frame travels. The frame must not change any more. */
-  push(lane: Lane, frame: Uint8Array, now: number, flow?: Flow): Lane {
+  push(lane: Lane, frame: OutgoingFrame, now: number, flow?: Flow): Lane {
     const isLarge = frame.length >= LARGE_FRAME_BYTES
     const isBehindLarge = flow !== undefined && this.#flows.size > 0 && this.#flows.has(flow) // [flow-keeps-order]
     const moved = isLarge || isBehindLarge ? LARGE_LANES[lane] : undefined // [small-overtakes-large]
     const counted = moved === undefined ? undefined : flow
     if (counted !== undefined) this.#count(counted, 1)
     this.#bytes += frame.length
+    const later = 'pieces' in frame ? frame.pieces.slice(1) : undefined
     this.#lanes[moved ?? lane]!.push({
-      rest: frame,
+      rest: 'pieces' in frame ? frame.pieces[0]! : frame,
+      later,
       isLarge,
       number: this.#frames++,
       queuedAt: now,
@@ -99,17 +105,20 @@ export class FrameQueue {
       const lane = this.#next(chunkBytes > 0)
       if (lane === undefined) break
       const frame = this.#lanes[lane]!.first!
-      const isLast = !frame.isLarge || frame.rest.length <= chunkBytes
-      const payload = isLast ? frame.rest : frame.rest.subarray(0, chunkBytes)
+      const endsPiece = !frame.isLarge || frame.rest.length <= chunkBytes
+      const payload = endsPiece ? frame.rest : frame.rest.subarray(0, chunkBytes)
+      const rest = endsPiece ? frame.later?.shift() : frame.rest.subarray(chunkBytes)
+      const isLast = rest === undefined
       if (isLast) this.#lanes[lane]!.shift()
-      else frame.rest = frame.rest.subarray(chunkBytes)
+      else frame.rest = rest
       if (isLast && frame.flow !== undefined) this.#count(frame.flow, -1)
       this.#served(lane)
       chunks.push({ lane, payload, isLast })
       this.#bytes -= payload.length
       bytes += HEADER_BYTES + payload.length
       queuedAt = Math.min(queuedAt, frame.queuedAt)
-      if (frame.isLarge) largeBytes = payload.length
+      const leadsOn = endsPiece && !isLast && payload.length <= LEADING_BYTES
+      if (frame.isLarge && !leadsOn) largeBytes = payload.length
     }
     const last = chunks.at(-1)?.payload
     if (last === undefined) return undefined

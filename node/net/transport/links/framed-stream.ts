@@ -11,7 +11,7 @@
 
 import type { Stream } from '@libp2p/interface'
 import type { Flow } from '../../../ports/ports.ts'
-import { ChunkReader, Lane } from '../chunks.ts'
+import { ChunkReader, Lane, type OutgoingFrame } from '../chunks.ts'
 import { messageOf } from '../errors.ts'
 import {
   EARLY_FRAMES,
@@ -106,7 +106,7 @@ export class FramedStream {
   }
 
   /** Sends one frame. False if the stream has ended or the queue is full. Then nothing was queued. */
-  send(lane: Lane, frame: Uint8Array, flow?: Flow): boolean {
+  send(lane: Lane, frame: OutgoingFrame, flow?: Flow): boolean {
     if (this.#end !== undefined || this.#isWriting || this.queued + frame.length > MAX_QUEUED_BYTES)
       return false
     this.#isWriting = true // [no-write-within-write]
@@ -122,11 +122,11 @@ export class FramedStream {
   }
 
   /** Like `send`, but beside a running transfer if there is a control connection [control-only-beside-transfer]. */
-  sendUrgent(lane: Lane, frame: Uint8Array): boolean {
+  sendUrgent(lane: Lane, frame: OutgoingFrame): boolean {
     return this.#sendBeside(lane, frame) || this.send(lane, frame)
   }
 
-  #sendBeside(lane: Lane, frame: Uint8Array): boolean {
+  #sendBeside(lane: Lane, frame: OutgoingFrame): boolean {
     if (this.control === undefined || frame.length >= LARGE_FRAME_BYTES) return false
     return this.#pacer.isSending(performance.now()) && this.control.send(lane, frame)
   }

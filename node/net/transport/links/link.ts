@@ -15,9 +15,9 @@ import {
   decodePlain,
   decodeRelayedFrame,
   decodeServiceFrame,
-  encodeMessage,
   encodeService,
   flowOf,
+  frameOf,
   isUrgent,
   laneOf,
   readBytesFrame,
@@ -108,7 +108,7 @@ export class Link {
   }
 
   send(message: MeshMessage): boolean {
-    const bytes = encodeMessage(message)
+    const bytes = frameOf(message)
     if (bytes === undefined || bytes.length > MAX_FRAME_BYTES) {
       this.#events.unknown(this, `a message "${message.kind}" of ours that cannot be sent`)
       return false

@@ -5,6 +5,8 @@
 //   WebAssembly, which is slower as well.
 // - [reader-stops-without-throw] The reader of packets stops when it has read everything. noise's own reader throws a
 //   RangeError there, after each packet, which doubles the processor time of a small one.
+// - [free-spent-ciphertext] A large buffer of the socket is freed once all its bytes are decrypted into other buffers. Otherwise
+//   a transfer would cause a full garbage collection for every 64 MB.
 // - [sodium-exchanges-keys] libsodium also computes the shared keys of a handshake. Node spends far longer on parsing
 //   the keys than on that.
 // - [native-key-derivation] Node derives the keys of a handshake. noise does that in JavaScript, which takes several
@@ -15,9 +17,14 @@ import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/noise'
 import { defaultCrypto } from '@libp2p/noise/crypto'
 import sodium from 'sodium-native'
+import { freeBuffer } from '../../../../checkpoint/free-buffer.ts'
 
 const TAG_BYTES = 16
 const KEY_BYTES = 32
+/** Before each packet. */
+const LENGTH_BYTES = 2
+/** What Node.js reads from a busy socket at a time. */
+const READ_BYTES = 64 * 1024
 
 /** libp2p's bytes in several parts. */
 type Parts = Exclude<Parameters<MessageStream['send']>[0], Uint8Array>
@@ -35,6 +42,22 @@ function gathered(bytes: Uint8Array | Parts): Uint8Array {
     at += part.byteLength
   }
   return scratch.subarray(0, at)
+}
+
+/** Full buffers of a socket, and up to where they had only ciphertext that nobody needs any more. */
+const spentUpTo = new WeakMap<ArrayBufferLike, number>()
+
+/** [free-spent-ciphertext]. A gap may hold the data of others, as on a relayed connection. Then the buffer stays. */
+function markSpent(ciphertext: Parts, text: Uint8Array): void {
+  let mostGap = LENGTH_BYTES
+  for (const { buffer, byteOffset, byteLength } of ciphertext) {
+    const isFull = buffer.byteLength === READ_BYTES && buffer !== text.buffer
+    if (isFull && byteOffset - (spentUpTo.get(buffer) ?? 0) <= mostGap) {
+      if (byteOffset + byteLength < READ_BYTES) spentUpTo.set(buffer, byteOffset + byteLength)
+      else queueMicrotask(() => freeBuffer(new Uint8Array(buffer))) // After the socket's other listeners.
+    }
+    mostGap = 0
+  }
 }
 
 const crypto: ICryptoInterface = {
@@ -62,8 +85,12 @@ const crypto: ICryptoInterface = {
   /** Throws for a packet that the peer has not sealed. */
   chaCha20Poly1305Decrypt(ciphertext, nonce, ad, key, target) {
     if (ciphertext.byteLength < TAG_BYTES) throw new Error('an encrypted packet without its tag')
-    const text = target ?? new Uint8Array(ciphertext.byteLength - TAG_BYTES)
+    // Text in a buffer of the socket would keep `markSpent` from freeing that buffer.
+    const isUsable =
+      target !== undefined && !(target.buffer.byteLength === READ_BYTES && spentUpTo.has(target.buffer))
+    const text = isUsable ? target : new Uint8Array(ciphertext.byteLength - TAG_BYTES)
     sodium.crypto_aead_chacha20poly1305_ietf_decrypt(text, null, gathered(ciphertext), ad, nonce, key)
+    if (!ArrayBuffer.isView(ciphertext)) markSpent(ciphertext, text)
     return text
   },
 }

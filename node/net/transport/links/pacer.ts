@@ -18,7 +18,7 @@
 
 import { TRANSFER_STALLED_MS } from '../../../../mesh/transfers.ts'
 import type { Flow } from '../../../ports/ports.ts'
-import { chunkOf, Lane } from '../chunks.ts'
+import { chunkOf, Lane, type OutgoingFrame } from '../chunks.ts'
 import { BATCH_BYTES, LARGE_FRAME_BYTES } from '../limits.ts'
 import { FrameQueue } from './frame-queue.ts'
 import { SendWindow } from './send-window.ts'
@@ -58,7 +58,7 @@ export class Pacer {
     return this.#toldAt !== undefined && now - this.#window.movedAt < TRANSFER_STALLED_MS
   }
 
-  push(lane: Lane, frame: Uint8Array, now: number, flow?: Flow): Lane {
+  push(lane: Lane, frame: OutgoingFrame, now: number, flow?: Flow): Lane {
     return this.#queue.push(lane, frame, now, flow)
   }
 

@@ -69,7 +69,9 @@ export class SendWindow {
       this.#size = Math.min(this.#size, RESTART_BYTES)
       this.#baseMs = Number.POSITIVE_INFINITY
     }
-    return this.#largeInFlight < this.#size ? Math.min(CHUNK_BYTES, Math.ceil(this.#size / CHUNKS_PER_WINDOW)) : 0
+    return this.#largeInFlight < this.#size
+      ? Math.min(CHUNK_BYTES, Math.ceil(this.#size / CHUNKS_PER_WINDOW))
+      : 0
   }
 
   /** Returns the number of the mark that has to follow these bytes. */
