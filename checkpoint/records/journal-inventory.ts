@@ -5,6 +5,7 @@
 // A request names the journal's committed length. An answer never contains anything at or beyond it [read-only-committed].
 
 import { invariant } from '../../mesh/invariant.ts'
+import { dispose } from '../free-buffer.ts'
 import type { ActorKey, LogKey, RecordedLife, ShardTally } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
 import { JournalMarks, type Mark } from './marks.ts'
@@ -261,6 +262,7 @@ export class JournalInventory {
         this.#witness?.(entries[0]?.at ?? 0)
         headers.push(entries.filter((entry, n) => !isSuperseded(entry, entries[n + 1])))
         await this.#throttle(BLOCK_RECORDS + entries.length / 2, bytes.length)
+        if (!isForState) dispose(bytes)
       }
     }
     return headers
