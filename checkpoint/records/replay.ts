@@ -10,6 +10,7 @@ import { kept } from './kept.ts'
 import { KeyTable, slicesOf } from './key-table.ts'
 import { decodeLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { decodePatch, decodingValue } from './large-value.ts'
+import { isOmitted, OmittedBody } from './omitted.ts'
 import { type Patch, patched } from './patches.ts'
 import { PIECE_BYTES } from './pieces.ts'
 import {
@@ -110,6 +111,7 @@ export function* replaying(
 ): Sliced<ReplayedActor | undefined> {
   const [first, ...records] = chainIn(yield* wholeRecords(life, blocks), life.epoch, upTo)
   if (first === undefined || first.entry.kind === 'delta') return undefined
+  if (isOmitted(first.entry)) throw new OmittedBody(first.entry) // [omitted-body-is-no-state]
   const { body } = first
   const isLarge = formatOf(body) === FORMATS.snapshot
   const snapshot = isLarge ? yield* decodeLarge(body, makeRef) : decodeSmall(joined(body), makeRef)
