@@ -11,7 +11,7 @@ import type { Transfers } from './transfers.ts'
 
 export const LARGE_BYTES = 64 * 1024
 /** As a multiple of `resendMs`. */
-const LONGEST_PAUSE = 16
+export const LONGEST_PAUSE = 16
 
 export const bytesIn = (blocks: readonly Uint8Array[]): number =>
   blocks.reduce((sum, { byteLength }) => sum + byteLength, 0)

@@ -21,8 +21,6 @@ export class Transfers {
   readonly #time: { readonly now: number }
   /** By machine: when the oldest frame was queued, and until when that counts. */
   readonly #running = new Map<PeerId, { readonly since: number; readonly until: number }>()
-  /** The machines that have lately taken large blocks quickly. Here, because the next journal's writer needs to know, too. */
-  readonly fast = new Set<PeerId>()
 
   constructor(time: { readonly now: number }) {
     this.#time = time
@@ -38,7 +36,6 @@ export class Transfers {
 
   disconnected(machine: PeerId): void {
     this.#running.delete(machine)
-    this.fast.delete(machine)
   }
 
   /** 0 if no transfer with the peer's machine is running. */

@@ -38,7 +38,7 @@
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
 import { invariant } from '../invariant.ts'
-import { bytesIn } from '../large-messages.ts'
+import { bytesIn, LONGEST_PAUSE } from '../large-messages.ts'
 import type { LogClass, LogCopy, Pointer, Replica } from '../log-types.ts'
 import type { LogMessage } from '../messages.ts'
 import { decides, majorityLength } from '../quorum.ts'
@@ -64,8 +64,8 @@ interface ReplicaProgress extends Receiver {
   sent: number
   /** Counts the new links and the refusals after which `sent` went back [resend-only-after-refusal]. */
   pass: number
-  /** When `sent` last went back. */
-  rewoundAt: number
+  /** When `sent` last went back, and how long a replica that has made no progress since then waits for the next time. */
+  rewound?: { readonly at: number; readonly pauseMs: number } | undefined
   /** Time of the last message that needs an answer. */
   askedAt: number
   proving: boolean
@@ -128,7 +128,6 @@ export class LogWriter {
       acknowledged: -1,
       sent: init.length,
       pass: 0,
-      rewoundAt: Number.NEGATIVE_INFINITY,
       large: [],
       askedAt: 0,
       proving: false,
@@ -254,7 +253,7 @@ export class LogWriter {
       if (progress.replica.peer === peer && progress.replica.store !== this.#env.store) {
         progress.acknowledged = -1
         progress.pass++
-        progress.rewoundAt = Number.NEGATIVE_INFINITY
+        progress.rewound = undefined // [new-link-resets-backoff]
         progress.large = []
         this.#ask(progress)
         if (this.#roundWaiting.length > 0 && !this.#done) this.#sendRound()
@@ -348,20 +347,26 @@ export class LogWriter {
   }
 
   #acknowledged(progress: ReplicaProgress, length: number, refused?: number): void {
-    const { now, settings } = this.#env
+    if (length > progress.acknowledged && refused === undefined) progress.rewound = undefined
     // A replica cannot have more than was appended, and a late answer with a smaller length changes nothing.
     progress.acknowledged = Math.max(progress.acknowledged, Math.min(length, this.#length))
     progress.sent = Math.max(progress.sent, progress.acknowledged)
     this.#uplink.acknowledged(progress)
-    // A replica that cannot store the blocks refuses each pass, so there is a pause between two.
-    if (refused === progress.pass && now - progress.rewoundAt >= settings.resendMs) {
-      progress.pass++
-      progress.rewoundAt = now
-      progress.sent = progress.acknowledged
-      progress.large = []
-    }
+    if (refused === progress.pass) this.#rewind(progress)
     this.#catchUp(progress)
     this.#count()
+  }
+
+  /** A replica that cannot store the blocks refuses each pass, so there are pauses [large-resends-back-off]. */
+  #rewind(progress: ReplicaProgress): void {
+    const { now, settings } = this.#env
+    const { rewound, large } = progress
+    if (rewound !== undefined && now - rewound.at < rewound.pauseMs) return
+    const doubledMs = Math.min(LONGEST_PAUSE * settings.resendMs, 2 * (rewound?.pauseMs ?? settings.resendMs))
+    progress.rewound = { at: now, pauseMs: large.length > 0 ? doubledMs : settings.resendMs }
+    progress.pass++
+    progress.sent = progress.acknowledged
+    progress.large = []
   }
 
   #count(): void {

@@ -221,8 +221,8 @@ class SlowLinksRun extends AppRun {
     const began = mesh.clock.now
     await mesh.await(work(), LONG_MS)
     const tookMs = mesh.clock.now - began
-    // A spare replica gets 1 MiB before it waits [spare-waits-on-slow-uplink].
-    const trialMs = (1000 * Math.min(this.#profile.bytes, 1.5e6)) / this.#profile.bytesPerSecond
+    // A spare replica gets half a megabyte before it waits [spare-waits-on-slow-uplink].
+    const trialMs = (1000 * Math.min(this.#profile.bytes, 750_000)) / this.#profile.bytesPerSecond
     const limitMs = 1.25 * copies * (this.#wireMs + trialMs + Math.max(0, this.#wireMs - 30_000)) + SLACK_MS
     this.say(`took ${Math.round(tookMs)} ms, for bytes of ${Math.round(this.#wireMs)} ms`)
     await this.#settle()

@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest'
+import { runSlowLinks, type SlowProfile } from './run.ts'
+
+/** A modem of 2 Mbit/s with one queue, which needs 8 s for the bytes. */
+const MODEM: SlowProfile = {
+  peers: 4,
+  hasProcesses: false,
+  bytesPerSecond: 250_000,
+  isUplink: true,
+  isFair: false,
+  delayMs: 20,
+  bytes: 2e6,
+  transfers: [],
+  failure: undefined,
+}
+
+const problemsOf = async (profile: Partial<SlowProfile>): Promise<readonly string[]> =>
+  (await runSlowLinks(1, {}, { ...MODEM, ...profile })).problems
+
+test.each(['argument', 'result', 'change', 'roll', 'return', 'new disk', 'new owner'] as const)(
+  'a transfer is not taken for a failure: %s',
+  async (transfer) => {
+    expect(await problemsOf({ transfers: [transfer] })).toEqual([])
+  },
+)
+
+test('[transfer-renews-lease] an argument and a result may take longer than the default time limit', async () => {
+  expect(
+    await problemsOf({ transfers: ['argument', 'result'], bytesPerSecond: 125_000, bytes: 5e6 }),
+  ).toEqual([])
+})
+
+test('attached processes learn the lag of their holder', async () => {
+  expect(await problemsOf({ transfers: ['result', 'change'], hasProcesses: true })).toEqual([])
+})
+
+test('[spare-waits-on-slow-uplink] a change of 6 MB is answered after the time of one copy', async () => {
+  expect(await problemsOf({ transfers: ['change'], bytesPerSecond: 5e5, bytes: 6e6 })).toEqual([])
+})
+
+test.each(['kill', 'cut', 'freeze', 'reset'] as const)(
+  'a real failure in the middle of a transfer is noticed in the usual time: %s',
+  async (failure) => {
+    expect(await problemsOf({ failure })).toEqual([])
+  },
+)
