@@ -6,6 +6,7 @@ import { createCipheriv, hash } from 'node:crypto'
 import { actorKey, machineOf, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { Actor } from '../../node/api/actor.ts'
+import { lengthOf, wholeBlocksOf } from '../../node/modules/past/index.ts'
 import { NotInTime, nameOf } from '../../testnet/in-process/mesh.ts'
 import { Bottleneck } from '../../testnet/in-process/slow-stream.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -40,7 +41,17 @@ class Files extends Actor {
   }
 }
 
-export const TRANSFERS = ['argument', 'result', 'change', 'roll', 'return', 'new disk', 'new owner'] as const
+export const TRANSFERS = [
+  'argument',
+  'result',
+  'change',
+  'roll',
+  'return',
+  'new disk',
+  'new owner',
+  'move',
+  'backup',
+] as const
 type Transfer = (typeof TRANSFERS)[number]
 
 /** For how long the head may wait before it recovers a failed host. The same as without a transfer, with a margin. */
@@ -174,7 +185,14 @@ class SlowLinksRun extends AppRun {
       case 'new disk':
         return this.#replaceReplica(transfer === 'new disk')
       case 'new owner':
-        return this.#move()
+        return this.#readAtNewOwner()
+      case 'move':
+        // The change may begin again at the next owner, which also reads the old state and writes it into its own journal.
+        return this.#harmless(5, () =>
+          Promise.all([this.#fill(), this.pause(this.#wireMs / 4).then(() => this.#move())]),
+        )
+      case 'backup':
+        return this.#backUp()
     }
   }
 
@@ -196,18 +214,32 @@ class SlowLinksRun extends AppRun {
     await this.#harmless(Number.POSITIVE_INFINITY, async () => {}, false)
   }
 
-  /** To a peer without a copy, if there is one. */
-  async #move(): Promise<void> {
+  async #readAtNewOwner(): Promise<void> {
     await this.#harmless(1, () => this.#fill())
-    const others = this.peers.filter((peer) => peer !== machineOf(this.#host))
-    const to = others.find((peer) => !this.#journal.replicas.some((each) => each.peer === peer)) ?? others[0]!
-    const { key: shard, epoch } = this.#registry.shards.of(SHARD)!
     // The new owner also writes the state into its own journal, which a read may have to wait for.
     await this.#harmless(2, async () => {
-      await this.mesh.peers.get(to)!.driver.command({ kind: 'move', shard, epoch, to })
-      while (machineOf(this.#host) !== to) await this.pause(50)
-      if ((await this.#call('digest')) !== this.#stored) this.#wrong.push(`${to} has another file`)
+      await this.#move()
+      if ((await this.#call('digest')) !== this.#stored) this.#wrong.push(`${this.#host} has another file`)
     })
+  }
+
+  async #move(): Promise<void> {
+    const to = this.#outsider
+    const { key: shard, epoch } = this.#registry.shards.of(SHARD)!
+    await this.mesh.peers.get(to)!.driver.command({ kind: 'move', shard, epoch, to })
+    while (machineOf(this.#host) !== to) await this.pause(50)
+  }
+
+  /** Reads all blocks of the present moment, which may have older files, too. */
+  async #backUp(): Promise<void> {
+    await this.#harmless(1, () => this.#fill())
+    const { backups, parts } = this.runtimes.get(this.#outsider)!.past
+    await this.#harmless(this.#files, () =>
+      backups.withMoment(async ({ registry }, lease) => {
+        for (const journal of registry.journals.values())
+          for await (const _ of wholeBlocksOf(parts, journal.key, 0, lengthOf(journal))) void lease.renew()
+      }),
+    )
   }
 
   /** `work` may take the time of so many `copies` of the bytes. Afterwards, all replicas catch up. */
@@ -325,9 +357,8 @@ class SlowLinksRun extends AppRun {
 
   /** With the default time limit [transfer-renews-lease]. */
   #call(method: string, ...args: unknown[]): Promise<unknown> {
-    const options = method === 'digest' ? { timeoutMs: LONG_MS } : {}
     this.history.operations++
-    return this.runtimes.get(this.#caller)!.call('Files', 'large', method, args, options)
+    return this.runtimes.get(this.#caller)!.call('Files', 'large', method, args)
   }
 
   get #wireMs(): number {
@@ -350,6 +381,11 @@ class SlowLinksRun extends AppRun {
     return [...this.mesh.peers.keys()].findLast(
       (id) => machineOf(id) !== host && machineOf(id) !== this.#failed && this.isServing(id),
     )!
+  }
+  /** A machine without a copy of the host's journal, if there is one. */
+  get #outsider(): PeerId {
+    const others = this.peers.filter((peer) => peer !== machineOf(this.#host))
+    return others.find((peer) => !this.#journal.replicas.some((each) => each.peer === peer)) ?? others[0]!
   }
   get #journal() {
     const { owner } = this.#registry.shards.of(SHARD)!

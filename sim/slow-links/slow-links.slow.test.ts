@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runSlowLinks, type SlowProfile } from './run.ts'
+import { runSlowLinks, type SlowProfile, TRANSFERS } from './run.ts'
 
 /** A modem of 2 Mbit/s with one queue, which needs 8 s for the bytes. */
 const MODEM: SlowProfile = {
@@ -17,17 +17,18 @@ const MODEM: SlowProfile = {
 const problemsOf = async (profile: Partial<SlowProfile>): Promise<readonly string[]> =>
   (await runSlowLinks(1, {}, { ...MODEM, ...profile })).problems
 
-test.each(['argument', 'result', 'change', 'roll', 'return', 'new disk', 'new owner'] as const)(
-  'a transfer is not taken for a failure: %s',
-  async (transfer) => {
-    expect(await problemsOf({ transfers: [transfer] })).toEqual([])
-  },
-)
+test.each(TRANSFERS)('a transfer is not taken for a failure: %s', async (transfer) => {
+  expect(await problemsOf({ transfers: [transfer] })).toEqual([])
+})
 
 test('[transfer-renews-lease] an argument and a result may take longer than the default time limit', async () => {
   expect(
     await problemsOf({ transfers: ['argument', 'result'], bytesPerSecond: 125_000, bytes: 5e6 }),
   ).toEqual([])
+})
+
+test('a call may wait longer than the default time limit for a new owner that is reading', async () => {
+  expect(await problemsOf({ transfers: ['new owner'], bytesPerSecond: 125_000, bytes: 5e6 })).toEqual([])
 })
 
 test('attached processes learn the lag of their holder', async () => {

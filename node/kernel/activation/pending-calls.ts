@@ -227,7 +227,9 @@ const SEND_ATTEMPTS = 4
 
 const NO_CALLS: readonly IncomingCall[] = []
 
-type PendingCallServices = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
+type PendingCallServices = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'backlog'> & {
+  readonly reader: Pick<HostServices['reader'], 'isReceiving'>
+}
 
 /** An activation, a reader, or a stand-in. */
 interface PendingCallsOwner {
@@ -355,7 +357,8 @@ export class PendingCalls {
 
   /** Whether the call computes, or waits for a computation or a large record. Only then may it run long [only-computations-run-long]. */
   #runsLong(call: PendingCall): boolean {
-    if (this.owner.isStoring && !call.frame.transaction) return true
+    const isLoading = !this.owner.hasObject && this.#services.reader.isReceiving
+    if ((this.owner.isStoring || isLoading) && !call.frame.transaction) return true
     if (!call.isQueued) return this.#computes(call)
     return !call.frame.transaction && !call.frame.system && this.#isHeldByComputation()
   }

@@ -12,7 +12,7 @@
 // - [only-computations-run-long] A host says `running` for a *computation*, and for a call in the mailbox behind one. That is
 //   a method in a thread, or one that has lately made a checkpoint or waited for a computation. Any other method may hang on
 //   a promise, and a transaction holds locks, so neither gets more time. The calls of an actor also get more time while the
-//   replicas acknowledge parts of its large record.
+//   replicas acknowledge parts of its large record, and while its new owner gets records over a slow link.
 // - [waiting-for-room-runs-long] A call is also renewed while its actor waits for resources that other actors hold, because those
 //   may be computing. It is not renewed if no peer offers enough.
 // - [time-out-is-final] No lease lasts beyond the `timeoutMs` that a caller has set. When the time of an outer call is over,

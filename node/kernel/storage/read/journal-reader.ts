@@ -100,6 +100,8 @@ export class JournalReader {
   readonly #traces: Fetches<ActorKey, NameTraces | undefined> = new Map()
   /** When each replica last answered anything. */
   readonly #heardAt = new Map<PeerId, number>()
+  /** The replicas that have open requests, once for each request. */
+  readonly #asked: PeerId[] = []
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
   readonly #pace: Pace
 
@@ -118,6 +120,11 @@ export class JournalReader {
     this.#inventories = parts.inventories
     this.#cache = parts.cache
     this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
+  }
+
+  /** Answers of another replica are on a slow link, and make progress. */
+  get isReceiving(): boolean {
+    return this.#asked.some((peer) => this.#mesh.lagMs(peer) > 0)
   }
 
   /** Resolves with the blocks of these links, in order. A scan paces itself, and must not use up the turns of calls. */
@@ -372,10 +379,12 @@ export class JournalReader {
   /** Asks one peer about a journal. Rejects with the reason why there is no answer. */
   async ask<Body, Answer>(peer: PeerId, request: RequestType<Body, Answer>, body: Body): Promise<Answer> {
     const answer = this.#mesh.ask(peer, request, body, ANSWER_TIMEOUT_MS)
+    this.#asked.push(peer)
     const isHeard = await answer.then(
       () => true,
       (error) => !(error instanceof SilentPeer),
     )
+    this.#asked.splice(this.#asked.indexOf(peer), 1)
     if (isHeard) this.#heardAt.set(peer, this.#clock.now())
     return answer
   }

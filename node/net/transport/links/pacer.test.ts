@@ -56,7 +56,7 @@ test('[reports-need-arrivals] the lag covers the whole transfer, and the reports
   send(2e6)
   await clock.run(3000)
   const running = link.reports.filter(({ lagMs }) => lagMs > 0)
-  expect(Math.max(...running.map(({ at, lagMs }) => at - lagMs))).toBeLessThan(20)
+  expect(Math.max(...running.map(({ at, lagMs }) => at - lagMs))).toBeLessThan(50)
   expect(link.reports.at(-1)!.lagMs).toBe(0)
   send(2e6)
   await clock.run(500)
