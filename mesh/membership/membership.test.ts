@@ -70,6 +70,18 @@ const toldOf = (effects: readonly MembershipEffect[], kind: string, peer: string
 const peersIn = (effect: ReturnType<typeof sent>[number] | undefined): Fact['peer'][] =>
   effect !== undefined && 'facts' in effect.message ? effect.message.facts.map((f) => f.peer) : []
 
+test('[bytes-are-life] a peer without pongs is not suspected while its transfer makes progress, and soon after that', () => {
+  const bench = connectedTo('b', 'c')
+  for (let n = 0; n < 50; n++) {
+    bench.step({ type: 'transfer', peer: b, lagMs: 100 * n + 1 })
+    bench.run(100, ['c'])
+    expect(bench.machine.verdict(b).link).toBe('good')
+  }
+  expect(bench.liveness('b')).toBe('alive')
+  bench.run(1500, ['c'])
+  expect(bench.liveness('b')).toBe('suspect')
+})
+
 describe('views', () => {
   test('a view in several parts is answered with what is in none of them', () => {
     const facts = Array.from({ length: FACTS_PER_VIEW + 1 }, (_, i) => fact(`p${i}`))

@@ -250,12 +250,16 @@ class SlowLinksRun extends AppRun {
       term: driver.pointer?.term,
       seen: events.length,
     }))
+    // A commit needs two copies, and the host's machine may keep none.
+    const factor = this.#journal.replicas.some(({ peer }) => peer === machineOf(this.#host))
+      ? copies
+      : 2 * copies
     const began = mesh.clock.now
     await mesh.await(work(), LONG_MS)
     const tookMs = mesh.clock.now - began
     // A spare replica gets half a megabyte before it waits [spare-waits-on-slow-uplink].
     const trialMs = (1000 * Math.min(this.#profile.bytes, 750_000)) / this.#profile.bytesPerSecond
-    const limitMs = 1.25 * copies * (this.#wireMs + trialMs + Math.max(0, this.#wireMs - 30_000)) + SLACK_MS
+    const limitMs = 1.25 * factor * (this.#wireMs + trialMs + Math.max(0, this.#wireMs - 30_000)) + SLACK_MS
     this.say(`took ${Math.round(tookMs)} ms, for bytes of ${Math.round(this.#wireMs)} ms`)
     await this.#settle()
     for (const { id, term, seen } of peers) {

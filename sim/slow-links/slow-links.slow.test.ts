@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import type { PeerId } from '../../mesh/ids.ts'
+import { meshOf } from '../actor-stage.ts'
 import { runSlowLinks, type SlowProfile, TRANSFERS } from './run.ts'
 
 /** A modem of 2 Mbit/s with one queue, which needs 8 s for the bytes. */
@@ -45,3 +47,23 @@ test.each(['kill', 'cut', 'freeze', 'reset'] as const)(
     expect(await problemsOf({ failure })).toEqual([])
   },
 )
+
+test.each([
+  ['nothing is lost', undefined, 1],
+  ['the call is lost', 'call', 2],
+  ['its answer is lost', 'answer', 2],
+])('[large-call-is-sent-once] unless the host lacks it: %s', async (_, lostKind, copies) => {
+  const at = await meshOf(3)
+  const [host, caller] = at.others(at.head) as [PeerId, PeerId]
+  await at.place('a', host, 'first')
+  const kinds: string[] = []
+  at.onFrame = ({ frame: { kind } }) =>
+    kinds.push(kind) > 0 && (kind !== lostKind || kinds.indexOf(kind) < kinds.length - 1)
+  // The answer waits for the commit, while the caller polls.
+  const answerAt = at.mesh.clock.now + 10_000
+  at.mesh.network.fate = (_from, to, { kind }) =>
+    to === host && kind === 'ack' && at.mesh.clock.now < answerAt ? 'lost' : 0
+  await at.call(caller, 'a', 'add', 'x'.repeat(100_000))
+  expect(kinds.filter((kind) => kind === 'call')).toHaveLength(copies)
+  expect(await at.tokens(caller, 'a')).toHaveLength(2)
+})

@@ -10,7 +10,10 @@ import { PendingCalls } from './pending-calls.ts'
 const limits = { ...defaultLimits, mailboxLimit: 10 }
 const backlog = new Backlog(realClock, { waitedMs: 0 }, limits)
 const newPending = (): PendingCalls =>
-  new PendingCalls({ clock: realClock, limits, backlog, isGone: () => false, reader: { isReceiving: false } }, { hasObject: true })
+  new PendingCalls(
+    { clock: realClock, limits, backlog, isGone: () => false, reader: { isReceiving: false } },
+    { hasObject: true },
+  )
 const frameOf = (id: CallId): CallFrame =>
   ({ id, chain: [] as CallFrame['chain'], token: '', args: new Uint8Array(), leftMs: 1000 }) as CallFrame
 

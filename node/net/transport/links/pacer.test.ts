@@ -7,7 +7,7 @@ import { Lane } from '../chunks.ts'
 
 function linked(bytesPerSecond: number, delayMs: number) {
   const clock = new VirtualClock()
-  const link = { isCut: false, reports: [] as { at: number; lagMs: number }[] }
+  const link = { isCut: false, delayMs, reports: [] as { at: number; lagMs: number }[] }
   const endOf = (): SlowEnd => {
     const bottleneck = new Bottleneck(bytesPerSecond)
     return new SlowEnd({
@@ -15,7 +15,7 @@ function linked(bytesPerSecond: number, delayMs: number) {
       schedule: (run) => run(),
       report: (lagMs) => link.reports.push({ at: clock.now, lagMs }),
       carry: (bytes, isControl, arrived) =>
-        clock.set(bottleneck.pass(bytes, isControl, clock.now) + delayMs, () => link.isCut || arrived()),
+        clock.set(bottleneck.pass(bytes, isControl, clock.now) + link.delayMs, () => link.isCut || arrived()),
     })
   }
   const sender = endOf()
@@ -64,6 +64,16 @@ test('[reports-need-arrivals] the lag covers the whole transfer, and the reports
   link.reports.length = 0
   await clock.run(3000)
   expect(link.reports).toEqual([])
+})
+
+test('a queue of other traffic does not starve a transfer', async () => {
+  const { clock, link, send } = linked(2e6, 10)
+  send(1e5)
+  await clock.run(2000)
+  link.delayMs = 120
+  const large = send(4e6)
+  await clock.run(20_000)
+  expect(large.tookMs).toBeLessThan(8000) // A quarter of the link.
 })
 
 test('small frames on a fast link are no transfer', async () => {

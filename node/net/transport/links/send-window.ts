@@ -1,12 +1,16 @@
 // How many bytes of large frames a link may have in flight. TCP and yamux take megabytes at once, which on a slow link lie in
-// buffers for seconds, where no other frame can overtake them. So the window is only what the link has delivered in the last one
-// and a half round trips and `QUEUE_MS`. That is more than the wire holds, so the window grows until the link is full. From then
-// on the surplus waits in a buffer, for half a round trip and `QUEUE_MS`, whatever the rate. TCP's BBR sizes its window likewise.
+// buffers for seconds, where no other frame can overtake them. So the window is only `GAIN` times what the link has delivered in
+// the last round trip and `QUEUE_MS`. That is more than the wire holds, so the window grows until the link is full. From then on the
+// surplus waits in a buffer, for about half a round trip and 50 ms, whatever the rate. TCP's BBR sizes its window likewise.
+//
+// The round trip is the shortest one ever measured. A recent one would include the queues of this peer's other links, and each
+// link would add its own queue to that, without end.
 
 import { Fifo } from '../../../scheduling/fifo.ts'
 import { CHUNK_BYTES } from '../limits.ts'
 
-const QUEUE_MS = 50
+const GAIN = 1.5
+const QUEUE_MS = 35
 /** Added to each window, so that it can grow from nothing. 33 ms at 1 Mbit/s. */
 const LEAST_BYTES = 4 * 1024
 /** As much as TCP begins with. */
@@ -14,8 +18,9 @@ const FIRST_BYTES = 16 * 1024
 /** After a pause of `IDLE_MS`, a window is at most this large, because the link may have become slower. */
 const RESTART_BYTES = 128 * 1024
 const IDLE_MS = 1000
-/** Several chunks are in flight, so that the link stays busy while a receipt returns. */
-const CHUNKS_PER_WINDOW = 4
+/** A window is measured and exceeded in whole chunks, so larger ones would lengthen the queue. */
+const CHUNKS_PER_WINDOW = 8
+const LEAST_CHUNK_BYTES = 2048
 
 /** The bytes that one mark follows. */
 export interface Marked {
@@ -36,8 +41,6 @@ export class SendWindow {
   #inFlight = 0
   #largeInFlight = 0
   #size = FIRST_BYTES
-  /** The shortest round trip since the last pause. Older ones may be from before other traffic filled its buffers. */
-  #baseMs = Number.POSITIVE_INFINITY
   /** The shortest round trip ever, which had no wait in any buffer. */
   #wireMs = Number.POSITIVE_INFINITY
   #roundTripMs = 0
@@ -65,13 +68,10 @@ export class SendWindow {
 
   /** The size of the next chunk of a large frame. 0: the window is full. */
   chunkBytes(now: number): number {
-    if (this.#largeInFlight === 0 && now - this.#largeAt > IDLE_MS) {
+    if (this.#largeInFlight === 0 && now - this.#largeAt > IDLE_MS)
       this.#size = Math.min(this.#size, RESTART_BYTES)
-      this.#baseMs = Number.POSITIVE_INFINITY
-    }
-    return this.#largeInFlight < this.#size
-      ? Math.min(CHUNK_BYTES, Math.ceil(this.#size / CHUNKS_PER_WINDOW))
-      : 0
+    if (this.#largeInFlight >= this.#size) return 0
+    return Math.min(CHUNK_BYTES, Math.max(LEAST_CHUNK_BYTES, Math.ceil(this.#size / CHUNKS_PER_WINDOW)))
   }
 
   /** Returns the number of the mark that has to follow these bytes. */
@@ -95,7 +95,6 @@ export class SendWindow {
       this.#roundTripMs = now - marked.sentAt
     }
     this.#movedAt = now
-    this.#baseMs = Math.min(this.#baseMs, this.#roundTripMs)
     this.#wireMs = Math.min(this.#wireMs, this.#roundTripMs)
     if (largeBytes > 0) this.#resize(largeBytes, now)
     return true
@@ -106,9 +105,9 @@ export class SendWindow {
     this.#largeAt = now
     this.#receipts.push({ bytes, at: now })
     this.#delivered += bytes
-    const from = now - this.#baseMs - this.#wireMs / 2 - QUEUE_MS
+    const from = now - this.#wireMs - QUEUE_MS
     while (this.#receipts.first!.at < from) this.#delivered -= this.#receipts.shift()!.bytes
     // A peer with a busy event loop confirms much at once, and seldom. Its link is not the limit, so the window doubles.
-    this.#size = LEAST_BYTES + Math.max(this.#delivered, 2 * bytes)
+    this.#size = LEAST_BYTES + Math.max(GAIN * this.#delivered, 2 * bytes)
   }
 }
