@@ -18,7 +18,7 @@ const SIZES = [1, 100, 20_000, 65_480, 65_500, 65_536, 100, 300_000, 1, 40_000, 
 async function sendAll(from: TestPeer, to: TestPeer, sizes = SIZES): Promise<readonly Buffer[]> {
   const bodies = [...sizes, ...sizes, ...sizes].map((size) => randomBytes(size))
   for (const [at, body] of bodies.entries()) {
-    expect(from.network.sendService(to.id, { service: 'test', body })).toBe(true)
+    expect(from.network.sendService(to.id, { service: 'test', body }, 'one flow')).toBe(true)
     if (at % 5 === 0) from.network.publish([factOf(from, at)])
     await new Promise(setImmediate)
   }
@@ -31,7 +31,7 @@ async function expectArrival(at: TestPeer, bodies: readonly Buffer[]): Promise<v
   expect(arrived).toEqual(bodies.map(() => true))
 }
 
-it('frames of all sizes keep their order, in both directions at once', async () => {
+it('frames of one flow and of all sizes keep their order, in both directions at once', async () => {
   const [a, b] = await peers.pair()
   const [toB, toA] = await Promise.all([sendAll(a, b), sendAll(b, a)])
   await expectArrival(b, toB)
