@@ -224,6 +224,8 @@ export class ActorLog implements RecordSource {
   #journal: LogKey | undefined
   #chain: Chain
   #end: ChainEnd
+  /** While a single snapshot is in flight: the acknowledged chain before it. */
+  #replaced: ChainLink | undefined
   /** The previous chain lasted two journals at most before changes led to a snapshot, though the state had not grown much. */
   #wasShortLived = false
   #acknowledgedIn: LogKey | undefined
@@ -359,9 +361,15 @@ export class ActorLog implements RecordSource {
   get written(): ChainLink | undefined {
     return this.#end.last
   }
-  /** See {@link ChainEnd.isSettled}. */
-  get isSettled(): boolean {
-    return this.#end.isSettled
+  /** True if it is certain that no recovery needs a link for which `mustGo` is true, whichever record in flight is committed. */
+  isClearOf(mustGo: (link: ChainLink) => boolean): boolean {
+    if (this.#end.isSettled) return !linksOf(this.#end.last).some(mustGo)
+    // A computation may have a snapshot in flight all the time, and old journals must not wait for a gap between those.
+    const replaced = this.#replaced
+    const journal = this.#journal
+    if (replaced === undefined || journal === undefined) return false
+    const { epoch } = this.#options.life
+    return !linksOf({ journal, epoch, sequence: this.#sequence, blocks: [], before: replaced }).some(mustGo)
   }
   /** A small state gets a snapshot in each new journal, instead of a delta with a base [snapshot-or-base-first]. */
   get #isSmall(): boolean {
@@ -370,11 +378,17 @@ export class ActorLog implements RecordSource {
   /** If the actor goes on changing as it did, its first record in the next journal is a snapshot, even without compaction. */
   get rewritesSoon(): boolean {
     // For a large state, a wrong forecast would cost a copy. So only a rewrite that is under way counts.
-    if (this.#chain.snapshotBytes >= LARGE_STATE_BYTES) return this.#isRewriting
+    if (this.#chain.snapshotBytes >= LARGE_STATE_BYTES) return this.isRewriting
     return this.#isSmall || (this.#isRecent && (this.#wasShortLived || this.#chain.isHalfSpent))
   }
+  /** The size of a large snapshot in `journal` that no rewrite is replacing. Otherwise 0. */
+  largeSnapshotIn(journal: LogKey): number {
+    const { snapshotBytes } = this.#chain
+    if (snapshotBytes < LARGE_STATE_BYTES || this.isRewriting) return 0
+    return linksOf(this.written)[0]?.journal === journal ? snapshotBytes : 0
+  }
   /** The last change of the state was a rewrite, and is not acknowledged yet. */
-  get #isRewriting(): boolean {
+  get isRewriting(): boolean {
     return this.#rewrite !== undefined && this.#rewrite.sequence > this.#durable
   }
   /** The chain has at most two links. */
@@ -567,6 +581,7 @@ export class ActorLog implements RecordSource {
   ): Promise<void> {
     await this.whenDurable(this.#sequence) // Later records begin links only in the current journal.
     check()
+    if (this.isClearOf(mustGo)) return
     const end = this.#end
     const oldest = linksOf(end.last).find(mustGo)
     if (oldest === undefined && this.#sequence > 0) return this.whenDurable(this.#sequence)
@@ -748,7 +763,7 @@ export class ActorLog implements RecordSource {
       unrecorded: this.unrecorded && !isAsleep ? -1 : (this.unrecorded?.changes ?? 0),
       folded: foldedOf(pending),
       tags:
-        this.#isRewriting && this.#rewrite?.isRepeated ? { ...this.#tags(), isRewrite: true } : this.#tags(),
+        this.isRewriting && this.#rewrite?.isRepeated ? { ...this.#tags(), isRewrite: true } : this.#tags(),
     }
     const tables = this.#tables(answers !== undefined && answers.size > 0 ? answers.toData() : undefined)
     if (slicing !== undefined && Math.max(this.#stateBytes, this.keys?.bytes ?? 0) >= slicing.largeBytes) {
@@ -831,6 +846,7 @@ export class ActorLog implements RecordSource {
     this.#journal = journal
     this.#wasShortLived =
       this.#isRecent && this.#changed >= head.sequence && bytes < 1.5 * this.#chain.snapshotBytes
+    this.#replaced = this.#end.isSettled ? this.#end.last : undefined
     this.#end = new ChainEnd()
     this.#end.begin(head.sequence)
     this.#unrecordedWritten = unrecorded
@@ -849,6 +865,7 @@ export class ActorLog implements RecordSource {
     invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.owner)
     this.#chain.addBlock(blockBytes)
     this.#end.acknowledged(journal, this.#options.life.epoch, sequence, earlierBlocks, blockNumber)
+    if (this.#end.isSettled) this.#replaced = undefined
     this.#durable = sequence
     if (this.#loans !== undefined) this.#endLoans(this.#loans)
     this.#acknowledgedIn = journal

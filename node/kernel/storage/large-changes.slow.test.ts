@@ -130,6 +130,20 @@ test.each([3 * MB, 12 * MB, 20 * MB])(
   60_000,
 )
 
+test('old checkpoints go as fast as a relaxed computation makes new ones', async () => {
+  const { mesh, model } = await stage(RelaxedModel, 12 * MB)
+  mesh.latencyMs = 20
+  const trained = model.train(16)
+  let most = 0
+  await mesh.untilTrue(() => {
+    // At first, compaction has only its least share of the time.
+    if (runs.length > 8) most = Math.max(most, [...mesh.registry.journals.values()].length)
+    return runs.length === 17
+  })
+  await mesh.await(trained)
+  expect(most).toBeLessThanOrEqual(4)
+}, 60_000)
+
 test('a large change of a part of the state writes only that part, and only repeated rewrites are tagged', async () => {
   const { mesh, host, model } = await stage(Model, 6 * MB, 3)
   const { store } = [...mesh.peers.values()].find(({ id }) => id === host)!

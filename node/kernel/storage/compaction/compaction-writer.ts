@@ -81,7 +81,7 @@ export class CompactionWriter {
       // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
       (journal !== to || epoch < shard.epoch) && journal === from
     const oldest = linksOf(written).find(mustGo) // [copy-before-drop]
-    if (oldest === undefined && !erases && activation?.log.now?.isSettled !== false) return
+    if (oldest === undefined && !erases && activation?.log.now?.isClearOf(mustGo) !== false) return
     if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))
       return (await this.needsTombstone(resident, from))
         ? residents.with(key, (now) => this.#write(now, mustGo))
@@ -97,7 +97,9 @@ export class CompactionWriter {
     if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
     const activation = this.#init.residents.activationOf(resident)
     const wasLoaded = activation.log.now !== undefined
+    const isRewriting = activation.log.now?.isRewriting
     await activation.vacate(mustGo) // [copy-without-object]
+    if (isRewriting) return // The actor's own change has replaced the old records.
     const { bytes, written } = activation.log.now ?? {}
     if (wasLoaded && written?.before !== undefined) return // Only deltas were copied, which costs little.
     void this.#init.mesh.background.spend('compaction', 0, bytes) // The next names wait until these bytes are paid for.

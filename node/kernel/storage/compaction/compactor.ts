@@ -339,7 +339,7 @@ export class Compactor {
     const full = fullAt(settings.journalMaxBytes)
     const grown = fullAt(journalBytesFor(registryOf(this.#init.mesh).journals.coldBytes, settings))
     if (bytes < FEW * full) return 'compact'
-    const { needed, share } = await estimateLiveBytes(this.#init, this.#compactionWriter, extent)
+    const { needed, share } = await estimateLiveBytes(this.#init, this.#compactionWriter, extent, bytes)
     if (needed < FEW * full) return 'compact'
     if (quota.isFull) return share < SPARSE_IF_FULL ? 'sparse' : 'keep' // Merging small segments frees nothing.
     if (quota.isShort && share < SPARSE_IF_LOW) return 'sparse'

@@ -10,7 +10,9 @@ import type { CompactionWriter } from './compaction-writer.ts'
 import type { CompactionParts, StoredName } from './parts.ts'
 
 const IN_USE_MS = 2000
-const BLOCKS = 32
+/** The blocks of a sample. Where blocks are large, fewer are read, so that the sample has about `SAMPLE_BYTES`. */
+const BLOCKS = { least: 6, most: 32 }
+const SAMPLE_BYTES = 8 * 1024 * 1024
 const RECORDS_PER_BLOCK = 8
 
 /** The live data in bytes, and as a share. Other hosts' shards count like those here. Rejects if the journal is unreadable. */
@@ -18,13 +20,16 @@ export async function estimateLiveBytes(
   parts: CompactionParts,
   compactionWriter: CompactionWriter,
   { journal, length }: Extent,
+  journalBytes: number,
 ): Promise<{ readonly needed: number; readonly share: number }> {
   const { mesh, reader, residents, clock, boot, limits } = parts
 
   const isNeeded = (resident: StoredName, record: BlockEntry, block: number): boolean | Promise<boolean> => {
     const { last, activation, newest, written } = resident
     if (last?.incarnation !== record.incarnation) return false
-    const isInUse = activation !== undefined && clock.now() - activation.pending.usedAt < IN_USE_MS
+    // A computation is one call that began long ago, so `usedAt` alone would keep each of its checkpoints as a cold segment.
+    const { size = 0, usedAt = Number.NEGATIVE_INFINITY } = activation?.pending ?? {}
+    const isInUse = size > 0 || clock.now() - usedAt < IN_USE_MS
     const isInChain = linksOf(written).some((link) => link.journal === journal && link.blocks.includes(block))
     const rewritesSoon =
       activation?.log.now?.rewritesSoon ??
@@ -37,7 +42,8 @@ export async function estimateLiveBytes(
     return isThere && (!rewritesSoon || newest === undefined || newest.wakeAt !== undefined)
   }
 
-  const blocks = Math.min(BLOCKS, length)
+  const affordable = Math.max(BLOCKS.least, Math.floor((SAMPLE_BYTES * length) / journalBytes))
+  const blocks = Math.min(BLOCKS.most, affordable, length)
   const bytes = { all: 0, named: 0, here: 0, needed: 0 }
   for (let n = 0; n < blocks; n++) {
     const blockNumber = Math.floor(((n + 0.5) * length) / blocks)
@@ -59,7 +65,10 @@ export async function estimateLiveBytes(
   // Without a sample from here, a cold segment counts as needed. Or the first shards that arrive would be copied out of them all.
   const ifNoneHere = mesh.registry?.journals.get(journal)?.coldSegment ? 1 : 0
   const needed = (bytes.here > 0 ? bytes.needed / bytes.here : ifNoneHere) * bytes.named
-  return { needed, share: needed / bytes.all }
+  // A sample can miss the few blocks of a large snapshot among thousands of small ones, and a copy of that would cost the most.
+  let large = 0
+  for (const { log } of residents.awake.values()) large += log.now?.largeSnapshotIn(journal) ?? 0
+  return { needed: Math.max(needed, large), share: Math.max(needed / bytes.all, large / journalBytes) }
 }
 
 /** Picks records at equal distances in bytes, so a large record can be picked several times. */

@@ -17,7 +17,7 @@ import type { JournalWriter } from '../write/journal-writer.ts'
 /** An activation, as compaction sees it. */
 interface RecordWriter {
   readonly log: { readonly now: ActorLog | undefined }
-  readonly pending: { readonly usedAt: number }
+  readonly pending: { readonly size: number; readonly usedAt: number }
   vacate(goes: (link: ChainLink) => boolean): Promise<unknown>
 }
 
