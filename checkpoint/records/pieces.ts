@@ -85,6 +85,16 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
   yield* flush()
 }
 
+/** Whether the encoded value has more than `most` bytes. Encodes no more than that, and copies no large array. */
+export function isLargerThan(value: unknown, most: number): boolean {
+  let length = 0
+  for (const { bytes } of encodePieces(value)) {
+    length += bytes.length
+    if (length > most) return true
+  }
+  return false
+}
+
 function* typedArray(view: ArrayBufferView): Generator<Piece, void> {
   yield pieceOf([BYTES, view.constructor.name, view.byteLength])
   if (view.byteLength > 0)

@@ -2,10 +2,14 @@
 // actor. No request starts an actor. But an owner converts an old state before it shows it, so all readers see the same.
 //
 // - [full-answer-makes-nothing] Once an answer is full, no further state is encoded for it, and no further rows are made.
+// - [large-state-loads-once] Loading a large state outlasts a reader's time-out, so the reader asks again. Such requests share a
+//   load, with each other and with the actor's activation. Otherwise each would take the state's memory once more.
 // - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of crashing hosts.
 //   The index's pass fails and is repeated, so queries wait, until the state is converted after the pause or crashes again.
 
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
+import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
+import { isLargerThan } from '../../../../checkpoint/records/pieces.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
@@ -61,6 +65,11 @@ const BACKGROUND_LOADS = 8
 const TAIL_STATES_MS = 500
 /** Loading a state costs as much as indexing this many actors. */
 const LOAD_COST = 3
+
+/** A chain with more blocks may have megabytes. */
+const FEW_BLOCKS = 16
+const isLongChain = (last: ChainLink | undefined): boolean =>
+  linksOf(last).reduce((sum, { blocks }) => sum + blocks.length, 0) > FEW_BLOCKS
 
 const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +
@@ -154,6 +163,8 @@ export class FeedService {
   readonly #parts: QueryParts
   /** Limits the memory for loading sleeping actors, across all requests. */
   readonly #loads: ByteSemaphore
+  /** The running loads of long chains, by their last record. */
+  readonly #longLoads = new Map<string, Promise<ReplayedActor>>()
 
   constructor(parts: QueryParts) {
     const { mesh } = parts
@@ -362,15 +373,19 @@ export class FeedService {
     )
       return null
     const { incarnation, sequence, absence } = last
-    const { reader, makeRef, types, shapes, mesh } = this.#parts
+    const { reader, types, shapes, mesh } = this.#parts
     const { kind } = asked.want
     const whyNoHost = kind === 'converted' || kind === 'rows' ? whyStranded(this.#parts, shard) : ''
     if (kind === 'converted' && !isTombstone(last) && !whyNoHost) return this.#convert(resident, last, asked)
     const cached = log === undefined && !instead ? this.#cached(resident, asked) : undefined
     if (cached !== undefined) return cached
-    const services = { reader, makeRef, slicing: this.#parts }
-    const load = () => restore(services, key, { ...written!, incarnation }, kind !== 'read')
-    const stored = absence ? undefined : (instead ?? log ?? (await this.#loads.run(asked.expected, load)))
+    if (!absence && !instead && !log && activation?.phase === 'loading' && isLongChain(written)) {
+      await activation.log.loadIfReadable() // [large-state-loads-once]
+      return this.#withResident(key, asked, (now) => this.#read(now, asked, conversion))
+    }
+    const stored = absence
+      ? undefined
+      : (instead ?? log ?? (await this.#restore(resident, incarnation, asked)))
     if (stored && !log && !instead && kind === 'read') reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
       // Converting for a new index or a scan would write every state again, and leave no room for the deletions that free the disk.
@@ -390,6 +405,23 @@ export class FeedService {
     const taken = stored && this.#contentOf(resident, stored, asked, unfit)
     const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
     return content ? [incarnation, sequence, content] : [incarnation, sequence]
+  }
+
+  /** Reads a sleeping actor's state from its records. The result may be shared, so nobody may change it. */
+  #restore(
+    { key, written }: Resident,
+    incarnation: number,
+    { want, expected }: Wave,
+  ): Promise<ReplayedActor> {
+    const { reader, makeRef } = this.#parts
+    const services = { reader, makeRef, slicing: this.#parts }
+    const last = { ...written!, incarnation }
+    const load = () => this.#loads.run(expected, () => restore(services, key, last, want.kind !== 'read'))
+    if (!isLongChain(last)) return load()
+    const name = `${last.journal} ${last.epoch} ${last.sequence} ${key}`
+    const loading = this.#longLoads.get(name) ?? load().finally(() => this.#longLoads.delete(name))
+    this.#longLoads.set(name, loading) // [large-state-loads-once]
+    return loading
   }
 
   /** The encoded state of a sleeping actor, if the cache has it in a version that the reader can use. Null without room. */
@@ -502,7 +534,7 @@ export class FeedService {
   #describe(
     { key }: Resident,
     info: TypeInfo | undefined,
-    stored: StateAndInit,
+    stored: StateAndInit & Partial<Sized>,
     wave: Wave,
     unfit: string | undefined,
   ): Content {
@@ -510,7 +542,8 @@ export class FeedService {
     const { limits, shapes, mesh } = this.#parts
     const { version } = stored
     const encoded = (): Content['state'] => {
-      const state = encode(stored.state)
+      const isHuge = (stored.bytes ?? 0) > limits.maxBytes && isLargerThan(stored.state, limits.maxBytes)
+      const state = isHuge ? new Uint8Array() : encode(stored.state)
       return [state.length > limits.maxBytes ? new Uint8Array() : state, stored.fields, stored.init]
     }
     if (want.kind !== 'rows')

@@ -309,7 +309,8 @@ export class Migrator {
     const { types, shapes, mesh } = this.#parts
     const info = types.find(type)!
     if (shapes.digestOf(info) === undefined)
-      for await (const [actor, stored] of someStates(this.#parts, type, WITNESSES)) {
+      // The constructor needs only an actor's arguments, so an empty state can stand in for a huge one.
+      for await (const [actor, stored] of someStates(this.#parts, type, WITNESSES, {})) {
         await shapes.learnFrom(info, actor, stored)
         if (shapes.digestOf(info) !== undefined) break
       }

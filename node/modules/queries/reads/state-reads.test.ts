@@ -304,3 +304,33 @@ test('[unread-section-is-kept]: a new host gives the state of a sleeping actor t
   expect(await mesh.await(runtime.queries.states(Order, ['x']))).toEqual([{ cents: 5 }])
   expect(await mesh.await(runtime.ref(Order, 'x').flows())).toBe(1)
 })
+
+test.each([false, true])(
+  '[large-state-loads-once]: readers of a large state share one load (with a call: %s)',
+  async (isCalled) => {
+    class Table extends Actor {
+      override state = { cells: new Uint8Array() }
+      fill(): void {
+        this.state.cells = new Uint8Array(100_000).fill(7)
+      }
+    }
+    const mesh = runtimeMesh()
+    for (const name of 'abc') await mesh.add(name, [Table], { limits: { partBytes: 1000 } })
+    await mesh.await(mesh.node('a').runtime.ref(Table, 't').fill())
+    await mesh.await(mesh.move('Table/t'))
+    await mesh.clock.run(5000)
+    const { runtime } = mesh.node(mesh.hostOf('Table/t'))
+    const { reader } = runtime.parts
+    const read = reader.read.bind(reader)
+    const loads = vi.spyOn(reader, 'read').mockImplementation(async (...args) => {
+      await sleep(runtime.parts.clock, 500)
+      return read(...args)
+    })
+    const called = isCalled && runtime.ref(Table, 't').fill()
+    await mesh.clock.run(100)
+    const states = await mesh.await(Promise.all([1, 2, 3].map(() => runtime.queries.states(Table, ['t']))))
+    await mesh.await(Promise.resolve(called))
+    expect(states).toHaveLength(3)
+    expect(loads).toHaveBeenCalledTimes(1)
+  },
+)
