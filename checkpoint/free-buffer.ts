@@ -39,3 +39,23 @@ export function disposable<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
 export function dispose({ buffer }: Uint8Array): void {
   if (buffer.byteLength >= OWN_BUFFER_BYTES && disposables.delete(buffer)) freeBuffer(new Uint8Array(buffer))
 }
+
+/** How many bytes of a disposable buffer its readers have yet to read. Bytes count once for each reader. */
+const unread = new WeakMap<ArrayBufferLike, number>()
+
+/**
+ * A reader takes over `view`, and reports each part of it to {@link wasRead}. All readers of a buffer must begin in the same
+ * turn. If one gives up, the buffer is left to the garbage collector.
+ */
+export function willBeRead({ buffer, length }: Uint8Array): void {
+  if (disposables.has(buffer)) unread.set(buffer, (unread.get(buffer) ?? 0) + length)
+}
+
+/** Disposes of the buffer when its last reader has read its last part. */
+export function wasRead(part: Uint8Array): void {
+  const { buffer, length } = part
+  const before = unread.get(buffer)
+  if (before === undefined) return
+  unread.set(buffer, before - length)
+  if (before === length) queueMicrotask(() => unread.get(buffer) === 0 && dispose(part)) // Another reader may be about to begin.
+}

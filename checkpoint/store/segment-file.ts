@@ -241,7 +241,7 @@ export class SegmentFile {
   async append(block: Uint8Array, signer: Signer): Promise<Buffer> {
     const { head, proof } = signNext(this.#head ?? (await this.#readHead()), signer, block)
     await this.#add([decodeProof(proof)], head)
-    return proof
+    return disposable(proof)
   }
 
   /** Can be repeated after an error. `head`: the log with the blocks of `run`. */
@@ -386,7 +386,7 @@ export class SegmentFile {
       const roots = await this.#rootsAt(file, from)
       for await (const signed of this.#signed(file, from, Math.min(to, this.#length), fits)) {
         const { publicKey, blockNumber, signature, stored, root } = signed
-        proofs.push(encodeProof({ publicKey, blockNumber, signature, roots, stored }))
+        proofs.push(disposable(encodeProof({ publicKey, blockNumber, signature, roots, stored })))
         const positions = rootPositions(blockNumber + 1)
         roots.length = positions.length - 1
         roots.push({ index: positions.at(-1)!, ...root })

@@ -4,6 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { asBuffer, readPlain } from '../../../checkpoint/cbor-reader.ts'
 import { writePlain, writePlainInPieces } from '../../../checkpoint/cbor-writer.ts'
+import { willBeRead } from '../../../checkpoint/free-buffer.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { decode as decodeRecord, encode as encodeRecord } from '../../../checkpoint/records/codec.ts'
 import { livesIn } from '../../../checkpoint/records/journal-inventory.ts'
@@ -46,12 +47,13 @@ export const decodePlain = (bytes: Uint8Array): Decoded => {
 /** Undefined if the message contains something that cannot be encoded. */
 export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => encode(message)
 
-/** Like {@link encodeMessage}, but large proofs are not copied. Nobody changes a proof once it is made. */
+/** Like {@link encodeMessage}, but large proofs are not copied. They are freed once each link has encrypted them. */
 export function frameOf(message: MeshMessage): OutgoingFrame | undefined {
   const hasProofs = message.kind === 'append' || message.kind === 'fetched'
   if (!hasProofs || message.proofs.every(({ length }) => length < COPIED_BYTES)) return encode(message)
   const { proofs, ...fields } = message
   const pieces = writePlainInPieces({ ...fields, proofs }, COPIED_BYTES) // Fields behind the proofs would need a chunk of their own.
+  for (const piece of pieces) willBeRead(piece)
   return { length: pieces.reduce((sum, { length }) => sum + length, 0), pieces }
 }
 

@@ -10,6 +10,7 @@
 // - [flow-keeps-order] A small frame follows a large one of the same flow into that lane, and a large frame overtakes no small
 //   one. Otherwise two calls to one actor, or two blocks of one log, would change places.
 
+import { wasRead } from '../../../../checkpoint/free-buffer.ts'
 import type { Flow } from '../../../ports/ports.ts'
 import { Fifo } from '../../../scheduling/fifo.ts'
 import { HEADER_BYTES, LANES, Lane, type OutgoingFrame, writeHeader } from '../chunks.ts'
@@ -128,7 +129,10 @@ export class FrameQueue {
     for (const { lane, payload, isLast } of chunks) {
       writeHeader(joined, at, lane, payload.length, isLast)
       at += HEADER_BYTES
-      if (payload.length <= COPIED_BYTES) joined.set(payload, at)
+      if (payload.length <= COPIED_BYTES) {
+        joined.set(payload, at)
+        if (largeBytes > 0) wasRead(payload)
+      }
       at += payload.length
     }
     return { writes: isApart ? [joined, last] : [joined], bytes, queuedAt, largeBytes }

@@ -17,7 +17,7 @@ import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/noise'
 import { defaultCrypto } from '@libp2p/noise/crypto'
 import sodium from 'sodium-native'
-import { freeBuffer } from '../../../../checkpoint/free-buffer.ts'
+import { freeBuffer, wasRead } from '../../../../checkpoint/free-buffer.ts'
 
 const TAG_BYTES = 16
 const KEY_BYTES = 32
@@ -79,6 +79,7 @@ const crypto: ICryptoInterface = {
   chaCha20Poly1305Encrypt(plaintext, nonce, ad, key) {
     const sealed = Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES)
     sodium.crypto_aead_chacha20poly1305_ietf_encrypt(sealed, gathered(plaintext), ad, null, nonce, key)
+    if (!ArrayBuffer.isView(plaintext)) for (const part of plaintext) wasRead(part)
     return sealed
   },
 
