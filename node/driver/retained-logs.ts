@@ -168,9 +168,11 @@ export class RetainedLogs {
       const read = await this.#soundBlocks(key, upload.length, Math.min(length, upload.length + STEP_BLOCKS))
       if (read.length === 0) break
       const blocks = omitsRewrites ? read.map(withoutRewrites) : read
-      for (const [n, block] of read.entries()) if (block !== blocks[n]) dispose(block)
+      const omitted = read.filter((block, n) => block !== blocks[n])
+      for (const block of omitted) dispose(block)
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
-      const isUrgent = this.#queued > USUAL_QUEUE || this.#awaited > 0
+      // Rewrites cost only a read. With a rest after each of their blocks, a computation would fill the disk meanwhile.
+      const isUrgent = this.#queued > USUAL_QUEUE || this.#awaited > 0 || omitted.length > 0
       const turn = isUrgent ? undefined : background.spend('compaction', 0, bytes)
       if (turn) await this.#hurry.unless(turn)
       if (!goesOn()) return
