@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import { historyOfRef } from '../node/kernel/test-support/refs.ts'
-import { wholeBlocksOf } from '../node/modules/past/archive/terms.ts'
+import { wholeBlocksOf } from '../node/modules/past/index.ts'
 import { EPOCH, nameOf } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { AppRun } from './app-run.ts'

@@ -18,7 +18,7 @@
 // - [unfinished-segment-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
 //   recorded, a block counts only after it was read.
 
-import { fstatSync, writevSync } from 'node:fs'
+import { existsSync, fstatSync, writevSync } from 'node:fs'
 import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -250,7 +250,8 @@ export class SegmentFile {
     const file = this.#appending
     // Writing behind the end of a file that was cut would leave a hole, and hide the loss from the next start.
     const { size, nlink } = fstatSync(file.fd)
-    if (nlink === 0) throw new DamagedCopyError(this.log, 0)
+    // Some network file systems count no links.
+    if (nlink === 0 && !existsSync(this.path)) throw new DamagedCopyError(this.log, 0)
     if (this.#length > 0 && size < this.#bytes) throw new DamagedCopyError(this.log, this.#length - 1)
     if (this.#stage === 'finished') await this.#rename('growing')
     for (const { blockNumber, roots } of run) {

@@ -264,6 +264,7 @@ const segment = await SegmentFile.draft(
   1,
 )
 await segment.ingest(signed.slice(0, 1))
+await segment.close()
 
 const backup = await written((file) =>
   BackupFile.write(file, (objects) =>
