@@ -4,7 +4,7 @@ export { ArchiveReader, iso, reachOf, readSource } from './archive/archive-reade
 export type { ArchiveInit } from './archive/archiver.ts'
 export { ArchiveLease, asFounder, LEASE_MS } from './archive/lease.ts'
 export { lengthOf, type Moment } from './archive/moment.ts'
-export { wholeBlocksOf, wholeBlocksOf } from './archive/terms.ts'
+export { wholeBlocksOf } from './archive/terms.ts'
 export { verifyObjects } from './archive/verification.ts'
 export { actorsIn, newestIn, type PlacedBlock } from './backup/backed-up-actors.ts'
 export { BackupFilter } from './backup/backup-filter.ts'
