@@ -18,7 +18,7 @@
 // - [unfinished-segment-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
 //   recorded, a block counts only after it was read.
 
-import { fstatSync, writevSync } from 'node:fs'
+import { existsSync, fstatSync, writevSync } from 'node:fs'
 import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -241,7 +241,7 @@ export class SegmentFile {
   async append(block: Uint8Array, signer: Signer): Promise<Buffer> {
     const { head, proof } = signNext(this.#head ?? (await this.#readHead()), signer, block)
     await this.#add([decodeProof(proof)], head)
-    return proof
+    return disposable(proof)
   }
 
   /** Can be repeated after an error. `head`: the log with the blocks of `run`. */
@@ -250,7 +250,8 @@ export class SegmentFile {
     const file = this.#appending
     // Writing behind the end of a file that was cut would leave a hole, and hide the loss from the next start.
     const { size, nlink } = fstatSync(file.fd)
-    if (nlink === 0) throw new DamagedCopyError(this.log, 0)
+    // Some network file systems count no links.
+    if (nlink === 0 && !existsSync(this.path)) throw new DamagedCopyError(this.log, 0)
     if (this.#length > 0 && size < this.#bytes) throw new DamagedCopyError(this.log, this.#length - 1)
     if (this.#stage === 'finished') await this.#rename('growing')
     for (const { blockNumber, roots } of run) {
@@ -386,7 +387,7 @@ export class SegmentFile {
       const roots = await this.#rootsAt(file, from)
       for await (const signed of this.#signed(file, from, Math.min(to, this.#length), fits)) {
         const { publicKey, blockNumber, signature, stored, root } = signed
-        proofs.push(encodeProof({ publicKey, blockNumber, signature, roots, stored }))
+        proofs.push(disposable(encodeProof({ publicKey, blockNumber, signature, roots, stored })))
         const positions = rootPositions(blockNumber + 1)
         roots.length = positions.length - 1
         roots.push({ index: positions.at(-1)!, ...root })
