@@ -63,6 +63,16 @@ test('[resend-only-after-refusal] a silent replica gets no block twice, and one 
   expect(at.sentTo('c')).toBe(5)
 })
 
+test('[large-resends-back-off] the pause after a refusal ends when the blocks have arrived', () => {
+  const at = writing()
+  at.append(1)
+  at.acknowledge('c', 0, 0)
+  at.acknowledge('c', 1)
+  at.append(1, new Uint8Array(1))
+  at.acknowledge('c', 1, 1)
+  expect(at.sentTo('c')).toBe(4)
+})
+
 test('[spare-waits-on-slow-uplink] the spare replica gets the rest, once, when the preferred one has everything', () => {
   const at = slowUplink()
   expect([at.sentTo('b'), at.sentTo('c')]).toEqual([6, 2])
