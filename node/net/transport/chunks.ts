@@ -7,7 +7,7 @@
 // - [bounded-lane-buffer] Each lane has a limit for buffered bytes, whatever the headers say.
 // - [violation-stops-reading] After the first violation nothing more is read.
 
-import { freeBuffer } from '../../../checkpoint/free-buffer.ts'
+import { disposable, freeBuffer } from '../../../checkpoint/free-buffer.ts'
 import { CHUNK_BYTES, MAX_FRAME_BYTES, MAX_HANDSHAKE_BYTES } from './limits.ts'
 
 /** Lanes in order of urgency. Within a lane frames keep their order. */
@@ -17,12 +17,22 @@ export const Lane = {
   membership: 2,
   protocol: 3,
   service: 4,
-  bulk: 5,
+  /** The large frames of the two lanes before, and the small ones that must not overtake those (links/frame-queue.ts). */
+  largeProtocol: 5,
+  largeService: 6,
+  bulk: 7,
   /** Service frames that a peer passes on for others. */
-  relayed: 6,
+  relayed: 8,
 } as const
 export type Lane = (typeof Lane)[keyof typeof Lane]
-export const LANES: readonly Lane[] = [0, 1, 2, 3, 4, 5, 6]
+export const LANES: readonly Lane[] = Object.values(Lane)
+
+/** A large frame whose parts were not copied together. None of them is empty. */
+export interface FrameInPieces {
+  readonly length: number
+  readonly pieces: readonly Uint8Array[]
+}
+export type OutgoingFrame = Uint8Array | FrameInPieces
 
 export const HEADER_BYTES = 4
 const LAST = 0x80
@@ -41,6 +51,14 @@ export const writeHeader = (
   target[at + 1] = length >>> 16
   target[at + 2] = (length >>> 8) & 0xff
   target[at + 3] = length & 0xff
+}
+
+/** A small frame as its one chunk. */
+export function chunkOf(lane: Lane, frame: Uint8Array): Uint8Array {
+  const chunk = Buffer.allocUnsafe(HEADER_BYTES + frame.length)
+  writeHeader(chunk, 0, lane, frame.length, true)
+  chunk.set(frame, HEADER_BYTES)
+  return chunk
 }
 
 /** No Buffer, because the byte arrays of a message get the class of its frame. */
@@ -112,7 +130,7 @@ export class ChunkReader {
     const size = this.#sizes[lane] as number
     this.#sizes[lane] = 0
     // A frame in one piece needs no copy. It keeps its packet in memory, which has 64 KiB at most.
-    const payload = parts.length === 1 ? parts.pop()! : plainView(Buffer.concat(parts), 0, size)
+    const payload = parts.length === 1 ? parts.pop()! : plainView(disposable(Buffer.concat(parts)), 0, size)
     for (const part of parts.splice(0)) freeBuffer(part)
     this.#onFrame(lane, payload)
   }

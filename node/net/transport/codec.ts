@@ -3,7 +3,8 @@
 
 import { Buffer } from 'node:buffer'
 import { asBuffer, readPlain } from '../../../checkpoint/cbor-reader.ts'
-import { writePlain } from '../../../checkpoint/cbor-writer.ts'
+import { writePlain, writePlainInPieces } from '../../../checkpoint/cbor-writer.ts'
+import { willBeRead } from '../../../checkpoint/free-buffer.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { decode as decodeRecord, encode as encodeRecord } from '../../../checkpoint/records/codec.ts'
 import { livesIn } from '../../../checkpoint/records/journal-inventory.ts'
@@ -11,8 +12,9 @@ import { tryRead } from '../../../checkpoint/shapes.ts'
 import type { Codec } from '../../../mesh/env.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
-import type { ServiceFrame } from '../../ports/ports.ts'
-import { Lane } from './chunks.ts'
+import type { Flow, ServiceFrame } from '../../ports/ports.ts'
+import { Lane, type OutgoingFrame } from './chunks.ts'
+import { COPIED_BYTES } from './limits.ts'
 import {
   facts,
   issued as issuedCommand,
@@ -44,6 +46,17 @@ export const decodePlain = (bytes: Uint8Array): Decoded => {
 
 /** Undefined if the message contains something that cannot be encoded. */
 export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => encode(message)
+
+/** Like {@link encodeMessage}, but large proofs are not copied. They are freed once each link has encrypted them. */
+export function frameOf(message: MeshMessage): OutgoingFrame | undefined {
+  const hasProofs = message.kind === 'append' || message.kind === 'fetched'
+  if (!hasProofs || message.proofs.every(({ length }) => length < COPIED_BYTES)) return encode(message)
+  const { proofs, ...fields } = message
+  const pieces = writePlainInPieces({ ...fields, proofs }, COPIED_BYTES) // Fields behind the proofs would need a chunk of their own.
+  for (const piece of pieces) willBeRead(piece)
+  return { length: pieces.reduce((sum, { length }) => sum + length, 0), pieces }
+}
+
 export const encodeFacts = (list: readonly Fact[]): Uint8Array | undefined => encode(list)
 export const encodeService = (frame: ServiceFrame): Uint8Array | undefined =>
   isBytes(frame.body) && frame.to === undefined && frame.from === undefined
@@ -102,7 +115,6 @@ export const decodeRelayedFrame = (value: unknown): ServiceFrame | undefined => 
 
 /**
  * Membership messages come first. Fetched blocks come last, because they answer a numbered request and may be large.
- * All other messages of the protocol keep their order.
  */
 export const laneOf = (message: MeshMessage): Lane => {
   switch (message.kind) {
@@ -121,3 +133,28 @@ export const laneOf = (message: MeshMessage): Lane => {
       return Lane.protocol
   }
 }
+
+/** The blocks of a log keep their order. Any other message may overtake a large one. */
+export const flowOf = (message: MeshMessage): Flow | undefined =>
+  message.kind === 'append' || (message.kind === 'records' && message.blocks.length > 0)
+    ? message.log
+    : undefined
+
+const HEARTBEATS_AND_VOTES: ReadonlySet<MeshMessage['kind']> = new Set([
+  'confirm',
+  'confirmed',
+  'campaigning',
+  'seal',
+  'sealed',
+  'accept',
+  'accepted',
+  'nack',
+  'busy',
+  'vote',
+] as const)
+
+/** Pings, heartbeats and votes: if they are late, a peer is taken for lost, or a head is replaced. */
+export const isUrgent = (message: MeshMessage): boolean =>
+  message.kind === 'records'
+    ? message.blocks.length === 0
+    : HEARTBEATS_AND_VOTES.has(message.kind) || laneOf(message) === Lane.membership

@@ -100,6 +100,8 @@ export class JournalReader {
   readonly #traces: Fetches<ActorKey, NameTraces | undefined> = new Map()
   /** When each replica last answered anything. */
   readonly #heardAt = new Map<PeerId, number>()
+  /** The replicas that have open requests, once for each request. */
+  readonly #asked: PeerId[] = []
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
   readonly #pace: Pace
 
@@ -118,6 +120,11 @@ export class JournalReader {
     this.#inventories = parts.inventories
     this.#cache = parts.cache
     this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
+  }
+
+  /** Answers of another replica are on a slow link, and make progress. */
+  get isReceiving(): boolean {
+    return this.#asked.some((peer) => this.#mesh.lagMs(peer) > 0)
   }
 
   /** Resolves with the blocks of these links, in order. A scan paces itself, and must not use up the turns of calls. */
@@ -245,6 +252,7 @@ export class JournalReader {
   #fromHolder<T>(journal: LogKey, ask: (peer: PeerId) => Promise<T>, refusals: string[]): Promise<T> {
     const holders = this.#holders(journal).values()
     let asked = refusals.length
+    let askedAt = 0
     let timer = { cancel: () => {} }
     return new Promise<T>((resolve, reject) => {
       const askNext = (): void => {
@@ -257,16 +265,20 @@ export class JournalReader {
           return
         }
         asked++
+        askedAt = this.#clock.now()
         timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
         ask(peer).then(resolve, (error: unknown) => {
           refusals.push(`${knownNames(this.#mesh)(peer)}: ${isError(error) ? error.message : String(error)}`)
           askNext()
         })
       }
-      // Do not hedge while the replica answers other requests: a second one would only send the same blocks again.
+      // Do not hedge while the replica answers other requests, or its answer may be on the link [time-outs-add-lag]: a second
+      // replica would only send the same blocks again.
       const unlessBusy = (peer: PeerId): void => {
-        const silentMs = this.#clock.now() - (this.#heardAt.get(peer) ?? Number.NEGATIVE_INFINITY)
-        if (silentMs < SILENT_MS) timer = this.#clock.setTimer(SILENT_MS - silentMs, () => unlessBusy(peer))
+        const heardAt = Math.max(askedAt, this.#heardAt.get(peer) ?? askedAt)
+        const silentMs = Math.max(0, this.#clock.now() - heardAt - this.#mesh.lagMs(peer))
+        if (silentMs < SILENT_MS - 1)
+          timer = this.#clock.setTimer(SILENT_MS - silentMs, () => unlessBusy(peer))
         else askNext()
       }
       askNext()
@@ -367,10 +379,12 @@ export class JournalReader {
   /** Asks one peer about a journal. Rejects with the reason why there is no answer. */
   async ask<Body, Answer>(peer: PeerId, request: RequestType<Body, Answer>, body: Body): Promise<Answer> {
     const answer = this.#mesh.ask(peer, request, body, ANSWER_TIMEOUT_MS)
+    this.#asked.push(peer)
     const isHeard = await answer.then(
       () => true,
       (error) => !(error instanceof SilentPeer),
     )
+    this.#asked.splice(this.#asked.indexOf(peer), 1)
     if (isHeard) this.#heardAt.set(peer, this.#clock.now())
     return answer
   }
