@@ -2,6 +2,7 @@
 // metrics is added with `program(name, about, [its path])`.
 
 import { calls } from './cases/calls.ts'
+import { checkpoints } from './cases/checkpoints.ts'
 import { cores } from './cases/cores.ts'
 import { type DayOptions, day } from './cases/day.ts'
 import { durable } from './cases/durable.ts'
@@ -38,6 +39,7 @@ export const allCases = (
   dayOptions: DayOptions,
   stackOptions: StackOptions,
   storedBytes: number,
+  checkpointSizes: readonly number[],
 ): readonly Case[] => [
   calls,
   durable,
@@ -63,6 +65,7 @@ export const allCases = (
     'bench/large-state.ts',
   ]),
   largeCalls,
+  checkpoints(checkpointSizes),
   training,
   peersActors(dayOptions.hostFlags),
   peersCalls,

@@ -11,6 +11,7 @@
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
 // --size <n> (100000)      actors of `indexes` and `migration`; with 1000 the former leaves out the backfill and the memory, and takes a minute
 // --stored-mb <n> (10000)  the data of `gigabytes` and `archive`, which need four times as much free disk
+// --weights-mb <n,n> (8,48,512) the sizes of `checkpoints`
 // --beside <checkout>      `start`, `cores` and `stack` also measure another checkout, which must be built
 //
 // docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
@@ -98,6 +99,7 @@ async function main(): Promise<void> {
       beside: { type: 'string' },
       size: { type: 'string' },
       'stored-mb': { type: 'string', default: '10000' },
+      'weights-mb': { type: 'string', default: '8,48,512' },
       rate: { type: 'string', default: '300' },
       seconds: { type: 'string' },
       phases: { type: 'string' },
@@ -130,6 +132,7 @@ async function main(): Promise<void> {
       hostFlags,
     },
     wholeNumber('stored-mb', values['stored-mb']) * 1e6,
+    values['weights-mb'].split(',').map((text) => wholeNumber('weights-mb', text) * 1e6),
   )
   const list = cases.map(({ name, about }) => `${name.padEnd(16)}${about}`).join('\n')
   if (values.list) {

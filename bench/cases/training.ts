@@ -20,7 +20,6 @@ const POLL_MS = 20
 const UNITS = {
   plain: ['the plain loop', 's'],
   ratio: ['the actor, against the plain loop', '×'],
-  checkpointMs: ['the wait for a checkpoint', 'ms'],
   againMs: ['from kill -9 until it computes again', 'ms'],
   repeated: ['finished steps that are repeated', 'steps'],
   repeatedWithoutDisk: ['the same if the disk is lost, too', 'steps'],
@@ -49,9 +48,6 @@ async function onMesh(mesh: Mesh, name: string, training: Training): Promise<Rou
   const since = performance.now()
   assert.equal(await train(name), plain.sum)
   const ratio = (performance.now() - since) / plain.ms
-  const times = stepsIn(trace).map(([, , at]) => at)
-  const lengths = times.slice(1).map((at, step) => at - times[step]!)
-  const checkpointMs = lengths[CHECKPOINT_EVERY - 1]! - spread(lengths).median
 
   const result = train(`${name}-killed`)
   while (stepsIn(trace).length <= FATAL_STEP) await Promise.race([result, sleep(POLL_MS)])
@@ -64,7 +60,7 @@ async function onMesh(mesh: Mesh, name: string, training: Training): Promise<Rou
   await mesh.restart(victim)
   const repeated = FATAL_STEP - step // The next host has had no use of the victim's disk.
   const againMs = at - killedAt
-  return { plain: plain.ms / 1000, ratio, checkpointMs, againMs, repeated, repeatedWithoutDisk: repeated }
+  return { plain: plain.ms / 1000, ratio, againMs, repeated, repeatedWithoutDisk: repeated }
 }
 
 async function rowsOf(bench: Bench, group: string, measure: (round: number) => Promise<Round>) {

@@ -13,7 +13,7 @@ import { Asker, FrameReader, framed, TurnWriter } from './frames.ts'
 
 const PROTOCOL = '/actor-mesh-bench/echo/1'
 
-const open = () =>
+export const open = () =>
   createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tcp()],

@@ -29,19 +29,23 @@ function timeUs(folder: string, field: number): number {
 
 /** Memory of these processes together, with shared pages counted once (PSS). NaN if unknown. */
 export function memoryMiB(processes: readonly { readonly pid: number }[]): number {
-  try {
-    const texts = processes.map(({ pid }) => readFileSync(`/proc/${pid}/smaps_rollup`, 'latin1'))
-    return texts.reduce((sum, text) => sum + Number(/Pss:\s+(\d+)/.exec(text)?.[1]) / 1024, 0)
-  } catch {
-    return Number.NaN
-  }
+  return sumIn('smaps_rollup', /Pss:\s+(\d+)/, processes) / 1024
+}
+
+/** The sum of the most memory that each of these processes has ever had. NaN if unknown. */
+export function peakMemoryMiB(processes: readonly { readonly pid: number }[]): number {
+  return sumIn('status', /VmHWM:\s+(\d+)/, processes) / 1024
 }
 
 /** The bytes that these processes have made their disks write so far, in whole pages. NaN if unknown. */
 export function writtenBytes(processes: readonly { readonly pid: number }[]): number {
+  return sumIn('io', /^write_bytes: (\d+)/m, processes)
+}
+
+function sumIn(file: string, figure: RegExp, processes: readonly { readonly pid: number }[]): number {
   try {
-    const texts = processes.map(({ pid }) => readFileSync(`/proc/${pid}/io`, 'latin1'))
-    return texts.reduce((sum, text) => sum + Number(/^write_bytes: (\d+)/m.exec(text)?.[1]), 0)
+    const texts = processes.map(({ pid }) => readFileSync(`/proc/${pid}/${file}`, 'latin1'))
+    return texts.reduce((sum, text) => sum + Number(figure.exec(text)?.[1]), 0)
   } catch {
     return Number.NaN
   }

@@ -10,6 +10,7 @@ import { PrometheusMeter } from '../../node/ops/metrics/prometheus.ts'
 import { drive, each, type Load, offer, type Plan, payload } from '../harness/drive.ts'
 import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
+import { Model } from './model.ts'
 import * as shapedActors from './shaped-actors.ts'
 import { Trainer } from './trainer.ts'
 
@@ -43,7 +44,7 @@ const until = async (
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors, Trainer } })
+  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors, Model, Trainer } })
   return node.peerId
 }
 
@@ -183,6 +184,10 @@ export async function head(): Promise<string> {
   return name
 }
 
+/** The name of the peer that has the actor. */
+export const hostOf = ({ type, name }: { readonly type: string; readonly name: string }): string =>
+  running().admin.actors.status(type, name)!.peer!.name
+
 /** Calls the target's actors in turn, in a loop. */
 export function calls({ type, method, names, ...plan }: Target & Load): Promise<Measured> {
   const data = payload(plan.bytes)
@@ -208,7 +213,9 @@ export const call = (one: {
   readonly name: string
   readonly method: string
   readonly args: readonly unknown[]
-}): Promise<unknown> => running().call(one.type, one.name, one.method, one.args, { timeoutMs: 120_000 })
+  readonly timeoutMs?: number
+}): Promise<unknown> =>
+  running().call(one.type, one.name, one.method, one.args, { timeoutMs: one.timeoutMs ?? 120_000 })
 
 /** Calls each actor once. Returns the time of each call. */
 export function once(

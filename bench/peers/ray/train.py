@@ -5,7 +5,6 @@ import json
 import math
 import os
 import pickle
-import statistics
 import sys
 import time
 
@@ -84,8 +83,6 @@ def measure(directory, size, steps, every, fatal_step, step_ms):
     since = time.perf_counter()
     assert ray.get(actor.train.remote(steps, every, passes, trace)) == total
     ratio = (time.perf_counter() - since) / plain
-    times = [at for _, _, at in steps_in(trace)]
-    lengths = [end - start for start, end in zip(times, times[1:])]
 
     actor, trace = Trainer.remote(f"{directory}/killed.pkl", size), f"{directory}/killed"
     actor.train.remote(steps, every, passes, trace)
@@ -96,7 +93,6 @@ def measure(directory, size, steps, every, fatal_step, step_ms):
     return {
         "plain": plain,
         "ratio": ratio,
-        "checkpointMs": (lengths[every - 1] - statistics.median(lengths)) * 1000,
         "againMs": again_ms,
         "repeated": repeated,
         "repeatedWithoutDisk": repeated_without_disk,
