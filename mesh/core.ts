@@ -27,7 +27,14 @@ import {
 import type { MeshInput } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leaving } from './leaving.ts'
-import type { Ancestor, DamagedCopy, LogHardState, Pointer, StoreHardState } from './log-types.ts'
+import type {
+  Ancestor,
+  DamagedCopy,
+  LogHardState,
+  Pointer,
+  ReplicaBacklog,
+  StoreHardState,
+} from './log-types.ts'
 import { DamagedCopies } from './logs/damage.ts'
 import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
@@ -272,6 +279,10 @@ export class MeshCore {
 
   get damagedCopies(): readonly DamagedCopy[] {
     return this.#damage.copies
+  }
+  /** How far the replicas of this boot's journals are. */
+  backlogs(): readonly ReplicaBacklog[] {
+    return this.#journals.backlogs
   }
   /** Why shards of lost boots are not back yet. Only the head knows. */
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {

@@ -17,7 +17,7 @@
 import type { Env } from './env.ts'
 import type { LogKey, PeerId } from './ids.ts'
 import { invariant } from './invariant.ts'
-import type { JournalClass, LogCopy } from './log-types.ts'
+import type { JournalClass, LogCopy, ReplicaBacklog } from './log-types.ts'
 import { added, isMostlyHistory, journalBytesFor, NOTHING, type Size } from './logs/journal-size.ts'
 import { LogWriter } from './logs/writer.ts'
 import type { LogMessage } from './messages.ts'
@@ -69,6 +69,10 @@ export class Journals {
   /** The lagging replicas of these journals. */
   get behind(): readonly LogCopy[] {
     return [...this.#written.values()].flatMap(({ writer }) => writer.behind)
+  }
+
+  get backlogs(): readonly ReplicaBacklog[] {
+    return [...this.#written.values()].flatMap(({ writer }) => writer.backlogs)
   }
 
   get roundDueAt(): number {

@@ -176,3 +176,11 @@ export interface LogCopy {
   readonly log: LogKey
   readonly peer: PeerId
 }
+
+/** How far a replica is with a log that is being written, as its writer knows it. */
+export interface ReplicaBacklog extends LogCopy {
+  /** In blocks. */
+  readonly acknowledged: number
+  /** The size of the large blocks beyond `acknowledged`. */
+  readonly largeBytes: number
+}

@@ -38,8 +38,8 @@
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
 import { invariant } from '../invariant.ts'
-import { bytesIn, LONGEST_PAUSE } from '../large-messages.ts'
-import type { LogClass, LogCopy, Pointer, Replica } from '../log-types.ts'
+import { bytesIn, LARGE_BYTES, LONGEST_PAUSE } from '../large-messages.ts'
+import type { LogClass, LogCopy, Pointer, Replica, ReplicaBacklog } from '../log-types.ts'
 import type { LogMessage } from '../messages.ts'
 import { decides, majorityLength } from '../quorum.ts'
 import { type Receiver, Uplink } from './uplink.ts'
@@ -88,6 +88,8 @@ export class LogWriter {
   readonly #pointer: Pointer | undefined
   readonly #progress: ReplicaProgress[]
   readonly #uplink: Uplink
+  /** Only for {@link backlogs}. */
+  readonly #largeBlocks: { readonly blockNumber: number; readonly bytes: number }[] = []
   #length: number
   #appending = 0
   #bytes = 0
@@ -165,6 +167,15 @@ export class LogWriter {
     return this.#done ? [] : this.#behind.map(({ replica }) => ({ log: this.key, peer: replica.peer }))
   }
 
+  /** For people who wonder what a transfer waits for. */
+  get backlogs(): readonly ReplicaBacklog[] {
+    return this.#progress.map(({ replica: { peer }, acknowledged }) => {
+      const missing = this.#largeBlocks.filter(({ blockNumber }) => blockNumber >= acknowledged)
+      const largeBytes = missing.reduce((sum, { bytes }) => sum + bytes, 0)
+      return { log: this.key, peer, acknowledged, largeBytes }
+    })
+  }
+
   /** When a tick has to repeat or widen the open confirmation round. */
   get roundDueAt(): number {
     return this.#done || this.#roundWaiting.length === 0 ? Number.POSITIVE_INFINITY : this.#roundDueAt
@@ -173,11 +184,13 @@ export class LogWriter {
   /** Appends one block. `then` receives its number once it is written here, before it is acknowledged. */
   append(block: Uint8Array, then: (blockNumber: number) => void): void {
     this.#appending++
-    this.#bytes += block.byteLength
+    const bytes = block.byteLength
+    this.#bytes += bytes
     this.#env.append(this.key, block, ({ length, proof }) => {
       this.#appending--
       if (this.#done) return
       invariant(length === this.#length + 1, 'a log has one writer, whose blocks are written in order')
+      if (bytes >= LARGE_BYTES) this.#largeBlocks.push({ blockNumber: length - 1, bytes })
       this.#length = length
       then(length - 1)
       for (const progress of this.#progress) {

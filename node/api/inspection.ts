@@ -55,10 +55,25 @@ export interface ActorExplained extends ActorName {
   readonly status: ActorStatus
   /** Missing if it has no host, or its host does not answer. */
   readonly calls?: CallsNow
+  /** Only while a large record of it is on its way to the replicas. */
+  readonly transfer?: TransferNow
   /** Missing like `calls`. */
   readonly traffic?: ActorTraffic
   /** Those that are open or have failed. Missing if this peer could not read its log within five seconds. */
   readonly workflows?: readonly WorkflowTimeline[]
+}
+
+/** A large change or snapshot, which goes to the replicas in parts. */
+export interface TransferNow {
+  readonly bytes: number
+  /** The bytes that a majority of the replicas has. */
+  readonly doneBytes: number
+  /** The milliseconds since it began. */
+  readonly forMs: number
+  /** The milliseconds since a majority has last acknowledged anything. */
+  readonly stalledMs: number
+  /** The names of the peers whose replicas have to acknowledge the next part. */
+  readonly waitsFor: readonly string[]
 }
 
 /** Who follows an actor, and what has failed there, as its host knows it. `peer` is the name of a peer or a process. */

@@ -24,7 +24,14 @@ import {
 } from '../../mesh/ids.ts'
 import type { MeshInput } from '../../mesh/input.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
-import type { Ancestor, DamagedCopy, JournalClass, LogHardState, Pointer } from '../../mesh/log-types.ts'
+import type {
+  Ancestor,
+  DamagedCopy,
+  JournalClass,
+  LogHardState,
+  Pointer,
+  ReplicaBacklog,
+} from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { DiskLevel, Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
@@ -359,6 +366,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   /** Copies in this store that lack blocks which the mesh needs. */
   damagedCopies(): readonly DamagedCopy[] {
     return this.#core?.damagedCopies ?? []
+  }
+  backlogs(): readonly ReplicaBacklog[] {
+    return this.#core?.backlogs() ?? []
   }
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#core?.recoveries() ?? new Map()

@@ -22,6 +22,8 @@ export interface Activity {
   readonly running: readonly RunningMethod[]
   /** The actor has no object yet, or its object is being replaced. */
   readonly isStarting?: true
+  /** A large record of the actor is on its way to the replicas, and makes progress. */
+  readonly isStoring?: true
 }
 
 export interface RunningMethod {
@@ -70,7 +72,8 @@ export function activityOf(pending: PendingCalls): Activity | undefined {
   })
   const returned = pending.all().filter(({ runsSince, waits }) => runsSince === undefined && waits)
   const { waiting: saving, waitingMs: savingMs } = waitingOf(returned, now)
-  const activity = { ...waitingOf(pending.waiting, now), saving, savingMs, running }
+  const storing = pending.owner.isStoring ? ({ isStoring: true } as const) : undefined
+  const activity = { ...waitingOf(pending.waiting, now), saving, savingMs, running, ...storing }
   return pending.owner.hasObject ? activity : { ...activity, isStarting: true }
 }
 

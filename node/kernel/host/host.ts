@@ -5,6 +5,7 @@
 
 import { isTombstone } from '../../../checkpoint/records/records.ts'
 import { asCommitted, type ReplayedActor } from '../../../checkpoint/records/replay.ts'
+import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { TransferProgress } from '../../../checkpoint/records/transfers.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
@@ -222,6 +223,11 @@ export class Host {
   /** The large records of this host's actors that are on their way to the replicas. */
   get transfers(): readonly TransferProgress[] {
     return this.#init.journals.transfers
+  }
+
+  /** Undefined if the actor is not active. */
+  taskQueueOf(actor: ActorKey): TaskQueue | undefined {
+    return this.#activations.get(actor)?.log.now?.taskQueue
   }
 
   savedOf(actor: ActorKey): SaveProgress | undefined {

@@ -27,6 +27,7 @@ import type { SaveProgress } from '../../kernel/activation/activation-log.ts'
 import { type ActivityDetails, IDLE, type RunDetails } from '../../kernel/activation/activity.ts'
 import type { TransactionLock } from '../../kernel/activation/pending-calls.ts'
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
+import { workflowsIn } from '../../modules/workflows/workflow-table.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { within } from '../../ports/timing.ts'
 import type { Runtime } from '../../runtime.ts'
@@ -39,6 +40,7 @@ import { actorStatus } from './node-status.ts'
 import { type PlacedActor, placedActor, placedAsFound } from './placed-actor.ts'
 import { livePeers } from './processes.ts'
 import { taskQueueText, timelines } from './task-queue-text.ts'
+import { readTransferView, type TransferView, transferViewOf } from './transfer-view.ts'
 
 /** The longest wait-for chain that is followed. */
 const MOST_STEPS = 6
@@ -53,11 +55,19 @@ export interface ActorViewInit {
   readonly metrics?: Pick<MetricsCollector, 'table'>
 }
 
+interface HostLook extends ActivityDetails {
+  readonly large: TransferView
+  /** The actor is in memory, and has no workflow. */
+  readonly hasNoWorkflows: boolean
+}
+
 const key = text<ActorKey>(10_000)
 const caller = text<ActorKey | PeerId>(10_000)
 const number = amount()
 const lock = object<TransactionLock>({ root: optional(text(20_000)), primary: optional(key) })
-const readLook = object<ActivityDetails>({
+const readLook = object<HostLook>({
+  large: readTransferView,
+  hasNoWorkflows: flag,
   waiting: number,
   waitingMs: number,
   saving: number,
@@ -65,6 +75,7 @@ const readLook = object<ActivityDetails>({
   unsaved: number,
   problem: text(10_000),
   isStarting: optional(oneOf(true)),
+  isStoring: optional(oneOf(true)),
   running: list(
     object<Omit<RunDetails, 'awaits'>>({
       method: text(10_000),
@@ -104,10 +115,14 @@ export class ActorView {
   constructor(init: ActorViewInit) {
     this.#init = init
     const { driver, runtime } = init
-    driver.answer(
-      LOOK,
-      (actor) => runtime.host.inspect(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
-    )
+    driver.answer(LOOK, (actor) => {
+      const taskQueue = runtime.host.taskQueueOf(actor)
+      return {
+        ...(runtime.host.inspect(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 }),
+        large: transferViewOf(actor, init),
+        hasNoWorkflows: taskQueue !== undefined && workflowsIn(taskQueue).heads.length === 0,
+      }
+    })
     driver.answer(TRAFFIC, (actor) => trafficOf(actor, init, init.metrics?.table?.errorsOf(actor) ?? []))
     driver.answer(RECOVERY, (boot) => driver.recoveries().get(boot))
     driver.answer(SAVE, (actor) => runtime.host.save(actor))
@@ -150,9 +165,10 @@ export class ActorView {
     const { driver } = this.#init
     checkHost(driver, 'looking into an actor')
     const actor = actorKey(type, name)
-    const reading = this.#workflowsOf(actor)
     const chain: SeenActor[] = [await this.#find(actor)]
-    const { entry } = chain[0]!
+    const { entry, hasNoWorkflows } = chain[0]!
+    // The log has the workflows only together with the state, which may take minutes to read.
+    const reading = hasNoWorkflows ? [] : this.#workflowsOf(actor)
     for (let next = this.#nextOf(chain); next !== undefined; next = this.#nextOf(chain))
       chain.push(await this.#see(next))
     const traffic = await this.#trafficOf(chain[0]!)
@@ -250,9 +266,12 @@ export class ActorView {
     if (entry.owner === null || status.cause) return seen
     const nameOf = knownNames(driver)
     try {
-      const { problem, unsaved: _unsaved, running, ...calls } = await this.#look(entry)
+      const { large, hasNoWorkflows, ...activity } = await this.#look(entry)
+      const { problem, unsaved: _unsaved, isStoring: _isStoring, running, ...calls } = activity
       const named = running.map(({ by, ...run }) => ({ ...run, by: by.includes('/') ? by : nameOf(by) }))
-      return { ...seen, problem, calls: { ...calls, running: named } }
+      const transfer = large.transfer && { ...large.transfer, waitsFor: large.transfer.waitsFor.map(nameOf) }
+      const { missing } = large
+      return { ...seen, problem, calls: { ...calls, running: named }, transfer, missing, hasNoWorkflows }
     } catch (error) {
       const now = placedActor(driver.registry, entry.key)
       if (now !== undefined && now.epoch > entry.epoch) return this.#see(now) // it has moved meanwhile
@@ -268,7 +287,7 @@ export class ActorView {
     return answer?.waitingFor ?? ''
   }
 
-  #look({ key, owner }: PlacedActor): Promise<ActivityDetails> {
+  #look({ key, owner }: PlacedActor): Promise<HostLook> {
     return this.#init.driver.ask(peerOfBoot(owner!), LOOK, key, ANSWER_MS)
   }
 

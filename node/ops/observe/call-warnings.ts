@@ -44,7 +44,9 @@ export class CallWarnings {
     const saving = this.#saving
     this.#saving = new Map()
     const found = actors.flatMap(([actor, activity]) => {
-      const since = activity.saving > 0 ? this.#savingSince(actor, saving.get(actor), now) : now
+      // Calls that wait for a transfer are slow, but nothing is wrong while the transfer moves.
+      const isWaiting = activity.saving > 0 && !activity.isStoring
+      const since = isWaiting ? this.#savingSince(actor, saving.get(actor), now) : now
       const savingMs = Math.min(activity.savingMs, now - since)
       return this.#warningOf(actor, activity) ?? (savingMs > SAVED_MS ? unsaved(actor, savingMs) : [])
     })
@@ -67,7 +69,12 @@ export class CallWarnings {
     const held = activity.running.find(({ lock, forMs }) => lock && forMs > LONG_MS)
     if (held?.lock !== undefined) return locked(actor, held.lock, held.forMs)
     const [longest] = runsOf([actor, activity]).sort((a, b) => b.forMs - a.forMs)
-    if (longest !== undefined && !longest.isComputing && this.#usual.isTooLong(longest))
+    if (
+      longest !== undefined &&
+      !longest.isComputing &&
+      !activity.isStoring &&
+      this.#usual.isTooLong(longest)
+    )
       return this.#tooLong(longest, waiting)
     if (isStarting === true && waitingMs > READY_MS) {
       const problem = this.#actors.host.problemOf(actor) || 'its constructor or onActivate has not returned'

@@ -169,3 +169,27 @@ test('what happened to it: the last loss of a host, with its outcome', () => {
     'Its shard has been through 1 crash. 60 s ago, two was lost (its peer is dead): recovered, up to record 2.',
   )
 })
+
+test('calls that wait for a transfer get no advice, unless it has stalled', () => {
+  const transfer = { bytes: 12e6, doneBytes: 4.5e6, forMs: 15_000, stalledMs: 200, waitsFor: ['two'] }
+  const calls = { ...IDLE, saving: 1, savingMs: 15_000 }
+  const moving = explain(known([seen('a', { calls, transfer })]))
+  expect(moving).toMatchObject({ answers: false, advice: [], transfer })
+  expect(moving.sentences[0]).toBe(
+    'Cart/a is storing a large change, for which 1 call waits. 4.5 MB of 12 MB are done after 15 s, at 0.3 MB/s. The transfer waits for the replica on two.',
+  )
+  const stalled = explain(known([seen('a', { calls, transfer: { ...transfer, stalledMs: 11_000 } })]))
+  expect(stalled.sentences[0]).toContain('It has not moved for 11 s.')
+  expect(stalled.advice).toEqual(['Look for a broken link, a full disk or an overloaded machine at two.'])
+})
+
+test('a copy that lacks megabytes is not called complete', () => {
+  const missing = [
+    { peer: 'two', bytes: 200_000 },
+    { peer: 'three', bytes: 9e6 },
+  ]
+  expect(explain(known([seen('a', { missing })])).sentences.slice(2)).toEqual([
+    'Copies of it are on one, two and three.',
+    'Of the journal that has its changes, three still lacks 9 MB.',
+  ])
+})

@@ -4,12 +4,14 @@ import type { PeerId } from '../../../mesh/ids.ts'
 import { majority } from '../../../mesh/quorum.ts'
 import type { Report } from '../../../mesh/registry/types.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
-import type { ActorExplained, CallsNow } from '../../api/inspection.ts'
+import type { ActorExplained, CallsNow, TransferNow } from '../../api/inspection.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import { START_MOST_MS } from '../../kernel/activation/activator.ts'
+import { STALLED_TRANSFER_MS } from '../../kernel/storage/write/journal-writer.ts'
 import { roughly } from './lasting-warnings.ts'
 import type { PlacedActor } from './placed-actor.ts'
+import type { MissingBytes } from './transfer-view.ts'
 
 /** One actor, as its host and this peer's registry show it. */
 export interface SeenActor {
@@ -17,6 +19,10 @@ export interface SeenActor {
   readonly status: ActorStatus
   /** Undefined if it has no host, or the host does not answer. */
   readonly calls: CallsNow | undefined
+  readonly transfer?: TransferNow | undefined
+  readonly missing?: readonly MissingBytes[]
+  /** Its host knows that it has none. */
+  readonly hasNoWorkflows?: boolean
   /** Why it is not ready at its host; empty if nothing is wrong. */
   readonly problem: string
   /** Why its host said nothing; empty if it did, or if there is none. */
@@ -54,6 +60,8 @@ type ExplainedLock = NonNullable<CallsNow['running'][number]['lock']>
 /** Shorter runs and waits are usual. */
 const LONG_MS = 1000
 const MOST_NAMED = 5
+/** A replica that lacks less is only a few blocks behind. */
+const NOTABLE_BYTES = 1_000_000
 /** Continues "the mesh". */
 export const PAUSED = 'is paused since its restore, so its alarms, jobs and workflows wait'
 const RETRY_OR_DROP =
@@ -67,7 +75,7 @@ interface Answering {
 
 export function explain(known: ActorEvidence): ActorExplained {
   const [self, ...others] = known.chain
-  const { status, calls } = self!
+  const { status, calls, transfer } = self!
   const first = answering(self!, known)
   const behind = first.answers ? [] : others.map((each) => answering(each, known))
   const isCircle = others.some(({ entry }) => entry.key === self!.entry.key)
@@ -98,6 +106,7 @@ export function explain(known: ActorEvidence): ActorExplained {
     ],
     status,
     ...(calls && { calls }),
+    ...(transfer && { transfer }),
   }
 }
 
@@ -161,7 +170,31 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
       `${key} answers no calls, because its host ${(status.process ?? status.peer)?.name} ${ended(silence)}`,
       `See whether the process on ${status.peer?.name} is stopped or its machine too busy. If it stays silent, the mesh gives its actors to other peers.`,
     )
-  return busy(key, calls)
+  return seen.transfer ? transferring(key, calls, seen.transfer) : busy(key, calls)
+}
+
+/** A transfer that moves needs no advice, and a restart would only begin it again. */
+function transferring(key: string, calls: CallsNow | undefined, transfer: TransferNow): Answering {
+  const { bytes, doneBytes, forMs, stalledMs, waitsFor } = transfer
+  const usual = busy(key, calls)
+  if (forMs < LONG_MS) return usual
+  const { saving = 0, running = [] } = calls ?? {}
+  const isWaiting = saving > 0 && running.length === 0
+  const what = isWaiting
+    ? `${key} is storing a large change, for which ${count(saving, 'call waits', 'calls wait')}.`
+    : `${usual.sentence} A large record of it is being stored.`
+  const rate = `${megabytes((1000 * doneBytes) / forMs)}/s`
+  const done = `${megabytes(doneBytes)} of ${megabytes(bytes)} are done after ${roughly(forMs)}, at ${rate}.`
+  const replicas = `the ${waitsFor.length === 1 ? 'replica' : 'replicas'} on ${some(waitsFor)}`
+  const sentence = `${what} ${done} The transfer waits for ${replicas}.`
+  if (stalledMs >= STALLED_TRANSFER_MS)
+    return no(
+      `${sentence} It has not moved for ${roughly(stalledMs)}.`,
+      `Look for a broken link, a full disk or an overloaded machine at ${some(waitsFor)}.`,
+    )
+  // A method that has made no checkpoint does not wait for the transfer, so it may hang.
+  const mayHang = running.some(({ isComputing, checkpoints }) => !isComputing && !checkpoints)
+  return mayHang ? { ...usual, sentence } : { answers: usual.answers && !isWaiting, sentence }
 }
 
 function lost({ entry: { key }, status, recovery }: SeenActor): Answering {
@@ -273,7 +306,7 @@ function place({ entry, status }: SeenActor, { able }: ActorEvidence): readonly 
 
 /** The actor's replicas, and whether any are missing. */
 function copies(
-  { entry, status, isUncreated }: SeenActor,
+  { entry, status, isUncreated, missing = [] }: SeenActor,
   { isLive, canKeep, isDevelopment }: ActorEvidence,
 ): readonly string[] {
   if (isUncreated) return ['It does not exist until a first call has succeeded.']
@@ -281,19 +314,25 @@ function copies(
   const hasState = entry.owner !== null || entry.segments.length > 0
   if (now === 'stopped' || !hasState || isDevelopment) return []
   const here = replicas.filter(({ peerId }) => isLive(peerId)).map(({ name }) => name)
+  const lagging = replicas.flatMap(({ peerId, name }) => {
+    const bytes = missing.find(({ peer }) => peer === peerId)?.bytes ?? 0
+    return isLive(peerId) && bytes >= NOTABLE_BYTES ? `${name} still lacks ${megabytes(bytes)}` : []
+  })
+  const catchUp = lagging.length === 0 ? [] : [`Of the journal that has its changes, ${some(lagging)}.`]
   const away = replicas.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
   const lost =
     away.length === 0
       ? ''
       : ` ${some(away)} ${away.length === 1 ? 'has one, but is' : 'have one, but are'} lost.`
-  if (here.length >= replicasWanted) return [`Complete copies of it are on ${some(here)}.`]
+  if (here.length >= replicasWanted)
+    return [`${lagging.length === 0 ? 'Complete copies' : 'Copies'} of it are on ${some(here)}.`, ...catchUp]
   const have =
     here.length === 0 ? 'No complete copy of it is here' : `Complete copies of it are only on ${some(here)}`
   const why =
     canKeep < replicasWanted
       ? `there should be ${replicasWanted}, but only ${count(canKeep, 'peer')} of this mesh can keep copies`
       : `there should be ${replicasWanted}, and the others are being made`
-  return [`${have}: ${why}.${lost}`]
+  return [`${have}: ${why}.${lost}`, ...catchUp]
 }
 
 /** Advises more peers, unless a replica is lost: that one has to return first. */
@@ -325,6 +364,7 @@ function history({ entry, status }: SeenActor, { reports, nameOf, now }: ActorEv
 }
 
 export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`
+const megabytes = (bytes: number): string => `${Number((bytes / 1e6).toPrecision(bytes < 1e6 ? 2 : 3))} MB`
 const are = (names: readonly string[]): string => (names.length === 1 ? 'is' : 'are')
 const ended = (text: string): string => (/[.!?]$/.test(text) ? text : `${text}.`)
 

@@ -138,6 +138,26 @@ test('an actor that always has reads on their way to its replicas causes no warn
   expect(told(8000)).toBeGreaterThan(0)
 })
 
+test('calls that wait for a moving transfer cause no warning', () => {
+  const running = [{ method: 'train', forMs: 60_000 }]
+  const activity = {
+    waiting: 0,
+    waitingMs: 0,
+    saving: 1,
+    savingMs: 60_000,
+    running,
+    isStoring: true,
+  } as const
+  const warnings = new CallWarnings({
+    host: {
+      activity: () => [[parseActorKey('Ship/x'), activity]],
+      problemOf: () => '',
+      savedOf: () => ({ durable: 7, unsaved: 1 }),
+    },
+  })
+  expect(Array.from({ length: 20 }, (_, second) => warnings.look(second * 1000)).flat()).toEqual([])
+})
+
 test('somebody who watches the key-value store causes no warning', async () => {
   const peer = await watched()
   const { kv } = peer.mesh.node('a').runtime

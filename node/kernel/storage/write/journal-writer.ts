@@ -38,7 +38,7 @@ const NEARLY_EMPTY = 1 / 4
 const STALLED_MS = 5000
 
 /** A part takes this long at 100 kbit/s. Without an acknowledgement for longer, calls get no more time for a transfer. */
-const STALLED_TRANSFER_MS = 10_000
+export const STALLED_TRANSFER_MS = 10_000
 
 /** How long `confirmLately` is content with a confirmation. After half of that time, it begins the next. */
 const LATELY_MS = 1000

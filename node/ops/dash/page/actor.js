@@ -13,6 +13,8 @@ import { withLocalTimes } from './words.js'
 import { Workflows } from './workflows.js'
 
 const RECORDS = 20
+/** The bar of a shorter transfer would only flicker. */
+const SHOWN_TRANSFER_MS = 1000
 
 export function Actor({ mesh, type, name }) {
   const [asked, setAsked] = useState(undefined)
@@ -71,12 +73,12 @@ export function Actor({ mesh, type, name }) {
     <${Confirm} question=${asked} close=${() => setAsked(undefined)} done=${look} />`
 }
 
-function verdictOf({ answers, status, calls, workflows = [], hasLetters }) {
+function verdictOf({ answers, status, calls, transfer, workflows = [], hasLetters }) {
   if (answers && status.cause) return ['warn', 'It answers, but a call is quarantined']
   if (answers && workflows.some(({ error }) => error))
     return ['warn', 'It answers, but a workflow has failed']
   if (answers) return hasLetters ? ['warn', 'It answers, but has dead letters'] : ['good', 'It answers']
-  return calls?.running.length > 0 && !status.cause
+  return (calls?.running.length > 0 || transfer) && !status.cause
     ? ['active', 'It is working']
     : ['warn', 'It does not answer now']
 }
@@ -84,11 +86,13 @@ function verdictOf({ answers, status, calls, workflows = [], hasLetters }) {
 /** Why it answers or does not, and what to do. */
 function Explained({ sentences, advice, restart, ...explained }) {
   const [tone, title] = verdictOf(explained)
+  const { transfer } = explained
   return html`<section class=${`verdict ${tone}`}>
     <div class="row spread">
       <h2>${title}</h2>
       ${(!explained.answers || explained.status.cause) && html`<button onClick=${restart}>Interrupt and restart</button>`}
     </div>
+    ${transfer?.forMs >= SHOWN_TRANSFER_MS && html`<progress aria-label="Progress of the transfer" value=${transfer.doneBytes} max=${transfer.bytes}></progress>`}
     <p class="soft">${sentences.join(' ')}</p>
     ${advice.map((text) => html`<p>${text}</p>`)}
   </section>`
