@@ -9,6 +9,8 @@
 //   swarm/run-seed.ts and availability.ts check that.
 
 import { decode, encode } from '../checkpoint/records/codec.ts'
+import { readHeader } from '../checkpoint/records/records.ts'
+import { tryRead } from '../checkpoint/shapes.ts'
 import type { DiskImage, MemoryBlock, MemoryDisk } from '../checkpoint/store/memory-disk.ts'
 import { isAttached, type PeerId } from '../mesh/ids.ts'
 import type { Pointer, Replica } from '../mesh/log-types.ts'
@@ -22,6 +24,20 @@ interface KeptSet {
 }
 
 const LOOK_EVERY_MS = 100
+
+/** Whether a block of the log has `bytes`, or a record of which it has all parts: a cut between two may go through them. */
+function isIn(blocks: readonly { readonly block: Uint8Array }[], bytes: Uint8Array): boolean {
+  if (blocks.findLast(({ block }) => includes(block, bytes))) return true
+  const begun = new Map<string, Uint8Array[]>()
+  for (const { block } of blocks)
+    for (const { actor, part, parts, offset, length } of tryRead(() => readHeader(block), block) ?? []) {
+      const found = part === 0 ? [] : (begun.get(actor) ?? [])
+      found.push(block.subarray(offset, offset + length))
+      begun.set(actor, found)
+      if (found.length === parts && includes(Buffer.concat(found), bytes)) return true
+    }
+  return false
+}
 
 export class Machines {
   readonly broken: string[] = []
@@ -78,7 +94,7 @@ export class Machines {
       const images = [...(this.#lost.get(id) ?? []), this.#uncut.get(id)]
       const former = images.flatMap((image) => [...(image?.durable.values() ?? [])])
       const logs = [...syncedLogs(disk), ...former]
-      return logs.some((blocks) => blocks.findLast(({ block }) => includes(block, bytes))) ? [id] : []
+      return logs.some((blocks) => isIn(blocks, bytes)) ? [id] : []
     })
     if (holders.length >= majority(this.#copies) || this.broken.length >= 20) return
     const at = this.#mesh.clock.now.toFixed(1)

@@ -4,6 +4,8 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { crc32 } from 'node:zlib'
 import { expect, onTestFinished, test } from 'vitest'
 import { readHeader } from '../../../checkpoint/records/records.ts'
+import { peerId } from '../../../mesh/ids.ts'
+import { Bottleneck } from '../../../testnet/in-process/slow-stream.ts'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -213,8 +215,9 @@ test("a caller's durability: 'synced' makes a relaxed method wait for each check
 })
 
 test('a call gets more than its 30 s while the replicas acknowledge parts of its change', async () => {
-  const { mesh, model } = await stage(Model, 20 * MB)
-  mesh.latencyMs = 700
+  const { mesh, host, model } = await stage(Model, 10 * MB)
+  const uplink = new Bottleneck(250_000)
+  for (const peer of mesh.nodes.keys()) if (peer !== host) mesh.network.slow(peerId(host), peer, uplink)
   const since = mesh.clock.now
   await mesh.await(model.change(['fill', 0, 7]), 600_000)
   expect(mesh.clock.now - since).toBeGreaterThan(35_000)
