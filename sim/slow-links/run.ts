@@ -4,6 +4,7 @@
 
 import { createCipheriv, hash } from 'node:crypto'
 import { actorKey, machineOf, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import { majority } from '../../mesh/quorum.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { Actor } from '../../node/api/actor.ts'
 import { lengthOf, wholeBlocksOf } from '../../node/modules/past/index.ts'
@@ -90,6 +91,8 @@ function profileOf(seed: number, random: () => number): SlowProfile {
 const SLACK_MS = 3000
 /** A small call crosses up to four links, each with a full window ahead of it. */
 const SMALL_CALL_MS = 1500
+/** Pings and heartbeats share the uplink. */
+const CHATTER_BYTES_PER_SECOND = 15_000
 const LONG_MS = 600_000
 const SHARD = actorKey('Files', 'large')
 
@@ -250,16 +253,10 @@ class SlowLinksRun extends AppRun {
       term: driver.pointer?.term,
       seen: events.length,
     }))
-    // A commit needs two copies, and the host's machine may keep none.
-    const factor = this.#journal.replicas.some(({ peer }) => peer === machineOf(this.#host))
-      ? copies
-      : 2 * copies
+    const limitMs = 1.25 * copies * this.#commitMs + SLACK_MS
     const began = mesh.clock.now
     await mesh.await(work(), LONG_MS)
     const tookMs = mesh.clock.now - began
-    // A spare replica gets half a megabyte before it waits [spare-waits-on-slow-uplink].
-    const trialMs = (1000 * Math.min(this.#profile.bytes, 750_000)) / this.#profile.bytesPerSecond
-    const limitMs = 1.25 * factor * (this.#wireMs + trialMs + Math.max(0, this.#wireMs - 30_000)) + SLACK_MS
     this.say(`took ${Math.round(tookMs)} ms, for bytes of ${Math.round(this.#wireMs)} ms`)
     await this.#settle()
     for (const { id, term, seen } of peers) {
@@ -367,6 +364,18 @@ class SlowLinksRun extends AppRun {
 
   get #wireMs(): number {
     return (1000 * this.#profile.bytes) / this.#profile.bytesPerSecond
+  }
+  /** How long the bytes need to reach a majority of the host's replicas, through one uplink [spare-waits-on-slow-uplink]. */
+  get #commitMs(): number {
+    const { bytes, bytesPerSecond } = this.#profile
+    const { replicas } = this.#journal
+    const local = replicas.filter(({ peer }) => peer === machineOf(this.#host)).length
+    const preferred = majority(replicas.length) - local
+    const spare = replicas.length - local - preferred
+    const bytesPerMs = (bytesPerSecond - CHATTER_BYTES_PER_SECOND) / 1000
+    // A spare replica gets its trial, and then waits for 30 s at most.
+    const spareBytes = Math.min(bytes, 750_000) + Math.max(0, bytes - (30_000 * bytesPerMs) / preferred)
+    return (preferred * bytes + spare * spareBytes) / bytesPerMs
   }
   /** The failed host may have been the head, too. */
   get #electionMs(): number {
