@@ -38,7 +38,7 @@ test('attached processes learn the lag of their holder', async () => {
 })
 
 test('[spare-waits-on-slow-uplink] a change of 6 MB is answered after the time of one copy', async () => {
-  expect(await problemsOf({ transfers: ['change'], bytesPerSecond: 5e5, bytes: 6e6 })).toEqual([])
+  expect(await problemsOf({ peers: 3, transfers: ['change'], bytesPerSecond: 5e5, bytes: 6e6 })).toEqual([])
 })
 
 test.each(['kill', 'cut', 'freeze', 'reset'] as const)(
