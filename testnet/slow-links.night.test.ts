@@ -1,6 +1,7 @@
 // No transfer over a slow link is taken for a failure. sim/slow-links/ tries many more sizes and rates.
 
 import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { SlowNet } from './test-support/slow-net.ts'
 
@@ -19,6 +20,19 @@ test.each([1, 2])(
     expect(await slow.carries(4e6, caller, () => slow.call(caller, 'make', 4e6))).toHaveLength(4e6)
   },
 )
+
+test('an argument and a result of 4 MB at 4 Mbit/s, through a relay', async () => {
+  const slow = await SlowNet.start()
+  const host = await slow.host()
+  const caller = (host + 1) % 3
+  slow.links.set(host, caller, { cut: true })
+  slow.links.set(caller, host, { cut: true })
+  await sleep(20_000) // The circuit opens, and the mesh finds its head.
+  slow.limit(4 * MBIT)
+  const file = new Uint8Array(randomBytes(4e6))
+  expect(await slow.carries(4e6, host, () => slow.call(caller, 'take', file))).toBe(4e6)
+  expect(await slow.carries(4e6, caller, () => slow.call(caller, 'make', 4e6))).toHaveLength(4e6)
+})
 
 test('a checkpoint of 12 MB at 8 Mbit/s runs its method once, and reaches both replicas once', async () => {
   const slow = await SlowNet.start()
