@@ -437,9 +437,11 @@ class HypercoreStore implements LogStore {
     if (this.#unsyncedBytes >= MOST_UNSYNCED_BYTES) this.#syncing.request().catch(() => {}) // the next operation reports it [store-fails-for-good]
   }
 
-  async #syncBlocks(): Promise<void> {
+  #syncBlocks(): Promise<void> {
     this.#unsyncedBytes = 0
-    await Promise.all([this.#ahead.sync(), this.#segments.sync()])
+    const ahead = this.#ahead.sync()
+    const files = this.#segments.sync()
+    return files === undefined ? ahead : Promise.all([ahead, files]).then(() => {})
   }
 
   async #persistPending(): Promise<void> {

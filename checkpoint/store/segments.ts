@@ -67,10 +67,12 @@ export class Segments {
     this.#unsynced.add(file)
   }
 
-  async sync(): Promise<void> {
+  /** Undefined if there is nothing to sync, as with small calls. */
+  sync(): Promise<unknown> | undefined {
+    if (this.#unsynced.size === 0) return undefined
     const files = [...this.#unsynced]
     this.#unsynced.clear()
-    await Promise.all(files.map((file) => file.sync()))
+    return Promise.all(files.map((file) => file.sync()))
   }
 
   /** False if the disk has no room for the rest of the draft. */

@@ -340,6 +340,9 @@ export class Compactor {
     const grown = fullAt(journalBytesFor(registryOf(this.#init.mesh).journals.coldBytes, settings))
     if (bytes < FEW * full) return 'compact'
     const { needed, share } = await estimateLiveBytes(this.#init, this.#compactionWriter, extent, bytes)
+    // A huge journal with nothing to copy, such as an old checkpoint, is no more work than a full one [background-keeps-up].
+    if (this.#sizes.has(extent.journal))
+      this.#sizes.set(extent.journal, Math.min(bytes, Math.max(needed, settings.journalMaxBytes)))
     if (needed < FEW * full) return 'compact'
     if (quota.isFull) return share < SPARSE_IF_FULL ? 'sparse' : 'keep' // Merging small segments frees nothing.
     if (quota.isShort && share < SPARSE_IF_LOW) return 'sparse'
