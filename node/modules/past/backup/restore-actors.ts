@@ -21,6 +21,7 @@ import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
+import { isLargerThan } from '../../../../checkpoint/records/pieces.ts'
 import { isKept } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { SendEntry } from '../../../../checkpoint/records/task-queue.ts'
@@ -316,17 +317,28 @@ class Restore {
     const alarms =
       isSameLife || now instanceof Error ? [] : scheduledWorkOf(then.taskQueue, present.moment.at)
     const tasks = [...alarms, ...closedByRestore(then.taskQueue)]
-    const sent = { ...toSend(then), alarms: tasks, record: this.#init.options.record }
-    if (now instanceof Error) return { kind: 'changed', name, sent }
-    if (!exists(now)) return { kind: 'broughtBack', name, sent }
+    const sent = () => ({ ...this.#toSend(then), alarms: tasks, record: this.#init.options.record })
+    if (now instanceof Error) return { kind: 'changed', name, sent: sent() }
+    if (!exists(now)) return { kind: 'broughtBack', name, sent: sent() }
     const isAlike = (stored: StateAndInit): boolean =>
       stored.version === now.version && areEqual(stored.state, now.state)
     const needsRestart = now.taskQueue.health.haltedBy !== '' && then.taskQueue.health.haltedBy === ''
     if ((isAlike(then) || isAlike(wanted)) && alarms.length === 0 && !needsRestart)
       return { kind: 'unchanged', name }
+    const step = { kind: 'changed', name, sent: sent() } as const
     if (this.#examples.size < EXAMPLES.actors)
       this.#examples.set(name, fieldsOf(name, now.state, wanted.state))
-    return { kind: 'changed', name, sent }
+    return step
+  }
+
+  /** Throws TOO_LARGE for a state that no call can carry. Encoding that first would block the event loop. */
+  #toSend(then: PastActor): SentState {
+    const { maxBytes } = this.#init.parts.limits
+    if (then.bytes <= maxBytes || !isLargerThan(then.state, maxBytes)) return toSend(then)
+    throw new MeshError(
+      'TOO_LARGE',
+      `its state of that time has more than the ${maxBytes} bytes that a running mesh can take back. Restore the whole mesh from a backup, or read that state with admin.actors.state, and give it to the actor in several calls`,
+    )
   }
 
   /** The old state as the owner will migrate it, as far as this peer can tell. Throws BAD_INPUT if it will be refused. */
