@@ -195,6 +195,11 @@ export class Batcher {
     }))
   }
 
+  /** Whether the source's records wait for transfers to end. */
+  isHeld(source: RecordSource): boolean {
+    return this.#held.has(source)
+  }
+
   /** Notes that `source` has another change to write, and schedules a block. */
   mark(source: RecordSource): void {
     if (this.#isStopped) return

@@ -159,7 +159,7 @@ export class Activation {
     return this.#live?.executor.isComputing === true
   }
   get isStoring(): boolean {
-    return this.#init.services.journals.isTransferring(this.entry.key)
+    return this.#init.services.journals.isTransferring(this.entry.key, this.log.now)
   }
   get isLeaving(): boolean {
     return this.#life.isLeaving

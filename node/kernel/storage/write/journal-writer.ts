@@ -166,12 +166,15 @@ export class JournalWriter {
     return this.#batchers.flatMap(({ transfers }) => transfers)
   }
 
-  /** Whether a large record of the actor is on its way, while the replicas go on acknowledging parts. */
-  isTransferring(actor: ActorKey): boolean {
+  /** Whether a large record of the actor is on its way or waits for another one, while the replicas go on acknowledging parts. */
+  isTransferring(actor: ActorKey, log: RecordSource | undefined): boolean {
     const now = this.#init.clock.now()
-    return this.transfers.some(
-      (each) => each.actor === actor && now - each.progressedAt < STALLED_TRANSFER_MS,
-    )
+    return this.#batchers.some((batcher) => {
+      const isHeld = log !== undefined && batcher.isHeld(log)
+      return batcher.transfers.some(
+        (each) => (isHeld || each.actor === actor) && now - each.progressedAt < STALLED_TRANSFER_MS,
+      )
+    })
   }
 
   /** The acknowledged length of a journal that this boot has open; undefined for any other journal. */
