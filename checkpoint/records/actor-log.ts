@@ -209,6 +209,7 @@ export class ActorLog implements RecordSource {
   #sequence: number
   #changed: number
   #undeferred: number
+  #deferred = 0
   #revision = 0
   #durable: number
   #pending: PendingRecord[] = []
@@ -323,6 +324,10 @@ export class ActorLog implements RecordSource {
   /** The sequence of the last record that was not deferred. */
   get undeferred(): number {
     return this.#undeferred
+  }
+  /** The sequence of the last deferred record, or 0. Only up to there can calls be answered before they are durable. */
+  get deferred(): number {
+    return this.#deferred
   }
   /** Counts the changes of the state since it was loaded. */
   get revision(): number {
@@ -906,6 +911,7 @@ export class ActorLog implements RecordSource {
     this.#pending.push(item)
     if (!deferred) this.#undeferred = item.sequence
     if (!deferred) return this.#requestWrite()
+    this.#deferred = item.sequence
     this.#pendingBytes += sizeOf(item)
     // Too many deferred changes collapse into one pending snapshot, which limits their memory.
     if (this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes))

@@ -414,6 +414,9 @@ export interface RecordPart extends RecordHead, Pick<EncodedRecord, 'note' | 'ta
   readonly bytes: Uint8Array
 }
 
+/** Whether this is the last part of its record, which commits the record. */
+export const endsRecord = ({ part, parts }: Pick<RecordPart, 'part' | 'parts'>): boolean => part === parts - 1
+
 /** Splits a record into parts of at most `partBytes`, which are views of its body. */
 export function cut(
   { head, body, note, tags }: EncodedRecord,

@@ -152,11 +152,20 @@ export class Host {
   }
 
   /** Resolves when all changes so far are durable, also deferred ones. With `type`, waits only for the actors of that type. */
-  async written(type?: string): Promise<void> {
+  written(type?: string): Promise<void> {
+    return this.#durableUpTo('sequence', type)
+  }
+
+  /** Like {@link written}, but only for changes that may have been answered. A computation always has a checkpoint under way. */
+  flushed(type?: string): Promise<void> {
+    return this.#durableUpTo('deferred', type)
+  }
+
+  async #durableUpTo(last: 'sequence' | 'deferred', type: string | undefined): Promise<void> {
     const writes: Promise<unknown>[] = []
     for (const { info, log } of this.#activations.values())
-      if (info.name === (type ?? info.name) && log.now && log.now.durable < log.now.sequence)
-        writes.push(log.now.whenDurable(log.now.sequence))
+      if (info.name === (type ?? info.name) && log.now && log.now.durable < log.now[last])
+        writes.push(log.now.whenDurable(log.now[last]))
     await Promise.allSettled(writes)
   }
 

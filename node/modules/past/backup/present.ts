@@ -35,9 +35,13 @@ export function serveFlushes({ mesh, hosting }: PastParts): void {
     // letters of a deleted actor [backup-omits-deleted].
     const letters = type === undefined ? host.awake(DEAD_LETTERS) : undefined
     if (letters?.isLeaving === false) letters.live?.log.writeSnapshot().catch(() => {})
-    for (const [actor, { isLeaving, live }] of type === undefined ? host.residents.awake : [])
-      if (isAppOutbox(actor) && !isLeaving) live?.taskQueue.snapshotWithoutDelivered()
-    await host.written(type)
+    const writes = [host.flushed(type)]
+    for (const [actor, { isLeaving, live, log }] of type === undefined ? host.residents.awake : []) {
+      if (actor !== DEAD_LETTERS && !isAppOutbox(actor)) continue
+      if (actor !== DEAD_LETTERS && !isLeaving) live?.taskQueue.snapshotWithoutDelivered()
+      if (log.now) writes.push(log.now.whenDurable(log.now.sequence))
+    }
+    await Promise.allSettled(writes)
     return true
   })
 }

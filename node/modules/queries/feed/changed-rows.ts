@@ -8,7 +8,7 @@
 // - [rows-are-of-newest-record] Rows are given only while their record is the actor's newest acknowledged one. Otherwise a late
 //   acknowledgement in a rolled journal would bring an index older rows after newer ones.
 
-import type { BlockPosition, RecordPart } from '../../../../checkpoint/records/records.ts'
+import { endsRecord, type RecordPart } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { HostParts } from '../../../kernel/host/residents.ts'
 import { Lru } from '../../../kernel/storage/read/lru.ts'
@@ -59,7 +59,9 @@ export class ChangedRows {
   constructor(parts: QueryParts, host: HostParts) {
     this.#parts = parts
     this.#host = host
-    host.journals.onBlock((journal, records) => {
+    host.journals.onBlock((journal, parts) => {
+      // Until its last part, a large record changes nothing. Forgetting the rows would make queries wait for that part.
+      const records = parts.filter(endsRecord)
       const made = records.map((record) => this.#rowsOf(record))
       return (block) => {
         for (const [n, record] of records.entries()) this.#acknowledged(record, made[n], journal, block)
@@ -87,9 +89,9 @@ export class ChangedRows {
     return [incarnation, sequence, { version, rows, shape }, committed]
   }
 
-  #rowsOf({ actor, incarnation, sequence, part, parts, tags }: RecordPart): RowsOfChange | undefined {
+  #rowsOf({ actor, incarnation, sequence, tags }: RecordPart): RowsOfChange | undefined {
     const { shapes, commits } = this.#parts
-    const activation = tags?.changedAt || part + 1 < parts ? undefined : this.#host.residents.awake.get(actor)
+    const activation = tags?.changedAt ? undefined : this.#host.residents.awake.get(actor)
     const [indexes, log] = [indexesOf(activation?.info), activation?.log.now]
     if (!activation || !log || indexes.length === 0 || log.taskQueue.prepared?.moves) return undefined
     if (log.incarnation !== incarnation || log.sequence !== sequence) return undefined // The state is of a later record.

@@ -187,7 +187,7 @@ export class FeedService {
     const tails = this.tails ?? refuse('hosts no actors yet')
     const defers = this.#parts.types.find(type)?.mayDefer ?? false
     if (flush && defers) {
-      await host.written(type)
+      await host.flushed(type)
       // The changes may have gone into a journal that the reader does not know.
       if (journals.isRolled(journal)) refuse('has begun another journal')
     }

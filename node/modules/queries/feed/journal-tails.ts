@@ -1,7 +1,7 @@
 // What the headers of an open journal's last blocks say about the records of one type. Its writer keeps that for the readers of
 // the change feed, which would otherwise read these blocks back from their stores a moment after they were written.
 
-import type { RecordPart } from '../../../../checkpoint/records/records.ts'
+import { endsRecord, type RecordPart } from '../../../../checkpoint/records/records.ts'
 import { type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { HostModule } from '../../../kernel/host/host-module.ts'
 import type { HostParts } from '../../../kernel/host/residents.ts'
@@ -75,7 +75,7 @@ export class JournalTails implements HostModule {
   constructor(parts: HostParts) {
     this.#parts = parts
     parts.journals.onBlock((journal, records) => (block) => {
-      for (const type of new Set(records.map(({ actor }) => typeOfActor(actor)))) {
+      for (const type of new Set(records.filter(endsRecord).map(({ actor }) => typeOfActor(actor)))) {
         const tail = this.#tailOf(journal, type)
         tail.length = Math.max(tail.length, block + 1)
         tail.recent?.add(block, records)
