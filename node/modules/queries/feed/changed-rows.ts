@@ -8,7 +8,7 @@
 // - [rows-are-of-newest-record] Rows are given only while their record is the actor's newest acknowledged one. Otherwise a late
 //   acknowledgement in a rolled journal would bring an index older rows after newer ones.
 
-import { endsRecord, type RecordPart } from '../../../../checkpoint/records/records.ts'
+import { type BlockPosition, endsRecord, type RecordPart } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { HostParts } from '../../../kernel/host/residents.ts'
 import { Lru } from '../../../kernel/storage/read/lru.ts'
