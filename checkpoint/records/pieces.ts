@@ -6,6 +6,7 @@
 //     [BYTES, type, n]   the next value is a typed array of n bytes, which follow as they are, in one piece or several
 
 import { must } from '../../mesh/invariant.ts'
+import { typeOf } from '../realms.ts'
 import { anything, count, list } from '../shapes.ts'
 import { decodeUser, encode } from './codec.ts'
 import { isPlain } from './patches.ts'
@@ -96,7 +97,7 @@ export function isLargerThan(value: unknown, most: number): boolean {
 }
 
 function* typedArray(view: ArrayBufferView): Generator<Piece, void> {
-  yield pieceOf([BYTES, view.constructor.name, view.byteLength])
+  yield pieceOf([BYTES, (typeOf(view) as { readonly name: string }).name, view.byteLength])
   if (view.byteLength > 0)
     yield { bytes: new Uint8Array(view.buffer, view.byteOffset, view.byteLength), isView: true }
 }

@@ -1,11 +1,14 @@
 // Turns values into JSON for people. There is no way back: actors can return more than JSON can express, and a command
 // line prints it instead of computing with it.
 
+import { types } from 'node:util'
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 
 /** Deeper values are printed as `…`, because nobody reads them. */
 const MAX_DEPTH = 64
+/** Larger binary data is printed as its type and size. A number of a typed array takes 400 bytes of heap on its way into JSON. */
+const MOST_ITEMS = { bytes: 16 * 1024 * 1024, numbers: 16 * 1024 }
 
 type JsonValue =
   | string
@@ -17,7 +20,8 @@ type JsonValue =
 
 /**
  * Conversions: bigint → its digits and `n`; Map → object if all keys are strings, else a list of pairs; Set → list;
- * Date → ISO string; bytes → `base64:…`; a reference → `[actor <type>/<name>]`; Error → { name, message, code? }; NaN
+ * Date → ISO string; bytes → `base64:…`; a large typed array → `[Float32Array of <n> bytes]`;
+ * a reference → `[actor <type>/<name>]`; Error → { name, message, code? }; NaN
  * and infinities → their names; undefined → null, or left out of an object; functions and symbols → left out; cycles
  * and extreme depth → `…`.
  */
@@ -47,6 +51,8 @@ function objectToReadable(value: object, depth: number, path: ReadonlySet<object
   const inner = (item: unknown): JsonValue => toReadable(item, depth + 1, below) ?? null
   if (value instanceof Reference) return String(value)
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? 'Invalid Date' : value.toISOString()
+  if (types.isTypedArray(value) && value.length > (isBytes(value) ? MOST_ITEMS.bytes : MOST_ITEMS.numbers))
+    return `[${value[Symbol.toStringTag]} of ${value.byteLength} bytes]`
   if (isBytes(value)) return `base64:${Buffer.from(value).toString('base64')}`
   if (isError(value)) {
     const code = (value as { code?: unknown }).code
