@@ -16,6 +16,7 @@ import { exitNow } from '../node/peer/platform/exit.ts'
 import { importNative } from '../node/peer/platform/native.ts'
 import type { GatewayOptions } from '../node/web/http/options.ts'
 import { Clients } from './chaos/clients.ts'
+import { fillPool, slowArchive } from './chaos/peer-loads.ts'
 import type { DrivePlan } from './chaos/workload.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
@@ -51,6 +52,7 @@ let node: MeshNode | undefined
 const started = Promise.withResolvers<MeshNode>()
 /** The testnet asked the process to end. */
 let asked = false
+let archive: PeerOptions['archive']
 let load: Load | undefined
 /** A promise, so that clients can be stopped while their workloads still load. */
 let clients: Promise<Clients> | undefined
@@ -78,6 +80,7 @@ function print(line: string): void {
 
 async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerSnapshot> {
   if (routes !== undefined) redirect(routes)
+  archive = options.archive
   const logger = pino({ level: process.env['TESTNET_LOG_LEVEL'] ?? 'info', base: null }, { write: print })
   node = await createNode({ keep: true, ...options, ...(await importApp(actors)), logger })
   started.resolve(node)
@@ -152,6 +155,12 @@ const handlers = {
   routes: redirect,
   /** Makes every sync take this many milliseconds longer. */
   disk: slowDisk,
+  /** Keeps this many jobs queued in libuv's pool. */
+  pool: fillPool,
+  /** Delays each request to the archive by up to this many milliseconds. */
+  archive: (ms: number): void => {
+    if (typeof archive === 'string') slowArchive(archive, ms)
+  },
   /** The reason that `/servingz` would give. */
   whyNotServing: () => {
     const [measured] = measuredNodes

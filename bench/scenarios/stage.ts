@@ -31,7 +31,8 @@ export async function stage(
     'every actor has its copies, and somebody can be hit',
     (views) =>
       isAtRest(views) &&
-      typeof choose({ net, views, away: new Set(), isReplacing: false }, draws) !== 'string',
+      typeof choose({ net, views, away: new Set(), kinds: new Set<never>(), isReplacing: false }, draws) !==
+        'string',
     WHOLE_MS,
   )
   await attacker.attack({ kind, at: 0, lastsMs, draws }, choose)

@@ -47,7 +47,8 @@ export class Attacker {
     const net = this.#net
     const views = await net.views()
     const isReplacing = this.#attacks.some((each) => each.isReplacing)
-    const target = { net, views, away: this.#away, isReplacing, harmed: this.#harmed }
+    const kinds = new Set(this.active.map(({ kind }) => kind))
+    const target = { net, views, kinds, away: this.#away, isReplacing, harmed: this.#harmed }
     const attack = chooseFor(target, planned.draws)
     const { kind } = planned
     const unable = typeof attack === 'string' ? attack : this.#unable([...this.#attacks, attack])

@@ -1,6 +1,9 @@
 // One run: starts a mesh of real processes, lets clients work while faults happen, repairs everything, reads the end
 // state of every actor, and checks the history of all operations.
 
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { entryUrl } from '../../node/entries.ts'
 import { SETTLED_MS } from '../bounds.ts'
@@ -14,6 +17,7 @@ import { readEnds } from './ends.ts'
 import type { FaultRecord } from './faults.ts'
 import { History } from './history.ts'
 import { judge } from './judge.ts'
+import { LOAD_FAULTS } from './load-faults.ts'
 import { loadWorkloads } from './load-workloads.ts'
 import type { PeerLoss } from './measure.ts'
 import { type FaultKind, planOf } from './plan.ts'
@@ -147,14 +151,20 @@ class Chaos {
       actorModule,
       workloadModule,
       workloads,
+      kinds,
     } = this.#options
     this.#workloads = await loadWorkloads(workloadModule ?? CHAOS_WORKLOADS, workloads)
     this.#enter(`starting ${peers} peers`)
+    const archive = kinds.includes('slow-archive')
+      ? await mkdtemp(join(tmpdir(), 'mesh-archive-'))
+      : undefined
+    // A proxy accepts connections while it is cut. So every cut would look like a busy peer, and few would move actors.
+    // But under load, peers really are busy, and need their time.
+    const hasNoBusyTime = !netns && !kinds.some((kind) => kind in LOAD_FAULTS)
     const net = await createTestnet(peers, {
       processes,
       links: links ?? (netns ? 'packets' : true),
-      // A proxy accepts connections while it is cut. So every cut would look like a busy peer, and few would move actors.
-      ...(!netns && { peer: () => ({ settings: { busyTimeoutMs: 0 } }) }),
+      peer: () => ({ ...(archive && { archive }), ...(hasNoBusyTime && { settings: { busyTimeoutMs: 0 } }) }),
       actors: actorModule ?? CHAOS_ACTORS,
       ...(teardown !== undefined && { teardown }),
       onOperation: (peer, event) => this.#history.take(peer, event),
@@ -171,6 +181,7 @@ class Chaos {
       this.#driving = false
       clearInterval(looking)
       await net.close()
+      if (archive !== undefined) await rm(archive, { recursive: true, force: true })
     }
   }
 

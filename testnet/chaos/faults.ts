@@ -19,6 +19,7 @@ import { canFreeze } from '../peer.ts'
 import type { Testnet } from '../testnet.ts'
 import { answering, headIn, isWhole, isWholeNow } from '../view.ts'
 import { LINK_FAULTS } from './link-faults.ts'
+import { LOAD_FAULTS } from './load-faults.ts'
 import type { FaultKind } from './plan.ts'
 import { PROCESS_FAULTS } from './process-faults.ts'
 import { type Attack, at, type Choose, hostsOf, one, others, running, spare } from './target.ts'
@@ -112,6 +113,7 @@ async function expelled(net: Testnet, peer: number): Promise<void> {
 const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
   ...LINK_FAULTS,
   ...PROCESS_FAULTS,
+  ...LOAD_FAULTS,
   kill: one((peer) => killed([peer])),
   'kill-head': (target) => {
     const head = headIn(target.views)

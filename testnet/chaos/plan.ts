@@ -28,8 +28,10 @@ export const FAULT_KINDS = [
 ] as const
 /** The same, with those that need a network namespace. */
 export const NETNS_FAULT_KINDS = [...FAULT_KINDS, 'packet-loss', 'bridge', 'ring', 'grey', 'flap'] as const
+/** They slow a peer's surroundings down, and break nothing. */
+export const LOAD_FAULT_KINDS = ['busy-cpu', 'full-pool', 'slow-archive'] as const
 /** They happen only if they are named, so that a seed draws what it always has. */
-export const OPT_IN_FAULT_KINDS = ['rotate', 'expel', 'deploy'] as const
+export const OPT_IN_FAULT_KINDS = ['rotate', 'expel', 'deploy', ...LOAD_FAULT_KINDS] as const
 /** They hit one of the processes of a peer, and so need several. */
 export const PROCESS_FAULT_KINDS = ['kill-holder', 'kill-process', 'freeze-process', 'reload'] as const
 export const ALL_FAULT_KINDS = [...NETNS_FAULT_KINDS, ...PROCESS_FAULT_KINDS, ...OPT_IN_FAULT_KINDS] as const
@@ -62,6 +64,10 @@ const SHAPES: Readonly<Record<FaultKind, { weight: number; shortest: number; lon
   expel: { weight: 0.7, shortest: 500, longest: 4000 },
   // It lasts until the last peer is back.
   deploy: { weight: 0.5, shortest: 100, longest: 500 },
+  // Shorter and longer than a peer waits for its disk, or for a lease.
+  'busy-cpu': { weight: 2, shortest: 5000, longest: 60_000 },
+  'full-pool': { weight: 1.5, shortest: 5000, longest: 60_000 },
+  'slow-archive': { weight: 1.5, shortest: 5000, longest: 60_000 },
   'kill-holder': { weight: 4, shortest: 200, longest: 8000 },
   'kill-process': { weight: 3, shortest: 200, longest: 8000 },
   'freeze-process': { weight: 3, shortest: 300, longest: 12_000 },

@@ -5,6 +5,7 @@ import type { Condition } from '../links/condition.ts'
 import type { LinkChange } from '../links/links.ts'
 import type { Testnet } from '../testnet.ts'
 import { answering, groupOf, machineOfHost, type PeerView } from '../view.ts'
+import type { FaultKind } from './plan.ts'
 
 export interface FaultTarget {
   readonly net: Testnet
@@ -12,6 +13,8 @@ export interface FaultTarget {
   readonly views: readonly PeerView[]
   /** Peers that another fault has stopped or cut off. */
   readonly away: ReadonlySet<number>
+  /** The kinds of the faults that have not ended yet. */
+  readonly kinds: ReadonlySet<FaultKind>
   /** Another fault ends with a new peer. */
   readonly isReplacing: boolean
   /** The peer whose disk was harmed last, unless it has got a new one. */
