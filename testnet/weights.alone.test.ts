@@ -15,6 +15,8 @@ const COUNT = BYTES / Float64Array.BYTES_PER_ELEMENT
 const CHECKPOINTS = 20
 /** Four checkpoints, and journals that are too small to be rolled. */
 const MOST_DISK_BYTES = 4 * BYTES + 64e6
+/** Copies in three threads, with their garbage. A host that kept each checkpoint would need more. */
+const MOST_MEMORY_BYTES = 14 * BYTES + 1e9
 const TEST_MS = 1_800_000
 const PATIENCE = { timeout: TEST_MS / 3, interval: 100 }
 const SAMPLE_MS = 250
@@ -60,6 +62,7 @@ function followUse(net: Testnet) {
   onTestFinished(() => clearInterval(timer))
   return {
     fullestDisk: (): number => Math.max(...all.map(({ disk }) => disk)),
+    mostMemory: (): number => Math.max(...all.map(({ peakMemory }) => peakMemory)),
     print(when: string): void {
       const lines = all.map(
         ({ peer, disk, peakDisk, peakMemory }) =>
@@ -143,6 +146,7 @@ test.each(['train', 'trainRelaxed'] as const)(
     void train((host + 1) % 3).catch(() => {})
     await reach(CHECKPOINTS)
     use.print(`after ${CHECKPOINTS} checkpoints`)
+    expect(use.mostMemory()).toBeLessThanOrEqual(MOST_MEMORY_BYTES)
     await expect.poll(use.fullestDisk, { timeout: 30_000 }).toBeLessThanOrEqual(MOST_DISK_BYTES)
 
     const victim = await net.hostOf('Model', 'm')

@@ -39,6 +39,8 @@ import type { Background } from '../scheduling/background.ts'
 /** One step reads about this much, which takes a few milliseconds. */
 const STEP_BYTES = 512 * 1024
 const STEP_BLOCKS = 256
+/** A step through a rewrite only reads. It takes several turns of a busy event loop, in which a host writes about this much. */
+const REWRITE_STEP_BYTES = 16 * 1024 * 1024
 /** The hosts of a usual mesh end their journals at about the same time. With more logs in the queue, the work does not rest. */
 const USUAL_QUEUE = 4
 /** A directory and four files, each rounded up to a block of the file system. */
@@ -164,12 +166,15 @@ export class RetainedLogs {
     const length = logClass === 'journal' ? Math.min(held, end) : held // [retain-only-committed]
     const upload = new LogUpload(this.#parts, emptyLog(key), logClass === 'journal')
     const omitsRewrites = logClass === 'journal' && !this.#peer.hasArchive() // [archive-needs-bodies]
+    let stepBytes = STEP_BYTES
     while (upload.length < length) {
-      const read = await this.#soundBlocks(key, upload.length, Math.min(length, upload.length + STEP_BLOCKS))
+      const to = Math.min(length, upload.length + STEP_BLOCKS)
+      const read = await this.#soundBlocks(key, upload.length, to, stepBytes)
       if (read.length === 0) break
       const blocks = omitsRewrites ? read.map(withoutRewrites) : read
       const omitted = read.filter((block, n) => block !== blocks[n])
       for (const block of omitted) dispose(block)
+      stepBytes = omitted.length > 0 ? REWRITE_STEP_BYTES : STEP_BYTES
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
       // Rewrites cost only a read. With a rest after each of their blocks, a computation would fill the disk meanwhile.
       const isUrgent = this.#queued > USUAL_QUEUE || this.#awaited > 0 || omitted.length > 0
@@ -202,11 +207,11 @@ export class RetainedLogs {
   }
 
   /** Ends before a damaged block. */
-  #soundBlocks(key: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
-    return this.#peer.store.read(key, from, to, STEP_BYTES).catch((error: unknown) => {
+  #soundBlocks(key: LogKey, from: number, to: number, bytes: number): Promise<readonly Uint8Array[]> {
+    return this.#peer.store.read(key, from, to, bytes).catch((error: unknown) => {
       if (!(error instanceof DamagedCopyError)) throw error
       return error.blockNumber > from && error.blockNumber < to
-        ? this.#soundBlocks(key, from, error.blockNumber)
+        ? this.#soundBlocks(key, from, error.blockNumber, bytes)
         : []
     })
   }

@@ -58,6 +58,10 @@ export class Cancellation {
     if (this.#cancelled) heard()
     else this.#listeners = [...(this.#listeners ?? []), heard]
   }
+
+  unlisten(heard: () => void): void {
+    this.#listeners = this.#listeners?.filter((each) => each !== heard)
+  }
 }
 
 const reason = (): MeshError<'CALL_CANCELLED'> =>

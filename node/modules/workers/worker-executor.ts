@@ -103,6 +103,7 @@ interface WorkerRun {
   /** The value of `#checks` when the run was issued, and when it was cancelled. */
   readonly issuedAt: number
   cancelledAt?: number
+  onCancel?: () => void
   /** The run is a read that has returned a promise, so other runs can proceed beside it. */
   isDetached?: boolean
   /** In a reader: what the read has sent so far [reader-sends-once]. */
@@ -284,11 +285,12 @@ class WorkerExecutor implements Executor {
       },
       moved(args),
     )
-    cancellation.listen(() => {
+    running.onCancel = () => {
       running.cancelledAt = this.#checks
       if (this.#withdraw(running)) this.#done(run, { error: toFrame(cancellation.signal.reason) })
       else this.#post({ t: 'cancel', run })
-    })
+    }
+    cancellation.listen(running.onCancel)
   }
 
   /** Takes a call back that the worker has not begun. If the result is true, the worker never will begin it. */
@@ -462,6 +464,9 @@ class WorkerExecutor implements Executor {
     const running = this.#runs.get(run)
     this.#runs.delete(run)
     if (running !== undefined) running.scope.open = false
+    // All runs of a computation share one cancellation, whose listeners would keep the patch of each checkpoint in memory.
+    if (running?.onCancel && running.work.scope.mayCheckpoint)
+      running.work.scope.cancellation.unlisten(running.onCancel)
     if (this.#runs.size === 0) this.#holdsUpReads = false
     return running
   }
