@@ -39,14 +39,7 @@ import {
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { type AttemptFailure, CONFLICT, fatal, TransactionCalls } from '../transaction/calls.ts'
 import { OF_APP } from '../transaction/coordinator.ts'
-import {
-  aborted,
-  cannotTakePart,
-  HELD_PER_CHANGE,
-  hostIsFull,
-  LEASE_MS,
-  NESTED_SHARE,
-} from '../transaction/limits.ts'
+import { aborted, cannotTakePart, HELD_PER_CHANGE, hostIsFull, NESTED_SHARE } from '../transaction/limits.ts'
 import { isStandIn } from '../type/actor-entry.ts'
 import { CREATE, DELETE, LOCK } from '../type/reserved.ts'
 import { mayCreate } from './absent.ts'
@@ -62,6 +55,8 @@ import { Tentative } from './tentative.ts'
 /** The pauses between a branch's questions whether its attempt still runs. Most branches end before the first question. */
 const ASK_FIRST_MS = 100
 const ASK_MOST_MS = 500
+/** A branch that is not prepared ends if its coordinator has not answered for so long. */
+const LEASE_MS = 10_000
 /** A claim waits one to four times this long for a rival, because two transactions can each hold a value that the other wants. */
 const RIVAL_MS = 100
 
@@ -102,6 +97,8 @@ export class Branch {
   readonly #outputs: RunOutput[] = []
   #claiming: Promise<CommitVote> | undefined
   #endClaim: EndClaim | undefined
+  /** When the coordinator last said that the attempt runs, on the monotonic clock. */
+  #confirmedAt: number
   #timer: { cancel(): void } | undefined
   #stopWaiting: (() => void) | undefined
   /** Tells `RangeValidator.prepared` whether the prepared change was aborted. */
@@ -129,7 +126,8 @@ export class Branch {
     const awaited = { actor: entry.key, at: by, id, token: this.name }
     if (waits === undefined) this.#stopWaiting = this.#turn.waits.add({ to: root, awaited }, false)
     this.ended = execution.occupy(this.#turn, promise)
-    this.#watch(new Backoff(ASK_FIRST_MS, ASK_MOST_MS), services.clock.now() + LEASE_MS)
+    this.#confirmedAt = services.clock.now()
+    this.#watch(new Backoff(ASK_FIRST_MS, ASK_MOST_MS))
   }
 
   get isOver(): boolean {
@@ -157,11 +155,12 @@ export class Branch {
 
   // The lock
 
-  #watch(pause: Backoff, until: number): void {
+  #watch(pause: Backoff): void {
     const { clock, isGone } = this.parts.services
     this.#timer = clock.setTimer(pause.next(), () => {
-      if (isGone(this.attempt.by) || clock.now() >= until) return this.abortUnlessPrepared()
-      this.#watch(pause, until)
+      if (isGone(this.attempt.by) || clock.now() >= this.#confirmedAt + LEASE_MS)
+        return this.abortUnlessPrepared()
+      this.#watch(pause)
       const [oldest] = this.parts.pending.joining.filter(({ frame }) => !this.has(frame))
       this.#askCoordinator(oldest !== undefined && this.#yieldsTo(oldest))
     })
@@ -173,8 +172,10 @@ export class Branch {
   }
 
   #askCoordinator(wound: boolean): void {
-    void this.parts.services.coordinator.steps.isRunning(this.attempt, wound).then((isRunning) => {
-      if (!isRunning) this.abortUnlessPrepared()
+    const { coordinator, clock } = this.parts.services
+    void coordinator.steps.isRunning(this.attempt, wound, LEASE_MS).then((isRunning) => {
+      if (isRunning) this.#confirmedAt = clock.now()
+      else if (isRunning === false) this.abortUnlessPrepared()
     })
   }
 

@@ -23,7 +23,7 @@ import { Backoff, sleep } from '../../ports/timing.ts'
 import { type Answer, type CallFrame, errorAnswer } from '../messages/frames.ts'
 import { type CommitVote, NO, step, type TransactionStep, YES } from '../messages/transaction-frames.ts'
 import { newestOf, restore } from '../storage/read/restore.ts'
-import { VOTING_MS } from '../transaction/limits.ts'
+import { OUTCOME_MS } from '../transaction/limits.ts'
 import { absenceOf } from './absent.ts'
 import type { ActivationLog } from './activation-log.ts'
 import type { Branch } from './branch.ts'
@@ -44,14 +44,14 @@ export async function outcomeOf(
 ): Promise<CommitVote> {
   const { mesh, reader, coordinator } = services
   if (registryOf(mesh).shards.of(primary)?.owner === null) {
-    await mesh.catchUp(VOTING_MS) // [ownerless-log-is-final]
+    await mesh.catchUp(OUTCOME_MS) // [ownerless-log-is-final]
     const shard = registryOf(mesh).shards.of(primary)
     if (shard?.owner === null) {
       const newest = await newestOf(reader, primary, shard.segments, shard)
       return outcomeIn(newest && (await restore(services, primary, newest)), attempt)
     }
   }
-  return coordinator.steps.ask(primary, { kind: 'outcome', attempt }, VOTING_MS)
+  return coordinator.steps.ask(primary, { kind: 'outcome', attempt }, OUTCOME_MS)
 }
 
 function outcomeIn(primary: Pick<ActorLog, 'taskQueue'> | undefined, attempt: string): CommitVote {
@@ -195,7 +195,7 @@ export class Outcomes {
   async #deliver(log: ActorLog, { sequence, attempt, participants, stamp }: Decision): Promise<void> {
     const { clock, coordinator } = this.#services
     const tell = async (actor: ActorKey): Promise<void> => {
-      const asked = () => coordinator.steps.ask(actor, { kind: 'commit', attempt, stamp }, VOTING_MS)
+      const asked = () => coordinator.steps.ask(actor, { kind: 'commit', attempt, stamp }, OUTCOME_MS)
       for (const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS); !(await asked().catch(() => false)); ) {
         await sleep(clock, pause.next())
         await log.whenDurable(sequence) // Rejects once the shard is gone, which ends the loop.

@@ -22,6 +22,12 @@ export type LookForCycle = (waits: Waits) => void
 const LOOK_FIRST_MS = 100
 const LOOK_MOST_MS = 2000
 /**
+ * On an overloaded machine all runs wait for long, and their probes would take the CPU that they wait for. So the pause is at
+ * least this many times the delay of the timer before it, up to `LOADED_MOST_MS`.
+ */
+const PAUSE_PER_DELAY = 50
+const LOADED_MOST_MS = 8000
+/**
  * A call to the run's own actor may come from background work, and nothing shows whether the method awaits it. So the call counts
  * as awaited only if the method has not returned after this time. A real deadlock blocks its actor for so long.
  */
@@ -108,9 +114,11 @@ export class Waits {
 
   #arm(ms: number): void {
     this.#timer?.cancel()
+    const dueAt = this.#clock.now() + ms
     this.#timer = this.#clock.setTimer(ms, () => {
       this.#pause ??= new Backoff(LOOK_FIRST_MS, LOOK_MOST_MS)
-      this.#arm(this.#pause.next())
+      const forLoadMs = Math.min(LOADED_MOST_MS, PAUSE_PER_DELAY * (this.#clock.now() - dueAt))
+      this.#arm(Math.max(this.#pause.next(), forLoadMs))
       this.#look(this)
     })
   }

@@ -37,7 +37,7 @@ import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
-import { VOTING_MS } from '../transaction/limits.ts'
+import { OUTCOME_MS } from '../transaction/limits.ts'
 import { type ActorEntry, entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isOfOtherRelease, otherRelease } from '../type/releases.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -329,7 +329,7 @@ export class Host {
     const outcome = await outcomeOf(this.#init, must(stored.taskQueue.prepared, 'the prepared entry'))
     if (outcome.is === 'yes') return asCommitted(stored, makeRef)
     // "No" may be stale: a new owner may have committed meanwhile, and the primary then forgets its decision [abort-is-presumed].
-    await mesh.catchUp(VOTING_MS)
+    await mesh.catchUp(OUTCOME_MS)
     const shard = registryOf(mesh).shards.get(key)
     if (outcome.is === 'no' && shard?.owner === null && shard.epoch === epoch) return stored
     throw new Error(`waits for the end of a transaction in ${key}`)

@@ -23,6 +23,10 @@ export interface TransactionAttempt {
   /** When the transaction began, in wall-clock milliseconds, and the number of its first attempt. The older wins a lock. */
   readonly since: number
   readonly first: number
+  /** The time for the attempt's code, and again for its votes. Missing in the first attempt [attempts-get-longer]. */
+  readonly limitMs?: number | undefined
+  /** The transaction has used up half of its caller's time, and counts as younger than all that have not [late-gives-way]. */
+  readonly isLate?: true | undefined
   /** The actor whose method is the transaction. Missing if the transaction is a function of the app. */
   readonly root?: ActorKey | undefined
   /** The name of that method, for diagnostics. */
@@ -39,7 +43,10 @@ export const nameOfAttempt = ({ by, n }: Pick<TransactionAttempt, 'by' | 'n'>): 
 
 /** Negative if `a` is the older transaction. */
 export const compareAges = (a: TransactionAttempt, b: TransactionAttempt): number =>
-  a.since - b.since || a.first - b.first || (a.by < b.by ? -1 : Number(a.by > b.by))
+  Number(a.isLate ?? false) - Number(b.isLate ?? false) ||
+  a.since - b.since ||
+  a.first - b.first ||
+  (a.by < b.by ? -1 : Number(a.by > b.by))
 
 /** An actor that has answered a call of the attempt. */
 export interface Participant {
@@ -118,6 +125,8 @@ export const attempt = object<TransactionAttempt>({
   n: count,
   since: count,
   first: count,
+  limitMs: optional(count),
+  isLate: yes,
   root: optional(actor),
   method: optional(name),
   isReadOnly: yes,

@@ -6,6 +6,8 @@
 //
 // - [no-half-call-commits] An attempt fails if a call has thrown after a change below it, or has got no answer, or is not
 //   awaited. Catching the error makes no difference.
+// - [answer-gives-time-back] The time for which an answered call has waited does not count against the attempt's limit. So on
+//   overloaded machines, an attempt goes on as long as it makes progress.
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
@@ -28,6 +30,7 @@ import { LOCK } from '../type/reserved.ts'
 import {
   aborted,
   cannotTakePart,
+  limitOf,
   MOST_ACTORS,
   MOST_QUERIES,
   notAwaited,
@@ -88,6 +91,7 @@ export class TransactionCalls implements InTransaction {
   #counts: Occurrences | undefined
   #changed: (() => void) | undefined
   #began: number
+  #callerDeadline = Number.POSITIVE_INFINITY
   #deadline = Number.POSITIVE_INFINITY
   #waitedMs = 0
 
@@ -110,13 +114,27 @@ export class TransactionCalls implements InTransaction {
     return written === undefined ? undefined : fatal(wroteBeside(written))
   }
 
-  /** Call it when code begins to run. `deadline`: on the monotonic clock. Returns the transaction's part of its scope. */
-  begin(deadline: number): Partial<CallScopeInit> {
+  /** When the attempt expires, on the monotonic clock. It moves on with each answer [answer-gives-time-back]. */
+  get deadline(): number {
+    return this.#deadline
+  }
+
+  /** Call it when code begins to run. `callerDeadline`: on the monotonic clock. Returns the transaction's part of its scope. */
+  begin(callerDeadline: number): Partial<CallScopeInit> {
     this.#began = this.#init.steps.clock.now()
-    this.#deadline = deadline
+    this.#callerDeadline = callerDeadline
     this.#waitedMs = 0
+    this.#addWait(0)
     const { seed, waits } = this.#init
-    return { transaction: this, cancellation: this.cancellation, deadline, seed, waits }
+    const { cancellation, deadline } = this
+    return { transaction: this, cancellation, deadline, lease: this, seed, waits }
+  }
+
+  #addWait(ms: number): void {
+    this.#waitedMs += Math.max(0, ms)
+    // Parallel calls have waited at the same time, so the sum may exceed the time that has passed.
+    const start = Math.min(this.#began + this.#waitedMs, this.#init.steps.clock.now())
+    this.#deadline = Math.min(this.#callerDeadline, start + limitOf(this.attempt))
   }
 
   /** Waits for the code of earlier attempts (earlier-runs.ts), and fails this attempt if that code has written beside. */
@@ -143,7 +161,12 @@ export class TransactionCalls implements InTransaction {
     returned: Outcome | Promise<Outcome>,
   ): Promise<Outcome | undefined> {
     const { clock } = this.#init.steps
-    const timer = clock.setTimer(Math.max(0, this.#deadline - clock.now()), () => this.#expire())
+    const arm = (deadline: number): { cancel(): void } =>
+      clock.setTimer(Math.max(0, deadline - clock.now()), () => {
+        if (this.#deadline > deadline) timer = arm(this.#deadline)
+        else this.#expire()
+      })
+    let timer = arm(this.#deadline)
     try {
       const outcome = await Promise.race([returned, this.#until(() => false)])
       const [open] = this.#open
@@ -237,9 +260,9 @@ export class TransactionCalls implements InTransaction {
       },
       ended: (answer, error) => {
         const report = answer && 'report' in answer ? answer.report : undefined
-        this.#waitedMs += Math.max(0, steps.clock.now() - began - (report?.workMs ?? 0) - TRAVEL_MS)
         if (report !== undefined) this.#take(report, answer?.kind === 'error', error)
         else this.#takeUnreported(open, answer, error)
+        this.#addWait(steps.clock.now() - began - (report?.workMs ?? 0) - TRAVEL_MS)
         this.#open.delete(open)
         this.#changed?.()
         return this.failure && (this.failure.error ?? aborted())
@@ -251,7 +274,7 @@ export class TransactionCalls implements InTransaction {
     const { clock } = this.#init.steps
     const began = clock.now()
     const end = (): void => {
-      if (this.#queries.delete(end)) this.#waitedMs += Math.max(0, clock.now() - began - TRAVEL_MS)
+      if (this.#queries.delete(end)) this.#addWait(clock.now() - began - TRAVEL_MS)
     }
     this.#queries.add(end)
     return query.finally(end)

@@ -22,6 +22,11 @@
 // - [attempt-has-new-name] Each attempt has its own number. So no answer, lock or vote of one attempt counts for the next.
 // - [obstacle-comes-first] A plain call cannot be aborted, so in a deadlock with one the transaction gives way. Its next
 //   attempt first waits for that actor, while it holds nothing. Otherwise a stream of such calls would starve it.
+// - [attempts-get-longer] On overloaded machines, one call or the votes may take longer than `ATTEMPT_MS` each time.
+//   So a later attempt gets as much more time as the transaction has lasted.
+// - [late-gives-way] If more transactions want an actor than it can serve, the oldest is always about to time out. It would
+//   wound all others, and then fail itself, so none would commit. So after half of its caller's time, a transaction gives way
+//   to those that still have time to commit.
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, parseActorKey, typeOfActor } from '../../../mesh/ids.ts'
@@ -39,7 +44,7 @@ import { IS_RUNNING, type TransactionAttempt } from '../messages/transaction-fra
 import { LOCK } from '../type/reserved.ts'
 import { type AttemptFailure, fatal, TransactionCalls } from './calls.ts'
 import { EarlierRuns } from './earlier-runs.ts'
-import { ATTEMPT_MS, notInTime, rangeKeptChanging, tookTooLong } from './limits.ts'
+import { ATTEMPT_MS, LONGEST_ATTEMPT_MS, notInTime, rangeKeptChanging, tookTooLong } from './limits.ts'
 import { Steps, type StepsInit } from './steps.ts'
 
 /** An attempt that has run out of time is repeated if it has waited this long for others. Otherwise its code is too slow. */
@@ -98,6 +103,8 @@ export class CoordinatedTransaction {
   isVoting = false
   readonly #coordinator: Coordinator
   readonly #init: CoordinatedTransactionInit
+  /** On the monotonic clock. */
+  readonly #began: number
   /** The number of the first attempt. */
   #first: number | undefined
   /** Closes the present attempt's number in `CallNumbers`. */
@@ -110,6 +117,7 @@ export class CoordinatedTransaction {
   constructor(coordinator: Coordinator, init: CoordinatedTransactionInit) {
     this.#coordinator = coordinator
     this.#init = init
+    this.#began = coordinator.steps.clock.now()
     this.calls = this.#nextAttempt()
   }
 
@@ -128,6 +136,7 @@ export class CoordinatedTransaction {
       writers: [],
       ...(root && { root, method }),
       ...(isReadOnly && { isReadOnly }),
+      ...(this.#attempts > 1 && this.#termsOfRetry()),
     }
     const calls = new TransactionCalls({ steps, attempt, chain, seed, waits: init.waits(root ?? OF_APP) })
     invariant(!running.has(calls.name), 'each attempt has a name of its own') // [attempt-has-new-name]
@@ -135,9 +144,17 @@ export class CoordinatedTransaction {
     return calls
   }
 
-  /** The deadline for code that begins now. */
+  #termsOfRetry(): Pick<TransactionAttempt, 'limitMs' | 'isLate'> {
+    const now = this.#coordinator.steps.clock.now()
+    const lastedMs = Math.floor(now - this.#began)
+    const limitMs = Math.min(LONGEST_ATTEMPT_MS, ATTEMPT_MS + lastedMs) // [attempts-get-longer]
+    const isLate = this.#init.deadline() - now < lastedMs // [late-gives-way]
+    return { limitMs, ...(isLate && { isLate }) }
+  }
+
+  /** When the transaction's caller stops waiting, on the monotonic clock. */
   get deadline(): number {
-    return Math.min(this.#init.deadline(), this.#coordinator.steps.clock.now() + ATTEMPT_MS)
+    return this.#init.deadline()
   }
 
   /** A scope for code of the present attempt that belongs to no actor. */

@@ -2,13 +2,18 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
+import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 
-/** The time for the code of one attempt. Long enough for a hundred calls in a row across a continent. */
+/** The time for the code of a first attempt. Long enough for a hundred calls in a row across a continent. */
 export const ATTEMPT_MS = 5000
-/** The time for the votes, and for the claims of unique values before them. */
-export const VOTING_MS = 5000
-/** No attempt needs a lock or a mark for longer. */
-export const LEASE_MS = ATTEMPT_MS + VOTING_MS
+/** The time of later attempts grows up to this [attempts-get-longer]. */
+export const LONGEST_ATTEMPT_MS = 30_000
+/** The time for a question about an outcome, which is repeated. */
+export const OUTCOME_MS = 5000
+
+/** The time for the attempt's code. Its votes, with the claims of unique values before them, have the same time again. */
+export const limitOf = ({ limitMs = ATTEMPT_MS }: TransactionAttempt): number => limitMs
+
 /** A nested method gets this share of its caller's time. In the rest, the caller can learn where the time has gone. */
 export const NESTED_SHARE = 0.95
 /** Each call carries the names of the actors that were changed so far, so the cost grows with the square of their number. */

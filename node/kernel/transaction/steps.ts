@@ -23,7 +23,7 @@ import type { VersionedClass } from '../type/releases.ts'
 import { STEP } from '../type/reserved.ts'
 import type { RangeValidator } from './ranges.ts'
 
-/** The time-out of a message whose loss does no harm, because it only saves time or is repeated. */
+/** The time-out of a message whose loss does no harm, because it only saves time. */
 const NOTICE_MS = 2000
 const NO_MARKS = { own: 0, all: 0 }
 
@@ -83,9 +83,9 @@ export class Steps {
     this.ask(actor, { kind, attempt }, NOTICE_MS).catch(() => {})
   }
 
-  /** Asks the coordinator whether the attempt still needs its locks. True if the coordinator does not answer. */
-  isRunning(attempt: TransactionAttempt, wound: boolean): Promise<boolean> {
+  /** Asks the coordinator whether the attempt still needs its locks. Undefined if the coordinator does not answer. */
+  isRunning(attempt: TransactionAttempt, wound: boolean, timeoutMs: number): Promise<boolean | undefined> {
     const asked = { attempt: nameOfAttempt(attempt), wound }
-    return this.#init.mesh.ask(peerOfBoot(attempt.by), IS_RUNNING, asked, NOTICE_MS).catch(() => true)
+    return this.#init.mesh.ask(peerOfBoot(attempt.by), IS_RUNNING, asked, timeoutMs).catch(() => undefined)
   }
 }

@@ -17,7 +17,7 @@ import {
   type TransactionStep,
 } from '../messages/transaction-frames.ts'
 import { type AttemptFailure, CONFLICT, fatal, type TransactionCalls } from './calls.ts'
-import { VOTING_MS } from './limits.ts'
+import { limitOf } from './limits.ts'
 import type { Steps } from './steps.ts'
 
 /** The reasons for which a participant refuses a change. After any other error, the attempt is repeated. */
@@ -47,7 +47,7 @@ export class Voting {
     this.#attempt = name
     this.#all = [...participants.values()]
     this.#primary = primary
-    this.#deadline = steps.clock.now() + VOTING_MS
+    this.#deadline = steps.clock.now() + limitOf(calls.attempt)
   }
 
   /** The participants that have to vote. The primary checks its own lock, so it votes only if it was found absent. */

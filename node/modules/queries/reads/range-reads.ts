@@ -33,7 +33,7 @@ import {
   nameOfAttempt,
   type TransactionAttempt,
 } from '../../../kernel/messages/transaction-frames.ts'
-import { LEASE_MS } from '../../../kernel/transaction/limits.ts'
+import { LONGEST_ATTEMPT_MS } from '../../../kernel/transaction/limits.ts'
 import type { RangeValidator, TentativeState } from '../../../kernel/transaction/ranges.ts'
 import { eraOf } from '../feed/cursor.ts'
 import { ANSWER_MS, type QueryParts } from '../parts.ts'
@@ -55,6 +55,8 @@ import { ANY_ROW, affects } from '../rows/selection.ts'
 
 /** The size of one type's `MoveLog`. A transaction whose mark has dropped out of the log runs again. */
 const MOST_LOG_BYTES = 8 * 1024 * 1024
+/** How long a transaction can use its mark: enough for its code and its votes. */
+const LEASE_MS = 2 * LONGEST_ATTEMPT_MS
 /** About the memory of a move beside its keys. */
 const MOVE_BYTES = 256
 

@@ -1,0 +1,73 @@
+// Transactions on overloaded machines, where each message takes most of a second.
+
+import { expect, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
+
+class Purse extends Actor {
+  static readonly options = { methods: { coins: { read: true } } }
+  override state = { coins: 0 }
+  coins(): number {
+    return this.state.coins
+  }
+  put(coins: number): void {
+    this.state.coins += coins
+  }
+}
+
+const RUN_MS = 120_000
+const SLOW_MS = 800
+
+/** Each client repeats a transaction that takes coins from the first of its purses, and puts one into each of the others. */
+async function commitsOf(clients: readonly (readonly string[])[]) {
+  const mesh = runtimeMesh()
+  const { runtime: app, clock } = await mesh.add('app', [])
+  for (const host of 'abc') await mesh.add(host, [Purse])
+  const names = [...new Set(clients.flat())]
+  for (const [n, name] of names.entries()) {
+    const actor = `Purse/${name}`
+    const host = 'abc'[n % 3]!
+    await mesh.await(app.ref(Purse, name).put(0))
+    if (mesh.hostOf(actor) !== host) await mesh.await(mesh.move(actor, host))
+    await mesh.untilTrue(() => mesh.hostOf(actor) === host)
+  }
+
+  const transfer = ([from, ...others]: readonly string[]): Promise<void> =>
+    app.transactions.run(async (tx) => {
+      await tx.actor(Purse, from!).put(-others.length)
+      for (const name of others) await tx.actor(Purse, name).put(1)
+    })
+  const { latencyMs } = mesh
+  mesh.latencyMs = SLOW_MS
+  const start = clock.now()
+  let commits = 0
+  const errors = new Set<string>()
+  const loops = clients.map(async (purses) => {
+    while (clock.now() < start + RUN_MS)
+      await transfer(purses).then(
+        // The first ones commit in any case, before a queue has built up.
+        () => (commits += Number(clock.now() > start + RUN_MS / 3)),
+        (error) => errors.add(error.code),
+      )
+  })
+  await mesh.await(Promise.all(loops), 2 * RUN_MS)
+
+  mesh.latencyMs = latencyMs
+  await mesh.await(transfer(clients[0]!))
+  const coins = await mesh.await(Promise.all(names.map((name) => app.ref(Purse, name).coins())))
+  expect(coins.reduce((sum, each) => sum + each)).toBe(0)
+  return { commits, errors: [...errors] }
+}
+
+test('a transaction whose calls take twice its limit together commits each time', async () => {
+  const { commits, errors } = await commitsOf([[...'abcdefgh']])
+  expect(errors).toEqual([])
+  expect(commits).toBeGreaterThanOrEqual(5)
+})
+
+test('with far more transactions than three actors can serve, the actors go on committing, and the rest time out', async () => {
+  const rotated = (client: number) => [0, 1, 2].map((step) => `purse ${(client + step) % 3}`)
+  const { commits, errors } = await commitsOf(Array.from({ length: 60 }, (_, client) => rotated(client)))
+  expect(errors).toEqual(['CALL_TIMEOUT'])
+  expect(commits).toBeGreaterThanOrEqual(8)
+})
