@@ -4,7 +4,7 @@
 import { zstdDecompressSync } from 'node:zlib'
 import { expect, test, vi } from 'vitest'
 import { Cipher } from '../checkpoint/archive/cipher.ts'
-import { MemoryObjects } from '../checkpoint/archive/object-store.ts'
+import { MemoryObjects, StoreUnavailable } from '../checkpoint/archive/object-store.ts'
 import { PATIENCE_MS } from '../checkpoint/archive/requests.ts'
 import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
@@ -1148,6 +1148,59 @@ test('[only-a-successor-supersedes]: a marker and a lease from somebody without 
   await at.mesh.clock.run(5000)
   const reader = await ArchiveReader.open(objects, key)
   expect((await restored(at, reader, undefined, 'a')).tokens).toEqual([['one', 'two']])
+})
+
+test.each([
+  ['arrive after the lease is removed', 'late'],
+  ['miss a lease that is listed', 'missing'],
+  ['return half of a lease', 'cut'],
+])('[only-a-successor-supersedes]: reads that %s stop no write', async (_, fault) => {
+  const mesh = await archivedMesh(3)
+  const { at, objects } = mesh
+  await mesh.caughtUp()
+  const get = objects.get.bind(objects)
+  const put = objects.put.bind(objects)
+  const pause = (ms: number) => new Promise<void>((resolve) => at.mesh.clock.set(ms, resolve))
+  let reads = 0
+  const spies = [
+    // While uploads fail, all peers renew the lease, and so have to read each other's.
+    vi.spyOn(objects, 'put').mockImplementation(async (name, ...rest) => {
+      if (!name.startsWith('leases/')) throw new StoreUnavailable('it is overloaded')
+      return put(name, ...rest)
+    }),
+    vi.spyOn(objects, 'get').mockImplementation(async (name, range) => {
+      if (!name.startsWith('leases/')) return get(name, range)
+      if (fault === 'late' && ++reads % 2 === 0) return pause(12_000).then(() => get(name, range))
+      const found = await get(name, range)
+      await pause(7000)
+      return fault === 'late' ? found : fault === 'cut' ? found?.subarray(0, 20) : undefined
+    }),
+  ]
+  for (let n = 0; n < 60; n++) {
+    await at.call(at.head, 'a', 'add', `t${n}`)
+    await at.mesh.clock.run(2000)
+    for (const { parts } of at.runtimes.values()) expect(parts.mesh.quota.isSuperseded).toBe(false)
+  }
+  for (const spy of spies) spy.mockRestore()
+  await at.mesh.clock.run(60_000)
+  await mesh.caughtUp()
+})
+
+test('[unread-lease-proves-nothing]: a lease that is renewed during each read does not look damaged', async () => {
+  const objects = new MemoryObjects()
+  const clock = { now: () => 0 } as never
+  const holder = new ArchiveLease(objects, undefined, clock)
+  const reader = new ArchiveLease(objects, undefined, clock)
+  await holder.write('holder')
+  const get = objects.get.bind(objects)
+  const late = vi.spyOn(objects, 'get').mockImplementation(async (name, range) => {
+    for (let n = 0; n < 3; n++) await holder.write('holder')
+    return get(name, range)
+  })
+  await expect(reader.look()).rejects.toThrow('renewed before it can be read')
+  late.mockRestore()
+  await reader.look()
+  expect(reader.seen?.holder).toBe('holder')
 })
 
 test('[damage-ends-timeline]: a successor goes on after nothing but damage to its own timeline', async () => {

@@ -10,6 +10,8 @@
 //   the next number, which fails if that is taken, and then lists: the number may have been used and removed long ago.
 // - [expiry-needs-no-clock] A lease has expired when one observer has seen the same number for LEASE_MS. Only the time in
 //   which the store answers counts, because the holder could not renew in an outage either. No two clocks are compared.
+// - [unread-lease-proves-nothing] In a slow store, a listed lease is renewed and removed before the read arrives. So a lease
+//   that cannot be read counts as damaged only if a second listing still shows it as the highest.
 // - [founder-holds-lease] A founder takes the lease before it reads the moment to restore, and renews it just before its mesh
 //   exists. So no other mesh has owned the archive in between.
 
@@ -87,9 +89,9 @@ export class ArchiveLease {
   async look(): Promise<void> {
     const since = this.#lookedAt
     this.#lookedAt = undefined
-    const number = (await this.#numbers()).reduce((a, b) => Math.max(a, b), 0)
+    let number = await this.#highest()
     const isSame = number === this.#number && since !== undefined
-    if (!isSame) this.seen = number === 0 ? undefined : await this.#read(number)
+    if (!isSame) number = await this.#readFrom(number)
     this.#number = number
     this.#lookedAt = this.#clock.now()
     // Count at most `RENEW_MS`, or a hanging request or a pause of this process would expire the lease [expiry-needs-no-clock].
@@ -141,6 +143,24 @@ export class ArchiveLease {
       await this.look().catch((error: unknown) => (isLate ? Promise.reject(error) : undefined))
       if (isLate && this.#number !== before && !this.isVacant) throw inUse(this.#store.objects.address)
     }
+  }
+
+  /** Puts the lease `listed`, or a later one, into `seen`, and resolves with its number [unread-lease-proves-nothing]. */
+  async #readFrom(listed: number): Promise<number> {
+    for (let attempt = 0, number = listed; attempt < ATTEMPTS; attempt++) {
+      const record = number === 0 ? undefined : await this.#read(number)
+      const highest = record === undefined && number > 0 ? await this.#highest() : number
+      if (highest === number) {
+        this.seen = record
+        return number
+      }
+      number = highest
+    }
+    throw new StoreUnavailable('it answers so slowly that its lease is renewed before it can be read')
+  }
+
+  async #highest(): Promise<number> {
+    return (await this.#numbers()).reduce((a, b) => Math.max(a, b), 0)
   }
 
   async #numbers(): Promise<number[]> {

@@ -4,13 +4,14 @@
 //
 // - [superseded-mesh-takes-no-writes] A mesh that has owned its archive, and finds another owner, refuses changes. The
 //   registry records that, so it holds on all hosts, and after a restart while the store is away.
-// - [only-a-successor-supersedes] A store that does not answer stops no call. Nor does a foreign archive stop a mesh that has
-//   never owned it, such as a copy for staging.
+// - [only-a-successor-supersedes] Only a lease or a later timeline that was read, and names another mesh, shows a successor. So
+//   a store that is slow or away stops no call. Nor does a foreign archive stop a mesh that has never owned it, such as a copy
+//   for staging.
 // - [newest-timeline-regains-lease] A mesh takes a vacant lease by itself only if no other mesh has begun a timeline since
 //   its own. So a founder that has failed leaves no trace, and a mesh that has had a successor needs a person.
 
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
-import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
+import { type ObjectStore, StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { lastKnownOf, mayFollow, Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { outside } from '../../../api/running-call.ts'
 import { Signal, within } from '../../../ports/timing.ts'
@@ -108,6 +109,9 @@ export class Ownership {
     const mayTake = (): boolean =>
       this.#isOwn(lease.seen?.holder) || (isNext && lease.seen === seen && (lease.isVacant || !seen))
     if (await lease.writeIf(mayTake, meshId)) return 'owner'
+    const hasOtherTimeline = last !== undefined && last.meshId !== meshId
+    if (lease.seen === undefined && !hasOtherTimeline && all.length > 0)
+      throw new StoreUnavailable('its lease cannot be read') // [only-a-successor-supersedes]
     const wasOwner =
       all.some((each) => each.meshId === meshId) || lease.seen?.formers.some((each) => this.#isOwn(each))
     return wasOwner ? 'superseded' : 'foreign' // [only-a-successor-supersedes]
