@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import type { LogStore } from '../checkpoint/store/port.ts'
 import { logKey } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
-import { DiskWatch } from '../node/driver/disk-watch.ts'
+import { DiskWatch, type DiskWatchInit } from '../node/driver/disk-watch.ts'
 import { sleep } from '../node/ports/timing.ts'
 import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
 import { Stage } from './stage.ts'
@@ -47,7 +47,10 @@ test('a disk whose syncs take seconds stops nobody', async () => {
 })
 
 /** A watch whose probes take `syncMs`. */
-function watching(syncMs: number) {
+function watching(
+  syncMs: number,
+  init: (takes: (ms: number) => Promise<void>) => Partial<DiskWatchInit> = () => ({}),
+) {
   const time = new VirtualClock()
   const clock = new PeerClock(time, (run) => run(), 0)
   const watch = new DiskWatch({
@@ -55,6 +58,7 @@ function watching(syncMs: number) {
     path: '/data',
     timeoutMs: diskTimeoutMs,
     probe: () => sleep(clock, syncMs),
+    ...init((ms) => sleep(clock, ms)),
   })
   const outcomes: string[] = []
   const follow = (work: Promise<unknown>): void =>
@@ -104,4 +108,60 @@ test('[stall-is-no-disk-fault]: time in which the process does not run is not he
   }
   answer.resolve()
   await expect(waiting).resolves.toBeUndefined()
+})
+
+/** A watch whose tasks wait `queueMs` in the pool, and whose own thread takes `startMs` to run. */
+const behindPool = ({ queueMs = 0, syncMs = 1, startMs = 50 }) =>
+  watching(5 * queueMs + syncMs, (takes) => ({
+    pool: {
+      ping: () => takes(queueMs),
+      probeOutside: (onBegun) =>
+        takes(startMs)
+          .then(onBegun)
+          .then(() => takes(syncMs)),
+      release: () => {},
+    },
+  }))
+
+test.each([
+  ['stays full', { queueMs: FOR_EVER }, 'threads'],
+  ['is always seconds behind', { queueMs: 4000 }, 'threads'],
+  ['is a little behind', { queueMs: 150 }, undefined],
+  ['is full, and no thread gets a processor', { queueMs: FOR_EVER, startMs: FOR_EVER }, undefined],
+  ['is full of slow syncs', { queueMs: 8000, syncMs: 8000 }, undefined],
+])('[shortage-is-no-disk-fault]: a pool that %s stops nobody', async (_, times, shortage) => {
+  const { time, watch, outcomes, follow, takes } = behindPool(times)
+  follow(watch.wait(takes(20 * diskTimeoutMs)))
+  await time.run(19 * diskTimeoutMs)
+  expect(watch.shortage).toBe(shortage)
+  await time.run(2 * diskTimeoutMs)
+  expect(outcomes).toEqual(['done'])
+  expect(watch.shortage).toBeUndefined()
+})
+
+test.each([0, 300, FOR_EVER])(
+  '[slow-sync-means-hung]: a hung disk is found in time while tasks wait %i ms in the pool',
+  async (queueMs) => {
+    const { time, watch, outcomes, follow, takes } = behindPool({ queueMs, syncMs: FOR_EVER })
+    follow(watch.wait(takes(FOR_EVER)))
+    await time.run(diskTimeoutMs + 2001)
+    expect(outcomes).toEqual([expect.stringContaining('/data hangs: a sync')])
+  },
+)
+
+test('[shortage-is-no-disk-fault]: a lack of descriptors is named, and stops nobody', async () => {
+  const probe = () => Promise.reject(new Error('EMFILE: too many open files'))
+  const { time, watch, outcomes, follow, takes } = watching(1, () => ({ probe }))
+  follow(watch.wait(takes(10 * diskTimeoutMs)))
+  await time.run(9 * diskTimeoutMs)
+  expect(watch.shortage).toBe('descriptors')
+  await time.run(2 * diskTimeoutMs)
+  expect(outcomes).toEqual(['done'])
+})
+
+test('[stuck-operation-means-hung]: a long queue that moves is only load', async () => {
+  const { time, watch, outcomes, follow, takes } = watching(1)
+  for (let n = 1; n <= 10; n++) follow(watch.wait(takes(n * diskTimeoutMs)))
+  await time.run(11 * diskTimeoutMs)
+  expect(outcomes).toEqual(Array(10).fill('done'))
 })

@@ -6,6 +6,7 @@
 //     write-ahead         the newest blocks, until the corestore has them (write-ahead-file.ts)
 //     lengths             how many blocks each log must have (lengths-file.ts)
 //     place.info          the store's place, by which a copy is recognised (place.ts)
+//     presence            a token, by which an open store notices that its directory is gone (presence.ts)
 //     lock                keeps a second process out
 //     logs.*              a damaged corestore, or its unfinished copy (salvage.ts)
 

@@ -55,6 +55,17 @@ export class StoreHungError extends StoreError {
   }
 }
 
+/** The directory of an open store is no longer at its path (presence.ts). That counts as a failure. */
+export class StoreGoneError extends StoreError {
+  constructor(directory: string, fate: string) {
+    super(
+      'STORE_FAILED',
+      `${directory} was ${fate} while it was in use, so further writes would be lost. End this process. Only then put the data directory back, or copy the backup anew, and start again. ` +
+        'If it is lost, start with an invite from another peer, or use "mesh restore". Keep the directory where no deployment cleans up.',
+    )
+  }
+}
+
 /** Acknowledged data is missing. Such a store must not vote, and starts again as a new one. */
 export class StoreDamagedError extends StoreError {
   /** The message without its advice. */

@@ -34,7 +34,7 @@ export async function readIfThere(path: string): Promise<Buffer | undefined> {
 
 /** Windows syncs only through a handle that may write. */
 export const openToSync = (path: string): Promise<FileHandle> =>
-  openFile(path, process.platform === 'win32' ? 'r+' : 'r')
+  untilRoom(() => openFile(path, process.platform === 'win32' ? 'r+' : 'r'))
 
 /** Windows has no documented way to do it. Like rocksdb and SQLite, we leave names to the journal of NTFS there. */
 export async function syncDirectory(directory: string): Promise<void> {

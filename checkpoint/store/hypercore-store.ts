@@ -17,6 +17,7 @@
 // - [large-blocks-written-once] A log that gets large blocks grows in a file of its own. In the corestore, each block would be
 //   written twice, and once more when the log has ended, and its space would be free only after a compaction.
 
+import { existsSync } from 'node:fs'
 import { logKey } from '../../mesh/ids.ts'
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
 import {
@@ -28,6 +29,7 @@ import {
   StoreClosedError,
   StoreError,
   StoreFailedError,
+  StoreGoneError,
 } from './errors.ts'
 import { Garbage } from './garbage.ts'
 import type { HardStateJournal } from './hard-state-journal.ts'
@@ -112,7 +114,7 @@ class HypercoreStore implements LogStore {
   /** Of the blocks that have come since the last sync began. */
   #unsyncedBytes = 0
   #damaged: (log: LogKey, blockNumber: number) => void = () => {}
-  #failure: StoreFailedError | undefined
+  #failure: StoreError | undefined
   #closing: Promise<void> | undefined
 
   constructor(files: OpenFiles, options: HypercoreStoreOptions) {
@@ -129,6 +131,10 @@ class HypercoreStore implements LogStore {
     this.hardState = files.journal.table.snapshot()
     this.#logs.gate.repair = () => this.#replaceCorestore()
     this.#logs.gate.reopen = () => this.#logs.reopen()
+    files.presence?.watch((error) => {
+      this.#failure = error
+      options.onGone?.(error)
+    })
   }
 
   async createLog(): Promise<LogKey> {
@@ -407,6 +413,7 @@ class HypercoreStore implements LogStore {
   }
 
   async #close(): Promise<void> {
+    this.#files.presence?.check(0) // Otherwise the last writes could go into another store's directory.
     await this.#turns.idle()
     await this.#persisting.request().catch(() => {})
     await this.#syncing.request().catch(() => {})
@@ -417,10 +424,13 @@ class HypercoreStore implements LogStore {
       await this.#ahead.close()
       await this.#lengths.close()
       await this.#journal.close()
-      await this.#logs.close()
+      // When rocksdb closes, it deletes and rewrites files by their paths. That would ruin a backup that has taken their place.
+      const isReplaced = this.#failure instanceof StoreGoneError && existsSync(this.#logs.walDirectory)
+      if (!isReplaced) await this.#logs.close()
       await this.#files.wal.close()
       if (!this.#failure) await this.#writePlace(true)
     } finally {
+      await this.#files.presence?.close()
       await this.#files.lock.close()
     }
   }
@@ -433,6 +443,7 @@ class HypercoreStore implements LogStore {
 
   #written(log: LogKey, length: number, unsyncedBytes: number): void {
     this.#lengths.written(log, length)
+    this.#files.presence?.changed()
     this.#unsyncedBytes += unsyncedBytes
     if (this.#unsyncedBytes >= MOST_UNSYNCED_BYTES) this.#syncing.request().catch(() => {}) // the next operation reports it [store-fails-for-good]
   }
@@ -450,6 +461,7 @@ class HypercoreStore implements LogStore {
     if (patches.length === 0) return
     await this.#syncing.request() // [blocks-before-hard-state]
     await this.#journal.append(patches)
+    this.#files.presence?.changed()
     this.#lengths.hardStateSynced(this.#journal.version)
   }
 
@@ -490,10 +502,14 @@ class HypercoreStore implements LogStore {
 
   /** [store-fails-for-good]: refusals go to the caller. Any other error means that the disk failed. */
   async #guard<Result>(what: string, work: () => Promise<Result>): Promise<Result> {
-    if (this.#failure !== undefined) throw this.#failure
+    this.#assertSound()
     try {
-      return await work()
+      const result = await work()
+      this.#assertSound()
+      return result
     } catch (error) {
+      // A file that has gone with its directory is neither damaged nor a failure of the disk.
+      this.#assertSound(0)
       if (error instanceof DamagedCopyError) this.#damaged(error.log, error.blockNumber)
       if (error instanceof StoreError) throw error
       this.#failure ??= new StoreFailedError(what, error)
@@ -503,6 +519,11 @@ class HypercoreStore implements LogStore {
 
   #assertOpen(): void {
     if (this.#closing !== undefined) throw new StoreClosedError()
+    if (this.#failure !== undefined) throw this.#failure
+  }
+
+  #assertSound(freshMs?: number): void {
+    this.#files.presence?.check(freshMs) // [gone-store-answers-nothing]
     if (this.#failure !== undefined) throw this.#failure
   }
 

@@ -26,6 +26,7 @@ import { type FoundHardState, HardStateJournal, readHardState } from './hard-sta
 import { HypercoreLogs, isLogKey, type Unreadable } from './hypercore-logs.ts'
 import { LengthsFile, type PromisedLengths, readPromised } from './lengths-file.ts'
 import { isMarkerDamaged, judgeCopy, writePlace } from './place.ts'
+import { Presence } from './presence.ts'
 import { replay } from './replay.ts'
 import { memoryOptions } from './rocks-table.ts'
 import { endSalvage, removeDamaged, salvage, setAside } from './salvage.ts'
@@ -43,6 +44,8 @@ export interface OpeningOptions extends WriteAheadOptions {
   readonly writeBufferBytes?: number
   /** The directory was copied, and its original will never run again (place.ts). */
   readonly moved?: boolean
+  /** If set, the store fails when its directory is gone (presence.ts), and says so here. */
+  readonly onGone?: (error: Error) => void
 }
 
 export interface OpenFiles {
@@ -53,6 +56,7 @@ export interface OpenFiles {
   readonly lengths: LengthsFile
   readonly wal: WalSync
   readonly ahead: WriteAhead
+  readonly presence: Presence | undefined
   /** Close it last. */
   readonly lock: Closable
   readonly repairs: readonly string[]
@@ -160,7 +164,21 @@ class StoreOpener {
     )
     this.#keep(ahead)
     const orphans = [...held.keys()].filter((log) => found.hardState.logs[log] === undefined)
-    return { directory, logs, segments, journal, lengths, wal, ahead, lock, repairs, orphans, unreadable }
+    const presence = this.#options.onGone && (await Presence.create(directory.path))
+    return {
+      directory,
+      logs,
+      segments,
+      journal,
+      lengths,
+      wal,
+      ahead,
+      presence,
+      lock,
+      repairs,
+      orphans,
+      unreadable,
+    }
   }
 
   /** Makes the files of a new store, or finishes that. The hard state comes last: without it, nothing was ever promised. */

@@ -2,29 +2,40 @@
 //
 // - [write-awaits-room] A write that the file system has refused for lack of space is repeated, with the same bytes at the
 //   same place. A sync never is: the system reports lost bytes only once [store-fails-for-good].
+// - [open-awaits-descriptor] The same holds for a file that cannot be opened for lack of descriptors. Otherwise a burst of
+//   connections would stop all peers at once.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isError } from '../realms.ts'
 
 const AGAIN_MS = 200
 /** rocksdb has one code for all errors of the system, so its message decides. */
-const NO_ROOM = /no space left|quota exceeded|not enough space on the disk/i
+const NO_SPACE = /no space left|quota exceeded|not enough space on the disk/i
+const NO_DESCRIPTOR = /too many open files|file table overflow/i
 
-export function isNoRoom(error: unknown): boolean {
+function isRefused(error: unknown, reason: RegExp): boolean {
   if (!isError(error) || ('syscall' in error && String(error.syscall).endsWith('sync'))) return false
-  return error.cause === undefined ? NO_ROOM.test(error.message) : isNoRoom(error.cause)
+  return error.cause === undefined ? reason.test(error.message) : isRefused(error.cause, reason)
 }
+
+export const isDiskFull = (error: unknown): boolean => isRefused(error, NO_SPACE)
+export const lacksDescriptor = (error: unknown): boolean => isRefused(error, NO_DESCRIPTOR)
+/** There is no room on the disk, or in the table of open files. */
+export const isNoRoom = (error: unknown): boolean => isDiskFull(error) || lacksDescriptor(error)
 
 /** It keeps no process alive that has given up on its store. */
 export const pauseForRoom = (): Promise<void> => sleep(AGAIN_MS, undefined, { ref: false })
 
-/** [write-awaits-room]. `write` must be repeatable. */
-export async function untilRoom<Result>(write: () => Result | Promise<Result>): Promise<Result> {
+/** [write-awaits-room], [open-awaits-descriptor]. `write` must be repeatable. */
+export async function untilRoom<Result>(
+  write: () => Result | Promise<Result>,
+  isPassing = isNoRoom,
+): Promise<Result> {
   for (;;) {
     try {
       return await write()
     } catch (error) {
-      if (!isNoRoom(error)) throw error
+      if (!isPassing(error)) throw error
     }
     await pauseForRoom()
   }

@@ -21,7 +21,6 @@
 import { existsSync, fstatSync, writevSync } from 'node:fs'
 import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import { disposable, freeBuffer } from '../free-buffer.ts'
 import type { LogKey } from '../mesh-types.ts'
@@ -64,7 +63,6 @@ const AT = {
 const WINDOW_BLOCKS = 512
 const WINDOW_BYTES = 4 * 1024 * 1024
 const PAGE_BYTES = 4096
-const NO_DESCRIPTOR_PAUSE_MS = 100
 /** Handing a write to a thread takes longer than writing this much to the operating system's cache. */
 const INLINE_WRITE_BYTES = 32 * 1024
 
@@ -519,15 +517,10 @@ export class SegmentFile {
   }
 
   async #open(mode: 'r' | 'r+'): Promise<FileHandle> {
-    for (;;) {
-      try {
-        return await openFile(this.path, mode)
-      } catch (error) {
-        if (['ENOENT', 'EIO'].includes(codeOf(error))) throw new DamagedCopyError(this.log, 0, error)
-        // A burst of connections must not make a read fail the store. If the shortage lasts, the disk counts as hung.
-        if (!['EMFILE', 'ENFILE'].includes(codeOf(error))) throw error
-        await sleep(NO_DESCRIPTOR_PAUSE_MS)
-      }
+    try {
+      return await untilRoom(() => openFile(this.path, mode))
+    } catch (error) {
+      throw ['ENOENT', 'EIO'].includes(codeOf(error)) ? new DamagedCopyError(this.log, 0, error) : error
     }
   }
 }

@@ -12,6 +12,7 @@ import { type FileHandle, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from './errors.ts'
 import { openToSync, syncDirectory } from './files.ts'
+import { untilRoom } from './room.ts'
 
 /** The disk operations of a sync. Tests record them, and discard what was not synced. */
 export interface WalDisk {
@@ -82,7 +83,7 @@ export class RealWalDisk implements WalDisk {
   readonly #open = new Map<string, FileHandle>()
 
   list(directory: string): Promise<readonly string[]> {
-    return readdir(directory)
+    return untilRoom(() => readdir(directory))
   }
 
   async sync(path: string): Promise<boolean> {

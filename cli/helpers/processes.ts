@@ -6,6 +6,7 @@
 //               ◀─────────────────────  WorkerOrder
 //     'up'      ─────────────────────▶  after the first worker has founded or joined, the others start
 //     'signal'  ─────────────────────▶  a signal for any process means the whole command
+//     'gone'    ─────────────────────▶  so does a data directory that is gone: a replacement would found an empty mesh
 //               ◀─────────────────────  StopOrder
 
 import cluster, { type Worker } from 'node:cluster'
@@ -88,6 +89,7 @@ class Primary {
       if (message === 'order') worker.send(order, () => {})
       if (message === 'up') this.#up(worker)
       if (message === 'signal') this.#interrupt()
+      if (message === 'gone') this.#stop(EXIT.failed)
     })
     // node:cluster writes to workers that have just died, and `exit` reports those. A worker without an ID was never started.
     worker.on('error', (error) => {
@@ -149,7 +151,7 @@ class Primary {
   }
 }
 
-const tell = (message: 'order' | 'up' | 'signal'): void => void process.send!(message, () => {})
+const tell = (message: 'order' | 'up' | 'signal' | 'gone'): void => void process.send!(message, () => {})
 
 /** The app may use the channel too, so each message is known by its key. */
 const next = <Message extends object>(key: keyof Message & string): Promise<Message> =>
@@ -180,6 +182,7 @@ export async function joinPrimary(io: Io): Promise<OwnWorker> {
       const stopping = next<StopOrder>('stop').then(({ stop }) =>
         untilLast(node, stop, order.options.settings!.leaveTimeoutMs!),
       )
+      node.on('warning', ({ code }) => code === 'DATA_DIR_GONE' && tell('gone'))
       tell('up')
       const onSignal: Io['onSignal'] = (listener) => {
         let isListening = true

@@ -8,15 +8,13 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { CallOptions } from '../api/call-options.ts'
 import { MeshError } from '../api/errors.ts'
+import { nodeClosed } from '../driver/mesh-handle.ts'
 import { timeoutOf } from '../kernel/call/long-calls.ts'
 import type { RealNode } from '../peer/real-node.ts'
 import { until } from '../ports/real-world.ts'
 import { NO_LIMIT_MS } from '../ports/timing.ts'
 
 export type PeerWaitOptions = Pick<CallOptions, 'timeoutMs'> & { readonly signal?: AbortSignal | undefined }
-
-export const nodeClosed = (): Error =>
-  new MeshError('MESH_UNAVAILABLE', 'this node is closed: create another', { executed: 'no' })
 
 export const WHY_NO_PEER = 'the peer of this process is starting again'
 
@@ -40,6 +38,10 @@ export class CurrentPeer {
   }
   get hasWaiting(): boolean {
     return this.#waiting.size > 0
+  }
+
+  closedError(): Error {
+    return nodeClosed(this.newest?.failure)
   }
 
   /** Lets new requests wait. Resolves with whether the open ones have ended in time [requests-end-with-their-peer]. */
@@ -96,7 +98,7 @@ export class CurrentPeer {
       this.#waiting.delete(end)
       clearTimeout(timer)
       signal?.removeEventListener('abort', cancel)
-      if (outcome === undefined || outcome instanceof Error) reject(outcome ?? nodeClosed())
+      if (outcome === undefined || outcome instanceof Error) reject(outcome ?? this.closedError())
       else resolve(inContext(outcome))
     }
     const unsent = { executed: 'no', cause: signal?.reason } as const

@@ -118,9 +118,13 @@ export class DirectoryHolder {
   }
 
   /** Resolves when the processes have answered. A frozen one must not keep the peer from leaving. */
-  async announceEnd(ending: Notices['ending']): Promise<void> {
+  announceEnd(ending: Notices['ending']): Promise<void> {
     this.isEnding = true
-    const answers = Array.from(this.#channels.keys(), (channel) => tell(channel, 'ending', ending))
+    return this.tellAll('ending', ending)
+  }
+
+  async tellAll<Name extends keyof Notices>(name: Name, notice: Notices[Name]): Promise<void> {
+    const answers = Array.from(this.#channels.keys(), (channel) => tell(channel, name, notice))
     await within(realClock, Promise.all(answers), this.#init.checked.settings.leaveTimeoutMs, undefined)
   }
 

@@ -12,7 +12,7 @@ import { NOT_BEGUN } from '../modules/watches/subscription.ts'
 import type { RealNode } from '../peer/real-node.ts'
 import { NO_LIMIT_MS } from '../ports/timing.ts'
 import type { Runtime } from '../runtime.ts'
-import { type CurrentPeer, nodeClosed, WHY_NO_PEER } from './current-peer.ts'
+import { type CurrentPeer, WHY_NO_PEER } from './current-peer.ts'
 
 type State = WatchState<unknown>
 type Listener = (state: State) => void
@@ -60,7 +60,7 @@ export class LastingWatch implements Following {
 
   readonly #begin = (): void => {
     const { newest: peer, isClosed } = this.#current
-    if (isClosed) return this.#fail(nodeClosed())
+    if (isClosed) return this.#fail(this.#current.closedError())
     if (peer === undefined || peer.isClosing) return
     this.#at?.following?.stop()
     this.#at = { peer }
@@ -127,7 +127,7 @@ export async function* lastingChanges(
       if (!peer.isClosing) throw error
     }
     await peer.closed
-    if (current.ready === peer) throw nodeClosed()
+    if (current.ready === peer) throw current.closedError()
   }
 }
 

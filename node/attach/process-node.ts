@@ -57,7 +57,7 @@ import { within } from '../ports/timing.ts'
 import type { Runtime } from '../runtime.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type AskOptions, type Channel, ChannelClosed } from './channel.ts'
-import { CurrentPeer, nodeClosed, type PeerWaitOptions } from './current-peer.ts'
+import { CurrentPeer, type PeerWaitOptions } from './current-peer.ts'
 import { type Follow, LastingWatch, lastingChanges, lastingPath } from './lasting.ts'
 import { ASK_NEXT_HOLDER, type HolderOperation } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
@@ -150,7 +150,7 @@ class ProcessNode {
       logger: { warn: (...line) => this.#tenancy.checked.logger.warn(...line) },
       makeRef,
       checkOpen: () => {
-        if (current.isClosed) throw nodeClosed()
+        if (current.isClosed) throw current.closedError()
         if (current.ready) checkCaller(current.ready[MESH], 'a connection')
       },
       self: () => this.peerId as PeerId,
@@ -371,7 +371,7 @@ class ProcessNode {
     options: CallOptions,
     follow: (relay: WatchRelay | undefined) => Follow,
   ): Watch<unknown> {
-    if (this.#current.isClosed) throw nodeClosed()
+    if (this.#current.isClosed) throw this.#current.closedError()
     return new WatchReader({
       target: { key: parseActorKey(key) },
       method,
@@ -457,7 +457,10 @@ class ProcessNode {
   #viewed(name: ViewName, args: readonly unknown[]): unknown {
     const { holding, view } = this.#shown
     if (name !== 'admin.status') return callOperation(this.#newest, name, args)
-    return holding?.admin.status() ?? { ...view!.status, attached: true }
+    if (holding) return holding.admin.status()
+    const { failure } = this.#newest
+    const warnings = [...view!.status.warnings, ...(failure ? [failure.message] : [])]
+    return { ...view!.status, warnings, attached: true }
   }
 
   async #method(name: OperationName, args: readonly unknown[]): Promise<unknown> {
@@ -480,7 +483,7 @@ class ProcessNode {
           { executed: 'no' },
         )
       if (isHolding()) return this.#current.run(() => run(this.#tenancy.holding!))
-      if (this.#current.isClosed) throw nodeClosed()
+      if (this.#current.isClosed) throw this.#current.closedError()
       ended = this.#tenancy.channel!
       try {
         return await ended.ask('operation', ...this.#requestFor(name, args))

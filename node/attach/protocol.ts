@@ -60,6 +60,8 @@ export interface Notices {
    * when the process has handed over.
    */
   readonly ending: 'process' | 'member'
+  /** The data directory is gone, so no process may take it over. The text says what has happened. */
+  readonly gone: string
 }
 
 /** An operation that needs the data directory. `options` is its last argument, if that had a signal or an `onProgress`, which the channel carries. */

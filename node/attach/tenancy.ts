@@ -19,6 +19,7 @@
 
 import { type Duplex, duplexPair } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
+import { StoreGoneError } from '../../checkpoint/store/errors.ts'
 import { machineOf } from '../../mesh/ids.ts'
 import { CLOSE } from '../api/close.ts'
 import { MeshError } from '../api/errors.ts'
@@ -171,6 +172,7 @@ export class Tenancy {
     // Of two peers, the attached one is the first to start and the first to end.
     const peer = (this.#end ? undefined : this.serving) ?? this.attached ?? this.holding
     const pages = peer && this.#pages.get(peer)
+    if (peer?.failure) return unavailablePage(peer.failure.message)
     return pages?.answer(path) ?? unavailablePage(this.#end ? 'this process is ending' : NOT_ADMITTED)
   }
 
@@ -450,6 +452,7 @@ export class Tenancy {
       if (this.attached === undefined) this.#hello = { ...this.#hello, nonce: newNonce() } // An attached peer never returns.
       return void (await handOver(peer))
     }
+    if (peer.failure instanceof StoreGoneError) await holder.tellAll('gone', peer.failure.message)
     await peer.closed
     if (!(await handOver(peer))) this.#handedOver = false // Also if an operator has ended the peer.
     // After a failure, another process may do better with the directory. This one ends.
@@ -471,6 +474,12 @@ export class Tenancy {
       standing: (standing) => {
         this.#standing = standing
         this.#shareMemory(standing.hosts)
+      },
+      gone: (text) => {
+        this.#isOver = true
+        const failure = new MeshError('DATA_DIR_UNREADABLE', text)
+        this.#failure = failure
+        this.attached?.[MESH].fail(failure)
       },
       ending: async (who) => {
         this.#wasPlanned = true

@@ -108,6 +108,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #inputs: MeshInput[] = []
   #stepping = false
   #stopped = false
+  #failure: Error | undefined
   #boot: BootId
   #timer: { cancel(): void } | undefined
   #scrubber: Scrubber | undefined
@@ -742,9 +743,14 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#options.onSurvived?.(error)
   }
 
+  get failure(): Error | undefined {
+    return this.#failure
+  }
+
   /** Stops this peer, which must not continue. */
   fail(error: Error): void {
     if (this.#stopped) return
+    this.#failure = error
     this.stop()
     this.#options.onFatal(error)
   }

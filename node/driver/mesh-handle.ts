@@ -12,6 +12,7 @@ import type { HostCandidate } from '../../mesh/placement/fit.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
+import { MeshError } from '../api/errors.ts'
 import type { Flow, ServiceFrame } from '../ports/ports.ts'
 import type { Background } from '../scheduling/background.ts'
 import type { HybridClock } from './hybrid-clock.ts'
@@ -77,6 +78,8 @@ export interface OpenJournal {
 export type OutgoingFrame = Pick<ServiceFrame, 'service' | 'body'> & { readonly flow?: Flow | undefined }
 
 export interface MeshHandle extends Stoppable {
+  /** Why this peer has stopped by itself, such as a failed disk. */
+  readonly failure: Error | undefined
   readonly self: PeerId
   /** The current boot; changes when this peer is fenced. */
   readonly boot: BootId
@@ -192,3 +195,11 @@ export class SilentPeer extends Error {
 /** For code that runs only after the first record of the registry has come, such as that of a host with a shard. */
 export const registryOf = (mesh: Pick<MeshHandle, 'registry'>): RegistryState =>
   must(mesh.registry, 'the registry')
+
+/** The refusal of a closed node. `failure`: as in {@link MeshHandle}. */
+export const nodeClosed = (failure: Error | undefined): Error =>
+  new MeshError(
+    'MESH_UNAVAILABLE',
+    failure ? `this node has stopped: ${failure.message}` : 'this node is closed: create another',
+    { executed: 'no', ...(failure && { cause: failure }) },
+  )

@@ -20,7 +20,7 @@ import { checkOptions, FLAG } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
 import type { Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
-import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
+import { Fenced, type MeshHandle, nodeClosed } from '../driver/mesh-handle.ts'
 import { defaultLimits, type RuntimeLimits } from '../limits/runtime-limits.ts'
 import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
@@ -458,8 +458,7 @@ export class Kernel {
   readonly #lookForCycle = (waits: Waits): void => this.#cycles.look(waits)
 
   #checkOpen(): void {
-    if (this.#closed)
-      throw new MeshError('MESH_UNAVAILABLE', 'this node is closed: create another', { executed: 'no' })
+    if (this.#closed) throw nodeClosed(this.parts.mesh.failure)
   }
 
   #followMesh(): void {

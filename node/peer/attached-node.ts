@@ -69,9 +69,14 @@ export class AttachedNode extends RealNode {
 }
 
 /** A process that only calls writes no log. It needs a store only to verify the blocks that it reads from others. */
-async function storeOf(folder: ProcessFolder | undefined, writeBufferBytes: number): Promise<LogStore> {
+async function storeOf(
+  folder: ProcessFolder | undefined,
+  writeBufferBytes: number,
+  onGone: (error: Error) => void,
+): Promise<LogStore> {
   const random = realRandom.id
-  if (folder) return openHypercoreStore({ directory: join(folder.path, 'store'), random, writeBufferBytes })
+  if (folder)
+    return openHypercoreStore({ directory: join(folder.path, 'store'), random, writeBufferBytes, onGone })
   const store = await openMemoryStore({ disk: new MemoryDisk(), random })
   store.verify = async (log, proofs) => verifiedBlocks(log, proofs)
   return store
@@ -96,7 +101,8 @@ export async function startAttachedPeer(
     // A script has to work on a full disk, to free space. Without a folder, only the end of a holder interrupts its calls.
     if (hosts) folder = await makeProcessFolder(dataDir, nonce)
     else if (init.mayWrite) folder = await makeProcessFolder(dataDir, nonce).catch(() => undefined)
-    store = await storeOf(hosts ? folder : undefined, memory.writeBufferBytes)
+    const gone = Promise.withResolvers<Error>()
+    store = await storeOf(hosts ? folder : undefined, memory.writeBufferBytes, gone.resolve)
     const self = attachedPeer(machine.peer, nonce)
     const name = `${machine.name}:${process.pid}`
     const events = new NodeEventSource(
@@ -132,6 +138,7 @@ export async function startAttachedPeer(
         void node[CLOSE]()
       },
     })
+    void gone.promise.then((error) => driver.fail(error))
     const pipes = new ProcessNetwork(driver)
     const { runtime, stopWatchdog, closeTables } = await openRuntime({
       options,
@@ -156,7 +163,6 @@ export async function startAttachedPeer(
       hosts,
       network: { missing: () => new Map() },
       ...observers,
-      failure: () => fatal,
       closeDisk: async () => {
         await closeTables().catch(() => {})
         await removeFiles()

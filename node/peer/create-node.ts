@@ -5,6 +5,7 @@ import { rm } from 'node:fs/promises'
 import { availableParallelism, hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { DirectoryObjects } from '../../checkpoint/archive/directory.ts'
+import { StoreGoneError } from '../../checkpoint/store/errors.ts'
 import { capabilityAt } from '../../mesh/capabilities.ts'
 import { attachedPeer, peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
@@ -34,7 +35,7 @@ import { collectWithin, realClock, realRandom } from '../ports/real-world.ts'
 import type { Runtime } from '../runtime.ts'
 import { readOptions } from './checked-options.ts'
 import { openDataDirectory } from './directory/data-directory.ts'
-import { watchDisk } from './directory/disk-probe.ts'
+import { SHORTAGES, watchDisk } from './directory/disk-probe.ts'
 import { storeIn } from './directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
 import { sweepProcessFolders } from './directory/process-folders.ts'
@@ -66,6 +67,13 @@ export async function startPeer(
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
   const warnFile = (text: string) => logger.warn(text)
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
+  let started = false
+  // After the start, the shortage is among the warnings of the status.
+  watch.onShortage = (shortage) => {
+    const { code, text } = SHORTAGES[shortage]
+    if (!started) logger.warn({ code }, text)
+  }
+  const gone = Promise.withResolvers<Error>()
   const reserve = new Reserve(storeIn(dataDir), options.diskReserveBytes)
   const retainedDir = resolve(dataDir, 'retained')
   const undo: (() => unknown)[] = [threadsEnded, () => watch.stop(), () => watch.wait(reserve.stop())]
@@ -83,6 +91,7 @@ export async function startPeer(
       )
     const opening = openDataDirectory(dataDir, {
       disk: watch,
+      onGone: gone.resolve,
       writeBufferBytes: memory.writeBufferBytes,
       moved: options.moved === true,
       isJoining: options.invite !== undefined || options.mdns === true || (options.join ?? []).length > 0,
@@ -123,7 +132,6 @@ export async function startPeer(
       logger.info({ action: audit.action, by: audit.by.peerId }, audit.text)
       events.emit('audit', audit)
     }
-    let started = false
     let fatal: Error | undefined
     const failed = Promise.withResolvers<never>()
     failed.promise.catch(() => {}) // after the start nobody waits for it
@@ -165,6 +173,8 @@ export async function startPeer(
       onFatal: (error) => {
         fatal = error
         logger.fatal({ err: error }, error.message)
+        if (error instanceof StoreGoneError)
+          events.emit('warning', { code: 'DATA_DIR_GONE', text: error.message })
         events.emit('warning', { code: 'STOPPED', text: `this peer stops: ${error.message}` })
         failed.reject(error)
         void node?.[CLOSE]()
@@ -173,7 +183,7 @@ export async function startPeer(
     // A peer that can write nothing holds up its actors. So it stops in the end, but only if others can take them over.
     watch.awaitsRoom = () =>
       reserve.space.level === 'exhausted' && !driver.isStopped && !majorityHasRoom(driver)
-    void watch.hung.then((error) => {
+    void Promise.race([watch.hung, gone.promise]).then((error) => {
       driver.fail(error)
       if (!fatal) logger.error(error.message) // The peer was closing already.
     })
@@ -251,6 +261,7 @@ export async function startPeer(
     const archiveWarnings = new ArchiveWarnings(driver, runtime.past.archiver)
     const bucketWarnings = objects?.probeConditions && new BucketWarnings(objects, archive!.cipher, name)
     const warnings = () => [
+      ...(watch.shortage ? [SHORTAGES[watch.shortage]] : []),
       ...relayWarnings(driver.members(), missingLinksOf({ driver, network })),
       ...meshWarnings(driver, performance.now() - startedAt),
       ...archiveWarnings.look(performance.now()),
@@ -289,7 +300,6 @@ export async function startPeer(
       authorizer,
       identity,
       startedAt,
-      failure: () => fatal,
       processes: around.processes,
       isDevServer: IS_DEV_SERVER in options,
       beforeLeave: around.beforeLeave,

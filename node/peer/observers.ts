@@ -33,6 +33,13 @@ export interface ObserversInit {
   }
 }
 
+const stopped = ({ message }: Error): Warning => ({
+  key: 'stopped',
+  code: 'STOPPED',
+  text: `this peer has stopped: ${message}`,
+  over: 'this peer runs again',
+})
+
 /** Returns the parts for the node, and `measure`, which offers its metrics until it has closed. */
 export function observersOf({ name, driver, runtime, memoryBytes, machine }: ObserversInit) {
   const { disk, reserve, sharesProcess = false } = machine ?? {}
@@ -41,6 +48,7 @@ export function observersOf({ name, driver, runtime, memoryBytes, machine }: Obs
     background: driver.background,
     runtime,
     ofMesh: () => [
+      ...(driver.failure ? [stopped(driver.failure)] : []),
       ...(machine ? [...machine.warnings(), ...headChanges.warnings(performance.now())] : []),
       ...classWarnings(runtime.queries, name),
     ],

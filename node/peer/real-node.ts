@@ -15,7 +15,6 @@ export interface RealNodeParts extends BaseParts {
   readonly metrics: MetricsCollector
   readonly ownWarnings: Warnings
   readonly warnings: MachineWarnings
-  readonly failure: () => Error | undefined
 }
 
 const LOOK_EVERY_MS = 1000
@@ -42,7 +41,7 @@ export abstract class RealNode extends BaseNode {
 
   /** Why it has stopped by itself, such as a failed disk. */
   get failure(): Error | undefined {
-    return this.#parts.failure()
+    return this.#parts.driver.failure
   }
   get runtime(): Runtime {
     return this.#parts.runtime

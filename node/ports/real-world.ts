@@ -68,3 +68,13 @@ export function collectWithin(budgetBytes: number): void {
   if (realMemoryLimits().heap > budgetBytes)
     setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`)
 }
+
+let lastRss = 0
+
+/** Linux needs a file descriptor to tell `rss`. Without one, `process.memoryUsage` throws, and the last value has to do. */
+export function memoryInUse(): { readonly rss: number; readonly heapUsed: number } {
+  try {
+    lastRss = process.memoryUsage.rss()
+  } catch {}
+  return { rss: lastRss, heapUsed: getHeapStatistics().used_heap_size }
+}

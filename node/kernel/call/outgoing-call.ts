@@ -415,10 +415,12 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const answer = this.#answer
     this.#stopAwaitingOwner = this.#answer = this.#seenShard = undefined
     if (answer !== undefined) return this.#handle(answer)
-    if (closed())
-      throw new MeshError('MESH_UNAVAILABLE', 'this node was closed during the call', {
+    if (closed()) {
+      const why = mesh.failure ? `: ${mesh.failure.message}` : ''
+      throw new MeshError('MESH_UNAVAILABLE', `this node was closed during the call${why}`, {
         executed: this.#executed,
       })
+    }
     const now = clock.now()
     if (now >= this.#deadline) this.#timeOut()
     if (this.#reliesOnKey && now - (this.#runningAt ?? this.#startedAt) >= REPEAT_MS)

@@ -1,5 +1,6 @@
 // Metrics of the process, under the names that dashboards for Node.js expect. Apps with OpenTelemetry have their own.
 
+import { memoryInUse } from '../../ports/real-world.ts'
 import { Vitals } from '../observe/vitals.ts'
 import type { Meter, Observe } from './meter.ts'
 
@@ -29,7 +30,7 @@ export function reportProcess(meter: Meter): () => void {
   const instruments = [processor, startTime, resident, heap, delay]
   const observe: Observe = async (observer) => {
     const { user, system } = process.cpuUsage()
-    const { rss, heapUsed } = process.memoryUsage()
+    const { rss, heapUsed } = memoryInUse()
     observer.observe(processor, (user + system) / 1e6)
     observer.observe(startTime, performance.timeOrigin / 1000)
     observer.observe(resident, rss)

@@ -5,6 +5,7 @@ import type { BusyActor, DiskMetrics, MeasuredPeer, PeerMetrics } from '../../ap
 import type { PeerRef } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
+import { memoryInUse } from '../../ports/real-world.ts'
 import type { Runtime } from '../../runtime.ts'
 import { indexNotices } from './index-notices.ts'
 import { MethodTable } from './method-table.ts'
@@ -78,7 +79,7 @@ export class MetricsCollector {
     const { table, since } = this.#count()
     this.#vitals ??= new Vitals()
     this.#askedAt = performance.now()
-    const { rss, heapUsed } = process.memoryUsage()
+    const { rss, heapUsed } = memoryInUse()
     const actors: BusyActor[] = []
     const running: { type: string; method: string }[] = []
     for (const [key, activity] of runtime.host.activity()) {

@@ -36,6 +36,7 @@ import { quarantineReason } from '../../kernel/activation/poison-checks.ts'
 import { countLetters } from '../../kernel/admin/dead-letters.ts'
 import { isCounted, isReserved } from '../../kernel/type/reserved.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
+import { memoryInUse } from '../../ports/real-world.ts'
 import type { Runtime } from '../../runtime.ts'
 import { indexNotices } from './index-notices.ts'
 import { missingLinks } from './missing-links.ts'
@@ -82,7 +83,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   const { name, startedAt, driver, runtime, warnings } = parts
   const { registry, pointer } = driver
   const head = driver.head()
-  const { rss, heapUsed } = process.memoryUsage()
+  const { rss, heapUsed } = memoryInUse()
   const shards = [...(registry?.shards.values() ?? [])].filter(isCounted)
   const rollOut = rollOutOf(releasesOf(driver))
   const isHere = (boot: BootId): boolean => machineOf(peerOfBoot(boot)) === machineOf(driver.self)

@@ -112,6 +112,7 @@ export class Readiness {
 
   /** Why this peer does not take part in its mesh. Here and below: a sentence, or undefined if all is well. */
   get whyAbsent(): string | undefined {
+    if (this.#driver.failure) return this.#driver.failure.message
     if (this.#isEnding()) return 'the peer is leaving its mesh'
     return this.#driver.admitted ? undefined : NOT_ADMITTED
   }

@@ -26,6 +26,7 @@ export interface DirectoryOpening {
   readonly disk: DiskWatch
   readonly moved: boolean
   readonly writeBufferBytes?: number
+  readonly onGone: (error: Error) => void
   /** The peer was told where to find a mesh. */
   readonly isJoining: boolean
   /** The address of its archive, for advice. */

@@ -4,7 +4,7 @@
 import { mkdir } from 'node:fs/promises'
 import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
 import { DirectoryInUseError, reasonOf } from '../../../checkpoint/store/errors.ts'
-import { untilRoom } from '../../../checkpoint/store/room.ts'
+import { isDiskFull, untilRoom } from '../../../checkpoint/store/room.ts'
 import { MeshError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
 import { makePrivate, otherOwnerOf, refuseOtherOwner } from './ownership.ts'
@@ -27,7 +27,7 @@ export class HolderLock {
     await refuseOtherFormat(path)
     try {
       await mkdir(path, { recursive: true, mode: 0o700 })
-      this.#lock ??= await untilRoom(() => lockDirectory({ path }))
+      this.#lock ??= await untilRoom(() => lockDirectory({ path }), isDiskFull)
       await makePrivate(path)
     } catch (cause) {
       if (meaningOf(cause, path) instanceof DirectoryInUseError) return false

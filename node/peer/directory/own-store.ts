@@ -19,7 +19,7 @@ import {
 import { renameWhenFree } from '../../../checkpoint/store/files.ts'
 import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
-import { untilRoom } from '../../../checkpoint/store/room.ts'
+import { isDiskFull, untilRoom } from '../../../checkpoint/store/room.ts'
 import { type ErrorCode, MeshError } from '../../api/errors.ts'
 import { writePrivateFile } from '../../net/transport/private-file.ts'
 import { realRandom } from '../../ports/real-world.ts'
@@ -33,6 +33,7 @@ const restoringIn = (dataDir: string): string => join(dataDir, 'store.restoring'
 export interface StoreOpening {
   readonly moved: boolean
   readonly writeBufferBytes?: number
+  readonly onGone?: (error: Error) => void
   /** Other members may have copies of all that the store has [lost-store-gets-new-id]. */
   readonly hasOthers: boolean
   readonly warn: (text: string) => void
@@ -49,7 +50,9 @@ export async function openOwnStore(
   { hasOthers, warn, ...options }: StoreOpening,
 ): Promise<LogStore> {
   const directory = storeIn(dataDir)
-  const open = () => untilRoom(() => openHypercoreStore({ directory, random: realRandom.id, ...options }))
+  // A start that lacks descriptors has too low a limit, so it fails with that advice.
+  const open = () =>
+    untilRoom(() => openHypercoreStore({ directory, random: realRandom.id, ...options }), isDiskFull)
   try {
     return await open().catch(async (error: unknown) => {
       if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // [keep-damaged-store]
