@@ -150,8 +150,7 @@ test.each([0, 300, FOR_EVER])(
 )
 
 test('[shortage-is-no-disk-fault]: a lack of descriptors is named, and stops nobody', async () => {
-  const probe = () => Promise.reject(new Error('EMFILE: too many open files'))
-  const { time, watch, outcomes, follow, takes } = watching(1, () => ({ probe }))
+  const { time, watch, outcomes, follow, takes } = watching(1, () => ({ awaitsDescriptor: () => true }))
   follow(watch.wait(takes(10 * diskTimeoutMs)))
   await time.run(9 * diskTimeoutMs)
   expect(watch.shortage).toBe('descriptors')

@@ -19,9 +19,14 @@ function isRefused(error: unknown, reason: RegExp): boolean {
 }
 
 export const isDiskFull = (error: unknown): boolean => isRefused(error, NO_SPACE)
-export const lacksDescriptor = (error: unknown): boolean => isRefused(error, NO_DESCRIPTOR)
+const lacksDescriptor = (error: unknown): boolean => isRefused(error, NO_DESCRIPTOR)
 /** There is no room on the disk, or in the table of open files. */
 export const isNoRoom = (error: unknown): boolean => isDiskFull(error) || lacksDescriptor(error)
+
+let lackedDescriptorAt = Number.NEGATIVE_INFINITY
+
+/** Whether some `untilRoom` of this thread waits for a descriptor. A probe could not tell: it may get the only free one. */
+export const awaitsDescriptor = (): boolean => performance.now() - lackedDescriptorAt < 10 * AGAIN_MS
 
 /** It keeps no process alive that has given up on its store. */
 export const pauseForRoom = (): Promise<void> => sleep(AGAIN_MS, undefined, { ref: false })
@@ -36,6 +41,7 @@ export async function untilRoom<Result>(
       return await write()
     } catch (error) {
       if (!isPassing(error)) throw error
+      if (lacksDescriptor(error)) lackedDescriptorAt = performance.now()
     }
     await pauseForRoom()
   }

@@ -21,7 +21,6 @@
 
 import { StoreHungError } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
-import { lacksDescriptor } from '../../checkpoint/store/room.ts'
 import type { Clock } from '../ports/ports.ts'
 
 export interface DiskWatchInit {
@@ -33,6 +32,8 @@ export interface DiskWatchInit {
   readonly probe: () => Promise<unknown>
   /** Absent if the disk's operations go through no pool. */
   readonly pool?: ThreadPool
+  /** Whether an operation waits for a file descriptor. */
+  readonly awaitsDescriptor?: () => boolean
 }
 
 export interface ThreadPool {
@@ -195,14 +196,14 @@ export class DiskWatch {
 
   #probe(): void {
     this.#inPool = { looks: 0, hasBegun: true }
-    const answered = (error?: unknown): void => {
+    const answered = (): void => {
       this.#inPool = undefined
-      if (lacksDescriptor(error)) return this.#lack('descriptors') // [shortage-is-no-disk-fault]
+      if (this.#init.awaitsDescriptor?.()) return this.#lack('descriptors') // [shortage-is-no-disk-fault]
       if (this.#shortage === 'descriptors') this.#shortage = undefined
       const oldest = this.#oldestBrief
       if (oldest && this.#wasPingPrompt && !this.awaitsRoom()) oldest.answers++
     }
-    this.#init.probe().then(() => answered(), answered)
+    this.#init.probe().then(answered, answered)
   }
 
   #ping(pool: ThreadPool): void {

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { openFile, writeAll } from '../../../checkpoint/store/files.ts'
+import { awaitsDescriptor } from '../../../checkpoint/store/room.ts'
 import { DiskWatch, type Shortage, type ThreadPool } from '../../driver/disk-watch.ts'
 import type { Warning } from '../../ops/observe/lasting-warnings.ts'
 import { realClock } from '../../ports/real-world.ts'
@@ -32,7 +33,14 @@ export const SHORTAGES: Readonly<Record<Shortage, Warning>> = {
 
 /** Watches the disk of a directory. */
 export const watchDisk = (path: string, timeoutMs: number): DiskWatch =>
-  new DiskWatch({ clock: realClock, path, timeoutMs, probe: () => timeSync(path), pool: new LibuvPool(path) })
+  new DiskWatch({
+    clock: realClock,
+    path,
+    timeoutMs,
+    probe: () => timeSync(path),
+    pool: new LibuvPool(path),
+    awaitsDescriptor,
+  })
 
 /** Writes one page into a file of the directory and syncs it. Resolves with the milliseconds of the sync. */
 export async function timeSync(directory: string): Promise<number> {

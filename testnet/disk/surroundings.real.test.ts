@@ -7,11 +7,11 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
-import { canFillDisk } from '../../../testnet/disk/full.ts'
-import { createTestnet } from '../../../testnet/testnet.ts'
-import { CLOSE } from '../../api/close.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions } from '../../index.ts'
+import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
+import { CLOSE } from '../../node/api/close.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import { createTestnet } from '../testnet.ts'
+import { canFillDisk } from './full.ts'
 
 class Orders extends Actor {
   static readonly options = { durability: 'synced' } as const
