@@ -7,12 +7,14 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createNode } from '../node/index.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
+import { lastHolderOf } from '../node/peer/directory/holder-lock.ts'
 import { createClient } from '../node/web/client/index.ts'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
 const APP = `import { Actor } from 'actor-mesh'
 import { defineGateway } from 'actor-mesh/http'
 console.log('loaded', process.pid, process.execArgv.join())
+process.on('SIGUSR2', () => { for (;;); })
 export class Counter extends Actor {
   static options = { methods: { get: { read: true } } }
   state = { n: 0 }
@@ -95,6 +97,36 @@ test('the processes share a port, a killed holder is replaced, and a signal for 
     'stopping;',
     'stopped\n',
   ])
+}, 120_000)
+
+test.each([
+  ['is stopped', 'SIGSTOP'],
+  ['is in an endless loop', 'SIGUSR2'],
+])(
+  'a holder that %s is replaced, and another frozen worker is not',
+  async (_, signal) => {
+    const run = start(['--busy-timeout', '5s', '--processes', '3'])
+    await vi.waitFor(() => expect(run.all(/all 3 processes are up/)).toHaveLength(1), PATIENT)
+    const [holder, other] = run.pids()
+    process.kill(other!, 'SIGSTOP')
+    onTestFinished(() => void process.kill(other!, 'SIGKILL'))
+    process.kill(holder!, signal)
+    await vi.waitFor(() => expect(run.all(/all 3 processes are up/)).toHaveLength(2), PATIENT)
+    expect(run.all(/process (\d+), which holds \S+, was frozen/)).toEqual([`${holder}`])
+    expect(run.pids()).toHaveLength(4)
+  },
+  120_000,
+)
+
+test('a holder that freezes during its start is replaced', async () => {
+  const run = start(['--busy-timeout', '5s'])
+  await vi.waitFor(async () => expect(await lastHolderOf(run.dataDir)).toBeDefined(), {
+    ...PATIENT,
+    interval: 5,
+  })
+  process.kill(run.pids()[0]!, 'SIGSTOP')
+  await run.up()
+  expect(run.all(/was frozen/)).toHaveLength(1)
 }, 120_000)
 
 test('an invite with one use is enough, also on standard input, and a removal ends the command', async () => {

@@ -83,7 +83,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       )
       .option(
         '--processes <n>',
-        'how many processes run actors and share --http; at most one for each core (default: MESH_PROCESSES, or 1)',
+        'experimental: how many processes run actors and share --http; pays only if methods compute, and makes cheap calls slower; at most one for each core (default: MESH_PROCESSES, or 1)',
         (text) => parseCount(text, '--processes', 1, MAX_PROCESSES),
       )
       .option(

@@ -353,6 +353,8 @@ export class MeshCore {
         return this.#member(input)
       case 'message':
         return this.#message(input.from, input.boot, input.message)
+      case 'attachable':
+        return this.#member(input)
       case 'transfer':
         env.transfers.reported(input.peer, input.lagMs)
         return this.#member(input)

@@ -26,6 +26,8 @@ export type MeshInput =
   | { readonly type: 'message'; readonly from: PeerId; readonly boot: BootId; readonly message: MeshMessage }
   /** A transfer with that machine has made progress, or is over (transfers.ts). */
   | { readonly type: 'transfer'; readonly peer: PeerId; readonly lagMs: number }
+  /** Processes can attach to this holder. `running`: those that have attached, or hold the lock of their folder. */
+  | { readonly type: 'attachable'; readonly running: readonly PeerId[] }
   | { readonly type: 'gossip'; readonly from: PeerId; readonly facts: readonly Fact[] }
   | { readonly type: 'stored'; readonly op: number; readonly result: StoreResults[keyof StoreResults] }
   /** The operation was about a log, or blocks of it, that this store does not have (any more). */

@@ -12,11 +12,15 @@
 //   not last as long as the split.
 // - [holder-leaves-last] Attached processes hand over through the links of their holder. So a holder waits for those that are
 //   stopping, too.
+// - [attached-host-awaits-holder] An attached host has no disk that keeps its actors. So it is never the last peer, and between
+//   two holders it waits for the next one. Otherwise its deferred changes would be lost.
+// - [recovered-is-not-handed-over] If the mesh recovers this peer's actors during its stop, the leave does not count as finished,
+//   although the next boot has nothing left to hand over.
 // - [no-boot-after-leave] A peer that has left stays away while its process ends: whatever it hears, it takes no new
 //   boot. Otherwise it comes back for a moment, and then looks crashed.
 
 import type { Leadership } from './head/leadership.ts'
-import { type BootId, isAttached, type PeerId } from './ids.ts'
+import { type BootId, isAttached, machineOf, type PeerId } from './ids.ts'
 import type { Journals } from './journals.ts'
 import { processesOf } from './membership/attached.ts'
 import type { Member } from './membership/types.ts'
@@ -25,6 +29,9 @@ import { majority } from './quorum.ts'
 import type { RegistryState } from './registry/types.ts'
 
 type State = 'staying' | 'handing-over' | 'departing' | 'gone'
+
+const RECOVERED =
+  'this peer leaves without handing its actors over: the mesh had lost contact with it, and has recovered them from their copies'
 
 export interface LeavingParts extends MeshParts {
   readonly leadership: Leadership
@@ -41,6 +48,8 @@ export class Leaving {
   /** When this peer last had a head. */
   #headAt = 0
   #announced: BootId | undefined
+  /** From the announcement of the stop on: `owed` until the shards of this boot are handed over, or `recovered`. */
+  #shards: 'none' | 'owed' | 'recovered' = 'none'
 
   constructor(parts: LeavingParts) {
     this.#parts = parts
@@ -60,6 +69,7 @@ export class Leaving {
     this.#began = this.#parts.env.now - spentMs
     this.#headAt = this.#parts.env.now
     this.#state = 'handing-over'
+    this.#noteShards()
     // A peer that is alone has nobody to hand over to, so everything stays here: even the whole mesh, if all others have left.
     if (this.#alone() && !this.#isCutOff(this.#parts.follower.state)) return this.#done()
     this.tick()
@@ -71,6 +81,7 @@ export class Leaving {
     const { boot } = env
     const announced = (): void => env.emit({ type: 'stopAnnounced' })
     const entry = follower.state?.boots.get(boot)
+    this.#noteShards()
     if (entry?.status !== 'live') return announced()
     env.persist({ stopped: boot }, () => {
       if (entry.planned || this.isGone || !follower.hearsHead) announced()
@@ -84,8 +95,8 @@ export class Leaving {
     const state = follower.state
     if (this.#alone())
       return this.#isCutOff(state) ? this.#giveUp('it cannot reach any other peer') : this.#done()
-    if (this.#hasMeshStopped()) return this.#done()
-    if (follower.hearsHead) this.#headAt = env.now
+    if (this.#hasMeshStopped() && !this.#awaitsHolder()) return this.#done()
+    if (follower.hearsHead || this.#awaitsHolder()) this.#headAt = env.now
     if (env.now - this.#headAt >= 2 * env.settings.headTimeoutMs)
       return this.#giveUp('it reaches too few peers for the mesh to have a head') // [headless-leave-ends]
     if (this.#waited(env.settings.leaveTimeoutMs)) return this.#giveUp('the hand-over took too long')
@@ -96,6 +107,7 @@ export class Leaving {
       return !own && this.#waited(env.settings.headTimeoutMs) ? this.#done() : undefined
     if (!own.leaving) return this.#announce() // [commit-before-departure]
     if (this.#hosts(state)) return
+    if (this.#shards === 'owed' && state.boots.get(env.boot)?.status === 'live') this.#shards = 'none'
     journals.closeAll()
     if (this.#attachedHosts().some((boot) => state.boots.get(boot)?.planned)) return // [holder-leaves-last]
     if (this.#isEnd(state)) return this.#isWaitedFor(state) ? undefined : this.#done() // [last-replicas-wait]
@@ -109,7 +121,25 @@ export class Leaving {
 
   /** The registry has ended this boot. If everything was handed over, the departure is complete. */
   bootEnded(): void {
+    if (this.#shards === 'owed') this.#shards = 'recovered' // [recovered-is-not-handed-over]
     if (this.#state === 'departing') this.#done()
+  }
+
+  #noteShards(): void {
+    if (this.#shards === 'none' && this.#hasShards()) this.#shards = 'owed'
+  }
+
+  #hasShards(): boolean {
+    const { state } = this.#parts.follower
+    return state !== undefined && this.#hosts(state)
+  }
+
+  /** [attached-host-awaits-holder] */
+  #awaitsHolder(): boolean {
+    const { env, membership } = this.#parts
+    return (
+      isAttached(env.self) && membership.verdict(machineOf(env.self)).link === 'down' && this.#hasShards()
+    )
   }
 
   /** Issues `leaving` once per boot, and again after a refusal. */
@@ -124,9 +154,9 @@ export class Leaving {
   }
 
   #giveUp(why: string): void {
-    const { env, follower } = this.#parts
+    const { env } = this.#parts
     // An attached process keeps no copies, so without shards it has nothing that it could have handed over.
-    if (isAttached(env.self) && !(follower.state && this.#hosts(follower.state))) return this.#done()
+    if (isAttached(env.self) && !this.#hasShards()) return this.#done()
     const text = `this peer leaves without handing its actors over: ${why}. The others recover them from their copies, and its data directory stays as it is`
     env.event({ kind: 'warning', code: 'NOT_HANDED_OVER', text })
     this.#done(false)
@@ -140,16 +170,19 @@ export class Leaving {
     const { env, membership } = this.#parts
     if (this.#state === 'gone') return
     this.#state = 'gone'
+    const wasRecovered = this.#shards === 'recovered'
+    if (isFinished && wasRecovered) env.event({ kind: 'warning', code: 'NOT_HANDED_OVER', text: RECOVERED })
     for (const effect of membership.step({ type: 'leave' }, env.now)) {
       if (effect.type === 'publish') env.emit(effect)
       else if (effect.type === 'send') env.send(effect.to, effect.message)
     }
-    env.emit({ type: 'leaveDone', isFinished })
+    env.emit({ type: 'leaveDone', isFinished: isFinished && !wasRecovered })
   }
 
   /** There is no other peer to hand anything to. */
   #alone(): boolean {
     const { env, membership } = this.#parts
+    if (this.#awaitsHolder()) return false
     return membership.live().every(({ peer }) => peer === env.self) && this.#attachedHosts().length === 0
   }
 

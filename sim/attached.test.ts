@@ -59,6 +59,72 @@ test.each(['a', 'abc'])(
   },
 )
 
+test.each([
+  { names: 'a', end: 'leaves', busyMs: 9500, nextHolderMs: 300, opensAfterMs: 0 },
+  { names: 'abc', end: 'crashes', busyMs: 9500, nextHolderMs: 300, opensAfterMs: 0 },
+  { names: 'abc', end: 'leaves', busyMs: 9500, nextHolderMs: 12_000, opensAfterMs: 0 },
+  { names: 'abc', end: 'crashes', busyMs: 9500, nextHolderMs: 12_000, opensAfterMs: 0 },
+  { names: 'a', end: 'crashes', busyMs: 0, nextHolderMs: 300, opensAfterMs: 20_000 },
+])('a survivor keeps its actors [survivor-gets-whole-time]: %o', async (story) => {
+  const { mesh, addAll, hosts } = await machines(story.names, 2)
+  await addAll('a.1')
+  const before = hosts()
+  mesh.freeze('a.1' as PeerId)
+  mesh.clock.set(story.busyMs, () => mesh.thaw('a.1' as PeerId))
+  if (story.end === 'leaves') await mesh.await(leave(mesh.node('a').peer, mesh.node('a').runtime))
+  mesh.crash('a')
+  await mesh.clock.run(story.nextHolderMs)
+  mesh.pipes.opensAfterMs = story.opensAfterMs
+  await mesh.add('a', [Counter])
+  await mesh.clock.run(story.busyMs + story.opensAfterMs)
+  const answers = await addAll('a.1')
+  const kept = answers.filter((_, n) => before[n] === 'a.1')
+  expect(new Set(kept.map(String))).toEqual(new Set(['2,2']))
+})
+
+test.each([
+  ['stays frozen', 12_000],
+  ['ends', 3000],
+])('a survivor that %s loses its actors within %i ms', async (fate, withinMs) => {
+  const { mesh, addAll, hosts } = await machines('a', 2)
+  await addAll('a.1')
+  mesh.freeze('a.1' as PeerId)
+  mesh.crash('a')
+  await mesh.add('a', [Counter])
+  if (fate === 'ends') mesh.crash('a.1')
+  await mesh.clock.run(withinMs)
+  expect(hosts()).not.toContain('a.1')
+})
+
+test('a host that leaves between two holders hands over to the second [attached-host-awaits-holder]', async () => {
+  const { mesh, addAll, hosts } = await machines('a', 2)
+  await addAll('a.1')
+  await mesh.await(leave(mesh.node('a').peer, mesh.node('a').runtime))
+  await mesh.clock.run(10)
+  mesh.crash('a')
+  const { peer, runtime } = mesh.node('a.1')
+  const left = leave(peer, runtime).then(hosts)
+  await mesh.clock.run(6000)
+  await mesh.add('a', [Counter])
+  expect(await mesh.await(left)).not.toContain('a.1')
+  expect(peer.handedOver).toBe(true)
+})
+
+test.each(['a.1', 'b'])(
+  '%s has not handed over if it was given up before it could [recovered-is-not-handed-over]',
+  async (id) => {
+    const { mesh, addAll } = await machines('abc', 2)
+    await addAll('c.1')
+    const { peer, runtime } = mesh.node(id)
+    mesh.freeze(id as PeerId)
+    await mesh.clock.run(mesh.settings.busyTimeoutMs + 4000)
+    const left = leave(peer, runtime)
+    mesh.thaw(id as PeerId)
+    await mesh.await(left)
+    expect(peer.handedOver).toBe(false)
+  },
+)
+
 test.each(['a', 'abc'])(
   'a call takes effect once, whenever the holder of its caller ends (machines %s)',
   async (names) => {

@@ -25,7 +25,7 @@
 //   [unaffected-calls-stay-fast] and [answered-after-fault], an owner is one boot of a peer. A boot that was fenced, or
 //   has ended, cannot write any more, even if the peer runs again and everybody reaches it: its actors move first, and
 //   only the head can decide that. If the owner is an attached process whose holder has ended, the time begins after
-//   TAKE_OVER_MS, for which the others wait on purpose: a new holder would keep the process and its actors.
+//   `takeOverWaitMs`, for which the others wait on purpose: a new holder would keep the process and its actors.
 // - [few-terms-per-change] After a change of the network, the registry begins at most TERMS_PER_CHANGE terms, and then
 //   one in TERM_EVERY_MS. Changes less than SETTLED_MS earlier may still cause theirs. A term that compacts a full log
 //   does not count: some seeds fill their short logs once a second. If several lossy peers recover at the same moment,
@@ -47,7 +47,7 @@ import {
   type PeerId,
   peerOfBoot,
 } from '../mesh/ids.ts'
-import { TAKE_OVER_MS } from '../mesh/membership/settings.ts'
+import { takeOverWaitMs } from '../mesh/membership/attached.ts'
 import { comparePointers } from '../mesh/pointer.ts'
 import { sameClass } from '../mesh/registry/class.ts'
 import type { ShardEntry } from '../mesh/registry/types.ts'
@@ -227,7 +227,10 @@ export class Availability {
     if (owner !== null && isAttached(owner) && !this.#mesh.peers.has(machineOf(owner)))
       call.served = Math.max(
         call.served,
-        Math.min(now, (contact.endedAt(machineOf(owner)) ?? 0) + TAKE_OVER_MS),
+        Math.min(
+          now,
+          (contact.endedAt(machineOf(owner)) ?? 0) + takeOverWaitMs(this.#mesh.settings.busyTimeoutMs),
+        ),
       )
     const waitMs = now - call.served
     this.longestWaitMs = Math.max(this.longestWaitMs ?? 0, waitMs)

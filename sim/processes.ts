@@ -4,6 +4,7 @@
 // All choices come from a random stream of their own, so they change nothing in a seed without processes.
 
 import { attachedPeer, isAttached, machineOf, type PeerId } from '../mesh/ids.ts'
+import { takeOverWaitMs } from '../mesh/membership/attached.ts'
 import { TAKE_OVER_MS } from '../mesh/membership/settings.ts'
 import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
@@ -123,7 +124,8 @@ export class Processes {
   /** Only the holder has ended. Returns the time until the next one starts, which is mostly short of `TAKE_OVER_MS`. */
   takeOver(machine: PeerId, isInTime = this.random() < 0.75): number {
     if (this.random() < 0.5) this.#inherited.add(machine)
-    return TAKE_OVER_MS * (isInTime ? 0.4 * this.random() ** 2 : 0.8 + this.random())
+    if (isInTime) return TAKE_OVER_MS * 0.4 * this.random() ** 2
+    return takeOverWaitMs(this.#mesh.settings.busyTimeoutMs) + TAKE_OVER_MS * (this.random() - 0.2)
   }
 
   #start(machine: PeerId): PeerId {

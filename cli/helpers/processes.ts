@@ -5,13 +5,17 @@
 //     'order'   ─────────────────────▶
 //               ◀─────────────────────  WorkerOrder
 //     'up'      ─────────────────────▶  after the first worker has founded or joined, the others start
+//     'beat'    ─────────────────────▶  twice a second; a holder of the directory that stays silent is killed, and replaced
 //     'signal'  ─────────────────────▶  a signal for any process means the whole command
 //               ◀─────────────────────  StopOrder
 
 import cluster, { type Worker } from 'node:cluster'
 import type { Logger } from 'pino'
+import { defaultMeshSettings } from '../../mesh/settings.ts'
 import type { ArchiveOptions } from '../../node/api/archive.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
+import { BEAT_MS, frozenAfterMs, Silence } from '../../node/attach/silence.ts'
+import { lastHolderOf } from '../../node/peer/directory/holder-lock.ts'
 import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
 import { UsageError } from './errors.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
@@ -57,9 +61,12 @@ class Primary {
   readonly #io: Io
   readonly #log: Logger
   readonly #workers = new Map<Worker, 'starting' | 'up'>()
+  readonly #silences = new WeakMap<Worker, Silence>()
   readonly #ended = Promise.withResolvers<ExitCode>()
   #phase: 'first' | 'running' | 'stopping' = 'first'
   #code: ExitCode = EXIT.ok
+  /** The workers that were killed in their start since one came up. Each doubles the patience, or a long start would never end. */
+  #frozenStarts = 0
   #lastDeath = { at: -Infinity, pauseMs: 0 }
 
   constructor(count: number, options: PlainNodeOptions, io: Io, log: Logger) {
@@ -75,8 +82,31 @@ class Primary {
       for (const worker of this.#workers.keys()) worker.process.kill('SIGKILL')
     })
     const unlisten = onStop(this.#io, () => this.#interrupt())
+    const watching = setInterval(() => this.#watch(), BEAT_MS)
     this.#fork()
-    return this.#ended.promise.finally(unlisten)
+    return this.#ended.promise.finally(unlisten).finally(() => clearInterval(watching))
+  }
+
+  /** A frozen holder stops all workers. Any other worker only loses its actors, and may go on later. */
+  #watch(): void {
+    const busyTimeoutMs = this.#options.settings?.busyTimeoutMs ?? defaultMeshSettings.busyTimeoutMs
+    for (const [worker, state] of this.#workers) {
+      const silence = this.#silences.get(worker)!
+      const limitMs = frozenAfterMs(busyTimeoutMs) * (state === 'up' ? 1 : 2 ** this.#frozenStarts)
+      silence.look(worker.process.pid)
+      if (silence.ownMs >= limitMs) void this.#killIfHolder(worker, limitMs) // [slow-is-not-frozen]
+    }
+  }
+
+  async #killIfHolder(worker: Worker, limitMs: number): Promise<void> {
+    const { dataDir } = this.#options
+    const { pid, killed } = worker.process
+    if (killed || (await lastHolderOf(dataDir))?.pid !== pid) return
+    if (this.#silences.get(worker)!.ownMs < limitMs || !worker.process.kill('SIGKILL')) return
+    if (this.#workers.get(worker) === 'starting') this.#frozenStarts++
+    this.#log.error(
+      `process ${pid}, which holds ${dataDir}, was frozen for ${limitMs / 1000} s, so it is killed. If a method computes that long, its class needs the option isolation: 'worker'. Otherwise raise --busy-timeout`,
+    )
   }
 
   #fork(): void {
@@ -84,7 +114,10 @@ class Primary {
     const order: WorkerOrder = { options: this.#options, isFirst: this.#phase === 'first' }
     const worker = cluster.fork({ [PRIMARY_VARIABLE]: process.pid })
     this.#workers.set(worker, 'starting')
+    const silence = new Silence()
+    this.#silences.set(worker, silence)
     worker.on('message', (message) => {
+      silence.end()
       if (message === 'order') worker.send(order, () => {})
       if (message === 'up') this.#up(worker)
       if (message === 'signal') this.#interrupt()
@@ -101,6 +134,7 @@ class Primary {
   #up(worker: Worker): void {
     if (!this.#workers.has(worker) || this.#phase === 'stopping') return
     this.#workers.set(worker, 'up')
+    this.#frozenStarts = 0
     if (this.#phase === 'first') {
       this.#phase = 'running'
       for (let n = 1; n < this.#count; n++) this.#fork()
@@ -118,7 +152,7 @@ class Primary {
     if (this.#phase === 'stopping') this.#stop(wasUp ? (code ?? EXIT.notHandedOver) : EXIT.ok)
     else if (code !== null && (hasLeft || !wasUp))
       this.#stop(code) // The worker has said why.
-    else if (this.#phase === 'first') {
+    else if (this.#phase === 'first' && !worker.process.killed) {
       this.#log.error(`${what} during its start`)
       this.#stop(EXIT.failed)
     } else this.#replace(what)
@@ -149,7 +183,7 @@ class Primary {
   }
 }
 
-const tell = (message: 'order' | 'up' | 'signal'): void => void process.send!(message, () => {})
+const tell = (message: 'order' | 'up' | 'beat' | 'signal'): void => void process.send!(message, () => {})
 
 /** The app may use the channel too, so each message is known by its key. */
 const next = <Message extends object>(key: keyof Message & string): Promise<Message> =>
@@ -172,6 +206,7 @@ export async function joinPrimary(io: Io): Promise<OwnWorker> {
   // Ctrl-C reaches all processes at once, but they have to end in order.
   io.onSignal(() => tell('signal'))
   cluster.worker!.once('disconnect', () => io.exit(EXIT.interrupted))
+  setInterval(tell, BEAT_MS, 'beat').unref()
   tell('order')
   const order = await next<WorkerOrder>('isFirst')
   return {

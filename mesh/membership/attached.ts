@@ -6,8 +6,10 @@
 //               ─── pong: P's own fact ────────────────────────────▶
 //
 // - [holder-judges-processes] While a machine is live, a process of that machine is up exactly if the machine's fact lists it.
-// - [processes-outlive-holder] When only the holder has ended, its processes are neither up nor lost for `TAKE_OVER_MS`. The next
+// - [processes-outlive-holder] When only the holder has ended, its processes are neither up nor lost for `takeOverWaitMs`. The next
 //   holder lists the survivors from its first fact on. Otherwise each reload would cost all processes their actors.
+// - [survivor-gets-whole-time] A survivor holds the lock of its folder, so it is at most busy. It gets the whole `busyTimeoutMs`,
+//   counted from when the new holder lets processes attach. Otherwise a slow take-over would cost it its actors.
 
 import { attachedPeer, type BootId, bootId, nonceOfAttached, nonceOfBoot, type PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
@@ -28,12 +30,16 @@ export const processesOf = ({ peer: machine, attached = [] }: Fact): readonly At
     return { ...entry, peer, boot: bootNonce === undefined ? undefined : bootId(peer, bootNonce) }
   })
 
+/** How long other machines wait for the next holder. They cannot see the locks, and the only successor may be busy first. */
+export const takeOverWaitMs = (busyTimeoutMs: number): number => busyTimeoutMs + TAKE_OVER_MS
+
 /** The verdict on the attached `peer`, from that on its machine. `machine` is undefined if the machine is unknown. */
 export function verdictOnAttached(
   peer: PeerId,
   machine: Member | undefined,
   ofMachine: PeerVerdict,
   now: number,
+  busyTimeoutMs = 0,
 ): PeerVerdict {
   const nonce = nonceOfAttached(peer)
   const entry = machine?.attached?.find((each) => each.nonce === nonce)
@@ -41,7 +47,7 @@ export function verdictOnAttached(
   const down = { ...ofMachine, peer: 'down', link: 'down', boot, isStable: false } as const
   const { cause, since } = ofMachine
   if (cause === 'exited' || cause === 'left')
-    return { ...down, cause: entry && now - since < TAKE_OVER_MS ? 'silent' : 'dead' } // [processes-outlive-holder]
+    return { ...down, cause: entry && now - since < takeOverWaitMs(busyTimeoutMs) ? 'silent' : 'dead' } // [processes-outlive-holder]
   if (cause !== undefined) return down
   if (entry === undefined) return { ...down, cause: 'exited' } // [holder-judges-processes]
   if (entry.standing === 'silent') return { ...down, cause: 'silent' }
@@ -68,6 +74,10 @@ export class AttachedProcesses {
   readonly #list: (entries: readonly AttachedEntry[]) => void
   /** A silent process is lost after this time. */
   readonly #lostAfterMs: number
+  /** The same for a survivor, which has to find the new holder first. */
+  readonly #survivorLostAfterMs: number
+  /** Processes can reach this holder. */
+  #isAttachable = false
   readonly #processes = new Map<PeerId, WatchedProcess>()
   #view = { members: [] as readonly Member[], summary: '', version: 0 }
   #pingAt = 0
@@ -87,6 +97,7 @@ export class AttachedProcesses {
     this.#members = init.members
     this.#list = init.list
     this.#lostAfterMs = Math.max(init.busyTimeoutMs, ATTACHED_BUSY_MS)
+    this.#survivorLostAfterMs = Math.max(init.busyTimeoutMs, TAKE_OVER_MS) // [survivor-gets-whole-time]
     for (const peer of init.survivors)
       this.#processes.set(peer, { linked: undefined, missed: 0, answered: 0, version: -1 })
   }
@@ -95,7 +106,7 @@ export class AttachedProcesses {
     const { holdDownMs } = this.#env.settings
     const entries = [...this.#processes].flatMap(([peer, { linked, fact, missed, answered }]) => {
       const silentMs = missed * ATTACHED_PING_MS
-      if (silentMs > (linked ? this.#lostAfterMs : TAKE_OVER_MS)) return []
+      if (silentMs > (linked ? this.#lostAfterMs : this.#survivorLostAfterMs)) return []
       const nonce = nonceOfAttached(peer)
       if (fact === undefined) return { nonce, standing: 'silent' } as const
       const { release } = fact.description
@@ -109,6 +120,14 @@ export class AttachedProcesses {
       } as const
     })
     return entries.slice(0, MAX_ATTACHED)
+  }
+
+  /** Processes can attach from now on. A survivor that is not among the `running` ones has ended. */
+  attachable(running: readonly PeerId[]): void {
+    this.#isAttachable = true
+    for (const [peer, { linked }] of this.#processes)
+      if (!linked && !running.includes(peer)) this.#processes.delete(peer)
+    this.#list(this.entries)
   }
 
   connected(peer: PeerId, boot: BootId): void {
@@ -146,9 +165,8 @@ export class AttachedProcesses {
     if (this.nextAt() > this.#env.now) return
     this.#pingAt = this.#env.now + ATTACHED_PING_MS
     for (const [peer, process] of this.#processes) {
-      process.missed++
+      if (process.linked || this.#isAttachable) process.missed++ // [survivor-gets-whole-time]
       if (process.linked) this.#ping(peer, process, [...this.#proven])
-      else if (process.missed * ATTACHED_PING_MS > TAKE_OVER_MS) this.#processes.delete(peer)
     }
     this.#proven.clear()
     this.#list(this.entries)

@@ -67,6 +67,7 @@ export class Membership {
   readonly #prober: Prober
   readonly #verdicts: Verdicts
   readonly #attached: AttachedProcesses
+  readonly #busyTimeoutMs: number
   #reach: { readonly live: readonly Member[]; readonly reach: Reach } | undefined
   /** When a peer that seems gone was last told so. */
   readonly #nudged = new Map<PeerId, number>()
@@ -84,6 +85,7 @@ export class Membership {
     const env = new MembershipEnv(settings, random)
     this.#self = self.peer
     this.#env = env
+    this.#busyTimeoutMs = busyTimeoutMs
     this.#rotation = new Rotation(random)
     const port = {
       learnedOfSelf: (fact: Fact) => this.#own.refute(fact),
@@ -142,7 +144,8 @@ export class Membership {
   verdict(peer: PeerId): PeerVerdict {
     if (!isAttached(peer)) return this.#verdicts.of(peer)
     const machine = machineOf(peer)
-    return verdictOnAttached(peer, this.get(machine), this.#verdicts.of(machine), this.#env.now)
+    const ofMachine = this.#verdicts.of(machine)
+    return verdictOnAttached(peer, this.get(machine), ofMachine, this.#env.now, this.#busyTimeoutMs)
   }
 
   /** The peer is known to be down, so no message is forwarded to it. */
@@ -254,6 +257,8 @@ export class Membership {
       case 'transfer':
         if (input.lagMs >= this.#env.settings.probeTimeoutMs) this.#saturatedAt = this.#env.now
         return this.#prober.heard(input.peer)
+      case 'attachable':
+        return this.#attached.attachable(input.running)
       case 'accepted':
         return this.#tcpProbes.accepted(peerOfBoot(input.boot), input.boot)
       case 'describe':

@@ -171,6 +171,8 @@ export type MembershipInput =
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   /** Bytes of a transfer, or their receipts, have come from that peer. */
   | { readonly type: 'transfer'; readonly peer: PeerId; readonly lagMs: number }
+  /** Processes can attach to this holder. `running`: those that have attached, or hold the lock of their folder. */
+  | { readonly type: 'attachable'; readonly running: readonly PeerId[] }
   /** The port of that boot has accepted a TCP probe. */
   | { readonly type: 'accepted'; readonly boot: BootId }
   | { readonly type: 'describe'; readonly description: PeerDescription }

@@ -27,12 +27,15 @@ import { type InternalOptions, ON_COST, SESSION } from '../kernel/call/internal-
 import { historyOfRef, statusOfRef } from '../kernel/test-support/refs.ts'
 import { RESUME, type SocketOptions } from '../modules/connections/index.ts'
 import { restoreOne } from '../modules/past/backup/test-support/restore-one.ts'
+import { ControlClient } from '../ops/control/client.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
+import { HolderLock } from '../peer/directory/holder-lock.ts'
 import { Runtime } from '../runtime.ts'
 import { createClient } from '../web/client/index.ts'
 import { balance, listening } from '../web/client/test-support/balancer.ts'
 import { createGateway } from '../web/http/index.ts'
 import type { ReloadableNode } from './process-node.ts'
+import { BEAT_MS } from './silence.ts'
 import { Lobby, Purse } from './test-support/app.ts'
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000 })
@@ -628,6 +631,68 @@ test('[lock-makes-holder]: a frozen holder keeps the directory, and calls keep t
   expect(await purse.add()).toBe(2)
 })
 
+/** A frozen process gets the shortest time that there is. */
+const IMPATIENT = { settings: { busyTimeoutMs: 5000 } }
+
+async function freeAddress(): Promise<string> {
+  const port = await listening(createServer())
+  port.kill()
+  return new URL(port.url).host
+}
+
+test('a frozen holder is named in the status, the warnings, the errors and /livez, until it goes on', async () => {
+  const { start, spawn } = await machine(IMPATIENT)
+  const { child } = await spawn()
+  const metrics = await freeAddress()
+  const node = await start({ metrics })
+  const warnings = warningsOf([node])
+  const live = async () => (await fetch(`http://${metrics}/livez`)).status
+  const purse = node.actor(Purse, 'ada')
+  const named = `kill -9 ${child.pid}`
+  await purse.add()
+  child.kill('SIGSTOP')
+  await soon(() => node.admin.status().warnings[0]).toContain(named)
+  expect(await live()).toBe(200)
+  const requests = [
+    purse.with({ timeoutMs: 200 }).coins(),
+    node.transaction((tx) => tx.actor(Purse, 'bob').add(), { timeoutMs: 200 }),
+    node.index(Purse, 'byCoins').with({ timeoutMs: 200 }).page(),
+    node.admin.members.invite(),
+  ]
+  await Promise.all(requests.map((request) => expect(request).rejects.toThrow(named)))
+  expect(await live()).toBe(503)
+  expect(warnings).toContain('PEER_BUSY')
+  child.kill('SIGCONT')
+  expect(await purse.add()).toBe(2)
+  expect(await live()).toBe(200)
+  expect(node.admin.status().warnings.join()).not.toContain(named)
+}, 60_000)
+
+test('a holder that is slow in its take-over is not named, but one that freezes there is', async () => {
+  const { start, dataDir } = await machine(IMPATIENT)
+  const holder = await start()
+  const node = await start({ host: false })
+  await holder.leave()
+  const lock = new HolderLock(dataDir)
+  expect(await lock.take()).toBe(true)
+  const showingLife = setInterval(() => lock.showLife(), BEAT_MS)
+  const warnings = warningsOf([node])
+  await sleep(8 * BEAT_MS)
+  clearInterval(showingLife)
+  expect(warnings).not.toContain('PEER_BUSY')
+  await soon(() => node.admin.status().warnings[0]).toContain(`kill -9 ${process.pid}`)
+  await lock.unlock()
+  await soon(() => node.admin.status().warnings.join()).not.toContain('kill -9')
+}, 60_000)
+
+test('"mesh leave" has not handed over if a server of the directory is frozen', async () => {
+  const { start, spawn, dataDir } = await machine({ host: true, settings: { leaveTimeoutMs: 1000 } })
+  await start({ control: true })
+  const { child } = await spawn()
+  child.kill('SIGSTOP')
+  expect(await new ControlClient(dataDir).send('POST /v1/leave')).toEqual({ handedOver: false })
+}, 60_000)
+
 test('the session of a call and the cost of a query pass through the holder', async () => {
   const { start } = await machine()
   const [holder, node] = [await start(), await start()]
@@ -642,9 +707,7 @@ test('the session of a call and the cost of a query pass through the holder', as
 
 test('the gateways of all processes share their event streams, and each process answers health checks', async () => {
   const { start } = await machine()
-  const port = await listening(createServer())
-  port.kill()
-  const metrics = new URL(port.url).host
+  const metrics = await freeAddress()
   const nodes = [await start(), await start({ metrics }), await start({ metrics })]
   const servers = nodes.map((node) => {
     const server = createServer()

@@ -40,6 +40,8 @@ const PACKET = 2 ** 31
 export class Channel {
   /** Set it before the first request can arrive. */
   handler: Handler = () => {}
+  /** Is called whenever bytes have arrived. */
+  heard = (): void => {}
   readonly #socket: Duplex
   readonly #makeRef: MakeRef
   readonly #closed = Promise.withResolvers<void>()
@@ -88,6 +90,7 @@ export class Channel {
   }
 
   #read(): void {
+    this.heard()
     while (this.#isOpen) {
       const header = this.#header
       const length = header === undefined ? LENGTH_BYTES : header % PACKET

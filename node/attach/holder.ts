@@ -33,7 +33,7 @@ import {
 import { KnownReleases, lineOf, outranks, type SuccessionCandidate } from './succession.ts'
 
 const VIEW_EVERY_MS = 1000
-/** A killed process loses the lock of its folder a moment after its socket. */
+/** A killed process loses the lock of its folder a moment after its socket. A folder that is still locked is tried again as often. */
 const SWEEP_AFTER_MS = 1000
 
 export interface DirectoryHolderInit {
@@ -61,6 +61,7 @@ export class DirectoryHolder {
   readonly #states = new WeakMap<SuccessionCandidate, ProcessState>()
   /** Those that have not confirmed their last view get no further one. */
   readonly #behind = new Set<Channel>()
+  #isClosed = false
   #showing: NodeJS.Timeout | undefined
   #sweeping: NodeJS.Timeout | undefined
   #server: ControlServer | undefined
@@ -74,6 +75,9 @@ export class DirectoryHolder {
   /** Resolves when a process has attached for which this one should step down. */
   get outranked(): Promise<void> {
     return this.#outranked.promise
+  }
+  get hasSocket(): boolean {
+    return this.#server !== undefined
   }
   get dashboard(): string | undefined {
     return this.#dash?.url
@@ -111,21 +115,32 @@ export class DirectoryHolder {
       logger.info({ err }, `no other process can attach, because ${dataDir} takes no socket`)
     }
     this.#started.resolve(peer)
+    this.#sweepLater(0)
     if (options.dashboard === true) {
       const { serveDash } = await import('../ops/dash/serve-dash.ts')
       this.#dash = await serveDash({ dataDir, changed: (text) => logger.warn(text) })
     }
   }
 
-  /** Resolves when the processes have answered. A frozen one must not keep the peer from leaving. */
-  async announceEnd(ending: Notices['ending']): Promise<void> {
+  /**
+   * Resolves when the processes have answered, with whether all hosts among them have handed their actors over. A frozen process
+   * must not keep the peer from leaving.
+   */
+  async announceEnd(ending: Notices['ending']): Promise<boolean> {
     this.isEnding = true
-    const answers = Array.from(this.#channels.keys(), (channel) => tell(channel, 'ending', ending))
-    await within(realClock, Promise.all(answers), this.#init.checked.settings.leaveTimeoutMs, undefined)
+    const { leaveTimeoutMs } = this.#init.checked.settings
+    const answers = Array.from(this.#channels, async ([channel, hello]) => {
+      const isHost = hello !== undefined && this.#states.get(hello.candidate)?.hosts === true
+      const answer = await within(realClock, tell(channel, 'ending', ending), leaveTimeoutMs, false)
+      return !isHost || answer === true
+    })
+    return (await Promise.all(answers)).every(Boolean)
   }
 
   /** The others take the end of their channels as the sign to take over. So `unlock` comes before that. */
   async close(unlock: () => Promise<void>): Promise<void> {
+    this.#isClosed = true
+    clearTimeout(this.#sweeping)
     this.#dash?.close()
     await this.#server?.close().catch(() => {})
     await this.#releases.close()
@@ -134,25 +149,33 @@ export class DirectoryHolder {
     this.#channels.clear()
     for (const channel of channels) channel.close()
     clearInterval(this.#showing)
-    clearTimeout(this.#sweeping)
   }
 
   accept(socket: Duplex): void {
     const channel = new Channel(socket, this.#init.makeRef)
-    channel.handler = (_, hello) => this.#welcome(channel, hello as Hello)
+    channel.handler = (kind, hello) => kind === 'ping' || this.#welcome(channel, hello as Hello)
     this.#channels.set(channel, undefined)
     void channel.closed.then(() => {
       if (!this.#channels.delete(channel)) return
       this.#tellStandings()
-      const isAttached = (nonce: string) => this.#channels.values().some((hello) => hello?.nonce === nonce)
-      clearTimeout(this.#sweeping)
-      this.#sweeping = setTimeout(
-        sweepProcessFolders,
-        SWEEP_AFTER_MS,
-        this.#init.checked.dataDir,
-        isAttached,
-      ).unref()
+      this.#sweepLater(SWEEP_AFTER_MS)
     })
+  }
+
+  #sweepLater(ms: number): void {
+    clearTimeout(this.#sweeping)
+    if (!this.#isClosed) this.#sweeping = setTimeout(() => this.#sweep(), ms).unref()
+  }
+
+  /** Removes the folders of ended processes, and tells the peer which processes still run [survivor-gets-whole-time]. */
+  async #sweep(): Promise<void> {
+    const peer = await this.#started.promise
+    const attached = () => [...this.#channels.values()].flatMap((hello) => hello?.nonce ?? [])
+    const absent = await sweepProcessFolders(this.#init.checked.dataDir, (nonce) =>
+      attached().includes(nonce),
+    )
+    peer.router.attachable([...absent, ...attached()].map((nonce) => attachedPeer(peer[MESH].self, nonce)))
+    if (absent.length > 0) this.#sweepLater(SWEEP_AFTER_MS)
   }
 
   async #welcome(channel: Channel, hello: Hello): Promise<HolderWelcome | Refusal | undefined> {
@@ -175,6 +198,7 @@ export class DirectoryHolder {
     // Its app starts only with the next holder, which has all the methods that it calls.
     if (isOutranked || peer.isClosing) return void (await channel.closed)
     channel.handler = (kind, body, asked) => {
+      if (kind === 'ping') return true
       if (kind === 'operation') return this.#operate(peer, channel, body as HolderOperation, asked)
       if (kind === 'pipe') return channel.carry((pipe) => peer.router.attach(attachedPeer(self, nonce), pipe))
       this.#states.set(candidate, body as ProcessState)

@@ -5,6 +5,7 @@ import type { Change, ChangesOptions } from '../api/indexes.ts'
 import { wasTakenBack } from '../api/lineage.ts'
 import { outside } from '../api/running-call.ts'
 import type { WatchState } from '../api/watch.ts'
+import { MESH } from '../driver/mesh-handle.ts'
 import type { HostPath, PathRequest } from '../modules/connections/host-path.ts'
 import type { PassEnd } from '../modules/queries/feed/change-feed.ts'
 import type { Following } from '../modules/watches/reader.ts'
@@ -49,7 +50,8 @@ export class LastingWatch implements Following {
   }
 
   why(): string | Error {
-    return this.#at?.peer.isClosing ? WHY_NO_PEER : (this.#at?.following?.why() ?? '')
+    if (this.#at?.peer.isClosing) return WHY_NO_PEER
+    return this.#at?.peer[MESH].silentHolder?.() ?? this.#at?.following?.why() ?? ''
   }
 
   stop(): void {

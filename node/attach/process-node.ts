@@ -82,6 +82,16 @@ const EVENTS_OF_MESH: ReadonlySet<keyof NodeEvents> = new Set([
   'audit',
 ])
 
+/** The codes with which a request fails when its peer reaches nobody. */
+const UNANSWERED: ReadonlySet<string> = new Set([
+  'CALL_TIMEOUT',
+  'ACTOR_UNAVAILABLE',
+  'MESH_UNAVAILABLE',
+  'TRANSACTION_ABORTED',
+  'TRANSACTION_LIMIT',
+  'INDEX_NOT_READY',
+])
+
 export type ReloadableNode = MeshNode & Pick<ProcessNode, 'reload'>
 
 /** Apps call it through on-demand.ts, which describes it. */
@@ -119,7 +129,7 @@ class ProcessNode {
         // The peer is admitted before `start` returns. A load balancer would find the app's own port closed in between.
         const page = async (path: string) => {
           const answer = await node.#tenancy.page(path)
-          const isEarly = !hasStarted && path !== '/metrics' && answer[0] === 200
+          const isEarly = !hasStarted && path !== '/metrics' && path !== '/livez' && answer[0] === 200
           return isEarly ? unavailablePage('this process is still starting') : answer
         }
         node.#stops.push(await serveMetrics(options.metrics, page, isShared, node.#tenancy.checked.logger))
@@ -278,7 +288,17 @@ class ProcessNode {
     options?: PeerWaitOptions,
   ): Promise<Result> {
     const peer = currentScope() && this.#peer()
-    return peer ? (async () => request(peer))() : this.#current.run(request, options)
+    const answer = peer ? (async () => request(peer))() : this.#current.run(request, options)
+    return this.#tenancy.attached ? answer.catch(this.#nameSilentHolder) : answer
+  }
+
+  /** A transaction or a query knows only that no answer came. */
+  readonly #nameSilentHolder = (error: unknown): never => {
+    const why = this.#tenancy.holderWatch.whySilent()
+    const isUnanswered = error instanceof MeshError && UNANSWERED.has(error.code)
+    if (why === undefined || !isUnanswered || error.message.includes(this.dataDir)) throw error
+    const message = `${why}. Meanwhile: ${error.message}`
+    throw Object.assign(error, { message, stack: error.stack?.replace(error.message, () => message) })
   }
 
   // References
@@ -455,9 +475,12 @@ class ProcessNode {
 
   /** The status is that of the machine, so only its holder knows it. */
   #viewed(name: ViewName, args: readonly unknown[]): unknown {
-    const { holding, view } = this.#shown
+    const { holding, view, holderWatch } = this.#shown
     if (name !== 'admin.status') return callOperation(this.#newest, name, args)
-    return holding?.admin.status() ?? { ...view!.status, attached: true }
+    if (holding) return holding.admin.status()
+    const status = { ...view!.status, attached: true }
+    const why = holderWatch.whySilent()
+    return why === undefined ? status : { ...status, warnings: [why, ...status.warnings] }
   }
 
   async #method(name: OperationName, args: readonly unknown[]): Promise<unknown> {
@@ -473,17 +496,22 @@ class ProcessNode {
     for (let ended: Channel | undefined; ; ) {
       const isThere = () =>
         isHolding() || (this.#tenancy.channel?.isOpen === true && this.#tenancy.channel !== ended)
+      const { holderWatch } = this.#tenancy
       if (!isThere() && !(await until(() => isThere() || this.#current.isClosed, DEFAULT_TIMEOUT_MS)))
         throw new MeshError(
           'MESH_UNAVAILABLE',
-          `no process holds ${this.dataDir} at present. Check that the server runs, and try again`,
+          holderWatch.whySilent() ??
+            `no process holds ${this.dataDir} at present. Check that the server runs, and try again`,
           { executed: 'no' },
         )
       if (isHolding()) return this.#current.run(() => run(this.#tenancy.holding!))
       if (this.#current.isClosed) throw nodeClosed()
       ended = this.#tenancy.channel!
       try {
-        return await ended.ask('operation', ...this.#requestFor(name, args))
+        const asking = ended.ask('operation', ...this.#requestFor(name, args))
+        if (await holderWatch.unlessFrozen(asking.then(() => true))) return await asking
+        const message = `node.${name} has no answer, and may still take effect: ${holderWatch.whySilent()}`
+        throw new MeshError('MESH_UNAVAILABLE', message, { executed: 'unknown' })
       } catch (error) {
         if (error instanceof CodedError && error.code === ASK_NEXT_HOLDER) continue
         if (!(error instanceof ChannelClosed)) throw error

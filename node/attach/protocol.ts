@@ -6,7 +6,7 @@ import type { MachineIdentity } from '../peer/attached-node.ts'
 import type { SuccessionCandidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
-export const VERSION = 5
+export const VERSION = 6
 
 export interface Hello {
   readonly version: number
@@ -57,7 +57,7 @@ export interface Notices {
   readonly standing: Standing
   /**
    * `process`: the holder ends on purpose. `member`: an operator ends the peer, so all its processes go. The answer to that comes
-   * when the process has handed over.
+   * when the process has ended its peer, and says whether that has handed over.
    */
   readonly ending: 'process' | 'member'
 }

@@ -39,7 +39,13 @@ import { handOver } from '../ops/control/hand-over.ts'
 import { ControlSocket } from '../ops/control/socket.ts'
 import { ControlError } from '../ops/control/wire.ts'
 import type { MeasuredNode } from '../ops/metrics/peer-state.ts'
-import { type MetricsPages, type MetricsResponse, pagesOf, unavailablePage } from '../ops/metrics/server.ts'
+import {
+  type MetricsPages,
+  type MetricsResponse,
+  OK,
+  pagesOf,
+  unavailablePage,
+} from '../ops/metrics/server.ts'
 import { NOT_ADMITTED } from '../ops/observe/readiness.ts'
 import type { AttachedNode } from '../peer/attached-node.ts'
 import { type CheckedOptions, readOptions } from '../peer/checked-options.ts'
@@ -55,6 +61,7 @@ import { sleep, within } from '../ports/timing.ts'
 import { Channel } from './channel.ts'
 import type { CurrentPeer } from './current-peer.ts'
 import { DirectoryHolder } from './holder.ts'
+import { HolderWatch } from './holder-watch.ts'
 import {
   type Hello,
   type HolderView,
@@ -65,6 +72,7 @@ import {
   type Standing,
   VERSION,
 } from './protocol.ts'
+import { BEAT_MS } from './silence.ts'
 import { candidateOf } from './succession.ts'
 
 const LOOK_EVERY_MS = 15
@@ -95,6 +103,7 @@ type TenancyEnd = 'leave' | 'reload' | 'close'
 export class Tenancy {
   readonly types: ActorTypes
   readonly checked: CheckedOptions
+  readonly holderWatch: HolderWatch
   /** The peer of the data directory, from before it joins until the process is attached to another holder. */
   holding: Node | undefined
   attached: AttachedNode | undefined
@@ -126,6 +135,7 @@ export class Tenancy {
   /** Throws BAD_INPUT. */
   constructor(options: NodeOptions, init: TenancyInit) {
     this.checked = readOptions(options)
+    this.holderWatch = new HolderWatch(this.checked.dataDir, this.checked.settings.busyTimeoutMs)
     this.types = new ActorTypes(
       options.actors ?? {},
       [declaredIndexes, declaredIntervals],
@@ -168,6 +178,9 @@ export class Tenancy {
 
   /** A page of the option `metrics`. */
   readonly page = async (path: string): Promise<MetricsResponse> => {
+    const { isFrozen, whySilent } = this.holderWatch
+    if (isFrozen && path !== '/metrics') return unavailablePage(whySilent()!)
+    if (path === '/livez') return OK
     // Of two peers, the attached one is the first to start and the first to end.
     const peer = (this.#end ? undefined : this.serving) ?? this.attached ?? this.holding
     const pages = peer && this.#pages.get(peer)
@@ -212,15 +225,17 @@ export class Tenancy {
     void this.#endPeer(this.holding)
   }
 
-  async #endPeer(peer: RealNode): Promise<void> {
-    if (this.#end === 'close') await peer[CLOSE]()
-    else if (!(await handOver(peer))) this.#handedOver = false
+  /** A peer that is closed before it has left has not handed over. */
+  async #endPeer(peer: RealNode, how = this.#end): Promise<void> {
+    if (how === 'close') await peer[CLOSE]()
+    if (!(await handOver(peer))) this.#handedOver = false
   }
 
   async #run(): Promise<void> {
     this.#services = await openServices(this.#options.services)
     try {
       while (!this.#isOver) {
+        this.holderWatch.start()
         const found = await this.#seek()
         if (found === 'lock') await this.#hold()
         else if (found !== undefined) await this.#attach(new Channel(found, this.#init.makeRef))
@@ -228,7 +243,8 @@ export class Tenancy {
       if (this.#failure && !this.#hasStarted) throw this.#failure
     } finally {
       this.#end ??= 'close'
-      await Promise.all(Array.from(this.#pages.keys(), (peer) => peer[CLOSE]()))
+      this.holderWatch.stop()
+      await Promise.all(Array.from(this.#pages.keys(), (peer) => this.#endPeer(peer, 'close')))
       const { logger } = this.checked
       const closing = this.#services
         .close()
@@ -244,6 +260,12 @@ export class Tenancy {
     const began = performance.now()
     const what = `the process that holds ${dataDir}`
     const silent = `${what} does not answer. It may be starting, frozen, or on another machine that shares the disk. Wait for it, or stop it`
+    const whyUnattached = (): string => {
+      const why = this.holderWatch.whySilent()
+      return why === undefined
+        ? silent
+        : `${why}. That process may also be on another machine that shares the disk`
+    }
     let hasReported = false
     for (; !this.#isOver; await sleep(realClock, LOOK_EVERY_MS)) {
       const waitedMs = performance.now() - began
@@ -265,13 +287,13 @@ export class Tenancy {
           )
       }
       if (!this.#hasStarted && waitedMs > (this.#options.joinTimeoutMs ?? JOIN_TIMEOUT_MS))
-        throw new MeshError('DATA_DIR_IN_USE', silent)
+        throw new MeshError('DATA_DIR_IN_USE', whyUnattached())
       if (waitedMs < REPORT_AFTER_MS || hasReported) continue
       hasReported = true
       logger.warn(
         this.#standing.place === Infinity
           ? `this process would run no actors, keep no copies or write files as another user, so it waits for a server on ${dataDir}. Start one, or restart this one`
-          : silent,
+          : whyUnattached(),
       )
     }
     return undefined
@@ -283,10 +305,13 @@ export class Tenancy {
     const isOwn = this.#holder !== undefined
     this.#opening = channel
     this.#listen(channel)
+    if (!isOwn) this.holderWatch.follow(channel)
     if (this.#isOver) channel.close()
     const asking = channel.ask('hello', this.#hello) as Promise<HolderWelcome | Refusal | undefined>
-    const welcome = await asking.catch(() => channel.close())
-    if (welcome === undefined) return
+    // A start has a time limit, which `#seek` keeps.
+    const answer = this.#hasStarted ? asking : this.holderWatch.unlessFrozen(asking)
+    const welcome = await answer.catch(() => undefined)
+    if (welcome === undefined) return channel.close()
     try {
       if (typeof welcome === 'string') throw REFUSALS[welcome](dataDir)
       if (this.attached && machineOf(this.attached[MESH].self) !== welcome.machine.peer)
@@ -319,6 +344,7 @@ export class Tenancy {
       nonce: this.#hello.nonce,
       hosts: this.#hello.candidate.isServer && mayWrite && (!isVisitor || this.#options.host === true),
       mayWrite,
+      silentHolder: this.holderWatch.whySilent,
       services: this.services,
       makeRef: this.#init.makeRef,
       assembled: (node, measured) => this.#assembled(node, measured),
@@ -373,6 +399,8 @@ export class Tenancy {
       hostsChanged: (hosts) => this.#shareMemory(hosts),
     })
     let peer: Node | undefined
+    this.holderWatch.stop()
+    const showingLife = setInterval(() => lock.showLife(), BEAT_MS).unref()
     try {
       peer = await startPeer(this.#options, {
         services: this.services,
@@ -386,6 +414,7 @@ export class Tenancy {
         beforeLeave: () => this.#beforeLeave(holder),
       })
       await holder.open(peer)
+      if (holder.hasSocket) clearInterval(showingLife)
       this.#holder = holder
       if (peer.failure) throw peer.failure
       if (this.view !== undefined) checked.logger.info(`this process has taken ${checked.dataDir} over`)
@@ -397,6 +426,7 @@ export class Tenancy {
       this.#endHolding()
       await this.#whileHolding(peer, holder)
     } finally {
+      clearInterval(showingLife)
       await peer?.[CLOSE]()
       this.#holder = undefined
       this.#standing = { ...this.#standing, place: holder.successors }
@@ -431,7 +461,7 @@ export class Tenancy {
       if ((await current.drain(RETIRE_DRAIN_MS)) && isWanted()) {
         this.attached = undefined
         this.#serve(successor)
-        await handOver(attached)
+        if (!(await handOver(attached)) && this.#end) this.#handedOver = false
         return true
       }
       this.#serve(attached)
@@ -458,9 +488,10 @@ export class Tenancy {
   }
 
   /** `mesh leave` and `mesh members remove` mean the member, and so all its processes. They hand over before their holder. */
-  #beforeLeave(holder: DirectoryHolder): Promise<void> | undefined {
+  #beforeLeave(holder: DirectoryHolder): Promise<boolean> | undefined {
     if (holder.isEnding) return undefined
-    return Promise.all([this.#init.closeSockets(), holder.announceEnd('member')]).then(() => {})
+    const ends = Promise.all([this.#init.closeSockets(), holder.announceEnd('member')])
+    return ends.then(([, haveHandedOver]) => haveHandedOver)
   }
 
   #listen(channel: Channel): void {
@@ -475,11 +506,11 @@ export class Tenancy {
       ending: async (who) => {
         this.#wasPlanned = true
         // A process that has not started yet was not meant, and `createNode` must not resolve with a closed node.
-        if (who === 'process' || !this.#hasStarted) return
+        if (who === 'process' || !this.#hasStarted) return true
         this.#standing = { ...this.#standing, place: Infinity }
         await this.#init.closeSockets()
         void this.stop('leave')
-        await this.attached?.closed
+        return this.attached === undefined || handOver(this.attached)
       },
     }
     channel.handler = (name, notice) => handlers[name as keyof Notices](notice as never)

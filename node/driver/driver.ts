@@ -100,6 +100,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly quota: Quota
   readonly stamps: HybridClock
   readonly retained: RetainedLogs
+  silentHolder: MeshHandle['silentHolder']
   readonly #options: DriverOptions
   readonly #door: Door
   #core: MeshCore | undefined
@@ -497,6 +498,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   transfer(peer: PeerId, lagMs: number): void {
     this.#input({ type: 'transfer', peer, lagMs })
+  }
+  attachable(running: readonly PeerId[]): void {
+    this.#input({ type: 'attachable', running })
   }
   gossip(from: PeerId, facts: readonly Fact[]): void {
     this.#received++

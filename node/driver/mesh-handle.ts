@@ -97,6 +97,8 @@ export interface MeshHandle extends Stoppable {
   mostAcknowledged(log: LogKey, store: StoreId): number
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
+  /** Only an attached peer has this. While its holder does not answer, it returns a sentence that names the holder and the remedy. */
+  readonly silentHolder?: (() => string | undefined) | undefined
   readonly settings: MeshSettings
   /** This peer's budget for work that no call waits for. */
   readonly background: Background

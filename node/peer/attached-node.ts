@@ -42,6 +42,7 @@ export interface AttachedNodeInit extends ProcessParts<AttachedNode> {
   readonly hosts: boolean
   /** It runs as the owner of the data directory [only-owner-writes]. */
   readonly mayWrite: boolean
+  readonly silentHolder: () => string | undefined
 }
 
 interface AttachedParts extends RealNodeParts {
@@ -132,6 +133,7 @@ export async function startAttachedPeer(
         void node[CLOSE]()
       },
     })
+    driver.silentHolder = init.silentHolder
     const pipes = new ProcessNetwork(driver)
     const { runtime, stopWatchdog, closeTables } = await openRuntime({
       options,

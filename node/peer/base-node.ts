@@ -19,8 +19,8 @@ import type { NodeEventSource } from './node-events.ts'
 
 export interface BaseParts extends Omit<AnyPeerParts, 'copyProgress'> {
   readonly events: NodeEventSource
-  /** What has to end before the peer leaves. Undefined if there is nothing. */
-  readonly beforeLeave?: (() => Promise<void> | undefined) | undefined
+  /** What has to end before the peer leaves, and whether that has handed its actors over. Undefined if there is nothing. */
+  readonly beforeLeave?: (() => Promise<boolean> | undefined) | undefined
 }
 
 export interface BaseNode extends Operations {}
@@ -32,6 +32,7 @@ export abstract class BaseNode {
   readonly #closed = Promise.withResolvers<void>()
   #leaving: Promise<void> | undefined
   #closing: Promise<void> | undefined
+  #haveProcessesHandedOver = true
 
   constructor(parts: BaseParts) {
     this.#parts = parts
@@ -113,12 +114,17 @@ export abstract class BaseNode {
   async leave(): Promise<LeaveOutcome> {
     this.#leaving ??= this.#closing ?? this.#leave()
     await this.#leaving
-    return { handedOver: this.#parts.driver.handedOver }
+    return { handedOver: this.#parts.driver.handedOver && this.#haveProcessesHandedOver }
   }
 
   async #leave(): Promise<void> {
     const before = this.#parts.beforeLeave?.()
-    if (before) await before
+    if (before) this.#haveProcessesHandedOver = await before
+    if (!this.#haveProcessesHandedOver)
+      this.#parts.driver.warning(
+        'NOT_HANDED_OVER',
+        'a process of this data directory has not handed its actors over. They are recovered from their copies',
+      )
     await leave(this.#parts.driver, this.#parts.runtime)
     await this.#closeOnce('leaving')
   }

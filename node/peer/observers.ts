@@ -9,6 +9,7 @@ import { ActorView } from '../ops/observe/actor-view.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
 import type { Warning } from '../ops/observe/lasting-warnings.ts'
 import { MachineWarnings } from '../ops/observe/machine-warnings.ts'
+import { silentHolderWarnings } from '../ops/observe/mesh-warnings.ts'
 import { MetricsCollector } from '../ops/observe/metrics.ts'
 import { classWarnings } from '../ops/observe/migration-warnings.ts'
 import { peerRef } from '../ops/observe/node-status.ts'
@@ -42,6 +43,7 @@ export function observersOf({ name, driver, runtime, memoryBytes, machine }: Obs
     runtime,
     ofMesh: () => [
       ...(machine ? [...machine.warnings(), ...headChanges.warnings(performance.now())] : []),
+      ...silentHolderWarnings(driver),
       ...classWarnings(runtime.queries, name),
     ],
     roomBytes: () => (reserve ? reserve.space.freeBytes - reserve.space.reserveBytes : Infinity),

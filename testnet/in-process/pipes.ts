@@ -10,6 +10,8 @@ import type { VirtualClock } from './clock.ts'
 const TRAVEL_MS = 0.1
 /** A process looks for a holder at short intervals. */
 const ATTACH_MS = 15
+/** A holder looks this often whether a process that has not attached has ended. */
+const SWEEP_MS = 1000
 
 export interface PipeEnd {
   readonly network: HolderNetwork | ProcessNetwork
@@ -18,6 +20,8 @@ export interface PipeEnd {
 }
 
 export class SimPipes {
+  /** How long a new holder takes to open its socket. */
+  opensAfterMs = 0
   readonly #clock: VirtualClock
   readonly #ends = new Map<PeerId, PipeEnd>()
   /** By attached process: closes its pipe at the end that is left. */
@@ -34,12 +38,26 @@ export class SimPipes {
 
   started(id: PeerId, end: PipeEnd): void {
     this.#ends.set(id, end)
-    for (const process of isAttached(id) ? [id] : this.processesOf(id))
-      this.#clock.set(ATTACH_MS, () => this.#ends.get(process)?.schedule(() => this.#connect(process)))
+    const processes = isAttached(id) ? [id] : this.processesOf(id)
+    const opensInMs = isAttached(id) ? 0 : this.opensAfterMs
+    if (!isAttached(id) && processes.length > 0) this.#reportRunning(id, opensInMs)
+    for (const process of processes)
+      this.#clock.set(opensInMs + ATTACH_MS, () =>
+        this.#ends.get(process)?.schedule(() => this.#connect(process)),
+      )
+  }
+
+  /** As a holder does when it has looked at the locks of the processes' folders. */
+  #reportRunning(machine: PeerId, afterMs: number): void {
+    const holder = this.#ends.get(machine)
+    const network = holder?.network
+    if (!holder || !(network instanceof HolderNetwork)) return
+    this.#clock.set(afterMs, () => holder.schedule(() => network.attachable(this.processesOf(machine))))
   }
 
   ended(id: PeerId): void {
     this.#ends.delete(id)
+    if (isAttached(id) && !this.#open.has(id)) this.#reportRunning(machineOf(id), SWEEP_MS)
     for (const process of isAttached(id) ? [id] : this.processesOf(id)) {
       this.#open.get(process)?.()
       this.#open.delete(process)

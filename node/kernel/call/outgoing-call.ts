@@ -63,7 +63,7 @@ import { type Reachability, registryOf } from '../../driver/mesh-handle.ts'
 import { NO_LIMIT_MS, Signal, sleep, within } from '../../ports/timing.ts'
 import type { Answer, AwaitedAnswer, ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame, typeOfError } from '../messages/remote-error.ts'
-import { cancelled, halted, repeatedTooLate, retriesUsedUp, timedOut } from './call-errors.ts'
+import { cancelled, halted, repeatedTooLate, retriesUsedUp, timedOut, unavailable } from './call-errors.ts'
 import { type CallServices, frameOf, type OutgoingCallInit } from './call-init.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { AnswerListener } from './exchange.ts'
@@ -627,6 +627,8 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const timeoutMs = this.#deadline - this.#startedAt
     const isForAnother = outer !== undefined && this.#deadline < this.#startedAt + outer.timeoutMs
     const executed = this.#executed
+    const silentHolder = this.#services.mesh.silentHolder?.()
+    if (silentHolder !== undefined) throw unavailable(target, silentHolder, timeoutMs, executed)
     throw (
       this.#outage.error(target, executed) ?? timedOut(target, method, { timeoutMs, isForAnother }, executed)
     )

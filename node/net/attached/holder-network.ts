@@ -63,6 +63,11 @@ export class HolderNetwork implements Network, NetworkListener {
     }
   }
 
+  /** Processes can open their pipes from now on. `running`: those that have not ended. */
+  attachable(running: readonly PeerId[]): void {
+    this.#driver.attachable(running)
+  }
+
   /** The driver has a new boot. */
   reboot(): void {
     for (const [peer, end] of this.#processes) {

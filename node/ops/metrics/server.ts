@@ -28,7 +28,7 @@ const METRICS = 'text/plain; version=0.0.4; charset=utf-8'
 const LISTEN_AGAIN_MS = 500
 
 const PATHS = ['/metrics', '/livez', '/readyz', '/servingz']
-const OK: MetricsResponse = [200, 'ok\n']
+export const OK: MetricsResponse = [200, 'ok\n']
 
 export const unavailablePage = (why: string): MetricsResponse => [503, `${why}\n`]
 
@@ -68,7 +68,6 @@ export async function serveMetrics(
   const answer = async (method: string | undefined, path: string): Promise<MetricsResponse> => {
     if (!PATHS.includes(path)) return [404, `there is ${PATHS.join(', ')}\n`]
     if (method !== 'GET' && method !== 'HEAD') return [405, 'only GET is possible here\n']
-    if (path === '/livez') return OK
     return page(path).catch((error: Error) => [500, `the peer cannot be measured: ${error.message}\n`])
   }
   const server = createPeerServer(async ({ method, url = '' }, response) => {

@@ -35,7 +35,8 @@ export class MachineWarnings {
   look(): void {
     const { self, now } = this.#driver
     for (const [peer, { at }] of this.#received) if (now - at > KEPT_MS) this.#received.delete(peer)
-    const texts = isAttached(self) ? this.#own.full : []
+    // A silent holder would read the warnings about itself only when they are over.
+    const texts = isAttached(self) && this.#driver.silentHolder?.() === undefined ? this.#own.full : []
     if (texts.length > 0) this.#driver.ask(machineOf(self), WARNINGS, texts, KEPT_MS).catch(() => {})
   }
 }

@@ -1,13 +1,53 @@
 // The lock that makes a process the holder of a data directory. The store has a lock too, but only while it is open: a peer
 // touches other files before and after that, and opens its store a second time after a restore or an edit.
+//
+// The system does not say who has a lock, so the holder writes its process ID into `holder.info`. That file is only for naming the
+// holder, and is written synchronously: in libuv's pool, the app's work could delay it. A full disk may leave it empty.
 
-import { mkdir } from 'node:fs/promises'
+import { rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { mkdir, readFile, stat } from 'node:fs/promises'
+import { join } from 'node:path'
 import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
 import { DirectoryInUseError, reasonOf } from '../../../checkpoint/store/errors.ts'
 import { untilRoom } from '../../../checkpoint/store/room.ts'
 import { MeshError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
 import { makePrivate, otherOwnerOf, refuseOtherOwner } from './ownership.ts'
+
+const holderFile = (dataDir: string): string => join(dataDir, 'holder.info')
+
+function ifPossible(write: () => void): void {
+  try {
+    write()
+  } catch {
+    // The directory works without `holder.info`.
+  }
+}
+
+export interface NamedHolder {
+  readonly pid: number | undefined
+  /** Changes with each {@link HolderLock.showLife}. */
+  readonly touchedAt: number
+}
+
+/** The process that has taken the lock last, unless it has given the lock up. It may have crashed since. */
+export async function lastHolderOf(dataDir: string): Promise<NamedHolder | undefined> {
+  const file = holderFile(dataDir)
+  return Promise.all([readFile(file, 'utf8'), stat(file)]).then(
+    ([text, { mtimeMs }]) => ({ pid: Number(text) || undefined, touchedAt: mtimeMs }),
+    () => undefined,
+  )
+}
+
+/** Whether a process has the lock of the directory at `path`. Takes the lock for a moment if none has. */
+export async function isLocked(path: string): Promise<boolean> {
+  try {
+    await (await lockDirectory({ path })).close()
+    return false
+  } catch (error) {
+    return meaningOf(error, path) instanceof DirectoryInUseError
+  }
+}
 
 export class HolderLock {
   /** Why the last `take` has not tried the lock, if the directory is another user's. */
@@ -28,6 +68,7 @@ export class HolderLock {
     try {
       await mkdir(path, { recursive: true, mode: 0o700 })
       this.#lock ??= await untilRoom(() => lockDirectory({ path }))
+      ifPossible(() => writeFileSync(holderFile(path), `${process.pid}\n`, { mode: 0o600 }))
       await makePrivate(path)
     } catch (cause) {
       if (meaningOf(cause, path) instanceof DirectoryInUseError) return false
@@ -41,9 +82,16 @@ export class HolderLock {
     return true
   }
 
+  /** Until the holder has its socket, only this tells the other processes a slow start from a frozen one. */
+  showLife(): void {
+    const now = new Date()
+    ifPossible(() => utimesSync(holderFile(this.#path), now, now))
+  }
+
   async unlock(): Promise<void> {
     const lock = this.#lock
     this.#lock = undefined
+    if (lock) ifPossible(() => rmSync(holderFile(this.#path)))
     await lock?.close()
   }
 }

@@ -19,6 +19,7 @@ export const STRAYS = new Set(['lost+found', '.DS_Store', '.gitkeep', '.gitignor
 /** What a peer keeps in its directory. None ends in `.json`, because nodemon restarts its app when such a file changes. */
 const OWN_NAMES = [
   'lock',
+  'holder.info',
   'store',
   'inventory',
   'rows',

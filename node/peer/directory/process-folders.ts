@@ -6,8 +6,8 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
-import { DirectoryInUseError } from '../../../checkpoint/store/errors.ts'
+import { lockDirectory } from '../../../checkpoint/store/directory.ts'
+import { isLocked } from './holder-lock.ts'
 
 const FOLDER = 'processes'
 
@@ -52,12 +52,8 @@ export async function sweepProcessFolders(
   for (const nonce of await readdir(join(dataDir, FOLDER)).catch(() => [])) {
     const path = join(dataDir, FOLDER, nonce)
     if (isSpared(nonce)) continue
-    try {
-      await (await lockDirectory({ path })).close()
-    } catch (error) {
-      if (meaningOf(error, path) instanceof DirectoryInUseError) running.push(nonce)
-    }
-    if (!running.includes(nonce)) await removeFolder(path)
+    if (await isLocked(path)) running.push(nonce)
+    else await removeFolder(path)
   }
   return running
 }
