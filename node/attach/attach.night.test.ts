@@ -687,8 +687,9 @@ test('a holder that is slow in its take-over is not named, but one that freezes 
 
 test('"mesh leave" has not handed over if a server of the directory is frozen', async () => {
   const { start, spawn, dataDir } = await machine({ host: true, settings: { leaveTimeoutMs: 1000 } })
-  await start({ control: true })
+  const holder = await start({ control: true })
   const { child } = await spawn()
+  await soon(() => holder.admin.status().processes?.[1]?.host).toBe(true)
   child.kill('SIGSTOP')
   expect(await new ControlClient(dataDir).send('POST /v1/leave')).toEqual({ handedOver: false })
 }, 60_000)

@@ -122,19 +122,20 @@ export class DirectoryHolder {
     }
   }
 
-  /**
-   * Resolves when the processes have answered, with whether all hosts among them have handed their actors over. A frozen process
-   * must not keep the peer from leaving.
-   */
-  async announceEnd(ending: Notices['ending']): Promise<boolean> {
+  /** Resolves when the processes have answered. A frozen one must not keep the peer from leaving. */
+  async announceEnd(ending: Notices['ending']): Promise<void> {
     this.isEnding = true
-    const { leaveTimeoutMs } = this.#init.checked.settings
-    const answers = Array.from(this.#channels, async ([channel, hello]) => {
-      const isHost = hello !== undefined && this.#states.get(hello.candidate)?.hosts === true
-      const answer = await within(realClock, tell(channel, 'ending', ending), leaveTimeoutMs, false)
-      return !isHost || answer === true
-    })
-    return (await Promise.all(answers)).every(Boolean)
+    const answers = Array.from(this.#channels.keys(), (channel) => tell(channel, 'ending', ending))
+    await within(realClock, Promise.all(answers), this.#init.checked.settings.leaveTimeoutMs, undefined)
+  }
+
+  /** Ends all processes of the directory. Resolves with whether each host among them has handed its actors over. */
+  async endProcesses(): Promise<boolean> {
+    const candidates = [...this.#channels.values()].flatMap((hello) => hello?.candidate ?? [])
+    await this.announceEnd('member')
+    return candidates
+      .map((each) => this.#states.get(each))
+      .every((state) => !state?.hosts || state.hasHandedOver)
   }
 
   /** The others take the end of their channels as the sign to take over. So `unlock` comes before that. */

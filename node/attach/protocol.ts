@@ -35,11 +35,12 @@ export interface HolderView {
   readonly dashboard: string | undefined
 }
 
-/** What a process tells each holder after the welcome, and when it begins to end. */
+/** What a process tells each holder after the welcome, when it begins to end, and when its attached peer has ended. */
 export interface ProcessState {
   /** Its attached peer runs actors. That of a server does not if the machine is a visitor, or the directory another user's. */
   readonly hosts: boolean
   readonly isEnding: boolean
+  readonly hasHandedOver: boolean
 }
 
 export interface Standing {
@@ -57,7 +58,7 @@ export interface Notices {
   readonly standing: Standing
   /**
    * `process`: the holder ends on purpose. `member`: an operator ends the peer, so all its processes go. The answer to that comes
-   * when the process has ended its peer, and says whether that has handed over.
+   * when the process has handed over.
    */
   readonly ending: 'process' | 'member'
 }

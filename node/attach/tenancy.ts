@@ -131,6 +131,7 @@ export class Tenancy {
   #isOver = false
   #failure: unknown
   #handedOver = true
+  #hasEndedAttached = false
 
   /** Throws BAD_INPUT. */
   constructor(options: NodeOptions, init: TenancyInit) {
@@ -200,23 +201,31 @@ export class Tenancy {
     const isFirst = this.#end === undefined
     if (isFirst || how === 'close') this.#end = how
     if (isFirst && how === 'reload') void this.#init.current.drain(0)
-    this.#tellState()
-    void this.#endAttached().then(() => {
+    void this.#tellState()
+    void this.#endAttached().then(async () => {
       this.#isOver = true
+      // The end of the channel could overtake the state.
+      if (this.#holder === undefined) await within(realClock, this.#tellState(), BEAT_MS, undefined)
       if (this.#holder === undefined) this.#opening?.close()
       else this.#endHolding()
     })
     return this.#ended.catch(() => {})
   }
 
-  #tellState(): void {
-    const state: ProcessState = { hosts: this.attached?.hosts === true, isEnding: this.#end !== undefined }
-    this.channel?.ask('state', state).catch(() => {})
+  async #tellState(): Promise<void> {
+    const state: ProcessState = {
+      hosts: this.attached?.hosts === true,
+      isEnding: this.#end !== undefined,
+      hasHandedOver: this.#hasEndedAttached && this.#handedOver,
+    }
+    await this.channel?.ask('state', state).catch(() => {})
   }
 
   /** The attached peer goes first. It needs a holder for that, and this process may yet become one [holder-leaves-last]. */
   async #endAttached(): Promise<void> {
-    if (this.attached) await this.#endPeer(this.attached)
+    if (!this.attached) return
+    await this.#endPeer(this.attached)
+    this.#hasEndedAttached = true
   }
 
   #endHolding(): void {
@@ -326,7 +335,7 @@ export class Tenancy {
       const peer = this.attached ?? (await this.#startAttached(welcome))
       this.channel = channel
       this.#wasPlanned = false
-      this.#tellState()
+      void this.#tellState()
       channel.ask('pipe', undefined).catch(() => {})
       channel.carry((pipe) => peer.network.connect(pipe))
     } catch (error) {
@@ -490,7 +499,7 @@ export class Tenancy {
   /** `mesh leave` and `mesh members remove` mean the member, and so all its processes. They hand over before their holder. */
   #beforeLeave(holder: DirectoryHolder): Promise<boolean> | undefined {
     if (holder.isEnding) return undefined
-    const ends = Promise.all([this.#init.closeSockets(), holder.announceEnd('member')])
+    const ends = Promise.all([this.#init.closeSockets(), holder.endProcesses()])
     return ends.then(([, haveHandedOver]) => haveHandedOver)
   }
 
@@ -506,11 +515,12 @@ export class Tenancy {
       ending: async (who) => {
         this.#wasPlanned = true
         // A process that has not started yet was not meant, and `createNode` must not resolve with a closed node.
-        if (who === 'process' || !this.#hasStarted) return true
+        if (who === 'process' || !this.#hasStarted) return
         this.#standing = { ...this.#standing, place: Infinity }
         await this.#init.closeSockets()
         void this.stop('leave')
-        return this.attached === undefined || handOver(this.attached)
+        await this.#endAttached()
+        await this.#tellState()
       },
     }
     channel.handler = (name, notice) => handlers[name as keyof Notices](notice as never)
