@@ -82,6 +82,20 @@ test.each([
   expect(new Set(kept.map(String))).toEqual(new Set(['2,2']))
 })
 
+test('a head that only hears from others that a holder has exited waits, too [processes-outlive-holder]', async () => {
+  const { mesh, addAll, hosts } = await machines('abc', 2)
+  await addAll('a.1')
+  const before = hosts()
+  mesh.network.cut('a' as PeerId, 'c' as PeerId)
+  await mesh.clock.run(1100)
+  mesh.crash('c')
+  await mesh.clock.run(6000)
+  mesh.network.heal()
+  await mesh.add('c', [Counter])
+  const kept = (await addAll('a.1')).filter((_, n) => before[n] === 'c.1')
+  expect(new Set(kept.map(String))).toEqual(new Set(['2,2']))
+})
+
 test.each([
   ['stays frozen', 12_000],
   ['ends', 3000],

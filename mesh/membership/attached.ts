@@ -46,7 +46,7 @@ export function verdictOnAttached(
   const boot = entry?.bootNonce === undefined ? undefined : bootId(peer, entry.bootNonce)
   const down = { ...ofMachine, peer: 'down', link: 'down', boot, isStable: false } as const
   const { cause, since } = ofMachine
-  if (cause === 'exited' || cause === 'left')
+  if (cause === 'exited' || cause === 'left' || (cause === 'dead' && machine?.hasExited))
     return { ...down, cause: entry && now - since < takeOverWaitMs(busyTimeoutMs) ? 'silent' : 'dead' } // [processes-outlive-holder]
   if (cause !== undefined) return down
   if (entry === undefined) return { ...down, cause: 'exited' } // [holder-judges-processes]

@@ -90,6 +90,8 @@ export interface Fact {
   readonly behind?: readonly LogCopy[]
   /** The processes that are attached to its data directory; left out if there are none. */
   readonly attached?: readonly AttachedEntry[]
+  /** Only beside `attached`: `by` has seen the holder's port refuse a connection, so another process may take over. */
+  readonly hasExited?: boolean
 }
 
 /** One entry of a peer's view. */

@@ -141,7 +141,8 @@ export class MembershipView {
   /** The process of that member is gone, as this peer found out itself. */
   declareEnded(known: Fact): void {
     this.#ended.set(known.peer, known.boot)
-    this.#declare(known, 'dead')
+    // A head that hears of the death first would take it for that of the whole machine [processes-outlive-holder].
+    this.#declare(known.attached ? { ...known, hasExited: true } : known, 'dead')
   }
 
   hasEnded(boot: BootId): boolean {

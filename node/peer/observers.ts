@@ -9,7 +9,6 @@ import { ActorView } from '../ops/observe/actor-view.ts'
 import { HeadChanges } from '../ops/observe/head-changes.ts'
 import type { Warning } from '../ops/observe/lasting-warnings.ts'
 import { MachineWarnings } from '../ops/observe/machine-warnings.ts'
-import { silentHolderWarnings } from '../ops/observe/mesh-warnings.ts'
 import { MetricsCollector } from '../ops/observe/metrics.ts'
 import { classWarnings } from '../ops/observe/migration-warnings.ts'
 import { peerRef } from '../ops/observe/node-status.ts'
@@ -43,9 +42,9 @@ export function observersOf({ name, driver, runtime, memoryBytes, machine }: Obs
     runtime,
     ofMesh: () => [
       ...(machine ? [...machine.warnings(), ...headChanges.warnings(performance.now())] : []),
-      ...silentHolderWarnings(driver),
       ...classWarnings(runtime.queries, name),
     ],
+    silentHolder: driver.silentHolder,
     roomBytes: () => (reserve ? reserve.space.freeBytes - reserve.space.reserveBytes : Infinity),
     busyTimeoutMs: driver.settings.busyTimeoutMs,
     warn: (code, text) => driver.warning(code, text),

@@ -159,6 +159,7 @@ const anyFact = object<Fact>({
   relayed: optional(list(object<RelayedPeer>({ peer, relay: peer }), MAX_RELAYED)),
   behind,
   attached: optional(list(attachedEntry, MAX_ATTACHED)),
+  hasExited: optional(flag),
 })
 const fact: ShapeReader<Fact> = (value) => {
   const read = anyFact(value)

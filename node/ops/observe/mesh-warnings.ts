@@ -119,12 +119,6 @@ const busyPeers = (driver: MeshDriver): readonly Warning[] =>
       afterMs: 0,
     }))
 
-export function silentHolderWarnings(driver: MeshDriver): readonly Warning[] {
-  const text = driver.silentHolder?.()
-  const over = 'the data directory has a holder that answers again'
-  return text === undefined ? [] : [{ key: 'holder', code: 'PEER_BUSY', text, over, afterMs: 0 }]
-}
-
 const wrongClocks = (driver: MeshDriver): readonly Warning[] =>
   live(driver).flatMap(({ peer, description: { name, clockAheadMs } }) =>
     clockAheadMs === undefined

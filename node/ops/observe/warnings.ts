@@ -12,6 +12,8 @@ export interface WarningsInit {
   readonly runtime: Pick<Runtime, 'host'>
   /** What is wrong with the mesh, as this peer sees it. */
   readonly ofMesh: () => readonly Warning[]
+  /** As `MeshHandle.silentHolder`. */
+  readonly silentHolder?: (() => string | undefined) | undefined
   /** Bytes that the peer's disk has left above its reserve. */
   readonly roomBytes: () => number
   readonly background: Pick<Background, 'share' | 'backlog'>
@@ -20,6 +22,7 @@ export interface WarningsInit {
   readonly warn: (code: string, text: string) => void
 }
 
+const HOLDER_ANSWERS = 'the data directory has a holder that answers again'
 const DISK_EVERY_MS = 60_000
 /** Calls notice background work that takes this share of the time. */
 const NOTICED_SHARE = 0.5
@@ -49,7 +52,13 @@ export class Warnings {
   }
 
   get #present(): readonly Warning[] {
-    return [...this.#init.ofMesh(), ...this.#ofPeer]
+    const text = this.#init.silentHolder?.()
+    if (text === undefined) return [...this.#init.ofMesh(), ...this.#ofPeer]
+    // The warnings about calls would blame their replicas or their methods.
+    return [
+      { key: 'holder', code: 'PEER_BUSY', text, over: HOLDER_ANSWERS, afterMs: 0 },
+      ...this.#init.ofMesh(),
+    ]
   }
 
   /** The event loop has just been blocked. */
