@@ -7,6 +7,7 @@
 //     'up'      ─────────────────────▶  after the first worker has founded or joined, the others start
 //     'beat'    ─────────────────────▶  twice a second; a holder of the directory that stays silent is killed, and replaced
 //     'signal'  ─────────────────────▶  a signal for any process means the whole command
+//     'gone'    ─────────────────────▶  so does a data directory that is gone: a replacement would found an empty mesh
 //               ◀─────────────────────  StopOrder
 
 import cluster, { type Worker } from 'node:cluster'
@@ -121,6 +122,7 @@ class Primary {
       if (message === 'order') worker.send(order, () => {})
       if (message === 'up') this.#up(worker)
       if (message === 'signal') this.#interrupt()
+      if (message === 'gone') this.#stop(EXIT.failed)
     })
     // node:cluster writes to workers that have just died, and `exit` reports those. A worker without an ID was never started.
     worker.on('error', (error) => {
@@ -183,7 +185,8 @@ class Primary {
   }
 }
 
-const tell = (message: 'order' | 'up' | 'beat' | 'signal'): void => void process.send!(message, () => {})
+const tell = (message: 'order' | 'up' | 'beat' | 'signal' | 'gone'): void =>
+  void process.send!(message, () => {})
 
 /** The app may use the channel too, so each message is known by its key. */
 const next = <Message extends object>(key: keyof Message & string): Promise<Message> =>
@@ -215,6 +218,7 @@ export async function joinPrimary(io: Io): Promise<OwnWorker> {
       const stopping = next<StopOrder>('stop').then(({ stop }) =>
         untilLast(node, stop, order.options.settings!.leaveTimeoutMs!),
       )
+      node.on('warning', ({ code }) => code === 'DATA_DIR_GONE' && tell('gone'))
       tell('up')
       const onSignal: Io['onSignal'] = (listener) => {
         let isListening = true

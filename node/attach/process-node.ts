@@ -57,7 +57,7 @@ import { within } from '../ports/timing.ts'
 import type { Runtime } from '../runtime.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type AskOptions, type Channel, ChannelClosed } from './channel.ts'
-import { CurrentPeer, nodeClosed, type PeerWaitOptions } from './current-peer.ts'
+import { CurrentPeer, type PeerWaitOptions } from './current-peer.ts'
 import { type Follow, LastingWatch, lastingChanges, lastingPath } from './lasting.ts'
 import { ASK_NEXT_HOLDER, type HolderOperation } from './protocol.ts'
 import { Tenancy, type TenancyInit } from './tenancy.ts'
@@ -160,7 +160,7 @@ class ProcessNode {
       logger: { warn: (...line) => this.#tenancy.checked.logger.warn(...line) },
       makeRef,
       checkOpen: () => {
-        if (current.isClosed) throw nodeClosed()
+        if (current.isClosed) throw current.closedError()
         if (current.ready) checkCaller(current.ready[MESH], 'a connection')
       },
       self: () => this.peerId as PeerId,
@@ -391,7 +391,7 @@ class ProcessNode {
     options: CallOptions,
     follow: (relay: WatchRelay | undefined) => Follow,
   ): Watch<unknown> {
-    if (this.#current.isClosed) throw nodeClosed()
+    if (this.#current.isClosed) throw this.#current.closedError()
     return new WatchReader({
       target: { key: parseActorKey(key) },
       method,
@@ -478,9 +478,9 @@ class ProcessNode {
     const { holding, view, holderWatch } = this.#shown
     if (name !== 'admin.status') return callOperation(this.#newest, name, args)
     if (holding) return holding.admin.status()
-    const status = { ...view!.status, attached: true }
-    const why = holderWatch.whySilent()
-    return why === undefined ? status : { ...status, warnings: [why, ...status.warnings] }
+    const own = this.#newest.failure?.message ?? holderWatch.whySilent()
+    const warnings = [...(own === undefined ? [] : [own]), ...view!.status.warnings]
+    return { ...view!.status, warnings, attached: true }
   }
 
   async #method(name: OperationName, args: readonly unknown[]): Promise<unknown> {
@@ -505,7 +505,7 @@ class ProcessNode {
           { executed: 'no' },
         )
       if (isHolding()) return this.#current.run(() => run(this.#tenancy.holding!))
-      if (this.#current.isClosed) throw nodeClosed()
+      if (this.#current.isClosed) throw this.#current.closedError()
       ended = this.#tenancy.channel!
       try {
         const asking = ended.ask('operation', ...this.#requestFor(name, args))

@@ -9,7 +9,7 @@ import { mkdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
 import { DirectoryInUseError, reasonOf } from '../../../checkpoint/store/errors.ts'
-import { untilRoom } from '../../../checkpoint/store/room.ts'
+import { isDiskFull, lacksDescriptor, untilRoom } from '../../../checkpoint/store/room.ts'
 import { MeshError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
 import { makePrivate, otherOwnerOf, refuseOtherOwner } from './ownership.ts'
@@ -42,7 +42,7 @@ export async function lastHolderOf(dataDir: string): Promise<NamedHolder | undef
 /** Whether a process has the lock of the directory at `path`. Takes the lock for a moment if none has. */
 export async function isLocked(path: string): Promise<boolean> {
   try {
-    await (await lockDirectory({ path })).close()
+    await (await untilRoom(() => lockDirectory({ path }), lacksDescriptor)).close()
     return false
   } catch (error) {
     return meaningOf(error, path) instanceof DirectoryInUseError
@@ -67,7 +67,7 @@ export class HolderLock {
     await refuseOtherFormat(path)
     try {
       await mkdir(path, { recursive: true, mode: 0o700 })
-      this.#lock ??= await untilRoom(() => lockDirectory({ path }))
+      this.#lock ??= await untilRoom(() => lockDirectory({ path }), isDiskFull)
       ifPossible(() => writeFileSync(holderFile(path), `${process.pid}\n`, { mode: 0o600 }))
       await makePrivate(path)
     } catch (cause) {

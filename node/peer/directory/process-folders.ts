@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { lockDirectory } from '../../../checkpoint/store/directory.ts'
+import { lacksDescriptor, untilRoom } from '../../../checkpoint/store/room.ts'
 import { isLocked } from './holder-lock.ts'
 
 const FOLDER = 'processes'
@@ -49,7 +50,9 @@ export async function sweepProcessFolders(
   isSpared: (nonce: string) => boolean = () => false,
 ): Promise<readonly string[]> {
   const running: string[] = []
-  for (const nonce of await readdir(join(dataDir, FOLDER)).catch(() => [])) {
+  // Without the wait, a lack of descriptors would make all survivors look ended.
+  const nonces = await untilRoom(() => readdir(join(dataDir, FOLDER)), lacksDescriptor).catch(() => [])
+  for (const nonce of nonces) {
     const path = join(dataDir, FOLDER, nonce)
     if (isSpared(nonce)) continue
     if (await isLocked(path)) running.push(nonce)
