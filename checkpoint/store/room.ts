@@ -19,7 +19,7 @@ function isRefused(error: unknown, reason: RegExp): boolean {
 }
 
 export const isDiskFull = (error: unknown): boolean => isRefused(error, NO_SPACE)
-const lacksDescriptor = (error: unknown): boolean => isRefused(error, NO_DESCRIPTOR)
+export const lacksDescriptor = (error: unknown): boolean => isRefused(error, NO_DESCRIPTOR)
 /** There is no room on the disk, or in the table of open files. */
 export const isNoRoom = (error: unknown): boolean => isDiskFull(error) || lacksDescriptor(error)
 

@@ -90,6 +90,8 @@ export interface Fact {
   readonly behind?: readonly LogCopy[]
   /** The processes that are attached to its data directory; left out if there are none. */
   readonly attached?: readonly AttachedEntry[]
+  /** Only beside `attached`: `by` has seen the holder's port refuse a connection, so another process may take over. */
+  readonly hasExited?: boolean
 }
 
 /** One entry of a peer's view. */
@@ -171,6 +173,8 @@ export type MembershipInput =
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   /** Bytes of a transfer, or their receipts, have come from that peer. */
   | { readonly type: 'transfer'; readonly peer: PeerId; readonly lagMs: number }
+  /** Processes can attach to this holder. `running`: those that have attached, or hold the lock of their folder. */
+  | { readonly type: 'attachable'; readonly running: readonly PeerId[] }
   /** The port of that boot has accepted a TCP probe. */
   | { readonly type: 'accepted'; readonly boot: BootId }
   | { readonly type: 'describe'; readonly description: PeerDescription }

@@ -6,7 +6,7 @@ import type { MachineIdentity } from '../peer/attached-node.ts'
 import type { SuccessionCandidate } from './succession.ts'
 
 /** Rises with each change here that an earlier release of actor-mesh would misread. */
-export const VERSION = 5
+export const VERSION = 6
 
 export interface Hello {
   readonly version: number
@@ -35,11 +35,12 @@ export interface HolderView {
   readonly dashboard: string | undefined
 }
 
-/** What a process tells each holder after the welcome, and when it begins to end. */
+/** What a process tells each holder after the welcome, when it begins to end, and when its attached peer has ended. */
 export interface ProcessState {
   /** Its attached peer runs actors. That of a server does not if the machine is a visitor, or the directory another user's. */
   readonly hosts: boolean
   readonly isEnding: boolean
+  readonly hasHandedOver: boolean
 }
 
 export interface Standing {

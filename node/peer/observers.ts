@@ -52,6 +52,7 @@ export function observersOf({ name, driver, runtime, memoryBytes, machine }: Obs
       ...(machine ? [...machine.warnings(), ...headChanges.warnings(performance.now())] : []),
       ...classWarnings(runtime.queries, name),
     ],
+    silentHolder: driver.silentHolder,
     roomBytes: () => (reserve ? reserve.space.freeBytes - reserve.space.reserveBytes : Infinity),
     busyTimeoutMs: driver.settings.busyTimeoutMs,
     warn: (code, text) => driver.warning(code, text),

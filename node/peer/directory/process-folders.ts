@@ -6,8 +6,9 @@
 import { randomBytes } from 'node:crypto'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
-import { DirectoryInUseError } from '../../../checkpoint/store/errors.ts'
+import { lockDirectory } from '../../../checkpoint/store/directory.ts'
+import { lacksDescriptor, untilRoom } from '../../../checkpoint/store/room.ts'
+import { isLocked } from './holder-lock.ts'
 
 const FOLDER = 'processes'
 
@@ -49,15 +50,13 @@ export async function sweepProcessFolders(
   isSpared: (nonce: string) => boolean = () => false,
 ): Promise<readonly string[]> {
   const running: string[] = []
-  for (const nonce of await readdir(join(dataDir, FOLDER)).catch(() => [])) {
+  // Without the wait, a lack of descriptors would make all survivors look ended.
+  const nonces = await untilRoom(() => readdir(join(dataDir, FOLDER)), lacksDescriptor).catch(() => [])
+  for (const nonce of nonces) {
     const path = join(dataDir, FOLDER, nonce)
     if (isSpared(nonce)) continue
-    try {
-      await (await lockDirectory({ path })).close()
-    } catch (error) {
-      if (meaningOf(error, path) instanceof DirectoryInUseError) running.push(nonce)
-    }
-    if (!running.includes(nonce)) await removeFolder(path)
+    if (await isLocked(path)) running.push(nonce)
+    else await removeFolder(path)
   }
   return running
 }
