@@ -6,6 +6,7 @@ import type { RestoreOptions, RestoreOutcome, VerifyOptions } from './api/admin.
 import type { ArchiveAddress, ArchiveVerified } from './api/archive.ts'
 import type { WithCheckedClasses } from './api/class-checks.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
+import { codeOfClass } from './loader/known-code.ts'
 import { importNative } from './peer/platform/native.ts'
 
 /**
@@ -21,6 +22,9 @@ import { importNative } from './peer/platform/native.ts'
 export async function createNode<Actors extends ActorClasses>(
   options: WithCheckedClasses<NodeOptions, Actors>,
 ): Promise<MeshNode> {
+  // A start may wait for long, and a file that changes meanwhile is not the one that the classes came from.
+  for (const type of Object.values((options as NodeOptions | undefined)?.actors ?? {}))
+    if (typeof type === 'function') codeOfClass(type)
   const loaded = await importNative(() => import('./attach/process-node.ts'))
   return loaded.createNode(options as NodeOptions)
 }

@@ -36,7 +36,7 @@ export interface SentFrame {
 }
 
 export interface ActorMeshOptions {
-  readonly limits?: { readonly actorBytes: number }
+  readonly limits?: { readonly actorBytes?: number; readonly threads?: number }
   readonly seed?: number
   readonly settings?: Partial<MeshSettings>
   /** Actors are passivated after this time without a call. Default: never. */

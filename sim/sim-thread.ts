@@ -126,6 +126,10 @@ class SimThread implements Thread {
     return earlierMs + Math.min(until, this.#clock.now()) - from
   }
 
+  setTimer(ms: number, expired: () => void): { cancel(): void } {
+    return this.#clock.setTimer(ms, expired)
+  }
+
   #hearNext(): void {
     const leftMs = this.#block.until - this.#clock.now()
     if (leftMs > 0) this.#clock.setTimer(leftMs, () => this.#later(() => this.#hearNext()))
@@ -136,6 +140,7 @@ class SimThread implements Thread {
     this.#over = true
     this.#workerSide?.end()
     this.#ended()
+    this.#init.ended()
   }
 
   /** `isHeard`: the host still gets the messages on their way, in the same turn, as from a worker that ends by itself. */

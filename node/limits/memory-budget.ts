@@ -1,5 +1,6 @@
 // Divides a peer's memory among actors, unanswered calls, clients, caches and RocksDB (ADR 0057).
 
+import { availableParallelism } from 'node:os'
 import { defaultLimits, type RuntimeLimits } from './runtime-limits.ts'
 
 const MIB = 2 ** 20
@@ -14,6 +15,12 @@ const BUDGET_PER_ACTOR_BYTE = 5
 const CONTAINER_SHARE = 0.75
 /** Most calls of a skewed load find their actor among this many, and collecting them takes only milliseconds. */
 const CROWD = 3000
+/** What the thread of an actor takes before its code and its state. */
+const THREAD_BYTES = 32 * MIB
+/** The threads take this share of the budget, and their reserve as much again. */
+const THREADS_SHARE = 0.3
+/** More than one, because threads also wait: for programs, for other actors, and for their next call. */
+const THREADS_PER_CORE = 4
 
 /** The key under which a real node has its {@link MemoryBudget.clientBytes}. */
 export const CLIENT_BYTES = Symbol.for('actor-mesh.clientBytes')
@@ -33,6 +40,7 @@ export interface MemoryBudget {
     RuntimeLimits,
     | 'actorBytes'
     | 'crowd'
+    | 'threads'
     | 'pendingBytes'
     | 'keyBytes'
     | 'watchBytes'
@@ -51,17 +59,20 @@ export function memoryBudget(
   wanted: number | undefined,
   { container, machine, heap }: MemoryLimits,
   processes = 1,
+  cores = availableParallelism(),
 ): MemoryBudget {
   const granted = wanted ?? (container > 0 && container < machine ? container * CONTAINER_SHARE : undefined)
   const bytes = Math.floor((granted ?? machine / 2) / processes)
   const part = (share: number, most: number): number => Math.floor(Math.min(bytes * share, most))
   const forActors = Math.max(bytes / 20, (bytes - BASE_BYTES) / BUDGET_PER_ACTOR_BYTE)
+  const threadsForCores = Math.max(defaultLimits.threads, Math.floor((cores * THREADS_PER_CORE) / processes))
   return {
     bytes,
     limits: {
       actorBytes: Math.floor(Math.min(forActors, heap / 2)),
       // Memory that nobody has granted is taken only for actors that are in use.
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
+      threads: Math.max(2, part(THREADS_SHARE / THREAD_BYTES, threadsForCores)),
       pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
       readBytes: part(1 / 64, defaultLimits.readBytes),
       keyBytes: part(1 / 8, defaultLimits.keyBytes),

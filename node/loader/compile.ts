@@ -7,7 +7,6 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
 import type { MemberExpression, ModuleItem, Options } from '@swc/wasm'
 import type { TsConfigJson } from 'get-tsconfig'
 import { PACKAGE_ROOT } from '../entries.ts'
@@ -51,11 +50,8 @@ interface CachedCompilation {
   readonly compiled: Compiled
 }
 
-const KEPT = 'actor-mesh: compiled'
-/** By file. Worker threads inherit it, so they need no compiler even if the disk is read-only. */
-const inMemory =
-  (getEnvironmentData(KEPT) as Map<string, CachedCompilation> | undefined) ??
-  new Map<string, CachedCompilation>()
+/** By file, so that a reload compiles only what was edited, even if the disk is read-only. */
+const inMemory = new Map<string, CachedCompilation>()
 
 /** Throws a SyntaxError that names the place. */
 export function compile(source: CompileInput): Compiled {
@@ -63,7 +59,7 @@ export function compile(source: CompileInput): Compiled {
   const key = hash('sha256', JSON.stringify([versions, source, swcOptions(source, 'module', OF_BUNDLERS)]))
   const known = inMemory.get(source.file)
   const kept = known?.key === key ? known : throughDisk(source, key)
-  setEnvironmentData(KEPT, inMemory.set(source.file, kept))
+  inMemory.set(source.file, kept)
   return kept.compiled
 }
 

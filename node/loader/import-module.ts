@@ -5,18 +5,29 @@
 // node_modules of its own, and the process never has two Actor classes.
 
 import { hash } from 'node:crypto'
-import { realpathSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 // Not `{ registerHooks }`: a Node.js that lacks it would fail here, before it is told that it is too old.
 import modules, { type LoadFnOutput, type ResolveFnOutput, type ResolveHookSync } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { refuseOtherRuntimes } from '../api/runtimes.ts'
 import { ENTRIES, entryUrl, type PackageEntry, SUBPATHS } from '../entries.ts'
-import { type Compiled, type CompileInput, compile, isCode, isLoadable, isTypeScript } from './compile.ts'
+import { compile, isCode, isLoadable, isTypeScript } from './compile.ts'
 import { frameworkAliases, importByFramework } from './framework.ts'
+import {
+  checkUnchanged,
+  codeByUrl,
+  type KnownCode,
+  type LearnedCode,
+  learn,
+  newCode,
+  type SourceFile,
+} from './known-code.ts'
 import { isOfThisPackage, isOwn, Project } from './project.ts'
 import { usualLoad } from './usual-load.ts'
 
 export interface Imported {
+  /** The URL of the module, without symbolic links. */
+  readonly url: string
   readonly exports: Readonly<Record<string, unknown>>
   /** Of the contents of the app's own files that were loaded with the module. Their paths do not count. */
   readonly digest: string
@@ -26,6 +37,20 @@ export interface Imported {
 const imports = new Map<string | undefined, AppImport>()
 /** The modules that have no file of their own, by their URLs. */
 const generated = new Map<string, string>()
+
+interface PeersCode {
+  readonly code: KnownCode
+  /** Gets what this thread adds to `code`. */
+  readonly onLearned: (learned: LearnedCode) => void
+}
+
+/** Set in the worker thread of an actor. */
+let ofPeer: PeersCode | undefined
+
+/** From now on, this thread imports the code of its peer, or nothing [thread-runs-peers-code]. */
+export function keepToPeersCode(peers: PeersCode): void {
+  ofPeer = peers
+}
 
 /**
  * Rejects with the errors of the module. `main`: what `actor-mesh` means in it, which must be the same at every call in one
@@ -38,10 +63,21 @@ export async function importModule(
 ): Promise<Imported> {
   refuseOtherRuntimes()
   registerHooks(main)
-  const real = import.meta.resolve(url)
-  if (!real.startsWith('file:')) return { exports: await import(real), digest: hash('sha256', real) }
+  const real = ofPeer && url.startsWith('file:') ? entryOfPeer(url, ofPeer.code) : import.meta.resolve(url)
+  if (!real.startsWith('file:'))
+    return { url: real, exports: await import(real), digest: hash('sha256', real) }
   const app = importAt(real, onFile)
-  return { exports: await import(real), digest: app.digest() }
+  const exports = await import(real)
+  if (app.refusal !== undefined) throw app.refusal // The module has caught it, and may have gone on without the file.
+  return { url: real, exports, digest: app.digest() }
+}
+
+/** The URL under which the peer has the module at `url`. */
+function entryOfPeer(url: string, { files, since, query }: KnownCode): string {
+  const path = fileURLToPath(url)
+  if (!files.has(path)) checkUnchanged(path, since)
+  const real = files.has(path) ? url : import.meta.resolve(url)
+  return real.includes('?') ? real : real + query
 }
 
 /** The same for the main module of the process, which Node.js has yet to load. */
@@ -60,24 +96,51 @@ const importAt = (url: string, onFile?: (path: string) => void): AppImport =>
   imports.get(url) ?? new AppImport(url, onFile)
 
 class AppImport {
-  /** The query of the module's URL. All own files get it, so that Node.js reads them again for a new one. */
-  readonly #query: string
+  readonly #code: KnownCode
   readonly #project: Project
-  readonly #files = new Map<string, CompileInput & Partial<Compiled>>()
+  /** The first error with which this thread has refused a changed file. */
+  refusal: unknown
 
   constructor(url: string, onFile?: (path: string) => void) {
-    this.#query = new URL(url).search
-    this.#project = new Project(fileURLToPath(url), frameworkAliases(), onFile)
+    this.#code = ofPeer?.code ?? newCode(new URL(url).search)
+    // A tsconfig.json decides what the files mean, so a thread checks it too.
+    const check = (path: string): void => void (existsSync(path) && this.check(path))
+    this.#project = new Project(fileURLToPath(url), frameworkAliases(), ofPeer ? check : onFile)
     this.#read(fileURLToPath(url))
     this.#adopt(url)
   }
 
   digest(): string {
-    const each = [...this.#files.values()].map(({ text }) => hash('sha256', text))
+    const each = [...this.#code.files.values()].map(({ text }) => hash('sha256', text))
     return hash('sha256', each.sort().join())
   }
 
+  /** In the thread of an actor, throws if the file may not be what the peer has loaded [thread-runs-peers-code]. */
+  check(path: string): void {
+    try {
+      if (ofPeer !== undefined) checkUnchanged(path, this.#code.since)
+    } catch (error) {
+      this.refusal ??= error
+      throw error
+    }
+  }
+
   readonly resolve: ResolveHookSync = (specifier, context, next) => {
+    const request = JSON.stringify([context.parentURL, specifier, [...context.conditions]])
+    const known = ofPeer && this.#code.resolutions.get(request)
+    if (known !== undefined) {
+      const { url, format, source, target } = known
+      if (source !== undefined) generated.set(url, source)
+      this.#adopt(target)
+      return { url, format, shortCircuit: true }
+    }
+    return this.#resolveOnDisk(request, specifier, context, next)
+  }
+
+  #resolveOnDisk(
+    request: string,
+    ...[specifier, context, next]: Parameters<ResolveHookSync>
+  ): ResolveFnOutput {
     const importer = fileURLToPath(context.parentURL!)
     const conditions = [...context.conditions]
     const isImport = conditions.includes('import')
@@ -85,6 +148,7 @@ class AppImport {
     const asBundler = (): ResolveFnOutput | undefined => {
       const file = this.#project.resolve(specifier, importer, conditions)
       if (file === undefined) return undefined
+      if (!this.#code.files.has(file)) this.check(file) // Only this path still has the symbolic links.
       if (isImport) return next(pathToFileURL(file).href, context)
       return { url: pathToFileURL(realpathSync(file)).href, shortCircuit: true }
     }
@@ -106,35 +170,51 @@ class AppImport {
       this.#read(file)
       return this.#fromFramework(specifier, importer)
     }
-    const url = isImport && isOwn(file) && !found.url.includes('?') ? found.url + this.#query : found.url
+    const url = isImport && isOwn(file) && !found.url.includes('?') ? found.url + this.#code.query : found.url
     this.#adopt(url)
-    if (!isImport || !isOwn(importer)) return { ...found, url }
-    return this.#withNames({ ...found, url }, specifier, importer)
+    const hasNames = isImport && isOwn(importer)
+    const result = hasNames ? this.#withNames({ ...found, url }, specifier, importer) : { ...found, url }
+    const source = generated.get(result.url)
+    this.#learn({ request, resolution: { url: result.url, format: result.format, source, target: url } })
+    return result
   }
 
   load(url: string): LoadFnOutput | undefined {
     const file = fileURLToPath(url)
     if (!isOwn(file)) return undefined
     const { code, format, text, isModule } = this.#read(file)
+    if (ofPeer !== undefined && file.endsWith('.json'))
+      return { format: 'json', source: text, shortCircuit: true }
+    if (code === undefined || (format === 'commonjs' && !isTypeScript(file))) return undefined
     // The output of another compiler keeps its own source map.
-    const isReady = format === 'commonjs' || (isModule && /^\/\/# sourceMappingURL=/m.test(text))
-    if (code === undefined || (isReady && !isTypeScript(file))) return undefined
+    if (isModule && !isTypeScript(file) && /^\/\/# sourceMappingURL=/m.test(text))
+      return { format, source: text, shortCircuit: true }
     // Otherwise stack traces would have the lines of the compiled code.
     if (!modules.getSourceMapsSupport().enabled) modules.setSourceMapsSupport(true)
     return { format, source: code, shortCircuit: true }
   }
 
   #adopt(url: string): void {
-    imports.set(url, this).set(url.replace(/\?.*/, ''), this) // CommonJS knows no queries.
+    // CommonJS knows no queries.
+    for (const each of [url, url.replace(/\?.*/, '')]) {
+      imports.set(each, this)
+      codeByUrl.set(each, this.#code)
+    }
   }
 
-  #read(file: string): CompileInput & Partial<Compiled> {
-    const known = this.#files.get(file)
+  #read(file: string): SourceFile {
+    const known = this.#code.files.get(file)
     if (known !== undefined) return known
     const source = this.#project.source(file)
+    this.check(file)
     const read = { ...source, ...(isOwn(file) && isCode(file) && compile(source)) }
-    this.#files.set(file, read)
+    this.#learn({ file: read })
     return read
+  }
+
+  #learn(learned: LearnedCode): void {
+    learn(this.#code, learned)
+    ofPeer?.onLearned(learned)
   }
 
   /**
@@ -163,7 +243,7 @@ class AppImport {
   #fromFramework(specifier: string, importer: string): ResolveFnOutput {
     const names = this.#namesFrom(specifier, importer).add('default')
     return generate(importer, [
-      `import { importByFramework } from ${JSON.stringify(entryUrl('framework'))} // ${this.#query}`,
+      `import { importByFramework } from ${JSON.stringify(entryUrl('framework'))} // ${this.#code.query}`,
       `const all = await importByFramework(...${JSON.stringify([specifier, importer])})`,
       ...exportsOf(names, (name) => `all[${name}]`),
     ])
@@ -204,6 +284,8 @@ function registerHooks(main: PackageEntry): void {
     resolve(specifier, context, next) {
       const entry = named.get(specifier)
       if (entry !== undefined) return { url: entryUrl(entry), shortCircuit: true }
+      // The file of such a module may be gone from the disk.
+      if (ofPeer !== undefined && imports.has(specifier)) return { url: specifier, shortCircuit: true }
       const found =
         imports.get(context.parentURL)?.resolve(specifier, context, next) ?? next(specifier, context)
       const url = running.get(found.url)
@@ -212,7 +294,14 @@ function registerHooks(main: PackageEntry): void {
     load(url, context, next) {
       const source = generated.get(url)
       if (source !== undefined) return { format: 'module', source, shortCircuit: true }
-      return imports.get(url)?.load(url) ?? usualLoad(url, context, next)
+      const app = imports.get(url)
+      const own = app?.load(url)
+      if (own !== undefined) return own
+      try {
+        return usualLoad(url, context, next)
+      } finally {
+        app?.check(fileURLToPath(url))
+      }
     },
   })
 }

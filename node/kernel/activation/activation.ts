@@ -302,6 +302,13 @@ export class Activation {
     if (this.mayRest(isUrgent)) this.#send('passivate')
   }
 
+  /** Frees the actor's thread for another actor, if it is idle. True if the thread is about to end. */
+  giveWay(): boolean {
+    if (this.phase !== 'serving' || !this.mayRest(true)) return false
+    this.#send('passivate')
+    return true
+  }
+
   /** Resolves when the actor's last record under this owner is acknowledged, or the actor was evicted. */
   leave(departure: Departure): Promise<void> {
     if (this.phase === 'handed over') return Promise.resolve()

@@ -266,6 +266,8 @@ export class PendingCalls {
   hook: Waits | undefined
   /** Counts the runs of companions, over all objects of the activation. */
   ownRuns = 0
+  /** Above 0 while the actor waits for its thread. An aborted start may end after the next one has begun. */
+  awaitedThreads = 0
 
   constructor(services: PendingCallServices, owner: PendingCallsOwner) {
     this.#services = services
@@ -326,8 +328,8 @@ export class PendingCalls {
     if (call.replies.size > SEND_ATTEMPTS && isSend(frame.id))
       call.replies.delete(must(call.replies.keys().next().value, 'the oldest attempt'))
     this.#extend(call, frame.leftMs)
-    this.#tellProblem(call)
     if (this.#runsLong(call)) call.replies.get(frame.token)?.(RUNNING)
+    this.#tellProblem(call) // After `RUNNING`, which makes the caller forget the problem.
     return true
   }
 
@@ -345,6 +347,7 @@ export class PendingCalls {
       return
     this.#extend(call, leftMs)
     reply(RUNNING)
+    this.#tellProblem(call)
   }
 
   /** A caller waits for the call for `leftMs` more. */
@@ -355,9 +358,9 @@ export class PendingCalls {
       each.deadline = Math.max(each.deadline, call.awaitedUntil)
   }
 
-  /** Whether the call computes, or waits for a computation or a large record. Only then may it run long [only-computations-run-long]. */
+  /** Whether the call computes, or waits for a computation, a thread or a large record. Only then may it run long [only-computations-run-long]. */
   #runsLong(call: PendingCall): boolean {
-    const isLoading = !this.owner.hasObject && this.#services.reader.isReceiving
+    const isLoading = !this.owner.hasObject && (this.#services.reader.isReceiving || this.awaitedThreads > 0)
     if ((this.owner.isStoring || isLoading) && !call.frame.transaction) return true
     if (!call.isQueued) return this.#computes(call)
     return !call.frame.transaction && !call.frame.system && this.#isHeldByComputation()

@@ -14,7 +14,7 @@
 //   a promise, and a transaction holds locks, so neither gets more time. The calls of an actor also get more time while the
 //   replicas acknowledge parts of its large record, and while its new owner gets records over a slow link.
 // - [waiting-for-room-runs-long] A call is also renewed while its actor waits for resources that other actors hold, because those
-//   may be computing. It is not renewed if no peer offers enough.
+//   may be computing. It is not renewed if no peer offers enough. The same goes for an actor that waits for its thread.
 // - [time-out-is-final] No lease lasts beyond the `timeoutMs` that a caller has set. When the time of an outer call is over,
 //   its signal ends the calls that its method has made.
 // - [lease-needs-a-waiter] A call is not renewed once the run, the step or the process that made it has been given up.

@@ -29,8 +29,6 @@ export interface ContextData {
 export interface ContextServices extends Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states'> {
   readonly changes: (type: string | ActorClass, options: ChangesOptions) => AsyncIterable<Change>
   readonly services: Services | undefined
-  /** Called when an object first uses its `lifetime`. */
-  readonly onLifetime?: () => void
   readonly connections: (context: Context) => Connections
 }
 
@@ -127,7 +125,6 @@ export class Context implements ActorContext, ContextData {
 
   get lifetime(): AbortSignal {
     if (this.#life === 'over') return AbortSignal.abort()
-    if (this.#life === undefined) this.#reachable.onLifetime?.()
     this.#life ??= new AbortController()
     return this.#life.signal
   }

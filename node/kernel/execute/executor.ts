@@ -128,6 +128,26 @@ export interface Executor {
   end(): void
 }
 
+/** The work for which an actor needs a thread. */
+export interface ThreadDemand {
+  /** Who has caused the work. Users share the threads of a peer fairly. */
+  readonly user: string
+  /** How many calls of actors have led to the deepest of the work. */
+  readonly depth: number
+}
+
+/** An actor that needs a thread or has one, as the pool of threads sees it (workers/thread-pool.ts). */
+export interface ThreadClaimant {
+  /** Undefined if nobody needs the object any more. */
+  demand(): ThreadDemand | undefined
+  /** Renews the leases of the actor's calls until `turn` settles [waiting-for-room-runs-long]. */
+  waitFor(turn: Promise<unknown>): void
+  /** Tells the callers why they wait. */
+  explainWait(): void
+  /** Begins to passivate the actor if it is idle, and returns whether it does. */
+  giveWay(): boolean
+}
+
 export interface ExecutorInit {
   readonly info: TypeInfo
   readonly context: Context
@@ -135,6 +155,8 @@ export interface ExecutorInit {
   readonly init: Uint8Array
   /** The work that is blamed if the constructor crashes the host. Default: the start of the actor. */
   readonly origin?: CodeOrigin
+  /** Used only for a class with `isolation`. */
+  readonly claimant?: ThreadClaimant | undefined
   /** Aborted when the executor is no longer needed, even if the constructor is still running. */
   readonly signal: AbortSignal | undefined
   /**
@@ -146,12 +168,17 @@ export interface ExecutorInit {
   readonly strayed: (error: unknown) => void
 }
 
-/** Makes an object. Rejects with the constructor's error, or with ExecutorLost. */
+/** Makes an object. Rejects with the constructor's error, with ExecutorLost, or with NotNeeded. */
 export type OpenExecutor = (init: ExecutorInit) => Promise<Executor>
 
 /** The executor failed, and its unfinished work is discarded. Used only inside the host. */
 export class ExecutorLost extends Error {
   override name = 'ExecutorLost'
+}
+
+/** All callers have given up while a new actor waited for its thread. Used only inside the host. */
+export class NotNeeded extends Error {
+  override name = 'NotNeeded'
 }
 
 /** A read has to be issued again, on the newest state. Used only inside the host. */

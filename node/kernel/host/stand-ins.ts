@@ -12,7 +12,7 @@ import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { isTaken } from '../../../checkpoint/records/records.ts'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { invariant, must } from '../../../mesh/invariant.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { runMigrateWork } from '../activation/converter.ts'
 import { LAST_READS_MS } from '../activation/drain.ts'
@@ -20,6 +20,7 @@ import { LiveActor } from '../activation/live-actor.ts'
 import type { LiveActorInit } from '../activation/live-actor-init.ts'
 import { PendingCalls } from '../activation/pending-calls.ts'
 import { quarantinedError, START } from '../activation/poison-checks.ts'
+import { threadClaimant } from '../activation/thread-claimant.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
@@ -34,8 +35,6 @@ import type { HostParts } from './residents.ts'
 
 /** The interval of the checks for [stand-in-expires] and [stand-in-yields-to-actor]. */
 const LOOK_MS = 100
-/** The limit on stand-ins that are workers, because each thread takes about 10 MB. Further callers are told to retry. */
-const MAX_THREADS = 16
 
 /** A read fails once it has lost this many stand-ins. It may be crashing their hosts, and there is no actor to quarantine. */
 const MOST_LOST = 2
@@ -56,7 +55,6 @@ export class StandIns {
   /** An actor has one stand-in for each list of constructor arguments that its callers give. */
   readonly #all = new Map<ActorKey, StandIn[]>()
   readonly #look: Debounce
-  #threads = 0
 
   constructor(init: HostParts) {
     this.#init = init
@@ -84,18 +82,13 @@ export class StandIns {
       return reply(errorAnswer(standInsLost({ key }, method, 'its host or thread has ended')))
     if (this.#init.residents.shardOf(key) === undefined) return reply(MOVED)
     const standIn = this.#find(frame) ?? this.#make(frame)
-    if (standIn === undefined)
-      return reply({
-        kind: 'retry',
-        why: `it does not exist, and ${MAX_THREADS} threads answer for such actors already`,
-      })
     standIn.receive(frame, (answer) => reply(withAdvice(answer, standIn.info)))
   }
 
-  /** Passes a stand-in that has started or failed to `work`, and keeps it meanwhile. Skips `work` if no thread is free. */
+  /** Passes a stand-in that has started or failed to `work`, and keeps it meanwhile. */
   async use(wanted: StandInRequest, work: (standIn: StandIn) => Promise<void>): Promise<void> {
     const standIn = this.#find(wanted) ?? this.#make(wanted)
-    await standIn?.use(work)
+    await standIn.use(work)
   }
 
   stop(answer: Answer): void {
@@ -108,14 +101,10 @@ export class StandIns {
     return this.#all.get(actor)?.find((each) => !each.isOver && Buffer.compare(each.init, init) === 0)
   }
 
-  #make({ actor, init = NO_ARGUMENTS }: StandInRequest): StandIn | undefined {
+  #make({ actor, init = NO_ARGUMENTS }: StandInRequest): StandIn {
     const { residents } = this.#init
     const info = residents.typeOf(actor)
     const entry = entryIn(must(residents.shardOf(actor), 'the shard of a stand-in'), actor, NO_INCARNATION)
-    if (info.isolation !== undefined) {
-      if (this.#threads >= MAX_THREADS) return undefined
-      this.#threads++
-    }
     const standIn = new StandIn(entry, init, info, this.#init)
     this.#all.set(actor, [...(this.#all.get(actor) ?? []), standIn])
     this.#look.ask()
@@ -125,9 +114,7 @@ export class StandIns {
   #lookAtAll(): void {
     for (const [key, all] of this.#all) {
       for (const standIn of all) standIn.look()
-      const [over, left] = [all.filter(({ isOver }) => isOver), all.filter(({ isOver }) => !isOver)]
-      this.#threads -= over.filter(({ info }) => info.isolation !== undefined).length
-      invariant(this.#threads >= 0, 'the thread of a stand-in is given back only once')
+      const left = all.filter(({ isOver }) => !isOver)
       if (left.length > 0) this.#all.set(key, left)
       else this.#all.delete(key) // [stand-in-expires]
     }
@@ -251,6 +238,8 @@ class StandIn {
       info,
       context: services.context({ ...entry, epoch: 0, restarts: 0 }, false),
       init: args,
+      // A stand-in needs no request to give way, or to stop waiting [stand-in-expires].
+      claimant: threadClaimant(pending, true, () => false),
       signal: this.#over.signal,
       lost: (_executor, cause) => this.end(lost(cause)),
       strayed: (error) => services.strayed(entry, error),

@@ -15,9 +15,9 @@ export type App = MeshDefinition<Readonly<Record<string, ActorClass>>>
 
 /** Like `importModule`. The app may have no classes. Rejects with errors of the module itself, or with BAD_INPUT. */
 export async function importApp(...[url, ...how]: Parameters<typeof importModule>): Promise<App> {
-  const { exports, digest } = await importModule(url, ...how)
+  const { exports, digest, url: real } = await importModule(url, ...how)
   const app = { ...appIn(exports), [SOURCE_DIGEST]: digest }
-  for (const type of Object.values(app.actors)) rememberModule(type, url)
+  for (const type of Object.values(app.actors)) rememberModule(type, real)
   return app
 }
 

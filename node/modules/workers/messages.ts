@@ -10,6 +10,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
 import type { Invocation, MethodOutcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import type { KnownCode, LearnedCode } from '../../loader/known-code.ts'
 import { ConnectionHooks } from '../connections/actor-side.ts'
 import { Flows } from '../workflows/flow.ts'
 import type { FlowScope } from '../workflows/flow-requests.ts'
@@ -21,7 +22,10 @@ export const EXTENSIONS: readonly Invocation['extension'][] = [undefined, Flows,
 export interface WorkerStart {
   /** URL of the module that exports the class. */
   readonly module: string
+  readonly code: KnownCode
   readonly type: string
+  /** The `version` of the peer's class. */
+  readonly version: number
   readonly context: ContextData
   /** Encoded arguments of the constructor. */
   readonly init: Uint8Array
@@ -30,8 +34,8 @@ export interface WorkerStart {
   readonly maxBytes: number
   /** The thread runs only reads and watches, beside the actor's own thread (reader.ts). */
   readonly isReader: boolean
-  /** Shared memory: the worker increments it while its event loop runs, so that a blocked loop is noticed. */
-  readonly beats: Int32Array
+  /** Shared memory with the words of `SIGNS`, which can be read while the worker is blocked. */
+  readonly signs: Int32Array
   /** Undefined if the class sets no `unresponsiveMs`. */
   readonly beatMs: number | undefined
   /** The port for all messages, because the app's code may use `parentPort`. */
@@ -39,9 +43,25 @@ export interface WorkerStart {
   readonly syncRequests: SyncChannel
 }
 
+/** The positions in `WorkerStart.signs`. */
+export const SIGNS = {
+  /** The worker increments it while its event loop runs, so that a blocked loop is noticed. 0 until its program begins. */
+  beats: 0,
+  /** See `ownThreadId`. */
+  threadId: 1,
+  /** 1 once the worker has noticed that its `line` is closed. */
+  isClosing: 2,
+} as const
+
+/** The values of `SyncChannel.lock`. `closed` is final: no answer will come. */
+export const LOCK = { free: 0, asking: 1, closed: 2 } as const
+
+/** After its signals have fired and its services are closed, a thread that still has something to do gets this long. */
+export const LAST_MOMENT_MS = 1000
+
 /** Lets a worker wait for an answer synchronously. */
 export interface SyncChannel {
-  /** Shared memory: 1 when the answer is there. */
+  /** Shared memory with a value of `LOCK`. */
   readonly lock: Int32Array
   readonly answers: MessagePort
 }
@@ -91,8 +111,8 @@ export type AnswerTo = { readonly value: unknown } | { readonly error: ErrorFram
 
 export type FromWorker =
   | { readonly t: 'ready'; readonly initial: Bytes }
-  /** The thread has services, or has used `lifetime`. When its `line` is closed, it cleans up, and then ends by itself. */
-  | { readonly t: 'mustClose' }
+  /** The thread has loaded something that the peer did not have. Later threads get it from the peer. */
+  | { readonly t: 'learned'; readonly code: LearnedCode }
   /** The object, or its replacement, has begun with the state. */
   | { readonly t: 'begun' }
   | { readonly t: 'broken'; readonly error: ErrorFrame }

@@ -75,6 +75,8 @@ export class WorkerRequests {
   readonly #ownCalls = new Set<number>()
   readonly #watches = new Map<number, RelayedWatch>()
   readonly #feeds = new Map<number, AsyncIterator<RelayedBatch>>()
+  /** The number of requests that have no answer yet. */
+  open = 0
 
   constructor(init: WorkerRequestsInit) {
     this.#init = init
@@ -205,12 +207,14 @@ export class WorkerRequests {
   }
 
   #settle(call: number, work: Promise<Uint8Array | undefined>): void {
+    this.open++
     work
       .then(
         (result) => this.#give(call, result),
         (error: unknown) => this.#init.post({ t: 'failed', call, error: toFrame(error) }),
       )
       .finally(() => {
+        this.open--
         this.#aborts.delete(call)
         this.#ownCalls.delete(call)
       })

@@ -53,6 +53,7 @@ import {
 import { mayUseReader, NeedsObject, ReaderThread } from './reader.ts'
 import { type PeerCalls, WorkerRequests } from './requests.ts'
 import type { StartThread, Thread, ThreadInit } from './thread.ts'
+import { STALL_MS, type ThreadPool, type ThreadSlot } from './thread-pool.ts'
 
 const CHECK_MS = 200
 /** A thread that was busy for over half an interval counts as computing for this many checks, which covers a checkpoint. */
@@ -67,6 +68,7 @@ const ARRAY_PIECE_BYTES = 2 * 1024 * 1024
 export interface WorkerExecutorSettings {
   readonly clock: Clock
   readonly startThread: StartThread
+  readonly pool: Pick<ThreadPool, 'hasReserve' | 'takeReserve'>
   /** Lets other work run between two pieces of a state or a patch. */
   readonly pause: () => Promise<void>
   readonly maxBytes: number
@@ -77,13 +79,18 @@ export interface WorkerExecutorSettings {
   readonly isReader?: boolean
 }
 
-/** Rejects with the constructor's error, with the reason why the class cannot be loaded, or with ExecutorLost. */
+/**
+ * Rejects with the constructor's error, with the reason why the class cannot be loaded, or with ExecutorLost. Releases `slot` when
+ * the thread has ended.
+ */
 export async function openWorkerExecutor(
   init: ExecutorInit,
   isolation: Isolation,
+  slot: ThreadSlot,
   settings: WorkerExecutorSettings,
 ): Promise<Executor> {
-  const executor = new WorkerExecutor(init, isolation, settings)
+  const executor = new WorkerExecutor(init, isolation, slot, settings)
+  if (init.signal?.aborted) executor.end()
   init.signal?.addEventListener('abort', () => executor.end(), { once: true })
   try {
     await executor.ready
@@ -120,6 +127,7 @@ class WorkerExecutor implements Executor {
   readonly ready: Promise<void>
   readonly #init: ExecutorInit
   readonly #thread: Thread
+  readonly #slot: ThreadSlot
   readonly #requests: WorkerRequests
   readonly #isolation: Isolation
   readonly #settings: WorkerExecutorSettings
@@ -142,12 +150,17 @@ class WorkerExecutor implements Executor {
   #readerUsedAt = 0
   /** Whether a write or a step was computing at the last check. */
   #holdsUpReads = false
+  /** When the thread last made a request, such as a call. */
+  #requestedAt = Number.NEGATIVE_INFINITY
 
-  constructor(init: ExecutorInit, isolation: Isolation, settings: WorkerExecutorSettings) {
+  constructor(init: ExecutorInit, isolation: Isolation, slot: ThreadSlot, settings: WorkerExecutorSettings) {
     this.#init = init
     const { info, context } = init
     const { maxBytes, calls, startThread, clock, isReader = false } = settings
     this.#isolation = isolation
+    this.#slot = slot
+    slot.isWorking = () => !this.#isOpen || (this.#longRuns.length > 0 && !this.#waitsForOthers)
+    slot.waitingDepth = () => this.#waitingDepth()
     this.#settings = settings
     this.#nextCheck = new Debounce(clock, CHECK_MS, () => this.#checkThread())
     const { meshId, key, peer, restarts, restored, epoch } = context
@@ -159,8 +172,10 @@ class WorkerExecutor implements Executor {
     })
     this.#thread = started(startThread, {
       isolation,
+      actorClass: info.type,
       start: {
         type: info.name,
+        version: info.version,
         context: { meshId, key, peer, restarts, restored, epoch },
         init: own(init.init),
         workVersions: new Map(settings.types.all.map(({ name, workVersion }) => [name, workVersion])),
@@ -170,6 +185,7 @@ class WorkerExecutor implements Executor {
       hear: (message) => this.#hear(message),
       answer: (syncRequest) => this.#requests.answer(syncRequest),
       lost: (cause) => this.#lost(cause),
+      ended: slot.release,
     })
     this.ready = this.#awaitObject()
   }
@@ -260,6 +276,18 @@ class WorkerExecutor implements Executor {
     if (this.#endedWith === undefined) this.#close(new ExecutorLost('its object is over'))
   }
 
+  /** A method that polls another actor waits for it, too. */
+  get #waitsForOthers(): boolean {
+    const hasAsked = this.#requests.open > 0 || this.#settings.clock.now() - this.#requestedAt < STALL_MS
+    return hasAsked && !this.isComputing
+  }
+
+  #waitingDepth(): number {
+    if (!this.#waitsForOthers || this.#runs.size === 0) return Number.POSITIVE_INFINITY
+    // The chain of a run ends with its own actor.
+    return this.#runs.values().reduce((most, { work }) => Math.max(most, work.scope.chain.length - 1), 0)
+  }
+
   #begin(run: number, running: WorkerRun): void {
     const { kind, method, args: values, scope, closure } = running.work
     const args = own(values)
@@ -310,6 +338,7 @@ class WorkerExecutor implements Executor {
   #checkThread(): void {
     const [last, sample] = [this.#sample, { busyMs: this.#thread.busyMs(), at: this.#settings.clock.now() }]
     this.#checks++
+    this.#slot.usedAt = sample.at
     if (last !== undefined && sample.busyMs - last.busyMs > (sample.at - last.at) / 2)
       this.#busyAt = this.#checks
     const suspects = this.#isBusy ? this.#longRuns : []
@@ -352,7 +381,8 @@ class WorkerExecutor implements Executor {
   #goesToReader(work: Invocation): boolean {
     const { info } = this.#init
     const isHeldUp = info.ownState ? work.overtakes === true : this.#holdsUpReads
-    return isHeldUp && mayUseReader(info, work) && this.#reader?.hasFailed !== true
+    if (!isHeldUp || !mayUseReader(info, work) || this.#reader?.hasFailed) return false
+    return this.#reader?.isOver === false || this.#settings.pool.hasReserve
   }
 
   #readerAt(version: StateVersion): ReaderThread {
@@ -360,7 +390,13 @@ class WorkerExecutor implements Executor {
     if (this.#reader === undefined || this.#reader.isOver)
       this.#reader = new ReaderThread(
         {
-          open: (signal, lost) => openWorkerExecutor({ ...init, signal, lost }, this.#isolation, settings),
+          open: (signal, lost) =>
+            openWorkerExecutor(
+              { ...init, signal, lost },
+              this.#isolation,
+              settings.pool.takeReserve(this.#slot.user),
+              settings,
+            ),
           failed: (error) =>
             init.strayed(
               new Error(
@@ -405,7 +441,7 @@ class WorkerExecutor implements Executor {
         return this.#objectReady?.resolve()
       case 'broken':
         return this.#objectReady?.reject(thrownBy(message.error))
-      case 'mustClose':
+      case 'learned':
         return // That concerns only the thread.
       case 'strayed':
         return this.#init.strayed(plainError(message.error))
@@ -416,6 +452,7 @@ class WorkerExecutor implements Executor {
       case 'done':
         return this.#returned(message.run, message.outcome)
       default:
+        this.#requestedAt = this.#settings.clock.now()
         this.#requests.hear(message)
     }
   }
@@ -472,7 +509,7 @@ class WorkerExecutor implements Executor {
    */
   #awaitObject(): Promise<void> {
     this.#objectReady = Promise.withResolvers()
-    const timer = this.#settings.clock.setTimer(ACTIVATE_MS, () =>
+    const timer = this.#thread.setTimer(ACTIVATE_MS, () =>
       this.#lost(`its worker was not ready within ${ACTIVATE_MS} ms`),
     )
     return this.#objectReady.promise.finally(() => timer.cancel())
@@ -498,6 +535,7 @@ class WorkerExecutor implements Executor {
       reject(error)
     }
     this.#runs.clear()
+    this.#slot.isLeaving = true
     this.#thread.end()
   }
 }
@@ -511,11 +549,13 @@ function* ownPieces(state: object): Iterable<Uint8Array> {
         yield own(bytes.subarray(at, at + ARRAY_PIECE_BYTES))
 }
 
-/** Throws ExecutorLost, because a host without room for another thread is not the fault of the class. */
+/** Throws UnfitState or ExecutorLost, because a host that cannot start a thread is not the fault of the class. */
 function started(startThread: StartThread, init: ThreadInit): Thread {
   try {
     return startThread(init)
   } catch (error) {
+    init.ended()
+    if (error instanceof UnfitState) throw error
     throw new ExecutorLost(`its worker could not be started: ${textOf(error)}`)
   }
 }

@@ -59,12 +59,16 @@ export class WorkerSide {
   #spare: LocalExecutor | undefined
   readonly #makeExecutor: () => LocalExecutor
 
-  /** Throws the constructor's error, or UnfitState if the module does not have the class. */
+  /** Throws the constructor's error, or UnfitState if the module does not have the class in the peer's version. */
   constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
     this.#post = post
     this.#isReader = start.isReader
     const types = new ActorTypes(classes, [declaredIndexes])
     const info = findClass(types, start.type, module)
+    if (info.version !== start.version)
+      throw new UnfitState(
+        `${module} has version ${info.version} of ${start.type}, but its peer runs version ${start.version}. If the file has changed, restart the peer`,
+      )
     this.#info = info
     this.#peer = new PeerProxy({ types, info, workVersions: start.workVersions, post, ask, clock })
     const { actor, kv, index, states, changes, makeRef } = this.#peer
@@ -85,7 +89,6 @@ export class WorkerSide {
       get services() {
         return start.isReader ? needsObject() : services
       },
-      onLifetime: () => post({ t: 'mustClose' }, []),
     }
     const { maxBytes, init } = start
     const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
@@ -103,8 +106,9 @@ export class WorkerSide {
     return this.#executor.initial
   }
 
-  /** The thread is about to end. */
+  /** The thread is about to end. Aborts the `signal` of each run, and then `lifetime` [thread-ends-in-order]. */
   end(): void {
+    for (const cancellation of this.#cancellations.values()) cancellation.cancel()
     this.#executor.end()
     this.#spare?.end()
   }

@@ -2,11 +2,12 @@
 
 import type { Target, VersionedReferent } from '../../kernel/call/target.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
-import type { Module } from '../../kernel/module.ts'
+import type { Module, ProvidedApi } from '../../kernel/module.ts'
 import type { ConnectionsModule } from '../connections/connections.ts'
 import type { Queries } from '../queries/queries.ts'
 import type { PeerCalls } from './requests.ts'
 import { type StartThread, startWorkers } from './thread.ts'
+import { ThreadPool } from './thread-pool.ts'
 import { openWorkerExecutor } from './worker-executor.ts'
 
 export interface WorkersOptions {
@@ -35,6 +36,12 @@ export function workers(
     changes: (type, options) => queries.relayedChanges(type, options),
     connections: (scope, context) => connections.ofRun(scope, context),
   }
-  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, calls, types, makeRef }
-  return { provides: { openIsolated: (wanted, isolation) => openWorkerExecutor(wanted, isolation, parts) } }
+  const pool = new ThreadPool(clock, limits.threads)
+  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, pool, calls, types, makeRef }
+  const openIsolated: ProvidedApi['openIsolated'] = async (wanted, isolation) => {
+    const slot = pool.take(wanted.claimant, wanted.signal)
+    wanted.claimant?.waitFor(slot)
+    return openWorkerExecutor(wanted, isolation, await slot, parts)
+  }
+  return { provides: { openIsolated }, stop: () => pool.stop() }
 }

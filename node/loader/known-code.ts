@@ -1,0 +1,88 @@
+// A worker thread has to load the app's module again, perhaps after a `git pull`. The new code would then run on a state that the
+// peer has not migrated, and the peer would store the result under the old version.
+//
+// - [thread-runs-peers-code] A thread takes each file from its peer's memory. It reads a file that the peer does not have only
+//   if the file system says that the file has not changed since the peer got the class. Otherwise the import fails.
+//
+// The peer has the app's own files if our loader has imported them. If Node.js alone has, the peer learns them from its threads.
+
+import { existsSync, lstatSync, realpathSync, statSync } from 'node:fs'
+import type { ResolveFnOutput } from 'node:module'
+import { dirname } from 'node:path'
+import type { Compiled, CompileInput } from './compile.ts'
+import { foldersAbove } from './paths.ts'
+
+export type SourceFile = CompileInput & Partial<Compiled>
+
+/** Where an import has led. */
+export interface Resolution extends Pick<ResolveFnOutput, 'url' | 'format'> {
+  /** The URL of the file. It differs from `url` if the loader has put a module in between… */
+  readonly target: string
+  /** …which has this text. */
+  readonly source: string | undefined
+}
+
+/** Plain data, which can be sent to a thread. */
+export interface KnownCode {
+  /** When the peer got the code, in milliseconds since the epoch. */
+  readonly since: number
+  /** The query of the module's URL. All own files get it, so that Node.js reads them again for a new one. */
+  readonly query: string
+  /** By path. */
+  readonly files: Map<string, SourceFile>
+  /** By importer, specifier and conditions. */
+  readonly resolutions: Map<string, Resolution>
+}
+
+/** What a thread has added to its copy of a `KnownCode`. */
+export type LearnedCode =
+  | { readonly file: SourceFile }
+  | { readonly request: string; readonly resolution: Resolution }
+
+export const newCode = (query = ''): KnownCode => ({
+  since: Date.now(),
+  query,
+  files: new Map(),
+  resolutions: new Map(),
+})
+
+export function learn(code: KnownCode, learned: LearnedCode): void {
+  if ('file' in learned) code.files.set(learned.file.file, learned.file)
+  else code.resolutions.set(learned.request, learned.resolution)
+}
+
+/** For each URL that our loader has imported, the code of the latest app that led to it. */
+export const codeByUrl = new Map<string | undefined, KnownCode>()
+
+const codeByClass = new WeakMap<object, KnownCode>()
+
+/** The code of a class that our loader has not imported. Its `since` is the time of the first call for that class. */
+export function codeOfClass(type: object): KnownCode {
+  const code = codeByClass.get(type) ?? newCode()
+  codeByClass.set(type, code)
+  return code
+}
+
+/** Throws if `path` may no longer lead to what it had at the time `since`. Call it after reading the file. */
+export function checkUnchanged(path: string, since: number): void {
+  const paths = new Set([path, existsSync(path) ? realpathSync.native(path) : path])
+  const changed = [...paths]
+    .flatMap((each) => [each, ...foldersAbove(each)])
+    .find((each) => hasChanged(each, since))
+  if (changed !== undefined)
+    throw new Error(
+      `${changed} has changed since this peer loaded its code, and a thread must run the same code as its peer. Restart the peer. To avoid this, deploy each release into a folder of its own`,
+    )
+}
+
+function hasChanged(path: string, since: number): boolean {
+  const entry = lstatSync(path, { throwIfNoEntry: false })
+  if (entry === undefined) return true
+  const isLate = (ms: number): boolean => Math.floor(ms) > since
+  // Tools set `mtime` as they like, but each write, link and rename sets `ctime`.
+  if (!isLate(entry.ctimeMs)) return false
+  // A new file in a folder sets both times of that folder. Moving the folder sets only its `ctime`, and writes to its parent.
+  if (entry.isDirectory()) return entry.ctimeMs !== entry.mtimeMs && isLate(statSync(dirname(path)).mtimeMs)
+  // pnpm links one file into many projects, so an installation in any of them sets its `ctime`.
+  return entry.nlink === 1 || isLate(entry.mtimeMs)
+}

@@ -1,0 +1,192 @@
+// Bounds the threads of one peer. An actor that finds no room waits, and idle actors are passivated to make some.
+//
+// A plain pool would deadlock: eight controllers take its eight threads, and each waits for a worker that needs a ninth.
+// A controller cannot lend its thread, which holds the stack of its method. So the pool keeps a reserve as large as its `size`.
+// The *depth* of work is the number of calls of actors that have led to it, on whichever peers.
+//
+// - [threads-are-bounded] There are at most `2 × size` threads, plus one for each depth of nested calls. Only a deadlock
+//   adds more, which takes an actor that has got its thread for deep work, and has since become a shallower controller.
+// - [deeper-work-gets-a-thread] Work never waits only for threads with shallower work, because those may be waiting for it.
+//   So the deepest work of the mesh can always go on, and needs no knowledge of other peers for that.
+// - [stalled-pool-grows] Threads may wait for others in ways that no depth shows, as at a barrier. So if none of those that could
+//   make room is working, the reserve gives one thread each `STALL_MS`. So it does for a user who has no thread at all.
+// - [users-share-threads] The next thread goes to the user who has the fewest, and among equals to the one who has waited longest.
+
+import { NotNeeded, type ThreadClaimant } from '../../kernel/execute/executor.ts'
+import type { Clock } from '../../ports/ports.ts'
+import { Debounce } from '../../ports/timing.ts'
+
+/** While work waits, the pool looks this often for actors that have become idle. */
+const LOOK_MS = 100
+/** About the time that a thread needs to start, and to show what it does. */
+export const STALL_MS = 1000
+
+/** The room for one thread. Its executor sets the fields that can change. */
+export interface ThreadSlot {
+  readonly user: string
+  readonly claimant: ThreadClaimant | undefined
+  /** Of the work for which the thread was admitted. */
+  readonly depth: number
+  usedAt: number
+  /** The thread will soon end, and release its slot. */
+  isLeaving: boolean
+  /** Whether the thread starts, or runs a long method that waits for no other actor. */
+  isWorking: () => boolean
+  /** The depth of the deepest running method, if the thread only waits for other actors. Otherwise infinite. */
+  waitingDepth: () => number
+  readonly release: () => void
+}
+
+interface Waiter {
+  readonly claimant: ThreadClaimant | undefined
+  readonly admit: (slot: ThreadSlot) => void
+  readonly reject: (error: unknown) => void
+  user: string
+  depth: number
+}
+
+export class ThreadPool {
+  readonly #clock: Clock
+  readonly #size: number
+  readonly #slots = new Set<ThreadSlot>()
+  /** In the order of their arrival. */
+  readonly #waiters = new Set<Waiter>()
+  /** For each user with waiting work, the number of the latest admission of that user. */
+  readonly #lastTurns = new Map<string, number>()
+  readonly #nextLook: Debounce
+  #turns = 0
+  /** When a thread was last admitted, or work began to wait. */
+  #movedAt = 0
+
+  constructor(clock: Clock, size: number) {
+    this.#clock = clock
+    this.#size = size
+    this.#nextLook = new Debounce(clock, LOOK_MS, () => this.#look())
+  }
+
+  /** Whether {@link takeReserve} may be called. */
+  get hasReserve(): boolean {
+    return this.#slots.size < 2 * this.#size
+  }
+
+  /** For a reader, which is of no use unless it starts at once. */
+  takeReserve(user: string): ThreadSlot {
+    return this.#newSlot({ claimant: undefined, user, depth: 0 })
+  }
+
+  /**
+   * Resolves in the claimant's turn. Rejects with the reason of `signal`, or with NotNeeded. Without a claimant, the thread only
+   * runs a constructor, for which any other thread may be waiting. So it counts as the deepest.
+   */
+  take(claimant: ThreadClaimant | undefined, signal: AbortSignal | undefined): Promise<ThreadSlot> {
+    const { promise, resolve, reject } = Promise.withResolvers<ThreadSlot>()
+    const waiter: Waiter = { claimant, admit: resolve, reject, user: '', depth: Number.POSITIVE_INFINITY }
+    const abort = (): void => this.#refuse(waiter, signal?.reason)
+    if (signal?.aborted) return Promise.reject(signal.reason)
+    signal?.addEventListener('abort', abort)
+    this.#waiters.add(waiter)
+    // A look goes through all waiters, so a burst must not cause one for each.
+    if (this.#waiters.size === 1) {
+      this.#movedAt = this.#clock.now()
+      this.#look()
+    }
+    return promise.finally(() => signal?.removeEventListener('abort', abort))
+  }
+
+  stop(): void {
+    this.#nextLook.stop()
+  }
+
+  #look(): void {
+    for (const waiter of this.#waiters) this.#refresh(waiter)
+    for (let next = this.#next(); next !== undefined; next = this.#next()) this.#admit(next)
+    if (this.#waiters.size === 0) return this.#lastTurns.clear()
+    this.#nextLook.ask()
+    this.#passivateIdle()
+    if (this.#isStalled) for (const { claimant } of this.#waiters) claimant?.explainWait()
+  }
+
+  get #isStalled(): boolean {
+    return this.#clock.now() - this.#movedAt >= STALL_MS
+  }
+
+  /** Calls come and go while an actor waits, and a later one may be deeper than the first. */
+  #refresh(waiter: Waiter): void {
+    if (waiter.claimant === undefined) return
+    const demand = waiter.claimant.demand()
+    if (demand === undefined) this.#refuse(waiter, new NotNeeded())
+    else Object.assign(waiter, demand)
+  }
+
+  /** The waiter whose turn it is, among those that may start now [users-share-threads]. */
+  #next(): Waiter | undefined {
+    const slots = [...this.#slots]
+    const byUser = Map.groupBy(slots, ({ user }) => user)
+    const threadsOf = ({ user }: Waiter): number => byUser.get(user)?.length ?? 0
+    const lastTurnOf = ({ user }: Waiter): number => this.#lastTurns.get(user) ?? 0
+    const goesBefore = (a: Waiter, b: Waiter): boolean =>
+      (threadsOf(a) - threadsOf(b) || lastTurnOf(a) - lastTurnOf(b) || b.depth - a.depth) < 0
+    let next: Waiter | undefined
+    for (const waiter of this.#waiters)
+      if (
+        (next === undefined || goesBefore(waiter, next)) &&
+        this.#mayStart(waiter, slots, threadsOf(waiter))
+      )
+        next = waiter
+    return next
+  }
+
+  #mayStart({ depth }: Waiter, slots: readonly ThreadSlot[], threadsOfUser: number): boolean {
+    if (slots.length < this.#size) return true
+    const asDeep = slots.filter((slot) => slot.depth >= depth)
+    if (asDeep.length === 0) return true // [deeper-work-gets-a-thread]
+    const isShallowerNow = (slot: ThreadSlot): boolean => slot.waitingDepth() < Math.floor(depth)
+    if (!this.hasReserve) return this.#isStalled && asDeep.every(isShallowerNow) // [threads-are-bounded]
+    // Otherwise the workers of a pool that is full of controllers would run one at a time.
+    if (asDeep.length < this.#size / 2) return true
+    if (!this.#isStalled) return false
+    return threadsOfUser === 0 || !asDeep.some((slot) => slot.isLeaving || slot.isWorking()) // [stalled-pool-grows]
+  }
+
+  #admit(waiter: Waiter): void {
+    this.#waiters.delete(waiter)
+    this.#lastTurns.set(waiter.user, ++this.#turns)
+    this.#movedAt = this.#clock.now()
+    waiter.admit(this.#newSlot(waiter))
+  }
+
+  #refuse(waiter: Waiter, error: unknown): void {
+    if (this.#waiters.delete(waiter)) waiter.reject(error)
+  }
+
+  #newSlot({ claimant, user, depth }: Pick<Waiter, 'claimant' | 'user' | 'depth'>): ThreadSlot {
+    const slot: ThreadSlot = {
+      claimant,
+      user,
+      depth,
+      usedAt: this.#clock.now(),
+      isLeaving: false,
+      isWorking: () => true,
+      waitingDepth: () => Number.POSITIVE_INFINITY,
+      // The look comes later, because it calls other actors, and a thread may end in the middle of a step of its own actor.
+      release: () => {
+        this.#slots.delete(slot)
+        if (this.#waiters.size > 0) queueMicrotask(() => this.#look())
+      },
+    }
+    this.#slots.add(slot)
+    return slot
+  }
+
+  /** Makes room for all waiters, as far as actors are idle. The least recently used go first. */
+  #passivateIdle(): void {
+    const staying = [...this.#slots].filter(({ isLeaving }) => !isLeaving)
+    let excess = staying.length + this.#waiters.size - this.#size
+    for (const slot of staying.sort((a, b) => a.usedAt - b.usedAt)) {
+      if (excess <= 0) return
+      if (slot.claimant?.giveWay() !== true) continue
+      slot.isLeaving = true
+      excess--
+    }
+  }
+}

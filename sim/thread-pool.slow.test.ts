@@ -1,0 +1,169 @@
+// More actors need a thread than their peers have room for (node/modules/workers/thread-pool.ts).
+
+import { expect, test } from 'vitest'
+import { Actor } from '../node/api/actor.ts'
+import type { CallOptions } from '../node/api/call-options.ts'
+import type { ActorMesh } from './actor-mesh.ts'
+import { code, meshOf, watch } from './actor-stage.ts'
+import { SIM_ISOLATION } from './sim-thread.ts'
+
+const SIZE = 4
+
+/** The mesh of the running test, the names whose work has begun in it, and the most threads that one of its peers has had. */
+let at: ActorMesh
+let begun: string[]
+let mostThreads: number
+/** How many objects of `Task` were made. */
+let made: number
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => at.mesh.clock.set(ms, resolve))
+const namesOf = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, n) => `${prefix}${n}`)
+
+class Task extends Actor {
+  static readonly actorName = 'Ledger'
+  static readonly options = { isolation: SIM_ISOLATION, methods: { runs: { read: true } } }
+  override state = { runs: 0 }
+
+  constructor() {
+    super()
+    made++
+    mostThreads = Math.max(mostThreads, ...[...at.threads.values()].map(({ size }) => size))
+  }
+  runs(): number {
+    return this.state.runs
+  }
+  async work(ms: number): Promise<number> {
+    begun.push(this.context.name)
+    await sleep(ms)
+    return ++this.state.runs
+  }
+  /** The number of leaves of a tree of controllers. */
+  async control(depth: number, ms = 100): Promise<number> {
+    if (depth === 0) return this.work(ms)
+    const names = namesOf(`${this.context.name}-`, 2)
+    const counts = await Promise.all(
+      names.map((name) => this.context.actor(Task, name).control(depth - 1, ms)),
+    )
+    return counts[0]! + counts[1]!
+  }
+  /** Starts work that outlasts this call at each of the actors. */
+  async launch(names: readonly string[], method: 'work' | 'control', argument: number): Promise<void> {
+    await Promise.all(names.map((name) => this.context.actor(Task, name).later(method, argument)))
+  }
+  later(method: 'work' | 'control', argument: number): void {
+    this.context.actor(Task, this.context.name).send[method](argument)
+  }
+  post(names: readonly string[], ms: number): void {
+    for (const name of names) this.context.actor(Task, name).send.work(ms)
+  }
+  async meet(count: number): Promise<void> {
+    begun.push(this.context.name)
+    while (begun.length < count) await this.context.actor(Plain, 'barrier').pause(300)
+  }
+}
+
+class Plain extends Actor {
+  static readonly actorName = 'WideLedger'
+  static readonly options = { methods: { pause: { read: true } } }
+  pause(ms: number): Promise<void> {
+    return sleep(ms)
+  }
+}
+
+async function start(peers = 1): Promise<void> {
+  begun = []
+  mostThreads = 0
+  made = 0
+  at = await meshOf(peers, { types: [Task, Plain], limits: { threads: SIZE } })
+}
+
+const call = (name: string, method: string, args: unknown[], options: CallOptions = {}): Promise<unknown> =>
+  at.runtimes.get(at.head)!.call('Ledger', name, method, args, options)
+
+async function finish<Result>(calls: readonly Promise<Result>[], withinMs = 600_000): Promise<Result[]> {
+  const all = Promise.all(calls)
+  const progress = watch(all)
+  for (let ms = 0; ms < withinMs && !progress.settled; ms += 1000) await at.mesh.clock.run(1000)
+  expect(progress.settled).toBe(true)
+  return all
+}
+
+test('[threads-are-bounded]: tasks wait their turn for longer than a call may take, and idle actors give way', async () => {
+  await start()
+  const names = namesOf('t', 20)
+  expect(await finish(names.map((name) => call(name, 'work', [20_000])))).toEqual(names.map(() => 1))
+  expect(mostThreads).toBe(SIZE)
+  expect(await finish([call('t0', 'work', [0])])).toEqual([2])
+})
+
+test.each([
+  ['sends', (names: string[]) => call('boss', 'post', [names, 10_000])],
+  ['calls that leave work behind', (names: string[]) => call('boss', 'launch', [names, 'work', 10_000])],
+])('[threads-are-bounded]: also for %s', async (_, begin) => {
+  await start()
+  await finish([begin(namesOf('t', 24))])
+  await at.mesh.clock.run(120_000)
+  expect(begun).toHaveLength(24)
+  expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 1)
+})
+
+test.each([1, 3])(
+  '[deeper-work-gets-a-thread]: nested controllers fill the pools of %d peers',
+  async (peers) => {
+    await start(peers)
+    const names = namesOf('c', 10 * peers)
+    expect(await finish(names.map((name) => call(name, 'control', [2])))).toEqual(names.map(() => 4))
+    expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 2)
+  },
+)
+
+test('[deeper-work-gets-a-thread]: actors that were started as workers become controllers', async () => {
+  await start()
+  await finish([call('boss', 'launch', [namesOf('c', 16), 'control', 1])])
+  await at.mesh.clock.run(60_000)
+  expect(begun).toHaveLength(32)
+})
+
+test('[stalled-pool-grows]: more actors than the pool has threads meet at a barrier', async () => {
+  await start()
+  await finish(namesOf('m', SIZE + 3).map((name) => call(name, 'meet', [SIZE + 3])))
+})
+
+test('[users-share-threads]: the flood of one user holds another up for a moment only', async () => {
+  await start()
+  for (const name of namesOf('flood', 30)) watch(call(name, 'work', [60_000], { keyOwner: 'mallory' }))
+  await at.mesh.clock.run(5000)
+  await finish([call('small', 'work', [0], { keyOwner: 'ada' })], 3000)
+})
+
+test('a caller that gives up learns why it has waited, and no thread starts for its call', async () => {
+  await start()
+  const busy = namesOf('busy', SIZE).map((name) => call(name, 'work', [20_000]))
+  await at.mesh.clock.run(2000)
+  const late = call('late', 'work', [0], { timeoutMs: 5000 })
+  await finish([code(late)])
+  await expect(late).rejects.toThrow('it waits for a thread')
+  await finish(busy)
+  await at.mesh.clock.run(1000)
+  expect(made).toBe(SIZE)
+})
+
+test('more actors are watched than there are threads, and the pool comes to rest', async () => {
+  await start()
+  const names = namesOf('w', 3 * SIZE)
+  await finish(names.map((name) => call(name, 'work', [0])))
+  const seen = new Map<string, unknown>()
+  const runtime = at.runtimes.get(at.head)!
+  for (const name of names) {
+    const runs = runtime.provided.watch(runtime.appTarget('Ledger', name), 'runs', [], {})
+    runs.subscribe(({ value }) => seen.set(name, value))
+  }
+  await at.mesh.clock.run(5000)
+  await finish(names.map((name) => call(name, 'work', [0])))
+  await at.mesh.clock.run(5000)
+  const before = made
+  await at.mesh.clock.run(20_000)
+  expect([...seen.values()]).toEqual(names.map(() => 2))
+  expect(made).toBe(before)
+})
