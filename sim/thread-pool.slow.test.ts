@@ -112,9 +112,9 @@ test.each([1, 3])(
   '[deeper-work-gets-a-thread]: nested controllers fill the pools of %d peers',
   async (peers) => {
     await start(peers)
-    const names = namesOf('c', 10 * peers)
-    expect(await finish(names.map((name) => call(name, 'control', [2])))).toEqual(names.map(() => 4))
-    expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 2)
+    const names = namesOf('c', 6 * peers)
+    expect(await finish(names.map((name) => call(name, 'control', [4])))).toEqual(names.map(() => 16))
+    expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 4)
   },
 )
 
