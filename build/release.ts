@@ -35,6 +35,7 @@ step('git', 'clone', '--quiet', ROOT, '.')
 step('bash', '.ci/run', '--night')
 step('npm', 'run', 'test:package')
 step('git', 'checkout', '--quiet', '.') // That has written its table into a document.
+step('npm', 'run', 'test:containers')
 step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT)
 
 process.stdout.write(`

@@ -27,6 +27,28 @@ services:
     tmpfs: [/tmp]
     cap_drop: [ALL]
 
+  # Runs a command with the code of this folder, beside the running app:
+  #
+  #   docker compose run --rm --build mesh dash --port 8081
+  #   docker compose run --rm --build mesh check mesh.ts
+  mesh:
+    build: .
+    profiles: [commands]
+    entrypoint: [mesh]
+    # The dashboard listens only on loopback, which a published port would not reach.
+    network_mode: host
+    env_file:
+      - { path: .env, required: false }
+    environment:
+      # For "mesh check", the app writes a backup there.
+      TMPDIR: /data
+    volumes:
+      - data:/data
+    healthcheck: { disable: true }
+    init: true
+    read_only: true
+    cap_drop: [ALL]
+
 volumes:
   data:
   archive:

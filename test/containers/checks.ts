@@ -1,0 +1,114 @@
+// What is asked of a deployment, whichever engine runs it.
+
+import { strict as assert } from 'node:assert'
+import { randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { EXIT } from '../../cli/helpers/exit-codes.ts'
+import { ROOT } from '../package/install.ts'
+import { BROKEN, NEW, NEW_TEXT } from './images.ts'
+import { type Machine, until } from './lab.ts'
+import type { Tally } from './visitors.ts'
+
+/** The load begins this long before an action, and ends this long after it. */
+const MARGIN_MS = 5000
+const SHOWN_FAILURES = 10
+
+export const report = (line: string): void => void process.stdout.write(`${line}\n`)
+
+export const shipped = (file: string): string => readFileSync(join(ROOT, 'docs/operating', file), 'utf8')
+
+/** Returns a command after making sure that production.md has it, so that what runs here is what operators are told. */
+export function documented(command: string): string {
+  for (const line of command.split('\n'))
+    assert(shipped('production.md').includes(line.trim()), `production.md does not say: ${line.trim()}`)
+  return command
+}
+
+/** An app, as its visitors reach it from the operator's machine. */
+export class Site {
+  readonly #operator: Machine
+  readonly #origin: string
+
+  constructor(operator: Machine, origin: string) {
+    this.#operator = operator
+    this.#origin = origin
+  }
+
+  #get(path: string): Promise<string> {
+    return this.#operator.run(`curl --silent --show-error --fail --max-time 10 ${this.#origin}${path}`)
+  }
+
+  /** Also leaves a stored state, for `mesh check`. */
+  async untilServed(): Promise<void> {
+    await until('the app takes a note', () => this.#get(`/mesh/Board/ideas/add --data '["A game"]'`))
+  }
+
+  async expectNewRelease(): Promise<void> {
+    const script = /src="(.+?)"/.exec(await this.#get('/'))![1]!
+    assert((await this.#get(script)).includes(NEW_TEXT), 'the page is still the old one')
+    assert((await this.#get('/mesh/Board/ideas/view')).includes(NEW_TEXT), 'the class is still the old one')
+  }
+
+  /** An action of the operator, which no visitor may notice. */
+  planned(title: string, action: () => Promise<unknown>): Promise<void> {
+    return this.#underLoad(title, action, ({ failures }) => failures.length === 0)
+  }
+
+  /** A fault, which may fail the requests that it meets. */
+  unplanned(title: string, action: () => Promise<unknown>): Promise<void> {
+    return this.#underLoad(title, action, () => true)
+  }
+
+  /** A bad tally fails the command only at its end, since the later steps are still worth seeing. */
+  async #underLoad(title: string, action: () => Promise<unknown>, accepts: (tally: Tally) => boolean) {
+    const stopFile = randomUUID()
+    const start = Date.now()
+    const [printed] = await Promise.all([
+      this.#operator.run(`${process.execPath} ${import.meta.dirname}/visitors.ts ${this.#origin} ${stopFile}`),
+      sleep(MARGIN_MS)
+        .then(action)
+        .then(() => sleep(MARGIN_MS))
+        .finally(() => this.#operator.write(stopFile, '')),
+    ])
+    const tally: Tally = JSON.parse(printed)
+    const { calls, pageLoads, failures, longest, lost, doubled } = tally
+    const isOk = lost === 0 && doubled === 0 && accepts(tally)
+    if (!isOk) process.exitCode = 1
+    report(`${isOk ? 'ok    ' : 'FAILED'} ${title}, in ${Math.round((Date.now() - start) / 1000)} s`)
+    report(
+      `       ${calls} calls and ${pageLoads} page loads: ${failures.length} failed, ${lost} lost, ${doubled} doubled. The longest request took ${longest.ms} ms, in second ${longest.second}`,
+    )
+    for (const failure of failures.slice(0, SHOWN_FAILURES)) report(`       ${failure}`)
+  }
+}
+
+/** `printed` reads the output of `mesh dash`, whose address must work on `machine`. */
+export async function expectDashboard(machine: Machine, printed: () => string): Promise<void> {
+  let url: string | undefined
+  await until('the dashboard answers', async () => {
+    url = /http:\/\/127\S+/.exec(printed())?.[0]
+    assert(url, printed())
+    await machine.run(`curl --fail ${url}`)
+  })
+  await machine.run(`curl --fail ${url}lib/preact.js`)
+  assert.match(await machine.run(`curl --fail ${url}v1/status`), /meshId/)
+  report('ok     the dashboard opens')
+}
+
+/** `check` runs `mesh check` with an image. */
+export async function expectReleaseCheck(check: (image: string) => Promise<string>): Promise<void> {
+  await assert.rejects(check(BROKEN), { code: EXIT.unfit, message: /a broken migration/ })
+  assert.match(await check(NEW), /Tried [1-9]/)
+  report('ok     "mesh check" refuses a broken image, and accepts the new one')
+}
+
+/** `mesh` runs a command beside a peer. A lost machine must leave no warning behind once it is replaced. */
+export async function untilWhole(mesh: (args: string) => Promise<string>): Promise<void> {
+  await mesh('wait --for members=3,replicas-ok --timeout 5m')
+  await until('no warning is left', async () => {
+    const { warnings } = JSON.parse(await mesh('status --json'))
+    assert.deepEqual(warnings, [])
+  })
+}

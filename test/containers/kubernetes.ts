@@ -1,0 +1,95 @@
+// The shipped manifests in a cluster of three nodes. The visitors use the service `web` directly, so no Ingress hides a failure.
+
+import { strict as assert } from 'node:assert'
+import {
+  documented,
+  expectDashboard,
+  expectReleaseCheck,
+  report,
+  Site,
+  shipped,
+  untilWhole,
+} from './checks.ts'
+import { startControlPlane, startNode } from './cluster.ts'
+import { type Images, NEW } from './images.ts'
+import { type Lab, until } from './lab.ts'
+
+export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
+  const operator = await lab.operator()
+  await startControlPlane(operator)
+  const [first, second, third] = await Promise.all([
+    startNode(lab, operator, 1, images),
+    startNode(lab, operator, 2, images),
+    startNode(lab, operator, 3, images),
+  ])
+  const field = (resource: string, path: string) => operator.run(`kubectl get ${resource} -o 'jsonpath={${path}}'`)
+  const podOn = (node: string) => field(`pods --field-selector spec.nodeName=${node}`, '.items[0].metadata.name')
+  const rolledOut = () => operator.run(documented('kubectl rollout status statefulset mesh'))
+
+  for (const file of ['kubernetes.yaml', 'check-pod.json']) operator.write(file, shipped(`deploy/${file}`))
+  await operator.run(
+    documented(`
+      (umask 077; openssl rand -hex 32 > mesh.secret)
+      kubectl create secret generic mesh --from-file=mesh.secret
+      kubectl create secret generic mesh-env --from-literal=PROXIES=1
+      kubectl apply -f kubernetes.yaml`),
+  )
+  await rolledOut()
+  const site = new Site(operator, `http://${await field('service web', '.spec.clusterIP')}`)
+  await site.untilServed()
+  report('ok     three pods found a mesh')
+  const lastingPod = await podOn(first.name)
+  const mesh = (args: string) => operator.run(`kubectl exec ${lastingPod} -- mesh ${args}`)
+
+  // `script` provides the terminal, without which Ctrl-C would not reach the dashboard.
+  const dash = documented('kubectl exec -it mesh-0 -- mesh dash --port 8081')
+  const printed = operator.start('dash', `until [ -e ctrl-c ]; do sleep 1; done | script --quiet --command '${dash}' /dev/null`)
+  operator.start('port-forward', documented('kubectl port-forward mesh-0 8081'))
+  await expectDashboard(operator, printed)
+
+  await expectReleaseCheck((image) =>
+    operator.run(
+      documented(
+        'kubectl run mesh-check --image=my-mesh:2 --rm --attach --restart=Never --override-type=strategic --overrides="$(cat check-pod.json)"',
+      ).replace(NEW, image),
+    ),
+  )
+
+  await site.planned('a roll-out of a new page and a new class', async () => {
+    await operator.run(documented('kubectl set image statefulset/mesh mesh=my-mesh:2'))
+    await rolledOut()
+  })
+  await site.expectNewRelease()
+
+  await site.planned('a node is drained, and returns', async () => {
+    const drain = documented('kubectl drain NODE --ignore-daemonsets --delete-emptydir-data')
+    await operator.run(drain.replace('NODE', second.name))
+    await assert.rejects(operator.run(`${drain.replace('NODE', third.name)} --timeout 10s`), /disruption budget/)
+    for (const { name } of [second, third])
+      await operator.run(documented('kubectl uncordon NODE').replace('NODE', name))
+    await rolledOut()
+  })
+
+  await site.unplanned('a container is killed', async () => {
+    const pod = `pod ${await podOn(second.name)}`
+    const container = await field(pod, '.status.containerStatuses[0].containerID')
+    await second.run(`ctr --namespace k8s.io tasks kill --signal KILL ${container.replace('containerd://', '')}`)
+    await until('it has restarted', async () => (await field(pod, '.status.containerStatuses[0].restartCount')) !== '0')
+    await rolledOut()
+    await untilWhole(mesh)
+  })
+
+  await startNode(lab, operator, 4, images)
+  await site.unplanned('a node is lost with its disk, and one with a new address replaces it', async () => {
+    const pod = await podOn(third.name)
+    await operator.run(`ip link set ${third.name} down`)
+    await third.end()
+    const commands = documented(`
+      kubectl delete node NODE
+      kubectl delete pvc data-mesh-2 --wait=false
+      kubectl delete pod mesh-2 --force --ignore-not-found`)
+    await operator.run(commands.replace('NODE', third.name).replaceAll('mesh-2', pod))
+    await rolledOut()
+    await untilWhole(mesh)
+  })
+}

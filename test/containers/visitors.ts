@@ -1,0 +1,113 @@
+// `node visitors.ts <origin> <file>`: uses the starter until the file exists, and then prints a `Tally` as JSON.
+// The visitors are as plain as curl and a browser. They repeat nothing, since a retry would hide a request that has failed.
+
+import { randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { Agent, type IncomingMessage, request } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+export interface Tally {
+  readonly calls: number
+  readonly pageLoads: number
+  /** Each with the second in which its request began. */
+  readonly failures: readonly string[]
+  readonly longest: { readonly ms: number; readonly second: number }
+  /** Answered calls whose note is missing, or has another ID than the answer. */
+  readonly lost: number
+  /** Calls whose note is there more than once, whether they were answered or not. */
+  readonly doubled: number
+}
+
+const CALLS_PER_SECOND = 20
+const CALLS_PER_PAGE_LOAD = 5
+/** Each has a budget of its own. */
+const VISITORS = 40
+const BOARDS_AT_ONCE = 20
+/** Fewer than a board keeps, so that each call can be looked up in the end. */
+const NOTES_PER_BOARD = 50
+/** Longer than the gateway waits for an actor. */
+const TIMEOUT_MS = 40_000
+
+const [origin, stopFile] = process.argv.slice(2)
+const run = randomUUID()
+const start = performance.now()
+/** With a timeout, the agent heeds the server's `Keep-Alive` header. */
+const keptAlive = new Agent({ keepAlive: true, timeout: TIMEOUT_MS })
+
+const failures: string[] = []
+let longest = { ms: 0, second: 0 }
+/** For each board, the texts that were sent, with the IDs in their answers. */
+const boards = new Map<string, Map<string, number | undefined>>()
+
+/** Resolves with the body, or with undefined after a failure. Every other visitor opens a connection for each request. */
+async function send(visitor: number, path: string, args?: readonly unknown[]): Promise<string | undefined> {
+  const began = performance.now()
+  const second = Math.floor((began - start) / 1000)
+  const address = `10.0.1.${1 + visitor}`
+  const options = {
+    method: args ? 'POST' : 'GET',
+    localAddress: address,
+    // Where there is no proxy, this header stands for that of an Ingress.
+    headers: { 'x-forwarded-for': address },
+    agent: visitor % 2 === 0 && keptAlive,
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  }
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) =>
+      request(origin + path, options, resolve)
+        .on('error', reject)
+        .end(JSON.stringify(args)),
+    )
+    const body = await text(response)
+    if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${body.slice(0, 200).trim()}`)
+    return body
+  } catch (error) {
+    failures.push(`second ${second}: ${args ? 'a call' : `GET ${path}`}: ${(error as Error).message}`)
+    return undefined
+  } finally {
+    const ms = Math.round(performance.now() - began)
+    if (ms > longest.ms) longest = { ms, second }
+  }
+}
+
+async function addNote(n: number): Promise<void> {
+  const generation = Math.floor(n / (BOARDS_AT_ONCE * NOTES_PER_BOARD))
+  const board = `/mesh/Board/${run}-${generation}-${n % BOARDS_AT_ONCE}`
+  const notes = boards.get(board) ?? new Map()
+  boards.set(board, notes)
+  const answer = await send(n % VISITORS, `${board}/add`, [`note ${n}`])
+  notes.set(`note ${n}`, answer && Number(answer))
+}
+
+/** The files are asked for by other visitors than the HTML, because a browser opens further connections for them. */
+async function loadPage(n: number): Promise<void> {
+  const html = await send(n % VISITORS, '/')
+  if (html === undefined) return
+  const files = html.match(/(?<=")\/assets\/[^"]+/g) ?? []
+  if (files.length === 0) failures.push(`a page has no script: ${html}`)
+  await Promise.all(files.map((file, index) => send((n + 1 + index) % VISITORS, file)))
+}
+
+const requests: Promise<void>[] = []
+let calls = 0
+let pageLoads = 0
+for (; !existsSync(stopFile!); await sleep(1000 / CALLS_PER_SECOND)) {
+  requests.push(addNote(calls++))
+  if (calls % CALLS_PER_PAGE_LOAD === 0) requests.push(loadPage(pageLoads++))
+}
+await Promise.all(requests)
+
+let lost = 0
+let doubled = 0
+for (const [n, [board, sent]] of [...boards].entries()) {
+  const view = await send(n % VISITORS, `${board}/view`, [])
+  if (view === undefined) throw new Error(`${board} cannot be checked: ${failures.at(-1)}`)
+  const notes: readonly { readonly id: number; readonly text: string }[] = JSON.parse(view).notes
+  for (const [text, id] of sent) {
+    const found = notes.filter((note) => note.text === text)
+    if (id !== undefined && !found.some((note) => note.id === id)) lost++
+    if (found.length > 1) doubled++
+  }
+}
+process.stdout.write(JSON.stringify({ calls, pageLoads, failures, longest, lost, doubled } satisfies Tally))
