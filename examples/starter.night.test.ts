@@ -149,5 +149,5 @@ test('--no-install only writes, and --json prints nothing but JSON', LONG, async
   const { printed } = await init('written --no-install --use yarn --json 2>/dev/null').ended
   expect(JSON.parse(printed)).toEqual({ folder: join(folder, 'written'), manager: 'yarn', installed: false })
   expect(read('written/yarn.lock')).toBe('')
-  expect(read('written/Dockerfile')).toMatch(/^RUN npx .*yarn install && yarn run build/m)
+  expect(read('written/Dockerfile')).toMatch(/^RUN npx .*yarn run build/m)
 })

@@ -8,12 +8,25 @@ RUN apt-get update && apt-get install -y --no-install-recommends libatomic1 && r
 RUN install -d -o node -g node -m 700 /data /archive
 WORKDIR /app
 
-FROM base AS build
-# This includes vendor/, from which actor-mesh is installed.
+# This stage gets none of the app's code, so an edit installs nothing again. Copy here what else your installation reads.
+FROM base AS packages
+COPY package*.json .npmrc* ./
+COPY vendor vendor
+RUN npm install
+
+FROM packages AS production-packages
+# --omit=dev would keep Vite, because it is also an optional peer of actor-mesh.
+RUN npm pkg delete devDependencies && npm prune
+# Native packages bring binaries for every system, and for the runtime Bare. The image needs those for its own processor.
+RUN find node_modules -regextype posix-extended -regex '.*/prebuilds/(android|darwin|ios|linux|win32)-.*' \
+  \( ! -path "*/prebuilds/linux-*$(node -p process.arch)*" -o -name '*musl*' -o -name '*.bare' \) -prune -exec rm -r {} +
+
+FROM packages AS build
 COPY . .
-RUN npm install && npm run build && npm prune --omit=dev
+RUN npm run build && rm -rf node_modules vendor/*.tgz .npmrc
 
 FROM base
+COPY --from=production-packages /app/node_modules node_modules
 COPY --from=build /app .
 ENV NODE_ENV=production MESH_DATA_DIR=/data PATH=/app/node_modules/.bin:$PATH
 # The user "node", as a number, so that Kubernetes can tell that it is not root.

@@ -23,10 +23,25 @@ const FILES_FOR: Readonly<Record<Manager, Files>> = {
   yarn: { 'yarn.lock': '', '.yarnrc.yml': 'nodeLinker: node-modules\n' },
 }
 
-/** What replaces npm's steps in the Dockerfile, so that the image follows the app's lockfile. Node's image has only npm for sure. */
-const BUILD_WITH: Readonly<Partial<Record<Manager, string>>> = {
-  pnpm: 'npx --yes --package=pnpm@12 --call="pnpm install && pnpm run build && CI=true pnpm prune --prod"',
-  yarn: 'npx --yes --package=@yarnpkg/cli-dist@4 --call="yarn install && yarn run build && yarn workspaces focus --production"',
+/** Node's image has only npm for sure. */
+const PNPM = 'npx --yes pnpm@12'
+const YARN = 'npx --yes --package=@yarnpkg/cli-dist@4 yarn'
+
+/** What replaces npm's files and steps in the Dockerfile, so that the image follows the app's lockfile. */
+const IN_DOCKERFILE: Readonly<Record<Manager, Readonly<Record<string, string>>>> = {
+  npm: {},
+  pnpm: {
+    'package*.json': 'package.json pnpm-*.yaml',
+    'npm install': `${PNPM} install`,
+    'npm prune': `${PNPM} install --no-frozen-lockfile`,
+    'npm run': `${PNPM} run`,
+  },
+  yarn: {
+    'package*.json': 'package.json yarn.lock .yarnrc.yml',
+    'npm install': `${YARN} install`,
+    'npm prune': `${YARN} install`,
+    'npm run': `${YARN} run`,
+  },
 }
 
 const ROOT = fileURLToPath(PACKAGE_ROOT)
@@ -34,6 +49,12 @@ const STARTER = join(ROOT, 'starter')
 
 const textOf = (file: string): string => readFileSync(join(STARTER, file), 'utf8')
 const manifestIn = (folder: string) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+
+export const dockerfileFor = (manager: Manager): string =>
+  Object.entries(IN_DOCKERFILE[manager]).reduce(
+    (text, [ofNpm, own]) => text.replace(ofNpm, own),
+    textOf('Dockerfile'),
+  )
 
 /** The contents by their paths. `bringsNode`: the app installs a Node.js for its scripts. */
 export async function starterFiles(name: string, manager: Manager, bringsNode: boolean): Promise<Files> {
@@ -57,7 +78,7 @@ export async function starterFiles(name: string, manager: Manager, bringsNode: b
     ...Object.fromEntries(copied),
     ...FILES_FOR[manager],
     'README.md': textOf('README.md').replace(/(?<=^ *)npm\b/gm, manager),
-    Dockerfile: textOf('Dockerfile').replace(/(?<=^RUN )npm .*/m, (steps) => BUILD_WITH[manager] ?? steps),
+    Dockerfile: dockerfileFor(manager),
     'package.json': `${JSON.stringify(manifest, null, 2)}\n`,
     [tarball]: await tarballOf(ROOT, { builds: existsSync(join(ROOT, 'build/main.ts')) }),
   }

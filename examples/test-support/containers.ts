@@ -3,7 +3,7 @@
 
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readFileSync, renameSync } from 'node:fs'
+import { cpSync, globSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join, matchesGlob, relative } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, vi } from 'vitest'
@@ -41,6 +41,7 @@ export interface Machine {
 }
 
 const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
+const WHOLE = { recursive: true, verbatimSymlinks: true }
 
 /** Builds the Dockerfile of `context` below `scratch`. The RUN steps before WORKDIR would change the system, and are left out. */
 export async function buildImage(context: string, scratch: string): Promise<Image> {
@@ -56,11 +57,21 @@ export async function buildImage(context: string, scratch: string): Promise<Imag
   for (const line of linesOf('Dockerfile')) {
     const [instruction, ...words] = line.split(/ +/)
     const list = (): string[] => JSON.parse(line.slice(line.indexOf('[')))
-    if (instruction === 'FROM') image = { ...image, folder: join(scratch, words[2] ?? 'final') }
-    else if (instruction === 'WORKDIR') workdir = words[0]
-    else if (line === 'COPY . .') cpSync(context, image.folder, { recursive: true, filter: isCopied })
-    else if (line === `COPY --from=build ${workdir} .`) renameSync(join(scratch, 'build'), image.folder)
-    else if (instruction === 'RUN') {
+    if (instruction === 'FROM') {
+      image = { ...image, folder: join(scratch, words[2] ?? 'final') }
+      if (workdir === undefined) mkdirSync(image.folder, { recursive: true })
+      else cpSync(join(scratch, words[0]!), image.folder, WHOLE)
+    } else if (instruction === 'WORKDIR') workdir = words[0]
+    else if (line.startsWith('COPY --from=')) {
+      const stage = join(scratch, words[0]!.replace('--from=', ''))
+      cpSync(words[1]!.replace(workdir!, stage), join(image.folder, words[2]!), WHOLE)
+    } else if (instruction === 'COPY') {
+      const target = words.at(-1)!
+      for (const source of globSync(words.slice(0, -1), { cwd: context })) {
+        const to = join(image.folder, target, target.endsWith('/') ? source : '')
+        cpSync(join(context, source), to, { ...WHOLE, filter: isCopied })
+      }
+    } else if (instruction === 'RUN') {
       const options = { cwd: image.folder, env: { ...process.env, PATH, NODE_ENV: undefined } }
       if (workdir !== undefined) await run('sh', ['-c', words.join(' ')], options)
     } else if (instruction === 'ENV') {
