@@ -60,7 +60,7 @@ async function send(visitor: number, path: string, args?: readonly unknown[]): P
         .end(JSON.stringify(args)),
     )
     const body = await text(response)
-    if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${body.slice(0, 200).trim()}`)
+    if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${body.replace(/\s+/g, ' ').slice(0, 200)}`)
     return body
   } catch (error) {
     failures.push(`second ${second}: ${args ? 'a call' : `GET ${path}`}: ${(error as Error).message}`)
