@@ -268,6 +268,7 @@ export class ActorLog implements RecordSource {
     this.#stateBytes = contents.bytes ?? 0
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
     this.#chain = contents.chain ?? new Chain(0)
+    if (contents.endsWithRewrite) this.#rewrite = { sequence, isRepeated: true }
     this.#end = new ChainEnd(written)
     if (written?.epoch === options.life.epoch && options.baseOf?.(written)) this.#journal = written.journal
   }
@@ -540,9 +541,10 @@ export class ActorLog implements RecordSource {
     if (this.#absence === undefined) this.#changedAt = sequence
     this.#version = version
     this.#init = init
-    this.#rewrite = undefined
     this.#revision++
     if (patches === undefined || this.#isSmall) {
+      // Otherwise each deployment would add two states of a model in training to the history.
+      this.#rewrite = this.#rewrite?.isRepeated ? { sequence, isRepeated: true } : undefined
       this.#copies.replace(state)
       this.#push({ sequence, kind: 'snapshot' })
     } else {

@@ -59,6 +59,8 @@ export interface ReplayedActor extends StateAndInit, Pick<Tags, 'absence' | 'end
   readonly wakeAt?: number | undefined
   /** The last record is known to hold a call's change, so the actor had started [proven-start-skips-check]. */
   readonly endsWithCall: boolean
+  /** The last change of the state has the tag {@link Tags.isRewrite}. */
+  readonly endsWithRewrite: boolean
   /** Approximate size of the encoded state. */
   readonly bytes: number
   /** The weight of the records that were read, which decides when the next snapshot is due. */
@@ -131,6 +133,7 @@ export function* replaying(
   const { entry: last } = records.at(-1) ?? first
   let { kind } = last
   let endsWithCall = isWrittenForCall(first.entry)
+  let endsWithRewrite = first.entry.tags?.isRewrite === true
   for (const record of records)
     for (const [sequence, delta, size] of unfolded(record.entry, record.body)) {
       chain.add(1, size)
@@ -144,6 +147,7 @@ export function* replaying(
       if (patch !== undefined) {
         chain.willPatch(state, patch, delta.patches.length)
         state = patched(state, patch) as object
+        endsWithRewrite = false
       }
       fields = delta.fields ?? fields
       for (const call of delta.calls) calls.settle(call, sequence)
@@ -172,6 +176,7 @@ export function* replaying(
     endedAt: last.tags?.endedAt,
     changedAt: last.tags?.changedAt,
     endsWithCall,
+    endsWithRewrite,
     bytes,
     chain,
   }

@@ -170,6 +170,20 @@ test('a large change of a part of the state writes only that part, and only repe
   ])
 })
 
+test('the first checkpoint after a failover is tagged too, so the history keeps no state for each failover', async () => {
+  const { mesh, host, model } = await stage(Model, 2 * MB)
+  for (const value of [1, 2]) await mesh.await(model.fillAll(value))
+  mesh.crash(host)
+  await mesh.await(model.fillAll(3))
+  const next = mesh.hostOf('Model/m')!
+  const { store } = [...mesh.peers.values()].find(({ id }) => id === next)!
+  const snapshots = []
+  for (const { key } of mesh.journalsOf(next))
+    for (const block of await mesh.await(store.read(key, 0, await mesh.await(store.length(key)), 8 * MB)))
+      snapshots.push(...readHeader(block).filter(({ kind }) => kind === 'snapshot'))
+  expect(new Set(snapshots.map(({ tags }) => tags?.isRewrite))).toEqual(new Set([true]))
+})
+
 test('a crash in the middle of a checkpoint leaves the one before, and the training ends as without it', async () => {
   const { mesh, host, model } = await stage(Model, 8 * MB)
   const trained = model.train(3)
