@@ -3,7 +3,9 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { Agent, request } from 'node:http'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
@@ -20,10 +22,10 @@ const GATEWAY = `export const gateway = defineGateway({
   actors: (expose) => ({ doors: expose(Door, { allow: () => true, methods: { look: [], open: [] } }) }),
 })`
 
-function start(module: string) {
+function start(module: string, ...more: string[]) {
   const cwd = tempDir()
   writeFileSync(join(cwd, 'actors.mjs'), module)
-  const flags = ['--data-dir', 'data', '--actors', 'actors.mjs', '--http', '0']
+  const flags = ['--data-dir', 'data', '--actors', 'actors.mjs', '--http', '0', ...more]
   const child = spawn(process.execPath, [join(import.meta.dirname, '../bin/mesh.mjs'), 'node', ...flags], {
     cwd,
   })
@@ -41,7 +43,7 @@ function start(module: string) {
         if (found) resolve(found[1]!)
       })
   })
-  return { child, url, ended: closed.then(([code]) => ({ code, printed })) }
+  return { child, dataDir: join(cwd, 'data'), url, ended: closed.then(([code]) => ({ code, printed })) }
 }
 
 test('it serves the gateway of its module, with a PublicError from a worker, and stops with an open stream', async () => {
@@ -51,6 +53,47 @@ test('it serves the gateway of its module, with a PublicError from a worker, and
   const events = await fetch(`${await url}/doors/front/look`, { headers: { accept: 'text/event-stream' } })
   child.kill('SIGTERM')
   expect(await events.text()).toMatch(/"shut".*UNAVAILABLE/s)
+  expect((await ended).code).toBe(0)
+})
+
+const COUNTER = `import { setTimeout as sleep } from 'node:timers/promises'
+import { Actor } from 'actor-mesh'
+import { defineGateway } from 'actor-mesh/http'
+export class Counter extends Actor {
+  state = { count: 0 }
+  add() { return ++this.state.count }
+  onDeactivate() { return sleep(300) }
+}
+export const gateway = defineGateway({
+  // The request has been accepted for a while when it calls its actor.
+  user: () => sleep(100, { id: crypto.randomUUID() }),
+  actors: (expose) => ({ counters: expose(Counter, { allow: () => true, methods: { add: [] } }) }),
+})`
+
+test.each([
+  ['SIGTERM', []],
+  ['mesh leave', []],
+  ['mesh leave', ['--processes', '2']],
+  ['SIGTERM', ['--processes', '2']],
+])('at %s %j, each request is answered or finds the port closed', async (how, flags) => {
+  const { child, dataDir, url, ended } = start(COUNTER, ...flags)
+  const address = `${await url}/counters/a/add`
+  // Like a proxy, it keeps its connections, and repeats nothing.
+  const agent = new Agent({ keepAlive: true })
+  onTestFinished(() => agent.destroy())
+  const post = () =>
+    new Promise((resolve) =>
+      request(address, { method: 'POST', agent }, (response) => resolve(response.resume().statusCode))
+        .on('error', (error: NodeJS.ErrnoException) => resolve(error.code))
+        .end(),
+    )
+  await Promise.all(Array.from({ length: 20 }, post))
+
+  const stopping = how === 'SIGTERM' ? child.kill(how) : cli(['leave', '--data-dir', dataDir])
+  const outcomes = []
+  for (; child.exitCode === null; await sleep(20)) outcomes.push(post())
+  await stopping
+  expect(new Set(await Promise.all(outcomes))).toEqual(new Set([200, 'ECONNREFUSED']))
   expect((await ended).code).toBe(0)
 })
 

@@ -7,6 +7,7 @@ import { archiveIn, inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapt
 import { readSecret } from '../node/adapters/secret-files.ts'
 import type { ArchiveOptions } from '../node/api/archive.ts'
 import { asServer } from '../node/api/as-server.ts'
+import type { Drainable } from '../node/api/before-leave.ts'
 import { CLOSE } from '../node/api/close.ts'
 import type { MeshNode } from '../node/api/node.ts'
 import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
@@ -74,7 +75,7 @@ export const nodeCommand: CommandSpec = {
   summary: 'Run a peer: found a mesh, or join one.',
   details: `With an empty data directory and nothing to join, the peer founds a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Identical machines all get --join, --secret-file and --expect. Started again with its data directory, it comes back to its mesh and needs neither.
 
-Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
+Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
   options: (command) => {
     command
       .option(
@@ -124,7 +125,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       )
       .option(
         '--leave-timeout <duration>',
-        'time for running calls and the hand-over when the peer stops (default: 5s)',
+        'when the peer stops: time for the requests of --http, and again for running calls and the hand-over (default: 5s)',
         (text) => parseDuration(text, '--leave-timeout'),
       )
       .option(
@@ -230,7 +231,7 @@ async function runNode(
   const node = await run.services
     .createNode(asServer({ ...wanted, logger: log.library, actors: {}, ...app }))
     .finally(unlisten)
-  const gateway = await serve?.(node, log.command).catch(async (error: unknown) => {
+  const gateway = await serve?.(node as MeshNode & Drainable, log.command).catch(async (error: unknown) => {
     await node[CLOSE]()
     throw error
   })

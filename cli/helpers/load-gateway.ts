@@ -3,6 +3,8 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { dirname, join, resolve, sep } from 'node:path'
+import { closeServer } from '../../node/adapters/requests.ts'
+import { BEFORE_LEAVE, type Drainable } from '../../node/api/before-leave.ts'
 import type { Logger } from '../../node/api/logger.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import type { App } from '../../node/kernel/type/actors-module.ts'
@@ -11,7 +13,10 @@ import { type GatewayOptions, settingsOf } from '../../node/web/http/options.ts'
 import { servePage } from '../../node/web/http/page.ts'
 import { ActorsModuleError, UsageError } from './errors.ts'
 
-type Serve = (node: MeshNode, log: Logger) => Promise<{ readonly url: string; close(): Promise<void> }>
+type Serve = (
+  node: MeshNode & Drainable,
+  log: Logger,
+) => Promise<{ readonly url: string; close(): Promise<void> }>
 
 /** Checks --page, and returns its absolute path. `dataDir` has secrets, and need not exist yet. */
 export function pageFolder(
@@ -46,12 +51,17 @@ export async function loadGateway(
       '--http: the module of --actors describes no gateway; write: export const gateway = defineGateway({ user, actors }), and give it to defineMesh if you use that',
     )
   const { path } = settingsOf(options)
-  const { createGateway } = await import('../../node/web/http/gateway.ts')
+  const [{ gatewayOver }, { GatewayGuard }] = await Promise.all([
+    import('../../node/web/http/gateway.ts'),
+    import('../../node/web/http/guard.ts'),
+  ])
   return async (node, log) => {
     const onError = (err: unknown): void => log.error({ err }, 'a request to the gateway has failed')
-    const gateway = createGateway(node, { onError, ...options })
+    const guard = new GatewayGuard(node, settingsOf({ onError, ...options }))
+    const gateway = gatewayOver(() => guard)
     const server = createServer(servePage(page))
     gateway.attach(server)
+    node[BEFORE_LEAVE](() => Promise.all([guard.seats.drain(), closeServer(server)]))
     return {
       url: `${await listenAt(server, place)}${path}`,
       async close() {

@@ -216,7 +216,8 @@ export async function joinPrimary(io: Io): Promise<OwnWorker> {
     ...order,
     up(node, log) {
       const stopping = next<StopOrder>('stop').then(({ stop }) =>
-        untilLast(node, stop, order.options.settings!.leaveTimeoutMs!),
+        // The others have that time for their requests, and again for their actors.
+        untilLast(node, stop, 2 * order.options.settings!.leaveTimeoutMs!),
       )
       node.on('warning', ({ code }) => code === 'DATA_DIR_GONE' && tell('gone'))
       tell('up')

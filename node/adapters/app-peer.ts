@@ -2,6 +2,7 @@
 // So an edit takes the path of every deployment, and needs no rules of its own.
 
 import { asServer } from '../api/as-server.ts'
+import type { Drainable } from '../api/before-leave.ts'
 import { CLOSE } from '../api/close.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import type { ServicesOption } from '../api/services.ts'
@@ -22,7 +23,7 @@ const NO_GATEWAY: GatewayOptions = {
 
 export class AppPeer {
   /** Its `leave` and `CLOSE` wait for a replacement that is under way. */
-  readonly node: MeshNode
+  readonly node: MeshNode & Drainable
   readonly gateway: Gateway
   readonly #node: ReloadableNode
   readonly #options: NodeOptions

@@ -1,8 +1,9 @@
 // The one peer of a server's process: how it starts, and in which order all ends (ADR 0064).
 
+import cluster from 'node:cluster'
 import type { Server } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { asDevServer } from '../api/as-server.ts'
+import { BEFORE_LEAVE } from '../api/before-leave.ts'
 import { definitionOf, type MeshDefinition } from '../api/definition.ts'
 import { MeshError } from '../api/errors.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
@@ -16,7 +17,7 @@ import { AppPeer } from './app-peer.ts'
 import { AppSource, notLoaded, type Reporter } from './app-source.ts'
 import { isBuild, LEAVE_TIMEOUT_MS, optionsIn, SECRET_VARIABLES } from './environment.ts'
 import { isInNext, peerOfNext, stayDynamic } from './in-next.ts'
-import { AppRequests, closeServer } from './requests.ts'
+import { AppRequests, closeServer, QUIET_MS, WORKER_QUIET_MS } from './requests.ts'
 
 /** Options of `startMesh`. Those of the node override the environment. */
 export interface StartOptions extends Partial<Omit<NodeOptions, 'actors' | 'gateway' | 'jobs'>> {
@@ -44,7 +45,7 @@ export interface Mesh<Definition = unknown> {
   /** Serves the gateway on this server, with WebSockets, and lets `leave` close the server. */
   attach(server: Server): void
   /**
-   * Closes the attached servers, lets their requests finish, closes the gateway, and leaves the mesh. Requests and leaving
+   * Closes the attached servers, lets their requests finish, and leaves the mesh. Requests and leaving
    * each get `settings.leaveTimeoutMs`, which is 5,000 here. Never rejects.
    */
   leave(): Promise<void>
@@ -54,8 +55,8 @@ export interface Mesh<Definition = unknown> {
 export interface FrameworkHost {
   /** Whether saved files are loaded. */
   readonly isDev: boolean
-  /** Ends the framework's own requests, as a part of `leave`. */
-  readonly drain?: () => Promise<unknown>
+  /** Ends the framework's own requests, as a part of `leave`. `quietMs` is for `closeServer`. */
+  readonly drain?: (quietMs: number) => Promise<unknown>
 }
 
 interface StartedMesh {
@@ -174,10 +175,15 @@ function start(
     const { node, gateway } = peer
     const servers = new Set<Server>()
     let leaving: Promise<void> | undefined
-    const leave = async (others?: Promise<void>): Promise<void> => {
-      const requests = Promise.allSettled([peer.drain(), drain?.(), others, ...[...servers].map(closeServer)])
-      await Promise.race([requests, sleep(leaveTimeoutMs, undefined, { ref: false })])
-      void gateway.close()
+    /** The app has called `mesh.leave()`, so the process goes on, with the servers that are not attached. */
+    let goesOn = false
+    node[BEFORE_LEAVE]((scope) => {
+      const quietMs = cluster.isWorker && scope === 'process' ? WORKER_QUIET_MS : QUIET_MS
+      const others = goesOn ? undefined : appRequests?.drain(quietMs)
+      const attached = [...servers].map((server) => closeServer(server, quietMs))
+      return Promise.allSettled([peer.drain(), drain?.(quietMs), others, ...attached])
+    })
+    const leave = async (): Promise<void> => {
       await handOver(node, (why) => terminal.error(`handing over failed: ${why}`))
       forget()
     }
@@ -188,7 +194,11 @@ function start(
         if (!servers.has(server)) gateway.attach(server)
         servers.add(server)
       },
-      leave: () => (leaving ??= leave()),
+      leave() {
+        goesOn = true
+        leaving ??= leave()
+        return leaving
+      },
     }
     let code = 0
     node.on('warning', (warning) => {
@@ -198,7 +208,7 @@ function start(
       else terminal.error(warning.text)
     })
     exit = () => {
-      leaving ??= leave(appRequests?.drain())
+      leaving ??= leave()
       void leaving.then(() => exitNow(code))
     }
     // A server without its peer would answer 500 for ever.

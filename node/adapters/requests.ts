@@ -1,6 +1,5 @@
-// How the HTTP requests of the app end before its process does.
+// How the HTTP requests of a process end before its peer leaves.
 
-import cluster from 'node:cluster'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Server, ServerResponse } from 'node:http'
 import { Server as Listener } from 'node:net'
@@ -9,58 +8,83 @@ import { isPeerServer } from '../net/http/http-turns.ts'
 
 /** How often a closing server looks for connections whose last request has ended. */
 const IDLE_POLL_MS = 50
+/** How long a closing server goes on accepting connections if each turn brings a new one. */
+const ACCEPT_MS = 1000
 
 /**
- * A request may be on its way when its idle connection is closed. That is no loss if the whole server goes, but the port of
- * a cluster stays. So a worker waits for one more request, whose answer ends the connection, or for the client to end it.
- * A client that follows the default `Keep-Alive` header of Node.js does that within this time.
+ * A request may be on its way when its idle connection is closed, and a proxy cannot repeat such a POST. So a closing server answers
+ * one more request on each connection, and closes the idle ones only after this time without any request.
  */
-const IDLE_GRACE_MS = 4000
+export const QUIET_MS = 1000
+/**
+ * The same for a worker of a cluster whose port stays, so that clients see no reason to stop. A client that follows the default
+ * `Keep-Alive` header of Node.js ends an idle connection itself within this time.
+ */
+export const WORKER_QUIET_MS = 4000
 
 const REQUEST_START = 'http.server.request.start'
+const RESPONSE_FINISH = 'http.server.response.finish'
 
-interface RequestStartMessage {
+interface RequestMessage {
   readonly server: Server
   readonly response: ServerResponse
 }
 
-/** Has clients take their next requests elsewhere. */
-async function sendClientsAway(server: Server): Promise<void> {
-  // A listener of the server would not see the requests of an attached gateway.
-  const onStart = (message: unknown): void => {
-    const started = message as RequestStartMessage
-    if (started.server === server) started.response.setHeader('connection', 'close')
+/** Closing a port resets the connections in the system's backlog, of which Node.js accepts one in each turn of the event loop. */
+async function acceptWaiting(server: Server): Promise<void> {
+  let hasAccepted = true
+  const onConnection = (): void => {
+    hasAccepted = true
   }
-  subscribe(REQUEST_START, onStart)
-  server.once('close', () => unsubscribe(REQUEST_START, onStart))
-  if (!cluster.isWorker) return
+  await setImmediate() // From here, each turn has a whole poll of the sockets.
+  server.on('connection', onConnection)
+  for (
+    const end = performance.now() + ACCEPT_MS;
+    hasAccepted && performance.now() < end;
+    await setImmediate()
+  )
+    hasAccepted = false
+  server.off('connection', onConnection)
+}
+
+/** Accepts no more connections, has clients take their next requests elsewhere, and resolves when all connections have ended. */
+export async function closeServer(server: Server, quietMs = QUIET_MS): Promise<void> {
+  let activeAt = performance.now()
+  // A listener of the server would not see the requests of an attached gateway.
+  const onRequest = (message: unknown): void => {
+    const { server: at, response } = message as RequestMessage
+    if (at !== server) return
+    activeAt = performance.now()
+    if (!response.headersSent) response.setHeader('connection', 'close')
+  }
+  const closeIfQuiet = (): void => {
+    if (performance.now() - activeAt >= quietMs) server.closeIdleConnections()
+  }
+  for (const channel of [REQUEST_START, RESPONSE_FINISH]) subscribe(channel, onRequest)
+  // After a blocked event loop, a timer runs before the requests that have arrived meanwhile are read.
+  const timer = setInterval(() => void setImmediate().then(closeIfQuiet), IDLE_POLL_MS).unref()
+  await acceptWaiting(server)
   // Unlike the `close` of HTTP, this one leaves idle connections open.
-  const closed = new Promise((resolve) => Listener.prototype.close.call(server, resolve))
-  await Promise.race([closed, sleep(IDLE_GRACE_MS, undefined, { ref: false })])
-}
-
-/** Accepts no more connections, and resolves when the running requests have their answers. */
-export async function closeServer(server: Server): Promise<void> {
-  await sendClientsAway(server)
-  await closeWhenIdle(server)
-}
-
-async function closeWhenIdle(server: Server): Promise<void> {
-  const timer = setInterval(() => server.closeIdleConnections(), IDLE_POLL_MS).unref()
-  await new Promise((resolve) => server.close(resolve))
+  await new Promise((resolve) => Listener.prototype.close.call(server, resolve))
   clearInterval(timer)
+  for (const channel of [REQUEST_START, RESPONSE_FINISH]) unsubscribe(channel, onRequest)
 }
 
 /** The requests of all servers in the process. Frameworks such as SvelteKit give the app no server that it could attach. */
 export class AppRequests {
   readonly #servers = new Set<Server>()
   #running = 0
+  /** When the last request ended, on the monotonic clock. */
+  #activeAt = 0
 
   readonly #onStart = (message: unknown): void => {
-    const { server, response } = message as RequestStartMessage
+    const { server, response } = message as RequestMessage
     if (isPeerServer(server)) return
     this.#running++
-    response.once('close', () => this.#running--)
+    response.once('close', () => {
+      this.#running--
+      this.#activeAt = performance.now()
+    })
     if (this.#servers.has(server)) return
     this.#servers.add(server)
     server.once('close', () => this.#servers.delete(server))
@@ -71,14 +95,16 @@ export class AppRequests {
   }
 
   /** Closes the servers, and resolves when no request runs. It does not wait for WebSockets, which need never end. */
-  async drain(): Promise<void> {
+  async drain(quietMs: number): Promise<void> {
     // A framework closes its server at the same signal, and would skip its own last steps if that failed.
     await setImmediate()
     const open = [...this.#servers].filter(({ listening }) => listening)
-    await Promise.all(open.map(sendClientsAway))
-    for (const server of open) void closeWhenIdle(server)
+    let areClosed = false
+    void Promise.all(open.map((server) => closeServer(server, quietMs))).then(() => (areClosed = true))
+    this.#activeAt = performance.now()
+    const isOver = () => this.#running === 0 && (areClosed || performance.now() - this.#activeAt >= quietMs)
     do await sleep(IDLE_POLL_MS)
-    while (this.#running > 0)
+    while (!isOver())
   }
 
   forget(): void {

@@ -1,12 +1,14 @@
 // The node that an app gets. It lasts as long as the app wants, also when the peer beneath it changes (current-peer.ts). So do its
 // references, watches, sockets, feeds and listeners. Only the operations that need the data directory go to its holder.
 
+import cluster from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { machineOf, type PeerId, parseActorKey } from '../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
+import { BEFORE_LEAVE, type Drainable, type LeaveScope } from '../api/before-leave.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
 import { CodedError, MeshError } from '../api/errors.ts'
@@ -53,7 +55,7 @@ import { guardedListener } from '../peer/node-events.ts'
 import type { RealNode } from '../peer/real-node.ts'
 import { meshErrorOf } from '../peer/transport-errors.ts'
 import { realClock, realMemoryLimits, realPause, until } from '../ports/real-world.ts'
-import { within } from '../ports/timing.ts'
+import { sleep, within } from '../ports/timing.ts'
 import type { Runtime } from '../runtime.ts'
 import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
 import { type AskOptions, type Channel, ChannelClosed } from './channel.ts'
@@ -73,6 +75,11 @@ interface NodeListener {
 
 /** How long a leave waits for the actors to take the ends of its sockets. */
 const LAST_SOCKETS_MS = 1000
+/**
+ * Closing a port resets the connections that arrive at that moment, and a proxy cannot repeat their POSTs. So the health checks
+ * fail for this long first, while the servers go on.
+ */
+const LAME_DUCK_MS = 1000
 /** Every peer of a process sees these, and the app should hear of each once. */
 const EVENTS_OF_MESH: ReadonlySet<keyof NodeEvents> = new Set([
   'peer:joined',
@@ -92,7 +99,7 @@ const UNANSWERED: ReadonlySet<string> = new Set([
   'INDEX_NOT_READY',
 ])
 
-export type ReloadableNode = MeshNode & Pick<ProcessNode, 'reload'>
+export type ReloadableNode = MeshNode & Drainable & Pick<ProcessNode, 'reload'>
 
 /** Apps call it through on-demand.ts, which describes it. */
 export async function createNode(options: NodeOptions): Promise<ReloadableNode> {
@@ -117,6 +124,12 @@ class ProcessNode {
   /** That which has started last. It answers `status()` and the like while an edited app starts. */
   #shown: Tenancy
   #isReloading = false
+  readonly #drains: Parameters<Drainable[typeof BEFORE_LEAVE]>[0][] = []
+  /** Defined from the start of a leave, if the process has servers. */
+  #draining: Promise<unknown> | undefined
+  #closesPort = false
+  /** Somebody has asked a health check, and may send requests by its answer. */
+  #isPolled = false
   #receive: Parameters<StreamRoute['onBatch']>[0] = () => 'gone'
 
   static async start(options: NodeOptions): Promise<ReloadableNode> {
@@ -129,8 +142,10 @@ class ProcessNode {
         // The peer is admitted before `start` returns. A load balancer would find the app's own port closed in between.
         const page = async (path: string) => {
           const answer = await node.#tenancy.page(path)
-          const isEarly = !hasStarted && path !== '/metrics' && path !== '/livez' && answer[0] === 200
-          return isEarly ? unavailablePage('this process is still starting') : answer
+          if (path === '/metrics' || path === '/livez' || answer[0] !== 200) return answer
+          if (!hasStarted) return unavailablePage('this process is still starting')
+          node.#isPolled = true
+          return node.#closesPort ? unavailablePage('this process is ending') : answer
         }
         node.#stops.push(await serveMetrics(options.metrics, page, isShared, node.#tenancy.checked.logger))
       }
@@ -172,7 +187,7 @@ class ProcessNode {
       makeRef,
       lock: new HolderLock(this.dataDir),
       assembled: (peer) => this.#assembled(peer),
-      closeSockets: () => this.#closeSockets(),
+      endClients: () => this.#endClients('member'),
     }
     this.#tenancy = new Tenancy(options, this.#forTenancy)
     this.#shown = this.#tenancy
@@ -192,9 +207,13 @@ class ProcessNode {
     return this.#closed.promise
   }
 
+  [BEFORE_LEAVE](drain: (scope: LeaveScope) => Promise<unknown>): void {
+    this.#drains.push(drain)
+  }
+
   async leave(): Promise<LeaveOutcome> {
-    const closing = this.#closeSockets()
-    if (closing) await closing
+    const ending = this.#endClients('process')
+    if (ending) await ending
     const outcome = await this.#tenancy.leave()
     await this.#finish()
     return outcome
@@ -224,6 +243,23 @@ class ProcessNode {
       )
       throw error
     }
+  }
+
+  /** Lets the requests of the process's servers finish, and then closes its sockets. Undefined if it has neither. */
+  #endClients(scope: LeaveScope): Promise<void> | undefined {
+    if (this.#drains.length === 0) return this.#closeSockets()
+    this.#draining ??= this.#drain(scope)
+    return this.#draining.then(() => this.#closeSockets())
+  }
+
+  async #drain(scope: LeaveScope): Promise<void> {
+    const { holding, checked } = this.#tenancy
+    const hasOthers = holding === undefined || (holding.admin.status().processes?.length ?? 0) > 1
+    // The other workers of a cluster go on serving the same port.
+    this.#closesPort = !(cluster.isWorker && scope === 'process' && hasOthers)
+    if (this.#closesPort && this.#isPolled) await sleep(realClock, LAME_DUCK_MS)
+    const drains = Promise.allSettled(this.#drains.map((drain) => drain(scope)))
+    await within(realClock, drains, checked.settings.leaveTimeoutMs, undefined)
   }
 
   /** Undefined if no socket has to be closed. */

@@ -94,8 +94,8 @@ export interface TenancyInit {
   readonly makeRef: MakeRef
   /** Is called for each peer of the process, before the peer runs actors. The result is called when that peer has ended. */
   readonly assembled: (peer: RealNode) => () => void
-  /** Closes the sockets of this process that nobody can resume. */
-  readonly closeSockets: () => Promise<void> | undefined
+  /** Lets the HTTP requests of this process finish, and closes its sockets that nobody can resume. */
+  readonly endClients: () => Promise<void> | undefined
 }
 
 /** `reload` leaves, but keeps the lock for the edited app. */
@@ -502,7 +502,7 @@ export class Tenancy {
   /** `mesh leave` and `mesh members remove` mean the member, and so all its processes. They hand over before their holder. */
   #beforeLeave(holder: DirectoryHolder): Promise<boolean> | undefined {
     if (holder.isEnding) return undefined
-    const ends = Promise.all([this.#init.closeSockets(), holder.endProcesses()])
+    const ends = Promise.all([this.#init.endClients(), holder.endProcesses()])
     return ends.then(([, haveHandedOver]) => haveHandedOver)
   }
 
@@ -526,7 +526,7 @@ export class Tenancy {
         // A process that has not started yet was not meant, and `createNode` must not resolve with a closed node.
         if (who === 'process' || !this.#hasStarted) return
         this.#standing = { ...this.#standing, place: Infinity }
-        await this.#init.closeSockets()
+        await this.#init.endClients()
         void this.stop('leave')
         await this.#endAttached()
         await this.#tellState()

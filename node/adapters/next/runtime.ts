@@ -104,7 +104,7 @@ function onServer(found: (server: Server) => void): void {
  * At a signal, Next.js closes its server, waits for the tasks of `after`, and exits. Nothing can be added before that exit.
  * So its listener is removed, and the returned function does the first two steps.
  */
-function takeOverShutdown(): () => Promise<void> {
+function takeOverShutdown(): (quietMs: number) => Promise<void> {
   if (ownOrigin() !== null && !process.env['NEXT_MANUAL_SIG_HANDLE']) removeSignalListener()
 
   // The way that Next.js documents for platforms.
@@ -122,8 +122,8 @@ function takeOverShutdown(): () => Promise<void> {
       server = found
     })
 
-  return async () => {
-    if (server !== undefined) await closeServer(server)
+  return async (quietMs) => {
+    if (server !== undefined) await closeServer(server, quietMs)
     // A task of `after` is announced when its response has closed.
     do await Promise.all([...tasks, setImmediate()])
     while (tasks.size > 0)
