@@ -134,6 +134,9 @@ export const GRANTS = {
     range: CALLERS,
     query: CALLERS,
     batch: CALLERS,
+    // What a gateway exposes, and the scripts of its page.
+    offers: CALLERS,
+    pagePart: CALLERS,
     // Metrics have the texts of errors.
     metrics: CALLERS,
 

@@ -9,6 +9,7 @@ import type { App } from '../../node/kernel/type/actors-module.ts'
 import { listenAt, placeOf } from '../../node/net/http/http-listening.ts'
 import { type GatewayOptions, settingsOf } from '../../node/web/http/options.ts'
 import { servePage } from '../../node/web/http/page.ts'
+import { PageParts } from '../../node/web/http/page-parts.ts'
 import { ActorsModuleError, UsageError } from './errors.ts'
 
 type Serve = (node: MeshNode, log: Logger) => Promise<{ readonly url: string; close(): Promise<void> }>
@@ -50,7 +51,8 @@ export async function loadGateway(
   return async (node, log) => {
     const onError = (err: unknown): void => log.error({ err }, 'a request to the gateway has failed')
     const gateway = createGateway(node, { onError, ...options })
-    const server = createServer(servePage(page))
+    const parts = page === undefined ? undefined : new PageParts(node, page, log)
+    const server = createServer(servePage(page, { parts }))
     gateway.attach(server)
     return {
       url: `${await listenAt(server, place)}${path}`,

@@ -55,7 +55,7 @@ import { meshErrorOf } from '../peer/transport-errors.ts'
 import { realClock, realMemoryLimits, realPause, until } from '../ports/real-world.ts'
 import { within } from '../ports/timing.ts'
 import type { Runtime } from '../runtime.ts'
-import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
+import { type PeerRoute, ROUTE } from '../web/http/route.ts'
 import { type AskOptions, type Channel, ChannelClosed } from './channel.ts'
 import { CurrentPeer, type PeerWaitOptions } from './current-peer.ts'
 import { type Follow, LastingWatch, lastingChanges, lastingPath } from './lasting.ts'
@@ -111,13 +111,14 @@ class ProcessNode {
   /** The peers that run in this process. */
   readonly #peers = new Set<RealNode>()
   readonly #listeners = new Set<NodeListener>()
+  /** Each gives a peer the gateway's handler for one kind of request. */
+  readonly #answers = new Map<string, (peer: RealNode) => void>()
   /** What has to end with the node. */
   readonly #stops: (() => void)[] = []
   #tenancy: Tenancy
   /** That which has started last. It answers `status()` and the like while an edited app starts. */
   #shown: Tenancy
   #isReloading = false
-  #receive: Parameters<StreamRoute['onBatch']>[0] = () => 'gone'
 
   static async start(options: NodeOptions): Promise<ReloadableNode> {
     const node = new ProcessNode(options)
@@ -261,7 +262,7 @@ class ProcessNode {
 
   #assembled(peer: RealNode): () => void {
     this.#peers.add(peer)
-    routeOf(peer[MESH]).onBatch((batch) => this.#receive(batch))
+    for (const register of this.#answers.values()) register(peer)
     for (const listener of this.#listeners) this.#listenAt(peer, listener)
     return () => {
       this.#peers.delete(peer)
@@ -464,13 +465,13 @@ class ProcessNode {
     return this.#newest[CULPRITS]
   }
 
-  readonly [ROUTE]: StreamRoute = {
-    self: () => this[MESH].self,
-    isCutOff: () => routeOf(this[MESH]).isCutOff(),
-    onBatch: (receive) => {
-      this.#receive = receive
+  readonly [ROUTE]: PeerRoute = {
+    mesh: () => this[MESH],
+    answer: (request, handler) => {
+      const register = (peer: RealNode): void => peer[MESH].answer(request, handler)
+      this.#answers.set(request.kind, register)
+      for (const peer of this.#peers) register(peer)
     },
-    forward: (peer, batch) => routeOf(this[MESH]).forward(peer, batch),
   }
 
   /** The status is that of the machine, so only its holder knows it. */

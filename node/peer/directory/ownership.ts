@@ -24,6 +24,7 @@ const OWN_NAMES = [
   'inventory',
   'rows',
   'retained',
+  'page-parts',
   'identity.key',
   'mesh.secret',
   'control.sock',

@@ -134,6 +134,7 @@ async function respond(
   const { status, headers, body, payer } = reply
   if (!incoming.complete)
     linger(incoming, (bytes) => (payer ? payer.bytes.pay(bytes) : guard.seats.discarded(bytes)))
+  if (status === 307) headers['connection'] = 'close' // A balancer of TCP picks a gateway only for a new connection.
   if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body))
   if (body instanceof ReadableStream) {
     if (response.destroyed) return body.cancel()

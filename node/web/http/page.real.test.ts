@@ -1,11 +1,13 @@
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm, symlink, truncate, writeFile } from 'node:fs/promises'
-import { createServer, request } from 'node:http'
+import { mkdtemp, rm, symlink, truncate, utimes, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { servePage } from './page.ts'
+import { folderWith, serving } from './test-support/pages.ts'
 
 /** A request for a large file, from a client that reads nothing. */
 async function asked() {
@@ -22,7 +24,7 @@ async function asked() {
   })
   client.write('GET /film HTTP/1.1\r\nhost: page\r\n\r\n')
   const [request, response] = await once(server, 'request')
-  return { response, serve: () => servePage(folder, 50)(request, response) }
+  return { response, serve: () => servePage(folder, { patienceMs: 50 })(request, response) }
 }
 
 test('a client that hangs up while its file is looked for does not end the process', async () => {
@@ -39,6 +41,15 @@ test('a client that reads nothing is cut off', async () => {
   expect(response.writableFinished).toBe(false)
 })
 
+const PAGE = [
+  'tls.key',
+  'index.html',
+  '.git/config',
+  '.well-known/security.txt',
+  '.well-known/.hidden',
+  'docs/.well-known/a',
+]
+
 test.each([
   ['GET', '/?room=a', 200],
   ['HEAD', '/index.html', 200],
@@ -53,24 +64,93 @@ test.each([
   ['GET', 'http://elsewhere/../..', 404],
   ['GET', '/%00', 404],
   ['GET', '/%', 404],
+  ['GET', '/docs', 301],
+  ['GET', '//docs', 404],
+  ['GET', '/.well-known/security.txt', 200],
+  ['GET', '/.well-known/.hidden', 404],
+  ['GET', '/.well-known/linked', 404],
+  ['GET', '/.well-known/../.git/config', 404],
+  ['GET', '/docs/.well-known/a', 404],
 ])('%s %s is answered with %i', async (method, path, status) => {
-  const outside = await mkdtemp(join(tmpdir(), 'mesh-page-'))
-  await mkdir(join(outside, 'page/.git'), { recursive: true })
-  for (const file of ['secret', '.env', 'page/tls.key', 'page/index.html', 'page/.git/config'])
-    await writeFile(join(outside, file), 'text')
+  const files = ['secret', '.env', ...PAGE.map((name) => `page/${name}`)]
+  const outside = folderWith(Object.fromEntries(files.map((name) => [name, 'text'])))
   await symlink(join(outside, '.env'), join(outside, 'page/settings'))
+  await symlink(join(outside, '.env'), join(outside, 'page/.well-known/linked'))
   await symlink('/dev/null', join(outside, 'page/device'))
-  const server = createServer(servePage(join(outside, 'page'))).listen(0, '127.0.0.1')
-  onTestFinished(async () => {
-    server.close().closeAllConnections()
-    await rm(outside, { recursive: true })
-  })
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  const [response] = await once(request({ host: '127.0.0.1', port, method, path }).end(), 'response')
-  expect(response.resume().statusCode).toBe(status)
-  expect(response.headers).toMatchObject({
-    'x-content-type-options': 'nosniff',
-    'x-frame-options': 'SAMEORIGIN',
+  const get = await serving(servePage(join(outside, 'page')))
+  expect(await get(path, {}, method)).toMatchObject({
+    status,
+    headers: { 'x-content-type-options': 'nosniff', 'x-frame-options': 'SAMEORIGIN' },
   })
 })
+
+const BROWSER = { accept: 'text/html,*/*;q=0.8', 'sec-fetch-dest': 'document' }
+
+test.each([
+  ['/rooms/plan', BROWSER, 'index'],
+  ['/rooms/plan/?day=1', {}, 'index'],
+  ['/users/ada.lovelace', BROWSER, 'index'],
+  ['/packages/three.js', BROWSER, 'index'],
+  ['/about', BROWSER, 'about'],
+  ['/docs/', BROWSER, 'docs'],
+  ['/gone.js', {}, 404],
+  ['/gone.js', { accept: 'text/html' }, 404],
+  ['/gone', { accept: '*/*', 'sec-fetch-dest': 'script' }, 404],
+  ['/api/rooms', { accept: 'application/json' }, 404],
+  ['/robots.txt', {}, 404],
+  ['/assets/gone.js', BROWSER, 404],
+  ['/.well-known/gone', BROWSER, 404],
+])('%s with the headers %j gets %s', async (path, headers, expected) => {
+  const folder = folderWith({ 'index.html': 'index', 'about.html': 'about', 'docs/index.html': 'docs' })
+  const { status, body } = await (await serving(servePage(folder)))(path, headers)
+  expect(status === 200 ? body : status).toBe(expected)
+})
+
+test.each([
+  ['assets/index-B3xK9aQz.js', 'public, max-age=31536000, immutable'],
+  ['assets/logo-C-_x9aQz.svg', 'public, max-age=31536000, immutable'],
+  ['assets/my-calendar.js', 'no-cache'],
+  ['assets/Inter-SemiBold.woff2', 'no-cache'],
+  ['assets/photo-20240101.jpg', 'no-cache'],
+  ['sw.js', 'no-cache'],
+  ['index.html', 'no-cache'],
+])('%s may be cached as %s', async (name, expected) => {
+  const get = await serving(servePage(folderWith({ [name]: 'text' })))
+  expect((await get(`/${name}`)).headers['cache-control']).toBe(expected)
+})
+
+test('[tag-names-the-content]: a browser gets the next release, though size and time are the same', async () => {
+  const release = async (html: string, time: number) => {
+    const folder = folderWith({ 'index.html': html })
+    await utimes(join(folder, 'index.html'), time, time)
+    return serving(servePage(folder))
+  }
+  const older = await release('old', 1)
+  const twin = await release('old', 2)
+  const newer = await release('new', 1)
+  const { etag } = (await older('/')).headers
+  expect((await twin('/', { 'if-none-match': `W/${etag}` })).status).toBe(304)
+  expect((await newer('/', { 'if-none-match': etag })).body).toBe('new')
+  expect((await newer('/', { 'if-modified-since': new Date().toUTCString() })).body).toBe('new')
+  expect((await twin('/', { range: 'bytes=1-', 'if-range': etag })).body).toBe('ld')
+  expect((await newer('/', { range: 'bytes=1-', 'if-range': etag })).body).toBe('new')
+})
+
+test.each(['/app.js', '/gone.js', '/rooms/plan', '/.env'])(
+  '[page-takes-turns]: a flood of %s gets two answers in an iteration of the event loop',
+  async (path) => {
+    const page = servePage(folderWith({ 'index.html': 'index', 'app.js': 'script' }))
+    const held: Parameters<typeof page>[] = []
+    const get = await serving((...args) => held.push(args))
+    const answers = Array.from({ length: 50 }, () => get(path))
+    await expect.poll(() => held.length).toBe(answers.length)
+    for (const args of held) page(...args)
+    for (let before = 0; before < held.length; ) {
+      await setImmediate()
+      const answered = held.filter(([, response]) => response.headersSent).length
+      expect(answered - before).toBeLessThanOrEqual(2)
+      before = answered
+    }
+    await Promise.all(answers)
+  },
+)

@@ -42,6 +42,13 @@ export const wrongMethod = (): RequestRefused =>
 export const gatewayFull = (): RequestRefused =>
   new RequestRefused('UNAVAILABLE', 'This gateway is full. Try another one.')
 
+export const offeredElsewhere = (): RequestRefused =>
+  new RequestRefused(
+    'UNAVAILABLE',
+    'Only another gateway offers this, as during a deployment. Try another one.',
+    { data: { isElsewhere: true } },
+  )
+
 export const forbidden = (): RequestRefused => new RequestRefused('FORBIDDEN', 'You may not do this.')
 
 /** In JavaScript, an app can make a MeshError with any code. */

@@ -20,6 +20,7 @@ import { RequestRefused, wrongMethod } from './problems.ts'
 import {
   ENCODING_HEADER,
   encodeBody,
+  isElsewhere,
   type Problem,
   SESSION_HEADER,
   STREAM_HEADER,
@@ -44,6 +45,10 @@ const EVENTS = 'text/event-stream'
 /** A larger answer is handed over in pieces of this size. */
 const PIECE_BYTES = 64 * 1024
 
+/** Browsers follow 20 redirects. */
+const MOST_REDIRECTS = 19
+const REDIRECTS_PARAMETER = 'mesh-redirects'
+
 /** Never rejects. */
 export async function answer(
   guard: GatewayGuard,
@@ -62,7 +67,8 @@ export async function answer(
   } catch (error) {
     const refusal = visit.failed(error, (problem) => problemReply(problem, encodingOf(request)))
     seat?.budget?.bytes.pay(refusal.body.length)
-    reply = refusal
+    reply =
+      error instanceof RequestRefused && isElsewhere(error.problem) ? redirected(refusal, request) : refusal
   }
   if (seat?.budget && typeof reply.body === 'string' && reply.body.length > PIECE_BYTES) {
     const bytes = Buffer.from(reply.body)
@@ -97,7 +103,8 @@ async function serve(
   const isGet = method === 'GET'
   const isWatch = isGet && headers.get('accept')?.includes(EVENTS)
   const { login, budget } = await guard.enter(seat, isWatch ? 'connection' : 'request', request)
-  const wish = guard.find(isWatch ? 'watch' : 'call', asked)
+  const kind = isWatch ? 'watch' : 'call'
+  const wish = guard.find(kind, asked) ?? (await guard.refuse(kind, asked))
   visit.concerns(wish, headers)
   if (!isGet && method !== 'POST') {
     const refusal = visit.failed(wrongMethod(), problemReply)
@@ -119,6 +126,20 @@ async function serve(
   const explain = (error: unknown): string => visit.failed(error, (problem) => problemText(problem, encoding))
   const events = await visit.reach(() => eventStream(guard, seat, admitted, explain))
   return eventsReply(events)
+}
+
+/** Has the client send the same again, so that its load balancer picks another gateway. Unlike a 503, that needs no code in the client. */
+function redirected(refusal: HttpReply, request: Request): HttpReply {
+  const query = new URL(request.url).searchParams
+  const redirects = Number(query.get(REDIRECTS_PARAMETER))
+  if (!(redirects < MOST_REDIRECTS)) return refusal
+  query.set(REDIRECTS_PARAMETER, String(redirects + 1))
+  // Only a query, because a proxy may have changed the path.
+  return {
+    status: 307,
+    headers: { ...headersFor('text/plain'), location: `?${query}` },
+    body: 'Another gateway offers this. Follow the redirect.\n',
+  }
 }
 
 /** Strangers do not learn what is exposed. */

@@ -5,11 +5,11 @@
 
 import { randomUUID } from 'node:crypto'
 import { count, object, optional, text, where } from '../../../checkpoint/shapes.ts'
-import { peerOfBoot } from '../../../mesh/ids.ts'
-import { MESH, type MeshHandle, requestType } from '../../driver/mesh-handle.ts'
-import { bootsOn, missingRegistryReplicas } from '../../driver/presence.ts'
+import { requestType } from '../../driver/mesh-handle.ts'
+import { missingRegistryReplicas } from '../../driver/presence.ts'
 import { RequestRefused } from './problems.ts'
 import { BEAT_MS, STREAM_HEADER } from './protocol.ts'
+import { type PeerRoute, peersOn, routeOf } from './route.ts'
 import { type BatchReceipt, RECEIPTS, StreamSocket } from './stream-socket.ts'
 import type { Shortage } from './throttling.ts'
 
@@ -39,34 +39,9 @@ export const BATCH = requestType(
 /** Longer than a stream lets a batch wait, and shorter than a client waits. */
 const FORWARD_MS = 2 * BEAT_MS
 
-/** What a gateway needs of its peer, besides the API of its node. */
-export interface StreamRoute {
-  self(): string
-  /** The peer has lost most of its mesh, so another gateway may reach more actors. */
-  isCutOff(): boolean
-  onBatch(receive: (batch: MessageBatch) => BatchReceipt | Promise<BatchReceipt>): void
-  /** Undefined if there is no such peer. Rejects if it does not answer. */
-  forward(peer: string, batch: MessageBatch): Promise<BatchReceipt | undefined>
-}
-
-/** The key under which a node has its route, if it can outlast its peer. */
-export const ROUTE = Symbol.for('actor-mesh.route')
-
-export const routeOf = (mesh: MeshHandle): StreamRoute => ({
-  self: () => mesh.self,
-  isCutOff: () => !mesh.admitted || missingRegistryReplicas(mesh).length > 0,
-  onBatch: (receive) => mesh.answer(BATCH, receive),
-  async forward(named, batch) {
-    const peer = bootsOn(mesh.members())
-      .map(peerOfBoot)
-      .find((peer) => peer === named)
-    return peer && mesh.ask(peer, BATCH, batch, FORWARD_MS)
-  },
-})
-
 export class Streams {
-  static readonly #ofNodes = new WeakMap<object, Streams>()
-  readonly route: StreamRoute
+  static readonly #ofRoutes = new WeakMap<PeerRoute, Streams>()
+  readonly #route: PeerRoute
   readonly #open = new Map<
     string,
     { readonly socket: StreamSocket; readonly user: () => string | undefined }
@@ -76,24 +51,27 @@ export class Streams {
 
   /** All gateways of a node share one. */
   static of(node: object): Streams {
-    const route: StreamRoute | undefined = Reflect.get(node, ROUTE)
-    const key = route ?? Reflect.get(node, MESH)
-    if (!Streams.#ofNodes.has(key)) Streams.#ofNodes.set(key, new Streams(route ?? routeOf(key)))
-    return Streams.#ofNodes.get(key)!
+    const route = routeOf(node)
+    if (!Streams.#ofRoutes.has(route)) Streams.#ofRoutes.set(route, new Streams(route))
+    return Streams.#ofRoutes.get(route)!
   }
 
-  private constructor(route: StreamRoute) {
-    this.route = route
-    route.onBatch((batch) => this.#receive(batch))
+  private constructor(route: PeerRoute) {
+    this.#route = route
+    route.answer(BATCH, (batch) => this.#receive(batch))
   }
 
-  /** One timer sends the heartbeats of many sockets, which share one look at the members. */
+  /**
+   * The peer has lost most of its mesh, so another gateway may reach more actors. One timer sends the heartbeats of many
+   * sockets, which share one look at the members.
+   */
   get isCutOff(): boolean {
     if (this.#isCutOff === undefined)
       queueMicrotask(() => {
         this.#isCutOff = undefined
       })
-    this.#isCutOff ??= this.route.isCutOff()
+    const mesh = this.#route.mesh()
+    this.#isCutOff ??= !mesh.admitted || missingRegistryReplicas(mesh).length > 0
     return this.#isCutOff
   }
 
@@ -104,10 +82,17 @@ export class Streams {
     return open.socket.receive(n, messages, mark)
   }
 
+  /** Undefined if there is no such peer. Rejects if it does not answer. */
+  async #send(named: string, batch: MessageBatch): Promise<BatchReceipt | undefined> {
+    const mesh = this.#route.mesh()
+    const peer = peersOn(mesh.members()).find((peer) => peer === named)
+    return peer && mesh.ask(peer, BATCH, batch, FORWARD_MS)
+  }
+
   /** `user` gives the ID of its user, once that is known. */
   open(user: () => string | undefined, maxMessageBytes: number): StreamSocket {
     const stream = randomUUID()
-    const socket = new StreamSocket(`${this.route.self()},${stream}`, maxMessageBytes)
+    const socket = new StreamSocket(`${this.#route.mesh().self},${stream}`, maxMessageBytes)
     this.#open.set(stream, { socket, user })
     return socket.once('close', () => this.#open.delete(stream))
   }
@@ -118,10 +103,9 @@ export class Streams {
     if (stream === undefined)
       throw new RequestRefused('BAD_REQUEST', `Write ${STREAM_HEADER} as <address>,<n>,<mark>.`)
     const batch = { stream, user, n: Number(n), mark: Number(mark), messages, ...(shortage && { shortage }) }
-    const receipt = await (this.#open.has(stream)
-      ? this.#receive(batch)
-      : this.route.forward(named!, batch)
-    ).catch(() => undefined)
+    const receipt = await (this.#open.has(stream) ? this.#receive(batch) : this.#send(named!, batch)).catch(
+      () => undefined,
+    )
     if (receipt === undefined) throw new RequestRefused('UNAVAILABLE', 'The stream cannot be reached now.')
     if (receipt === 'busy') throw new RequestRefused('TOO_MANY_REQUESTS', 'The stream is still busy.')
     if (receipt === 'gone')

@@ -61,6 +61,8 @@ import { connect, encrypter, secure } from '../../../node/net/transport/test-sup
 import { boot, commands, fact, log, peer, samples } from '../../../node/net/transport/test-support/samples.ts'
 import { METRICS } from '../../../node/ops/observe/metrics-schema.ts'
 import { COPIES } from '../../../node/ops/observe/readiness.ts'
+import { OFFERS } from '../../../node/web/http/offers.ts'
+import { PAGE_PART } from '../../../node/web/http/page-parts.ts'
 import { BATCH } from '../../../node/web/http/streams.ts'
 import { json } from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
@@ -480,6 +482,10 @@ export const network: Targets = {
   ),
   batch: passedOn([{ stream: 's', user: 'ada', n: 1, mark: 0, messages: '{}' }], (body) =>
     tryRead(BATCH.body, body),
+  ),
+  offers: passedOn([{ digest: 'd', names: ['Room/say'] }], (body) => tryRead(OFFERS.answer, body)),
+  'page-part': passedOn([{ piece: Uint8Array.of(1), size: 1, keepMs: 1 }], (body) =>
+    tryRead(PAGE_PART.answer, body),
   ),
   copies: passedOn([{ boot: 'peer/1', lengths: [['log', 3]], indexes: [['A.indexes.b', true]] }], (body) =>
     tryRead(COPIES.answer, body),
