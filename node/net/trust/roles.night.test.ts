@@ -20,6 +20,7 @@ import type { CallFrame } from '../../kernel/messages/frames.ts'
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import { historyOfRef } from '../../kernel/test-support/refs.ts'
 import { CREATE, DELETE, RESTART } from '../../kernel/type/reserved.ts'
+import { PageParts } from '../../web/http/page-parts.ts'
 import { Streams } from '../../web/http/streams.ts'
 import { decodeInvite } from '../transport/invite.ts'
 import { commands as kinds } from '../transport/schemas.ts'
@@ -155,6 +156,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       ...(role === 'keep' ? ['stored'] : []),
     ])
     Streams.of(a) // Only a peer with a gateway answers `batch`.
+    await new PageParts(a, join(a.dataDir, 'no-page'), console).refresh() // And only one with a page answers `pagePart`.
     const answered: string[] = []
     for (const kind of Object.keys(GRANTS.request) as RequestKind[]) {
       const answer = await driver
@@ -167,7 +169,9 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       if (!refusals.some((why) => answer === `Error: ${why}`)) answered.push(kind)
     }
     expect(answered.sort()).toEqual(
-      role === 'keep' ? ['copies'] : ['batch', 'copies', 'member', 'metrics', 'query', 'range', 'traces'],
+      role === 'keep'
+        ? ['copies']
+        : ['batch', 'copies', 'member', 'metrics', 'offers', 'pagePart', 'query', 'range', 'traces'],
     )
     const alarm = {
       origin: { alarm: 1 },
