@@ -11,6 +11,7 @@ import type { App } from '../../node/kernel/type/actors-module.ts'
 import { listenAt, placeOf } from '../../node/net/http/http-listening.ts'
 import { type GatewayOptions, settingsOf } from '../../node/web/http/options.ts'
 import { servePage } from '../../node/web/http/page.ts'
+import { PageParts } from '../../node/web/http/page-parts.ts'
 import { ActorsModuleError, UsageError } from './errors.ts'
 
 type Serve = (
@@ -59,7 +60,8 @@ export async function loadGateway(
     const onError = (err: unknown): void => log.error({ err }, 'a request to the gateway has failed')
     const guard = new GatewayGuard(node, settingsOf({ onError, ...options }))
     const gateway = gatewayOver(() => guard)
-    const server = createServer(servePage(page))
+    const parts = page === undefined ? undefined : new PageParts(node, page, log)
+    const server = createServer(servePage(page, { parts }))
     gateway.attach(server)
     node[BEFORE_LEAVE](() => Promise.all([guard.seats.drain(), closeServer(server)]))
     return {

@@ -57,7 +57,7 @@ import { meshErrorOf } from '../peer/transport-errors.ts'
 import { realClock, realMemoryLimits, realPause, until } from '../ports/real-world.ts'
 import { sleep, within } from '../ports/timing.ts'
 import type { Runtime } from '../runtime.ts'
-import { ROUTE, routeOf, type StreamRoute } from '../web/http/streams.ts'
+import { type PeerRoute, ROUTE } from '../web/http/route.ts'
 import { type AskOptions, type Channel, ChannelClosed } from './channel.ts'
 import { CurrentPeer, type PeerWaitOptions } from './current-peer.ts'
 import { type Follow, LastingWatch, lastingChanges, lastingPath } from './lasting.ts'
@@ -118,6 +118,8 @@ class ProcessNode {
   /** The peers that run in this process. */
   readonly #peers = new Set<RealNode>()
   readonly #listeners = new Set<NodeListener>()
+  /** Each gives a peer the gateway's handler for one kind of request. */
+  readonly #answers = new Map<string, (peer: RealNode) => void>()
   /** What has to end with the node. */
   readonly #stops: (() => void)[] = []
   #tenancy: Tenancy
@@ -130,7 +132,6 @@ class ProcessNode {
   #closesPort = false
   /** Somebody has asked a health check, and may send requests by its answer. */
   #isPolled = false
-  #receive: Parameters<StreamRoute['onBatch']>[0] = () => 'gone'
 
   static async start(options: NodeOptions): Promise<ReloadableNode> {
     const node = new ProcessNode(options)
@@ -297,7 +298,7 @@ class ProcessNode {
 
   #assembled(peer: RealNode): () => void {
     this.#peers.add(peer)
-    routeOf(peer[MESH]).onBatch((batch) => this.#receive(batch))
+    for (const register of this.#answers.values()) register(peer)
     for (const listener of this.#listeners) this.#listenAt(peer, listener)
     return () => {
       this.#peers.delete(peer)
@@ -500,13 +501,13 @@ class ProcessNode {
     return this.#newest[CULPRITS]
   }
 
-  readonly [ROUTE]: StreamRoute = {
-    self: () => this[MESH].self,
-    isCutOff: () => routeOf(this[MESH]).isCutOff(),
-    onBatch: (receive) => {
-      this.#receive = receive
+  readonly [ROUTE]: PeerRoute = {
+    mesh: () => this[MESH],
+    answer: (request, handler) => {
+      const register = (peer: RealNode): void => peer[MESH].answer(request, handler)
+      this.#answers.set(request.kind, register)
+      for (const peer of this.#peers) register(peer)
     },
-    forward: (peer, batch) => routeOf(this[MESH]).forward(peer, batch),
   }
 
   /** The status is that of the machine, so only its holder knows it. */
