@@ -3,7 +3,7 @@
 # The storage engine needs glibc and libatomic, so Alpine does not work.
 FROM node:24-bookworm-slim AS base
 # hadolint ignore=DL3008
-RUN apt-get update && apt-get install -y --no-install-recommends libatomic1 && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends libatomic1 && apt-get clean && rm -rf /var/lib/apt/lists/*
 # A new volume gets the owner of its mount point.
 RUN install -d -o node -g node -m 700 /data /archive
 WORKDIR /app

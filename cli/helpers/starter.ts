@@ -33,7 +33,7 @@ const IN_DOCKERFILE: Readonly<Record<Manager, Readonly<Record<string, string>>>>
   pnpm: {
     'package*.json': 'package.json pnpm-*.yaml',
     'npm install': `${PNPM} install`,
-    'npm prune': `${PNPM} install --no-frozen-lockfile`,
+    'npm prune': `${PNPM} install --no-frozen-lockfile && ${PNPM} prune`,
     'npm run': `${PNPM} run`,
   },
   yarn: {
