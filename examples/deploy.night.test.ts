@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, matchesGlob } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { cli } from '../cli/test-support/run-cli.ts'
@@ -156,6 +156,16 @@ describe.skipIf(lacks('docker-compose') || lacks('caddy'))('a new app, with dock
     const isPrivate = (name: string): boolean => ['.env', 'mesh.secret', 'mesh-data'].includes(name)
     expect(readdirSync(image.folder).filter(isPrivate)).toEqual([])
     expect(read(app, '.gitignore').split('\n')).toEqual(expect.arrayContaining(['.env*', '*.secret']))
+  })
+
+  test('its image has no development tool, and binaries only for its own processor', () => {
+    const files = filesOfImage()
+    expect(files.filter((file) => /node_modules\/(vite|rolldown|typescript)$/.test(file))).toEqual([])
+    const binaries = files.filter((file) => /\.(node|bare)$/.test(file))
+    expect(binaries).toContain(
+      `node_modules/rocksdb-native/prebuilds/linux-${process.arch}/rocksdb-native.node`,
+    )
+    expect(binaries.filter((file) => !matchesGlob(file, `**/linux-${process.arch}/*.node`))).toEqual([])
   })
 
   test('serves on one machine, grows to three behind a proxy, and outlives a kill and an update', {
