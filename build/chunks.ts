@@ -11,6 +11,15 @@ import { ENTRIES } from '../node/entries.ts'
 const CHUNKS = 'chunks'
 const VERSION_CHECK = '#node-version'
 
+export const BUILD_OPTIONS = {
+  external: /^(node:|@|[\w-]+(\/|$))/,
+  // With 'node', rolldown's helpers would import node:module, also into browsers.
+  platform: 'neutral',
+  preserveEntrySignatures: 'strict',
+} as const
+
+export const AS_WRITTEN = { keepNames: true, minify: false, minifyInternalExports: false } as const
+
 const entryName = (source: string): string => source.replace(/\.ts$/, '')
 const FOR_BROWSERS = [ENTRIES.client, ENTRIES.react].map(entryName)
 
@@ -25,20 +34,15 @@ const versionCheckFirst: Plugin = {
 
 export async function writeChunks(root: string, dist: string): Promise<void> {
   await build({
+    ...BUILD_OPTIONS,
     cwd: root,
     input: Object.fromEntries(Object.values(ENTRIES).map((source) => [entryName(source), `./${source}`])),
-    external: /^(node:|@|[\w-]+(\/|$))/,
-    // With 'node', rolldown's helpers would import node:module, also into browsers.
-    platform: 'neutral',
-    preserveEntrySignatures: 'strict',
     plugins: [versionCheckFirst],
     output: {
+      ...AS_WRITTEN,
       dir: dist,
       // With the hash, a lazy import after an update of the package fails, instead of mixing the code of two releases.
       chunkFileNames: `${CHUNKS}/[name]-[hash].js`,
-      keepNames: true,
-      minify: false,
-      minifyInternalExports: false,
     },
   })
   // For each import, Node.js would otherwise parse the `exports` of the package's own package.json again.

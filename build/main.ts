@@ -1,11 +1,12 @@
-// `npm run build` writes the code (chunks.ts) and the types of each source into dist/, and then the API reference and llms.txt.
-// `node build/main.ts <folder>` writes them below another folder than the project's.
+// `npm run build` writes the code (chunks.ts) and the types of each source into dist/, and then the package for front ends
+// (client-package.ts), the API reference and llms.txt. `node build/main.ts <folder>` writes them below another folder than the project's.
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { API_PATH, apiText, readApi } from './api-reference.ts'
 import { writeChunks } from './chunks.ts'
+import { CLIENT_PACKAGE, writeClientPackage } from './client-package.ts'
 import { contentsOf, llmsText } from './contents.ts'
 
 const ROOT = dirname(import.meta.dirname)
@@ -19,6 +20,7 @@ execFileSync(process.execPath, [compiler, '-p', config, '--emitDeclarationOnly',
   stdio: 'inherit',
 })
 await writeChunks(ROOT, dist)
+await writeClientPackage(ROOT, dist, join(target, CLIENT_PACKAGE))
 
 writeFileSync(
   join(target, 'llms.txt'),

@@ -1,10 +1,11 @@
-// `npm run release` makes the tarball of the last commit, and checks it. It works in a clone, so no stray file gets in.
+// `npm run release` makes the two tarballs of the last commit, and checks them. It works in a clone, so no stray file gets in.
 // It publishes nothing.
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { CLIENT_PACKAGE } from './client-package.ts'
 
 const ROOT = dirname(import.meta.dirname)
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
@@ -36,9 +37,11 @@ step('bash', '.ci/run', '--night')
 step('npm', 'run', 'test:package')
 step('git', 'checkout', '--quiet', '.') // That has written its table into a document.
 step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT)
+step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT, `./${CLIENT_PACKAGE}`)
 
 process.stdout.write(`
 ${version} is ready. To publish it:
   git tag v${version} ${commit} && git push origin v${version}
   npm publish ./${name}-${version}.tgz
+  npm publish ./${name}-client-${version}.tgz
 `)

@@ -251,7 +251,7 @@ test('a peer that is invited to another machine listens, so that the mesh does n
   node.admin.members.list = () =>
     members.map((member) => ({ ...member, addresses: ['/ip4/192.0.2.7/tcp/4001'] }))
   expect((await cli(['members', 'invite'], { node })).out).toBe(
-    'MESH_INVITE=mesh2-fake-invite mesh node --listen 0.0.0.0:4001\n',
+    'MESH_INVITE=mesh2-fake-invite npx actor-mesh node --listen 0.0.0.0:4001\n',
   )
 })
 
@@ -263,10 +263,7 @@ test('create, leave, invite and reports', async () => {
     'all actors of the type Old are deleted\n',
   )
   expect((await cli(['members', 'invite'], { node })).out).toBe(
-    `MESH_INVITE=mesh2-fake-invite mesh node --data-dir ${node.dataDir}-3\n`,
-  )
-  expect((await cli(['members', 'invite'], { node, env: { npm_command: 'exec' } })).out).toMatch(
-    / npx mesh node/,
+    `MESH_INVITE=mesh2-fake-invite npx actor-mesh node --data-dir ${node.dataDir}-3\n`,
   )
   const withActors = await fakeNode('/shop/actors.ts')
   expect((await cli(['members', 'invite'], { node: withActors })).out).toContain(

@@ -33,7 +33,7 @@ export const initCommand: CommandSpec = {
   summary: 'Make a new app, and start it.',
   details: `Writes a small app with an actor, a live page and a test into a new or empty folder, installs its packages, and serves it on this machine until Ctrl-C.
 
-  mesh init my-app`,
+  npx actor-mesh init my-app`,
   options: (command) => {
     command
       .option('--no-install', 'only write the files')

@@ -57,7 +57,7 @@ test.skipIf(CHROMIUM === undefined)(
     const installed = await install(folder, ROOT, next('npm install').split(' ').slice(3))
     const bin = join(folder, 'node_modules/.bin')
     mkdirSync(bin)
-    symlinkSync(join(installed, 'bin/mesh.mjs'), join(bin, 'mesh'))
+    symlinkSync(join(installed, 'bin/mesh.mjs'), join(bin, 'actor-mesh'))
     for (const tool of ['node', 'vite', 'tsc'])
       symlinkSync(join(ROOT, 'node_modules/.bin', tool), join(bin, tool))
     for (const { file, code } of BLOCKS) if (file) writeFileSync(join(folder, file), code)
@@ -82,9 +82,9 @@ test.skipIf(CHROMIUM === undefined)(
       await run(next('testnet kill').replace('1', host))
       await vote('pizza', 'pizza: 1')
     } finally {
-      await run('npx mesh testnet down')
+      await run('npx actor-mesh testnet down')
     }
-    next('npx mesh testnet down')
+    next('npx actor-mesh testnet down')
 
     const first = start(next('mesh node'), folder)
     onTestFinished(first.kill)

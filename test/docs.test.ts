@@ -1,6 +1,6 @@
 // Checks the references in documents: linked files and headings, and named files.
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
@@ -61,6 +61,22 @@ function brokenLinksIn(path: string): readonly string[] {
 
 test('the documents link only to files and headings that exist', () => {
   expect(documents.flatMap(brokenLinksIn)).toEqual([])
+})
+
+test("no document or message lets a package runner fetch `mesh`, which is a stranger's package", () => {
+  const FETCHES_MESH = /\b(?:npx|pnpx|bunx|dlx|npm exec|npm x)(?: +-\S*)* +mesh(?![\w./-])/
+  const files = globSync(
+    '{.github/**,**}/{*.{md,mdx,ts,tsx,js,mjs,cjs,json,yaml,yml,service,sh},Dockerfile}',
+    {
+      cwd: ROOT,
+      exclude: ['**/node_modules', '**/dist', '**/.next'],
+    },
+  )
+  expect(files).toEqual(expect.arrayContaining(['README.md', 'cli/init.ts', 'starter/Dockerfile']))
+  expect(
+    files.filter((path) => FETCHES_MESH.test(read(path))),
+    'Write "npx actor-mesh"',
+  ).toEqual([])
 })
 
 test('docs/README.md lists every document for users, and so do the sidebar and llms.txt', () => {

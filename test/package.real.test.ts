@@ -9,19 +9,23 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import { build } from 'rolldown'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { CLIENT_PACKAGE, writeClientPackage } from '../build/client-package.ts'
 import { ENTRIES, SUBPATHS } from '../node/entries.ts'
-import { ADAPTERS } from './package/apps.ts'
-import { install, manifestOf, ROOT } from './package/install.ts'
+import { ADAPTERS, FRONT_END } from './package/apps.ts'
+import { install, link, manifestOf, ROOT } from './package/install.ts'
 import { publicApi } from './public-api.ts'
 
 const app = realpathSync(mkdtempSync(join(tmpdir(), 'package-')))
 let installed = ''
+
+const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')
 
 const ACTORS = `import { Actor, MeshError } from 'actor-mesh'
 export class Notes extends Actor {
@@ -53,9 +57,15 @@ beforeAll(async () => {
 })
 afterAll(() => rmSync(app, { recursive: true, force: true }))
 
-function node(...args: readonly string[]): Promise<{ code: unknown; out: string; err: string }> {
+const node = (...args: readonly string[]) => runIn(app, process.execPath, ...args)
+
+function runIn(
+  cwd: string,
+  program: string,
+  ...args: readonly string[]
+): Promise<{ code: unknown; out: string; err: string }> {
   return new Promise((resolve) => {
-    execFile(process.execPath, args, { cwd: app, timeout: 55_000 }, (error, out, err) =>
+    execFile(program, args, { cwd, timeout: 55_000 }, (error, out, err) =>
       resolve({ code: error ? (error.code ?? error.signal) : 0, out, err }),
     )
   })
@@ -264,19 +274,35 @@ test('without the tracer, a standalone build of Next.js fails with the command t
   expect(printed).toContain('npm install @vercel/nft')
 })
 
-test.each([
-  ['publint', ['--strict'], 'All good!'],
-  ['attw', [], 'No problems found'],
-])('%s finds nothing', async (tool, options, says) => {
-  const { code, out } = await node(join(ROOT, 'node_modules/.bin', tool), 'actor-mesh.tgz', ...options)
-  expect(out).toContain(says)
-  expect(code).toBe(0)
+const lint = (tarball: string): void =>
+  test.each([
+    ['publint', ['--strict'], 'All good!'],
+    ['attw', [], 'No problems found'],
+  ])('%s finds nothing', async (tool, options, says) => {
+    const { code, out } = await node(join(ROOT, 'node_modules/.bin', tool), tarball, ...options)
+    expect(out).toContain(says)
+    expect(code).toBe(0)
+  })
+
+lint(join(app, 'actor-mesh.tgz'))
+
+test('"npx actor-mesh" runs the command of a clone, without the registry', async () => {
+  const { out } = await runIn(
+    ROOT,
+    'npx',
+    '--offline',
+    '--cache',
+    join(app, 'cache'),
+    'actor-mesh',
+    '--version',
+  )
+  expect(out).toContain(manifestOf(ROOT).version)
 })
 
 async function compile(source: string, options: string): Promise<unknown> {
   writeFileSync(join(app, 'types.ts'), source)
   const strict = `--noEmit --strict --skipLibCheck false --module nodenext ${options}`
-  return node(join(ROOT, 'node_modules/typescript/bin/tsc'), ...strict.split(' '), 'types.ts')
+  return node(TSC, ...strict.split(' '), 'types.ts')
 }
 
 test('the types of all exports are complete', async () => {
@@ -329,6 +355,7 @@ test('it has every entry, and the documents for its users', () => {
   const entries = Object.values(ENTRIES).map((path) => `dist/${path.replace(/ts$/, 'js')}`)
   const files = [...entries, 'docs/reference/api.md', 'docs/guide', 'docs/operating', 'docs/guarantees.md']
   expect(files.filter((file) => !existsSync(join(installed, file)))).toEqual([])
+  expect(existsSync(join(installed, CLIENT_PACKAGE))).toBe(false)
 })
 
 test('the loader of apps knows each subpath that it exports', () => {
@@ -384,5 +411,53 @@ test('a second copy in the process refuses classes of the first', async () => {
   expect(await printedBy(program)).toEqual({
     code: 'BAD_INPUT',
     message: expect.stringContaining(`which lies in ${installed}/; this one lies in ${copy}/`),
+  })
+})
+
+describe('actor-mesh-client', () => {
+  // Below `app`, the front end would find actor-mesh and the types of Node.js.
+  const front = realpathSync(mkdtempSync(join(tmpdir(), 'front-end-')))
+  const client = join(front, 'node_modules/actor-mesh-client')
+  const inFront = (...args: readonly string[]) => runIn(front, process.execPath, ...args)
+  const SILENT = { code: 0, out: '', err: '' }
+
+  beforeAll(async () => {
+    await writeClientPackage(ROOT, join(installed, 'dist'), client)
+    expect(await runIn(front, 'npm', 'pack', '--offline', client)).toMatchObject({ code: 0 })
+    link(front, ROOT, [...Object.keys(manifestOf(client).dependencies!), 'react'])
+    link(join(front, 'server'), ROOT, ['zod'])
+    symlinkSync(installed, join(front, 'server/node_modules/actor-mesh'))
+    for (const [path, text] of Object.entries({ ...FRONT_END, 'package.json': '{ "type": "module" }' }))
+      writeFileSync(join(front, path), text)
+  })
+  afterAll(() => rmSync(front, { recursive: true, force: true }))
+
+  lint(join(front, `actor-mesh-client-${manifestOf(ROOT).version}.tgz`))
+
+  test('needs two libraries, and React only for its hooks', () => {
+    const { dependencies, peerDependencies, peerDependenciesMeta } = manifestOf(client)
+    expect(Object.keys(dependencies!)).toEqual(['devalue', 'eventsource-parser'])
+    expect(Object.keys(peerDependencies!)).toEqual(['react'])
+    expect(peerDependenciesMeta).toEqual({ react: { optional: true } })
+  })
+
+  test('its types are complete without actor-mesh, Node.js and a new target', async () => {
+    const options = '--noEmit --strict --skipLibCheck false --module nodenext --target es2020'
+    expect(await inFront(TSC, ...options.split(' '), 'untyped.ts')).toEqual(SILENT)
+  })
+
+  test('its types follow those of a gateway, from the sources of the server or from its declarations', async () => {
+    const tsc = (args: string) =>
+      inFront(TSC, ...`--strict --skipLibCheck --module preserve ${args}`.split(' '))
+    expect(await tsc('--noEmit typed.ts')).toEqual(SILENT)
+    expect(await tsc('--declaration --emitDeclarationOnly --outDir server/types server/mesh.ts')).toEqual(
+      SILENT,
+    )
+    writeFileSync(join(front, 'declared.ts'), FRONT_END['typed.ts'].replace('server/', 'server/types/'))
+    expect(await tsc('--noEmit declared.ts')).toEqual(SILENT)
+  })
+
+  test('calls and watches an actor', async () => {
+    expect(await inFront('call.mjs')).toEqual({ ...SILENT, out: 'count 1\n' })
   })
 })

@@ -15,22 +15,20 @@ type EnvVariables = Readonly<Record<string, string | undefined>>
 
 const LISTEN_FOR_ALL = '--listen 0.0.0.0:4001'
 
-/** The command that started this program: `npx mesh` or `mesh`. */
-const invocation = (env: EnvVariables): string => (env['npm_command'] === 'exec' ? 'npx mesh' : 'mesh')
+/** Where our package is not installed, npx fetches the package of the given name, and `mesh` is a stranger's. */
+const THROUGH_NPX = 'npx actor-mesh'
+
+/** If a package manager has started this program, the user's shell does not find `mesh`. */
+const invocation = (env: EnvVariables): string => (env['npm_command'] === undefined ? 'mesh' : THROUGH_NPX)
 
 /**
  * The command that adds a peer, to be typed elsewhere. Other users can see arguments, but not the environment.
  * `dataDir` is for a peer on this machine. One on another machine must listen: else the invited peers would reach each
  * other only through this one, and the mesh would stop with it.
  */
-export function inviteCommandLine(
-  invite: string,
-  env: EnvVariables,
-  actors?: string,
-  dataDir?: string,
-): string {
+export function inviteCommandLine(invite: string, actors?: string, dataDir?: string): string {
   const where = dataDir === undefined ? LISTEN_FOR_ALL : `--data-dir ${quote(dataDir)}`
-  const command = `${invocation(env)} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
+  const command = `${THROUGH_NPX} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
   // Each shell of Windows sets a variable in another way, and only administrators see the arguments of others there.
   return process.platform === 'win32' ? `${command} --invite ${invite}` : `MESH_INVITE=${invite} ${command}`
 }

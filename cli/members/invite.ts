@@ -91,7 +91,7 @@ export const inviteCommand: CommandSpec = {
     const next = nextDataDir(members, dataDir)
     run.print(
       { invite },
-      () => `${inviteCommandLine(invite, run.io.env, actors && shortest(actors, run.io.cwd), next)}\n`,
+      () => `${inviteCommandLine(invite, actors && shortest(actors, run.io.cwd), next)}\n`,
     )
     // Standard output has the command alone, so that it can go through a pipe.
     if (!json && run.io.isTty)

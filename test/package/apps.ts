@@ -258,6 +258,60 @@ export default function Page() {
 }`,
 }
 
+/** A front end, and in server/ the app whose types it imports. Only the server has actor-mesh and the types of Node.js. */
+export const FRONT_END = {
+  'server/mesh.ts': `import { Actor, defineMesh } from 'actor-mesh'
+import { defineGateway } from 'actor-mesh/http'
+import { z } from 'zod'
+export class Counter extends Actor {
+  static readonly options = { methods: { read: { read: true } } }
+  override state = { count: 0 }
+  add(amount: number) { return (this.state.count += amount) }
+  read() { return this.state.count }
+}
+export const gateway = defineGateway({
+  user: () => ({ id: 'guest' }),
+  actors: (expose) => ({ Counter: expose(Counter, { allow: () => true, methods: { add: [z.int()], read: [] } }) }),
+})
+export const app = defineMesh({ actors: { Counter }, gateway })`,
+  'untyped.ts': `import { ClientError, createClient } from 'actor-mesh-client'
+import { useWatch } from 'actor-mesh-client/react'
+const counter = createClient({ url: '/mesh' }).actor('Counter', 'visits')
+export const useCount = () => useWatch(counter.watch.read()).error satisfies ClientError | undefined
+// @ts-expect-error
+createClient({ url: 5 })`,
+  'typed.ts': `import { createClient } from 'actor-mesh-client'
+import { useWatch } from 'actor-mesh-client/react'
+import type { gateway } from './server/mesh.js'
+const counter = createClient<typeof gateway>({ url: '/mesh' }).actor('Counter', 'visits')
+export const useCount = () => useWatch(counter.watch.read()).value satisfies number | undefined
+counter.add(1) satisfies Promise<number>
+// @ts-expect-error
+counter.add('1')
+// @ts-expect-error
+counter.read() satisfies Promise<string>
+// @ts-expect-error
+counter.watch.add(1)`,
+  'call.mjs': `import { createServer } from 'node:http'
+import { createRequire } from 'node:module'
+import { once } from 'node:events'
+import { ClientError, createClient } from 'actor-mesh-client'
+import { useWatch } from 'actor-mesh-client/react'
+import { Counter, gateway } from './server/mesh.ts'
+const require = createRequire(import.meta.url)
+if (require('actor-mesh-client').ClientError !== ClientError || require('actor-mesh-client/react').useWatch !== useWatch) throw new Error('two copies')
+const ofServer = createRequire(import.meta.resolve('./server/mesh.ts'))
+const node = await ofServer('actor-mesh').createNode({ dataDir: 'data', actors: { Counter } })
+const server = createServer()
+ofServer('actor-mesh/http').createGateway(node, gateway).attach(server)
+await once(server.listen(0, '127.0.0.1'), 'listening')
+const counterBy = (transport) => createClient({ url: 'http://127.0.0.1:' + server.address().port + '/mesh', transport }).actor('Counter', 'visits')
+await counterBy('websocket').add(1)
+for await (const count of counterBy('http').watch.read()) { console.log('count ' + count); break }
+await node.leave()
+process.exit(0)`,
+}
+
 /** The second copy is installed under another name. */
 export const TWO_COPIES = `import assert from 'node:assert/strict'
 import * as one from 'actor-mesh'

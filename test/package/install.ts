@@ -16,6 +16,7 @@ interface Manifest {
   readonly scripts: Readonly<Record<string, string>>
   readonly dependencies?: Readonly<Record<string, string>>
   readonly peerDependencies?: Readonly<Record<string, string>>
+  readonly peerDependenciesMeta?: Readonly<Record<string, unknown>>
 }
 
 export const manifestOf = (folder: string): Manifest =>
@@ -41,10 +42,15 @@ export async function install(app: string, checkout = ROOT, more: readonly strin
   const folder = join(app, 'node_modules', manifest.name)
   mkdirSync(folder, { recursive: true })
   await run('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1'])
-  for (const name of [...Object.keys(manifest.dependencies ?? {}), ...more]) {
-    const link = join(app, 'node_modules', name)
-    mkdirSync(dirname(link), { recursive: true })
-    symlinkSync(join(checkout, 'node_modules', name), link)
-  }
+  link(app, checkout, [...Object.keys(manifest.dependencies ?? {}), ...more])
   return folder
+}
+
+/** Gives `app` these packages of a checkout. */
+export function link(app: string, checkout: string, names: readonly string[]): void {
+  for (const name of names) {
+    const path = join(app, 'node_modules', name)
+    mkdirSync(dirname(path), { recursive: true })
+    symlinkSync(join(checkout, 'node_modules', name), path)
+  }
 }

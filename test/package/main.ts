@@ -1,14 +1,15 @@
-// `npm run test:package [parts of names…]`: packs the package, tries the tarball in the setups of setups.ts, and writes
+// `npm run test:package [parts of names…]`: packs both packages, tries the tarballs in the setups of setups.ts, and writes
 // their rows in docs/reference/compatibility.md. It downloads the tools, so it is not part of `npm test`.
 
 import { execSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { CLIENT_PACKAGE } from '../../build/client-package.ts'
 import { ROOT } from './install.ts'
 import { SETUPS } from './setups.ts'
 import { rowOf, withRows } from './table.ts'
-import { attempt } from './trial.ts'
+import { attempt, type Tarballs } from './trial.ts'
 
 const DOCUMENT = join(ROOT, 'docs/reference/compatibility.md')
 
@@ -22,10 +23,16 @@ if (waiting.length === 0) {
 const folder = mkdtempSync(join(tmpdir(), 'mesh-package-'))
 const rows = new Map<string, string>()
 
-async function work(tarball: string): Promise<void> {
+function pack(path: string): string {
+  const command = `npm pack --loglevel=error --pack-destination "${folder}" ${path}`
+  const printed = execSync(command, { cwd: ROOT, encoding: 'utf8' })
+  return join(folder, printed.trim().split('\n').at(-1)!)
+}
+
+async function work(tarballs: Tarballs): Promise<void> {
   for (let setup = waiting.shift(); setup !== undefined; setup = waiting.shift()) {
     const project = mkdtempSync(join(folder, 'trial-'))
-    const error = await attempt(setup, tarball, project).catch((error: Error) => error)
+    const error = await attempt(setup, tarballs, project).catch((error: Error) => error)
     rmSync(project, { recursive: true, maxRetries: 5 })
     rows.set(
       setup.name,
@@ -37,9 +44,9 @@ async function work(tarball: string): Promise<void> {
 }
 
 try {
-  execSync(`npm pack --loglevel=error --pack-destination "${folder}"`, { cwd: ROOT })
-  const tarball = join(folder, readdirSync(folder)[0]!)
-  await Promise.all(Array.from({ length: availableParallelism() }, () => work(tarball)))
+  // Packing the first one builds both.
+  const tarballs = { 'actor-mesh.tgz': pack('.'), 'actor-mesh-client.tgz': pack(`./${CLIENT_PACKAGE}`) }
+  await Promise.all(Array.from({ length: availableParallelism() }, () => work(tarballs)))
 } finally {
   rmSync(folder, { recursive: true })
 }

@@ -43,7 +43,7 @@ const managed = (name: string, tools: readonly string[], install: string, exec: 
   tools,
   install,
   files: apps.EVERYTHING,
-  steps: [`${exec} mesh doctor`],
+  steps: [`${exec} mesh doctor`, `${exec} actor-mesh --version`],
   app: `${exec} node app.mjs`,
 })
 
@@ -51,7 +51,7 @@ const managed = (name: string, tools: readonly string[], install: string, exec: 
 const starter = (name: string, tool: string, manager: string, runner: string): Setup => ({
   name: `\`mesh init\`, ${name}`,
   tools: [tool],
-  install: `${runner} mesh init my-app --no-start`,
+  install: `${runner} actor-mesh init my-app --no-start`,
   files: { 'add.mjs': apps.ADD_NOTE },
   steps: [`cd my-app && grep '^${manager} test' README.md && ${manager} test && ${manager} run build`],
   app: `node add.mjs ${manager}`,
@@ -82,6 +82,26 @@ const typed = (version: string): Setup => ({
   ],
   app: 'node app.cjs',
   note: 'all entries, from ESM and CommonJS; those for Better Auth and LangGraph with `skipLibCheck`',
+})
+
+const frontEnd = (version: string): Setup => ({
+  name: `actor-mesh-client, TypeScript ${version.split('.')[0]}`,
+  tools: [`typescript@${version}`, VITE],
+  install: 'npm install --no-audit ./actor-mesh-client.tgz react@19.3.1',
+  files: {
+    ...apps.FRONT_END,
+    'package.json': '{ "type": "module" }',
+    'server/package.json': '{ "type": "module" }',
+    'index.html': '<script type="module" src="typed.ts"></script>',
+  },
+  steps: [
+    'tsc --noEmit --strict --module nodenext untyped.ts',
+    'vite build',
+    'cd server && npm install --no-audit --prefer-offline ../actor-mesh.tgz zod@4.6.7',
+    'tsc --noEmit --strict --skipLibCheck --target esnext --module preserve typed.ts',
+  ],
+  app: 'node call.mjs',
+  note: 'with and without the types of the server',
 })
 
 const bundled = (name: string, options: string, out: string): Setup => ({
@@ -225,6 +245,8 @@ export const SETUPS: readonly Setup[] = [
     'yarn',
     'YARN_GLOBAL_FOLDER="$PWD/../cache" yarn dlx --package "actor-mesh@$PWD/actor-mesh.tgz"',
   ),
+  frontEnd('7.0.2'),
+  frontEnd('5.9.3'),
   { name: 'ESM', files: { 'app.mjs': apps.ESM }, app: 'node app.mjs' },
   { name: 'CommonJS', files: { 'app.cjs': apps.COMMON_JS }, app: 'node app.cjs' },
   { name: 'TypeScript, run by Node', files: { 'app.mts': apps.TYPESCRIPT }, app: 'node app.mts' },

@@ -1,9 +1,12 @@
-// Tries the tarball in one setup, in an empty project of its own.
+// Tries the tarballs in one setup, in an empty project of its own.
 
 import { spawn } from 'node:child_process'
 import { appendFileSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+
+/** Their paths, by the names that they get in a project. */
+export type Tarballs = Readonly<Record<string, string>>
 
 export interface Setup {
   readonly name: string
@@ -11,7 +14,7 @@ export interface Setup {
   readonly tools?: readonly string[]
   /** The packages are installed for this emulated platform. Its Node.js is among the tools. */
   readonly platform?: { readonly os: string; readonly cpu: string }
-  /** Installs `actor-mesh.tgz`, if npm does not. */
+  /** Replaces `npm install ./actor-mesh.tgz`. */
   readonly install?: string
   readonly files: Readonly<Record<string, string>>
   /** Commands that must exit with 0, such as a build or a test run. */
@@ -39,7 +42,7 @@ const EDIT =
   "\nCounter.prototype.increment = function () { console.log('edited'); return ++this.state.count }"
 
 /** Resolves if the setup does what it claims, and otherwise rejects with the output of the command that failed. */
-export async function attempt(setup: Setup, tarball: string, folder: string): Promise<void> {
+export async function attempt(setup: Setup, tarballs: Tarballs, folder: string): Promise<void> {
   const app = join(folder, 'app')
   const files = { 'package.json': '{ "private": true }', ...setup.files }
   for (const [path, text] of Object.entries(files)) {
@@ -48,7 +51,7 @@ export async function attempt(setup: Setup, tarball: string, folder: string): Pr
   }
   mkdirSync(join(folder, 'tools'))
   writeFileSync(join(folder, 'tools/package.json'), '{}')
-  copyFileSync(tarball, join(app, 'actor-mesh.tgz'))
+  for (const [name, path] of Object.entries(tarballs)) copyFileSync(path, join(app, name))
   const { tools = [], install, platform, refusal } = setup
   // Other package managers must find a project that npm has not touched.
   const place = install === undefined ? app : join(folder, 'tools')

@@ -76,7 +76,8 @@ type Inputs<List> = List extends readonly [infer First, ...infer Rest]
       : [Input<First>, ...Inputs<Rest>]
   : []
 
-interface ApiFrom<A extends AnyActor, Reads, Methods, Messages> {
+/** An alias, which the compiler spells out in the declarations of an app. An interface would have to be exported. */
+type ApiFrom<A extends AnyActor, Reads, Methods, Messages> = {
   readonly methods: {
     readonly [K in keyof Methods & keyof A]: {
       readonly args: Inputs<Methods[K]>

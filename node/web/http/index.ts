@@ -13,6 +13,7 @@
 /** @internal Left out of the declarations. */
 import '#node-version'
 
+export type { HasApi } from './api.ts'
 export {
   type Access,
   type Expose,
