@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path'
 import { typeOfActor } from '../mesh/ids.ts'
 import type { Outline } from '../node/modules/release-check/index.ts'
 import { Findings } from '../node/modules/release-check/index.ts'
+import { ControlError } from '../node/ops/control/wire.ts'
 import { refuseOtherOwner } from '../node/peer/directory/ownership.ts'
 import { type KeyOptions, readerKeyOf } from './helpers/archive-text.ts'
 import { checkText } from './helpers/check-text.ts'
@@ -123,7 +124,15 @@ async function backUp(run: CommandRun, directory: string): Promise<Backup> {
   const [file, key] = [join(directory, 'states.mesh'), randomBytes(32).toString('hex')]
   const { dataDir } = run.options()
   await refuseOtherOwner(resolve(run.io.cwd, dataDir)) // Its peer could not write into `directory`.
-  await run.services.control(dataDir).send('POST /v1/backup', { file, key })
+  try {
+    await run.services.control(dataDir).send('POST /v1/backup', { file, key })
+  } catch (error) {
+    // In a container or under systemd, the node has a temporary directory of its own.
+    if (!(error instanceof ControlError) || error.code !== 'BAD_INPUT') throw error
+    throw new UsageError(
+      `${error.message}. Set TMPDIR to a folder with room that the node sees too, such as its data directory`,
+    )
+  }
   return { url: file, key }
 }
 

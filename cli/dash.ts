@@ -13,7 +13,7 @@ export const dashCommand: CommandSpec = {
   usage: 'dash',
   summary: 'Show the mesh on a web page.',
   details:
-    'The page is only for this machine, and needs the token in its address, which is new each time. From elsewhere, forward the port: ssh -L 8080:127.0.0.1:8080 host.',
+    'The page is only for this machine, and needs the token in its address, which is new each time. From elsewhere, forward the port: ssh -L 8081:127.0.0.1:8081 host.',
   options: (command) => {
     command.option(
       '--port <port>',

@@ -13,7 +13,6 @@ import type { Tally } from './visitors.ts'
 
 /** The load begins this long before an action, and ends this long after it. */
 const MARGIN_MS = 5000
-const SHOWN_FAILURES = 10
 
 export const report = (line: string): void => void process.stdout.write(`${line}\n`)
 
@@ -66,7 +65,9 @@ export class Site {
     const stopFile = randomUUID()
     const start = Date.now()
     const [printed] = await Promise.all([
-      this.#operator.run(`${process.execPath} ${import.meta.dirname}/visitors.ts ${this.#origin} ${stopFile}`),
+      this.#operator.run(
+        `${process.execPath} ${import.meta.dirname}/visitors.ts ${this.#origin} ${stopFile}`,
+      ),
       sleep(MARGIN_MS)
         .then(action)
         .then(() => sleep(MARGIN_MS))
@@ -80,7 +81,8 @@ export class Site {
     report(
       `       ${calls} calls and ${pageLoads} page loads: ${failures.length} failed, ${lost} lost, ${doubled} doubled. The longest request took ${longest.ms} ms, in second ${longest.second}`,
     )
-    for (const failure of failures.slice(0, SHOWN_FAILURES)) report(`       ${failure}`)
+    for (const [why, alike] of Map.groupBy(failures, ({ why }) => why))
+      report(`       ${alike.length} in seconds ${[...new Set(alike.map(({ second }) => second))]}: ${why}`)
   }
 }
 

@@ -104,7 +104,9 @@ export async function startNode(lab: Lab, operator: Machine, n: number, images: 
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [onThisNode] }] } },
     },
   })
-  await until(`${node.name} is ready`, () => operator.run(`kubectl wait --for condition=Ready node/${node.name}`))
+  await until(`${node.name} is ready`, () =>
+    operator.run(`kubectl wait --for condition=Ready node/${node.name}`),
+  )
   return node
 }
 

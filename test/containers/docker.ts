@@ -29,13 +29,13 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   const share = `${operator.folder}/share`
   await operator.run(`install -d -o 1000 ${share}`)
 
-  /** The machine at 10.0.0.n, with the .env of production.md. Its archive is on a network share. */
-  async function install(n: number, image: string, third = n === 4 ? 4 : 3): Promise<Machine> {
+  /** The machine at 10.0.0.n, with the .env of production.md, and a network share for its archive. Machine 4 replaces machine 3. */
+  async function install(n: number, image: string): Promise<Machine> {
     const server = await lab.server(operator, n)
     await startDocker(server, 'docker-compose')
     const settings = /^COMPOSE_FILE=[^`]+/m
       .exec(shipped('production.md'))![0]
-      .replace(/^PEER_3=.*/m, `PEER_3=10.0.0.${third}`)
+      .replace(/^PEER_3=.*/m, `PEER_3=10.0.0.${Math.max(3, n)}`)
       .replace(/^ADDRESS=.*/m, `ADDRESS=10.0.0.${n}`)
       .replace(/^MESH_ARCHIVE=.*/m, `MESH_ARCHIVE=/archive/mesh\nARCHIVE_DIR=${share}`)
     server.write('my-app/.env', settings)
@@ -101,14 +101,17 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   })
 
   const successor = await install(4, NEW)
-  await site.unplanned('a machine is lost with its disk, and one with a new address replaces it', async () => {
-    await operator.run(`ip link set ${third.name} down`)
-    await third.end()
-    await up(successor)
-    operator.write('Caddyfile', replaced(caddyfile, '10.0.0.3', '10.0.0.4'))
-    await operator.run(documented('caddy reload'))
-    await untilWhole(mesh)
-  })
+  await site.unplanned(
+    'a machine is lost with its disk, and one with a new address replaces it',
+    async () => {
+      await operator.run(`ip link set ${third.name} down`)
+      await third.end()
+      await up(successor)
+      operator.write('Caddyfile', replaced(caddyfile, '10.0.0.3', '10.0.0.4'))
+      await operator.run(documented('caddy reload'))
+      await untilWhole(mesh)
+    },
+  )
 
   await site.planned('the other machines learn the new address', async () => {
     for (const server of [first, second]) {

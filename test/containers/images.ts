@@ -15,6 +15,8 @@ export const BROKEN = 'my-mesh:broken'
 export const PAUSE = 'localhost/pause:1'
 /** Only the page and the class of `NEW` have this text. */
 export const NEW_TEXT = 'Second release'
+/** Only `NEW` has this method, and exposes it. */
+export const NEW_METHOD = 'count'
 
 const STAND_IN = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'actor-mesh/node-image.tar')
 
@@ -89,7 +91,9 @@ export async function buildImages(lab: Lab, report: (line: string) => void): Pro
   async function build(image: string): Promise<void> {
     const start = Date.now()
     await builder.run(`docker build --network host --tag ${image} ${app}`)
-    report(`${image} is built in ${Math.round((Date.now() - start) / 1000)} s, and has ${await megabytesOf(image)} MB`)
+    report(
+      `${image} is built in ${Math.round((Date.now() - start) / 1000)} s, and has ${await megabytesOf(image)} MB`,
+    )
   }
   report(`${isReal ? base : `a stand-in for ${base}`} has ${await megabytesOf(base)} MB`)
 
@@ -98,6 +102,8 @@ export async function buildImages(lab: Lab, report: (line: string) => void): Pro
   await build(OLD)
 
   edit('page.ts', "'Live'", `'${NEW_TEXT}'`)
+  edit('mesh.ts', 'view: []', `view: [], ${NEW_METHOD}: []`)
+  edit('board.ts', '  like(', `  ${NEW_METHOD}() {\n    return this.state.notes.length\n  }\n\n  like(`)
   edit('board.ts', "'What shall we build?'", 'this.state.title')
   edit('board.ts', 'lastId: 0 }', `lastId: 0, title: '${NEW_TEXT}' }`)
   edit(

@@ -22,8 +22,10 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
     startNode(lab, operator, 2, images),
     startNode(lab, operator, 3, images),
   ])
-  const field = (resource: string, path: string) => operator.run(`kubectl get ${resource} -o 'jsonpath={${path}}'`)
-  const podOn = (node: string) => field(`pods --field-selector spec.nodeName=${node}`, '.items[0].metadata.name')
+  const field = (resource: string, path: string) =>
+    operator.run(`kubectl get ${resource} -o 'jsonpath={${path}}'`)
+  const podOn = (node: string) =>
+    field(`pods --field-selector spec.nodeName=${node}`, '.items[0].metadata.name')
   const rolledOut = () => operator.run(documented('kubectl rollout status statefulset mesh'))
 
   for (const file of ['kubernetes.yaml', 'check-pod.json']) operator.write(file, shipped(`deploy/${file}`))
@@ -41,9 +43,8 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
   const lastingPod = await podOn(first.name)
   const mesh = (args: string) => operator.run(`kubectl exec ${lastingPod} -- mesh ${args}`)
 
-  // `script` provides the terminal, without which Ctrl-C would not reach the dashboard.
   const dash = documented('kubectl exec -it mesh-0 -- mesh dash --port 8081')
-  const printed = operator.start('dash', `until [ -e ctrl-c ]; do sleep 1; done | script --quiet --command '${dash}' /dev/null`)
+  const printed = operator.start('dash', `sleep infinity | ${dash}`)
   operator.start('port-forward', documented('kubectl port-forward mesh-0 8081'))
   await expectDashboard(operator, printed)
 
@@ -64,7 +65,10 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
   await site.planned('a node is drained, and returns', async () => {
     const drain = documented('kubectl drain NODE --ignore-daemonsets --delete-emptydir-data')
     await operator.run(drain.replace('NODE', second.name))
-    await assert.rejects(operator.run(`${drain.replace('NODE', third.name)} --timeout 10s`), /disruption budget/)
+    await assert.rejects(
+      operator.run(`${drain.replace('NODE', third.name)} --timeout 10s`),
+      /disruption budget/,
+    )
     for (const { name } of [second, third])
       await operator.run(documented('kubectl uncordon NODE').replace('NODE', name))
     await rolledOut()
@@ -73,8 +77,13 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
   await site.unplanned('a container is killed', async () => {
     const pod = `pod ${await podOn(second.name)}`
     const container = await field(pod, '.status.containerStatuses[0].containerID')
-    await second.run(`ctr --namespace k8s.io tasks kill --signal KILL ${container.replace('containerd://', '')}`)
-    await until('it has restarted', async () => (await field(pod, '.status.containerStatuses[0].restartCount')) !== '0')
+    await second.run(
+      `ctr --namespace k8s.io tasks kill --signal KILL ${container.replace('containerd://', '')}`,
+    )
+    await until(
+      'it has restarted',
+      async () => (await field(pod, '.status.containerStatuses[0].restartCount')) !== '0',
+    )
     await rolledOut()
     await untilWhole(mesh)
   })

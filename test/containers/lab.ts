@@ -228,7 +228,8 @@ export class Lab {
 /** Starts Docker with `settings` for its daemon.json. Docker would not look for its `plugin` on the PATH. */
 export async function startDocker(machine: Machine, plugin: string, settings: object = {}): Promise<void> {
   const path = pathOf(plugin)
-  if (path !== undefined) await machine.run(`mkdir -p .docker/cli-plugins && ln -s ${path} .docker/cli-plugins`)
+  if (path !== undefined)
+    await machine.run(`mkdir -p .docker/cli-plugins && ln -s ${path} .docker/cli-plugins`)
   const own = { 'cgroup-parent': machine.cgroup, 'exec-opts': ['native.cgroupdriver=cgroupfs'] }
   const file = machine.write('daemon.json', JSON.stringify({ ...own, ...settings }))
   machine.start('dockerd', `dockerd --config-file ${file}`)

@@ -14,7 +14,7 @@ const ENGINES = {
   kubernetes: {
     run: tryKubernetes,
     programs: [
-      ...['etcd', 'coredns', 'containerd', 'ctr', 'openssl', 'script'],
+      ...['etcd', 'coredns', 'containerd', 'ctr', 'openssl'],
       ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kube-proxy', 'kubelet', 'kubectl'],
     ],
   },
@@ -44,7 +44,8 @@ if (missing.length > 0)
 
 const open = new Set<Lab>()
 const closeAll = () => Promise.all([...open].map((lab) => lab.close()))
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => closeAll().finally(() => process.exit(130)))
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.once(signal, () => closeAll().finally(() => process.exit(130)))
 
 async function inLab(work: (lab: Lab) => Promise<void>): Promise<void> {
   const lab = new Lab()

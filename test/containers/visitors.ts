@@ -6,12 +6,13 @@ import { existsSync } from 'node:fs'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { NEW_METHOD, NEW_TEXT } from './images.ts'
 
 export interface Tally {
   readonly calls: number
   readonly pageLoads: number
-  /** Each with the second in which its request began. */
-  readonly failures: readonly string[]
+  /** `second`: when the request began. */
+  readonly failures: readonly { readonly why: string; readonly second: number }[]
   readonly longest: { readonly ms: number; readonly second: number }
   /** Answered calls whose note is missing, or has another ID than the answer. */
   readonly lost: number
@@ -35,7 +36,7 @@ const start = performance.now()
 /** With a timeout, the agent heeds the server's `Keep-Alive` header. */
 const keptAlive = new Agent({ keepAlive: true, timeout: TIMEOUT_MS })
 
-const failures: string[] = []
+const failures: Tally['failures'][number][] = []
 let longest = { ms: 0, second: 0 }
 /** For each board, the texts that were sent, with the IDs in their answers. */
 const boards = new Map<string, Map<string, number | undefined>>()
@@ -53,17 +54,23 @@ async function send(visitor: number, path: string, args?: readonly unknown[]): P
     agent: visitor % 2 === 0 && keptAlive,
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }
-  try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) =>
-      request(origin + path, options, resolve)
-        .on('error', reject)
-        .end(JSON.stringify(args)),
+  const ask = (url: URL) =>
+    new Promise<IncomingMessage>((resolve, reject) =>
+      request(url, options, resolve).on('error', reject).end(JSON.stringify(args)),
     )
+  try {
+    let response = await ask(new URL(path, origin))
+    // A gateway of the old release sends the caller of a new method on, and gives up before a browser would.
+    while (response.statusCode === 307) {
+      await text(response)
+      response = await ask(new URL(response.headers.location!, origin + path))
+    }
     const body = await text(response)
-    if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${body.replace(/\s+/g, ' ').slice(0, 200)}`)
+    if (response.statusCode !== 200)
+      throw new Error(`${response.statusCode} ${body.replace(/\s+/g, ' ').slice(0, 200)}`)
     return body
   } catch (error) {
-    failures.push(`second ${second}: ${args ? 'a call' : `GET ${path}`}: ${(error as Error).message}`)
+    failures.push({ why: `${path.split('/').at(-1) || path}: ${(error as Error).message}`, second })
     return undefined
   } finally {
     const ms = Math.round(performance.now() - began)
@@ -80,13 +87,18 @@ async function addNote(n: number): Promise<void> {
   notes.set(`note ${n}`, answer && Number(answer))
 }
 
-/** The files are asked for by other visitors than the HTML, because a browser opens further connections for them. */
+/**
+ * The files are asked for by other visitors than the HTML, because a browser opens further connections for them.
+ * The new page then calls the new method.
+ */
 async function loadPage(n: number): Promise<void> {
   const html = await send(n % VISITORS, '/')
   if (html === undefined) return
   const files = html.match(/(?<=")\/assets\/[^"]+/g) ?? []
-  if (files.length === 0) failures.push(`a page has no script: ${html}`)
-  await Promise.all(files.map((file, index) => send((n + 1 + index) % VISITORS, file)))
+  if (files.length === 0) throw new Error(`the page has no script: ${html}`)
+  const contents = await Promise.all(files.map((file, index) => send((n + 1 + index) % VISITORS, file)))
+  if (contents.some((content) => content?.includes(NEW_TEXT)))
+    await send(n % VISITORS, `/mesh/Board/ideas/${NEW_METHOD}`, [])
 }
 
 const requests: Promise<void>[] = []
@@ -102,7 +114,7 @@ let lost = 0
 let doubled = 0
 for (const [n, [board, sent]] of [...boards].entries()) {
   const view = await send(n % VISITORS, `${board}/view`, [])
-  if (view === undefined) throw new Error(`${board} cannot be checked: ${failures.at(-1)}`)
+  if (view === undefined) throw new Error(`${board} cannot be checked: ${failures.at(-1)!.why}`)
   const notes: readonly { readonly id: number; readonly text: string }[] = JSON.parse(view).notes
   for (const [text, id] of sent) {
     const found = notes.filter((note) => note.text === text)

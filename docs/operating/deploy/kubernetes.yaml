@@ -47,8 +47,8 @@ spec:
     metadata:
       labels: { app: mesh }
     spec:
-      # The last peer waits up to 15 s for its archive, besides 9 s for its calls and for closing, and the 5 s of preStop.
-      terminationGracePeriodSeconds: 35
+      # After preStop, a peer takes up to 6 s for its requests, and 9 s to leave. The last one waits up to 15 s for its archive.
+      terminationGracePeriodSeconds: 40
       # These would be variables such as MESH_PORT.
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -97,6 +97,9 @@ spec:
           readinessProbe:
             httpGet: { path: /servingz, port: metrics }
             timeoutSeconds: 5
+            # By default, a peer that is cut off from the others would get requests for another 30 s.
+            periodSeconds: 2
+            failureThreshold: 2
           # The peer's memory budget is three quarters of this limit, unless --memory says otherwise.
           # No processor limit: a throttled peer answers late, and the others may consider it lost.
           resources:
