@@ -8,6 +8,8 @@
 //   awaited. Catching the error makes no difference.
 // - [answer-gives-time-back] The time for which an answered call has waited does not count against the attempt's limit. So on
 //   overloaded machines, an attempt goes on as long as it makes progress.
+// - [code-gets-no-longer] The longer limit of a repeat is for slow answers. Code that hangs would hold its locks for all that time.
+//   So each attempt expires after `ATTEMPT_MS` without an open call.
 
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
@@ -28,12 +30,14 @@ import {
 } from '../messages/transaction-frames.ts'
 import { LOCK } from '../type/reserved.ts'
 import {
+  ATTEMPT_MS,
   aborted,
   cannotTakePart,
   limitOf,
   MOST_ACTORS,
   MOST_QUERIES,
   notAwaited,
+  tookTooLong,
   tooManyActors,
   tooManyQueries,
   wroteBeside,
@@ -42,6 +46,8 @@ import type { Steps } from './steps.ts'
 
 /** A call may take this much longer than its work, for its way there and back. The rest of its time counts as waiting. */
 const TRAVEL_MS = 100
+/** Code that expires after this long without an open call is too slow by itself. */
+const HANGING_MS = 0.8 * ATTEMPT_MS
 
 export interface AttemptFailure {
   readonly setback: AbortReason
@@ -94,6 +100,10 @@ export class TransactionCalls implements InTransaction {
   #callerDeadline = Number.POSITIVE_INFINITY
   #deadline = Number.POSITIVE_INFINITY
   #waitedMs = 0
+  /** `#began`, moved on by the time that answers have given back. */
+  #countsFrom = 0
+  /** When the code began, or last got an answer. */
+  #answeredAt = 0
 
   constructor(init: TransactionCallsInit) {
     this.#init = init
@@ -124,6 +134,7 @@ export class TransactionCalls implements InTransaction {
     this.#began = this.#init.steps.clock.now()
     this.#callerDeadline = callerDeadline
     this.#waitedMs = 0
+    this.#countsFrom = this.#began
     this.#addWait(0)
     const { seed, waits } = this.#init
     const { cancellation, deadline } = this
@@ -131,10 +142,22 @@ export class TransactionCalls implements InTransaction {
   }
 
   #addWait(ms: number): void {
-    this.#waitedMs += Math.max(0, ms)
-    // Parallel calls have waited at the same time, so the sum may exceed the time that has passed.
-    const start = Math.min(this.#began + this.#waitedMs, this.#init.steps.clock.now())
-    this.#deadline = Math.min(this.#callerDeadline, start + limitOf(this.attempt))
+    const waitedMs = Math.max(0, ms)
+    this.#waitedMs += waitedMs
+    this.#answeredAt = this.#init.steps.clock.now()
+    // Parallel calls have waited at the same time, so their sum may exceed the time that has passed. Later code gets none of that.
+    this.#countsFrom = Math.min(this.#countsFrom + waitedMs, this.#answeredAt)
+    this.#deadline = Math.min(this.#callerDeadline, this.#countsFrom + limitOf(this.attempt))
+  }
+
+  /** The earliest time at which the attempt may expire [code-gets-no-longer]. */
+  get #expiresAt(): number {
+    return Math.min(this.#deadline, this.#aloneSince + ATTEMPT_MS)
+  }
+
+  /** Since when the code has had no open call or query. */
+  get #aloneSince(): number {
+    return this.#open.size + this.#queries.size > 0 ? this.#init.steps.clock.now() : this.#answeredAt
   }
 
   /** Waits for the code of earlier attempts (earlier-runs.ts), and fails this attempt if that code has written beside. */
@@ -163,10 +186,10 @@ export class TransactionCalls implements InTransaction {
     const { clock } = this.#init.steps
     const arm = (deadline: number): { cancel(): void } =>
       clock.setTimer(Math.max(0, deadline - clock.now()), () => {
-        if (this.#deadline > deadline) timer = arm(this.#deadline)
+        if (this.#expiresAt > deadline) timer = arm(this.#expiresAt)
         else this.#expire()
       })
-    let timer = arm(this.#deadline)
+    let timer = arm(this.#expiresAt)
     try {
       const outcome = await Promise.race([returned, this.#until(() => false)])
       const [open] = this.#open
@@ -191,7 +214,9 @@ export class TransactionCalls implements InTransaction {
 
   #expire(): void {
     const [oldest] = this.#open
-    this.fail({ setback: 'expired', obstacle: oldest?.target.key })
+    // No earlier wait excuses code that hangs. A repeat would only wait for that code, until the caller's time is over.
+    const hangs = this.#init.steps.clock.now() - this.#aloneSince >= HANGING_MS
+    this.fail(hangs ? fatal(tookTooLong()) : { setback: 'expired', obstacle: oldest?.target.key })
   }
 
   /** Ends the open calls, and frees the locks that are known here. Only the first failure counts. */
