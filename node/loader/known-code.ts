@@ -81,8 +81,13 @@ function hasChanged(path: string, since: number): boolean {
   const isLate = (ms: number): boolean => Math.floor(ms) > since
   // Tools set `mtime` as they like, but each write, link and rename sets `ctime`.
   if (!isLate(entry.ctimeMs)) return false
+  const folder = statSync(dirname(path))
   // A new file in a folder sets both times of that folder. Moving the folder sets only its `ctime`, and writes to its parent.
-  if (entry.isDirectory()) return entry.ctimeMs !== entry.mtimeMs && isLate(statSync(dirname(path)).mtimeMs)
-  // pnpm links one file into many projects, so an installation in any of them sets its `ctime`.
-  return entry.nlink === 1 || isLate(entry.mtimeMs)
+  // In a container, the first write anywhere below a folder of the image copies that folder, which sets only its `ctime`, too.
+  // But the copy is born late. So is any other new folder, whose entries then have late times of their own.
+  if (entry.isDirectory())
+    return entry.ctimeMs !== entry.mtimeMs && isLate(folder.mtimeMs) && !isLate(entry.birthtimeMs)
+  // pnpm and Bun link one file into many projects, so an installation in any of them sets its `ctime`. Only an installation in this
+  // project sets the `ctime` of its folder.
+  return entry.nlink === 1 || isLate(entry.mtimeMs) || isLate(folder.ctimeMs)
 }

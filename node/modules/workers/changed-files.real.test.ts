@@ -1,7 +1,17 @@
 // The files of an app change while its peer runs [thread-runs-peers-code].
 
-import { execFile } from 'node:child_process'
-import { mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { execFile, spawnSync } from 'node:child_process'
+import {
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -105,6 +115,25 @@ test.each<[string, boolean, (at: (name: string) => string) => void]>([
   ['a write', true, (at) => writeFileSync(at('one/rate.js'), '')],
   ['a deletion', true, (at) => rmSync(at('one/rate.js'))],
   ['an older file that is moved over it', true, (at) => renameSync(at('two/rate.js'), at('one/rate.js'))],
+  ['a hard link from another project', false, (at) => linkSync(at('one/rate.js'), at('two/linked.js'))],
+  [
+    'a hard link to an older file in its place',
+    true,
+    (at) => {
+      rmSync(at('one/rate.js'))
+      linkSync(at('two/rate.js'), at('one/rate.js'))
+    },
+  ],
+  [
+    'a copy of an older folder, with its times and hard links',
+    true,
+    (at) => {
+      rmSync(at('one'), { recursive: true })
+      mkdirSync(at('one'))
+      linkSync(at('two/rate.js'), at('one/rate.js'))
+      utimesSync(at('one'), 1, 1)
+    },
+  ],
   ['a switched link', true, (at) => renameSync(at('next'), at('current'))],
   [
     'an older folder that is moved into its place',
@@ -125,4 +154,21 @@ test.each<[string, boolean, (at: (name: string) => string) => void]>([
   const check = (): void => checkUnchanged(at('current/rate.js'), since)
   if (isChanged) expect(check).toThrow('has changed')
   else expect(check).not.toThrow()
+})
+
+test('in a container, writes beside the files of the image change none of those', async ({ skip }) => {
+  const root = folderWith({ 'image/app/node_modules/rate.js': '1', 'image/app/node_modules/.cache/old': '' })
+  const at = (name: string): string => join(root, name)
+  for (const name of ['upper', 'work', 'container']) mkdirSync(at(name))
+  const layers = `lowerdir=${at('image')},upperdir=${at('upper')},workdir=${at('work')}`
+  skip(spawnSync('mount', ['-t', 'overlay', 'overlay', '-o', layers, at('container')]).status !== 0)
+  onTestFinished(() => void spawnSync('umount', [at('container')]))
+  const since = Date.now()
+  await sleep(30)
+  mkdirSync(at('container/app/data'))
+  writeFileSync(at('container/app/node_modules/.cache/new'), '')
+  const check = (): void => checkUnchanged(at('container/app/node_modules/rate.js'), since)
+  expect(check).not.toThrow()
+  writeFileSync(at('container/app/node_modules/rate.js'), '100')
+  expect(check).toThrow('has changed')
 })
