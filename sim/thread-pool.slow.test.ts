@@ -22,7 +22,10 @@ const namesOf = (prefix: string, count: number): string[] =>
 
 class Task extends Actor {
   static readonly actorName = 'Ledger'
-  static readonly options = { isolation: SIM_ISOLATION, methods: { runs: { read: true } } }
+  static readonly options = {
+    isolation: SIM_ISOLATION,
+    methods: { runs: { read: true }, peek: { read: true } },
+  }
   override state = { runs: 0 }
 
   constructor() {
@@ -57,6 +60,23 @@ class Task extends Actor {
   post(names: readonly string[], ms: number): void {
     for (const name of names) this.context.actor(Task, name).send.work(ms)
   }
+  /** Keeps one worker after the other busy, each for a moment. */
+  async churn(rounds: number): Promise<void> {
+    for (const name of namesOf(`${this.context.name}-`, rounds)) await this.context.actor(Task, name).work(50)
+  }
+  /** Goes on for ever in short calls. */
+  async spin(): Promise<void> {
+    await this.work(100)
+    this.context.actor(Task, this.context.name).send.spin()
+  }
+  async peek(): Promise<void> {
+    await sleep(100)
+  }
+  /** Calls down through `depth` further threads, the last of which asks the shared `Plain`. */
+  async descend(depth: number): Promise<void> {
+    if (depth > 0) return this.context.actor(Task, `${this.context.name}-`).descend(depth - 1)
+    await this.context.actor(Plain, 'shared').relay(0)
+  }
   async meet(count: number): Promise<void> {
     begun.push(this.context.name)
     while (begun.length < count) await this.context.actor(Plain, 'barrier').pause(300)
@@ -68,6 +88,11 @@ class Plain extends Actor {
   static readonly options = { methods: { pause: { read: true } } }
   pause(ms: number): Promise<void> {
     return sleep(ms)
+  }
+  async relay(afterMs: number): Promise<void> {
+    if (afterMs === 0) return
+    await sleep(afterMs)
+    await this.context.actor(Task, 'needed').work(0)
   }
 }
 
@@ -135,6 +160,82 @@ test('[users-share-threads]: the flood of one user holds another up for a moment
   for (const name of namesOf('flood', 30)) watch(call(name, 'work', [60_000], { keyOwner: 'mallory' }))
   await at.mesh.clock.run(5000)
   await finish([call('small', 'work', [0], { keyOwner: 'ada' })], 3000)
+})
+
+test('[users-share-threads]: also while the workers of the other user come and go', async () => {
+  await start()
+  for (const name of namesOf('flood', SIZE)) watch(call(name, 'churn', [300], { keyOwner: 'mallory' }))
+  await at.mesh.clock.run(2000)
+  await finish([call('small', 'work', [0], { keyOwner: 'ada' })], 3000)
+})
+
+test.each([
+  ['work', 'actors'],
+  ['peek', 'actors'],
+  ['peek', 'stand-ins'],
+  ['spin', 'actors'],
+])('[busy-actors-take-turns]: calls of %s keep more %s busy than there are threads', async (method, kind) => {
+  await start()
+  const names = namesOf('busy', 3 * SIZE)
+  if (kind === 'actors') await finish(names.map((name) => call(name, 'post', [[], 0])))
+  const answers = new Map<string, number>()
+  let isOver = false
+  const client = async (name: string): Promise<void> => {
+    do {
+      await call(name, method, method === 'work' ? [100] : [])
+      answers.set(name, (answers.get(name) ?? 0) + 1)
+    } while (!isOver && method !== 'spin')
+  }
+  const clients = names.map(client)
+  await at.mesh.clock.run(50)
+  if (method !== 'spin') clients.push(...names.map(client))
+  await at.mesh.clock.run(20_000)
+  await finish([call('small', 'work', [0], { keyOwner: 'ada' })], 15_000)
+  for (let s = 0; s < 60 && answers.size < names.length; s++) await at.mesh.clock.run(1000)
+  expect(answers.size).toBe(names.length)
+  isOver = true
+  await finish(clients)
+  expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 1)
+  if (method !== 'work') return
+  expect(await finish(names.map((name) => call(name, 'runs', [])))).toEqual(
+    names.map((name) => answers.get(name)),
+  )
+})
+
+test.each([1, 3])(
+  '[waiters-lend-depth]: all threads of %d peers wait behind a shallow call that needs one more',
+  async (peers) => {
+    await start(peers)
+    const shallow = at.runtimes.get(at.head)!.call('WideLedger', 'shared', 'relay', [15_000], {})
+    await at.mesh.clock.run(500)
+    await finish([shallow, ...namesOf('c', 12 * peers).map((name) => call(name, 'descend', [2]))], 120_000)
+    expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 4)
+  },
+)
+
+test('[blame-only-running-work]: a start that waits for its thread is not blamed for a crash', async () => {
+  await start(3)
+  const names = namesOf('t', 12 * SIZE)
+  await finish(names.map((name) => call(name, 'work', [0])))
+  for (const name of names) watch(call(name, 'work', [600_000]))
+  await at.mesh.clock.run(3000)
+  const blamedStarts = (): string[] =>
+    names.filter((name) =>
+      at
+        .entry(name)
+        ?.poisonChecks?.some(
+          ({ actor, method, lost }) => actor === at.key(name) && method === '' && lost > 0,
+        ),
+    )
+  for (let crashes = 0; crashes < 4; crashes++) {
+    const victim = at.others(at.head)[crashes % 2]!
+    const boot = at.boot(victim)
+    at.mesh.kill(victim)
+    await at.recovered(boot)
+    expect(blamedStarts()).toEqual([])
+    await at.mesh.start(victim)
+    await at.mesh.clock.run(8000)
+  }
 })
 
 test('a caller that gives up learns why it has waited, and no thread starts for its call', async () => {

@@ -511,6 +511,7 @@ export class Kernel {
       onChange: this.#init.harness?.onChange,
       isLeaving: () => this.#isLeaving,
       openExecutor: this.#openExecutor,
+      reserveThread: this.#init.harness ? undefined : this.provided.reserveThread,
       waits: this.#waits,
       coordinator: this.#coordinator,
       reachable: { ...this.provided, actor: this.#actor, services: this.services },

@@ -302,11 +302,17 @@ export class Activation {
     if (this.mayRest(isUrgent)) this.#send('passivate')
   }
 
-  /** Frees the actor's thread for another actor, if it is idle. True if the thread is about to end. */
+  /** Frees the actor's thread for another actor, if it is idle or has had its turn. True if the thread is about to end. */
   giveWay(): boolean {
-    if (this.phase !== 'serving' || !this.mayRest(true)) return false
-    this.#send('passivate')
+    if (this.phase !== 'serving') return false
+    if (this.mayRest(true)) this.#send('passivate')
+    else if (this.#live?.shouldRequeue) this.requeue()
+    else return false
     return true
+  }
+
+  requeue(): void {
+    this.#send('requeue')
   }
 
   /** Resolves when the actor's last record under this owner is acknowledged, or the actor was evicted. */
@@ -546,7 +552,7 @@ export class Activation {
     if (isEnding(log))
       await observed() // Observers must see the final state.
     else if (reason === 'restarting') await live.finishCompanions()
-    if (reason === 'passivated') live.taskQueue.sleep()
+    if (reason === 'passivated' && !this.#life.isDue) live.taskQueue.sleep()
     else await live.drain()
     const { changed } = log
     const mayRunHook = !live.isSpoiled && !live.isBlocked && !task.isCancelled && !log.taskQueue.prepared

@@ -69,6 +69,7 @@ function movesOf(world: World): readonly Move[] {
       ['kill', { adminCall }],
     ]),
     ['passivate'],
+    ['requeue'],
     ['leave'],
     ['hurry'],
     ['evict'],

@@ -79,6 +79,8 @@ export type LifeEvent =
   | 'deleted'
   /** The actor is idle, and should leave memory. */
   | 'passivate'
+  /** The actor is busy, but leaves its thread to another, and waits for the next one. */
+  | 'requeue'
   | 'copy'
   | 'copied'
   /** The actor's shard moves, or its peer closes. `hurry`: the grace period for running calls is over. */
@@ -154,6 +156,8 @@ function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTran
     case 'passivate':
       if (phase === 'serving') return enter(life, 'stopping')
       return phase === 'idle' && life.copy === 'none' ? enter(life, 'saving') : stay(life)
+    case 'requeue':
+      return phase === 'serving' ? enter({ ...life, isDue: true }, 'stopping') : stay(life)
     case 'leave': {
       const leaving = { ...life, isLeaving: true }
       if (phase === 'stopping') return stay(leaving, 'redirect')

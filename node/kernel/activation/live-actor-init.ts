@@ -26,6 +26,8 @@ export interface LiveActorInit {
   readonly delegate: {
     /** An admin call has reached the front of the mailbox, and is queued again for the activation to carry out. */
     administer(call: PendingCall): void
+    /** Stops the object, so that another actor gets its thread. The queued calls wait for the next object. */
+    requeue(): void
     /** The newest record deletes the actor. */
     deleted(): void
     /** The log may have gained or lost a prepared transaction. */

@@ -318,6 +318,18 @@ export class LiveActor {
     return this.#pending.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
   }
 
+  /** Whether a busy actor should leave its thread to others now, between two turns [busy-actors-take-turns]. */
+  get shouldRequeue(): boolean {
+    return this.#turn === 'free' && this.#hasHadItsTurn
+  }
+
+  /** Companions and half-done calls would not wait in the mailbox, and a long read would be interrupted. */
+  get #hasHadItsTurn(): boolean {
+    if (this.executor.isWanted !== true || !this.#isServing || isStandIn(this.#init.entry)) return false
+    if (this.log.absence !== undefined || this.log.taskQueue.callCount > 0) return false
+    return !this.#isWriting && !this.isBusy && !this.companions.some(({ isBusy }) => isBusy)
+  }
+
   /** Starts serving: first the calls that were left half done, then those that were queued while the actor had no object. */
   serve(): void {
     const pending = this.#pending
@@ -660,6 +672,7 @@ export class LiveActor {
   }
 
   #next(): MaybePending {
+    if (this.#hasHadItsTurn && this.#hasCalls) return void this.#init.delegate.requeue()
     let ready: MaybePending
     for (const companion of this.companions)
       ready = ready?.then(() => companion.beforeTurn?.()) ?? companion.beforeTurn?.()

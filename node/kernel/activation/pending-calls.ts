@@ -268,6 +268,8 @@ export class PendingCalls {
   ownRuns = 0
   /** Above 0 while the actor waits for its thread. An aborted start may end after the next one has begun. */
   awaitedThreads = 0
+  /** The greatest depth with which a probe has reached a queued call while the actor waits for its thread [waiters-lend-depth]. */
+  lentDepth = 0
 
   constructor(services: PendingCallServices, owner: PendingCallsOwner) {
     this.#services = services
@@ -721,15 +723,19 @@ export class PendingCalls {
   }
 
   /** What a call waits for, for the detection of deadlocks. Undefined if the call is not pending, or its method has ended. */
-  holder(id: CallId): BlockingRun | undefined {
+  holder(id: CallId, probedDepth = 0): BlockingRun | undefined {
     const call = this.find(id)
     const attempt = call?.frame.transaction
     const isTransaction = attempt !== undefined && !attempt.holdsNothing
-    if (call?.isQueued)
-      return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn, isTransaction }
+    const depth = call?.frame.chain.length ?? 0
+    if (call?.isQueued) {
+      if (this.awaitedThreads > 0) this.lentDepth = Math.max(this.lentDepth, probedDepth)
+      const waits = this.turn?.waits ?? this.hook
+      return { waits, isQueued: true, isStart: !this.turn, isTransaction, depth }
+    }
     const isAtWork = call?.runsSince !== undefined || (call && isResumable(call) && call.isRetrying)
     const waits = isAtWork ? call.waits : undefined
-    return waits && { waits, isQueued: false, isStart: false, isTransaction }
+    return waits && { waits, isQueued: false, isStart: false, isTransaction, depth }
   }
 
   all(): readonly PendingCall[] {

@@ -174,13 +174,48 @@ export class PoisonChecks {
     return this.#open.get(name)?.users === 0 && !this.#lingering.has(name)
   }
 
-  /** Registers the work. Resolves when it may begin, or with undefined if it is quarantined. Rejects if this boot is over. */
-  async begin(entry: ActorEntry, work: HostWork): Promise<EndPoisonCheck | undefined> {
+  /**
+   * Like {@link begin}, for the start of an actor. A start that waits for its thread runs no code, and must not be blamed. Ending
+   * its check meanwhile would clear its earlier blame. So `reserveThread` comes first, unless the start is quarantined.
+   */
+  async beginStart(
+    entry: ActorEntry,
+    reserveThread: (() => Promise<() => void>) | undefined,
+  ): Promise<EndPoisonCheck | undefined> {
+    if (reserveThread === undefined) return this.begin(entry, START)
+    let freeThread = (): void => {}
+    let end: EndPoisonCheck | undefined
+    try {
+      end = await this.begin(entry, START, async () => {
+        freeThread = await reserveThread() // [blame-only-running-work]
+      })
+    } finally {
+      if (end === undefined) freeThread()
+    }
+    return (
+      end &&
+      ((isLost) => {
+        freeThread()
+        end(isLost)
+      })
+    )
+  }
+
+  /**
+   * Registers the work, after `prepare`. Resolves when the work may begin, or with undefined if it is quarantined. Rejects if this
+   * boot is over.
+   */
+  async begin(
+    entry: ActorEntry,
+    work: HostWork,
+    prepare?: () => Promise<void>,
+  ): Promise<EndPoisonCheck | undefined> {
     const lost = (): number => this.lostWith(entry, () => work)
     const { item, name } = itemOf(entry, work)
     const reportedAt = this.#init.culprits.reportedAt(entry.key, () => work)
     if (reportedAt !== undefined) await this.#recordCulprit(item, reportedAt)
     if (this.#isQuarantined(entry, work, name)) return undefined
+    if (prepare !== undefined) await prepare()
     const before = lost()
     const leave = before > 0 ? await this.#takeTurn(name, before) : undefined
     // While this work waited, equal work may have crashed its thread, and so be quarantined now.

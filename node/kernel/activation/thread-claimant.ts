@@ -5,6 +5,7 @@ import type { ThreadClaimant, ThreadDemand } from '../execute/executor.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { isSend } from './callers.ts'
 import { type PendingCalls, TOO_LATE } from './pending-calls.ts'
+import type { HostServices } from './services.ts'
 
 const NO_ROOM =
   'it waits for a thread, because its host runs as many as its memory and cores allow. Add peers, or raise memoryBytes'
@@ -33,13 +34,14 @@ export const threadClaimant = (
     for (const call of [...pending.waiting]) if (call.deadline <= now) pending.answer(call, TOO_LATE)
     const { first } = pending
     if (first === undefined) return exists ? OWN_WORK : undefined
-    let depth = 0
+    let depth = pending.lentDepth
     for (const { frame } of pending.waiting) depth = Math.max(depth, depthOf(frame))
     return { user: userOf(first.frame), depth }
   },
   waitFor(turn) {
     const over = (): void => {
       pending.awaitedThreads--
+      pending.lentDepth = 0
       if (pending.problem === NO_ROOM) pending.report('')
     }
     pending.awaitedThreads++
@@ -48,3 +50,11 @@ export const threadClaimant = (
   explainWait: () => pending.report(NO_ROOM),
   giveWay,
 })
+
+/** For `PoisonChecks.beginStart`. Undefined if the start needs no thread. */
+export const threadReservation = (
+  { reserveThread }: Pick<HostServices, 'reserveThread'>,
+  claimant: ThreadClaimant | undefined,
+  signal: AbortSignal,
+): (() => Promise<() => void>) | undefined =>
+  claimant && reserveThread && (() => reserveThread(claimant, signal))

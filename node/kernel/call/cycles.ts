@@ -11,7 +11,7 @@
 //   probe of the cycle chooses the same one, and the host first checks that the call still waits for the same run.
 
 import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import type { AwaitedAnswer, AwaitedRun, ProbeFrame, RefuseFrame, WaitForEdge } from '../messages/frames.ts'
+import type { AwaitedRun, ProbeFrame, RefuseFrame, WaitForEdge } from '../messages/frames.ts'
 import { MAX_LINKS } from '../messages/frames.ts'
 import type { Waits } from './waits.ts'
 
@@ -22,12 +22,14 @@ export interface BlockingRun {
   readonly isQueued: boolean
   readonly isStart: boolean
   readonly isTransaction: boolean
+  /** The length of the waiting call's `chain`, if it has one. */
+  readonly depth?: number
 }
 
 export interface CyclesInit {
   readonly boot: () => BootId
   /** Undefined if the call is not here, or its answer is on its way. */
-  readonly holder: (call: Pick<AwaitedAnswer, 'actor' | 'id' | 'token'>) => BlockingRun | undefined
+  readonly holder: (call: WaitForEdge) => BlockingRun | undefined
   readonly refuse: (frame: RefuseFrame) => void
   readonly send: (to: PeerId, frame: ProbeFrame | RefuseFrame) => void
 }
@@ -41,7 +43,7 @@ export class Cycles {
 
   /** Begins a probe for a run that has waited for a while. */
   look(waits: Waits): void {
-    const start = edgesOf(waits)
+    const start = edgesOf(waits, 1)
     if (start !== undefined) this.walk({ kind: 'probe', token: '', todo: start, seen: [], start, found: '' })
   }
 
@@ -54,7 +56,7 @@ export class Cycles {
       todo.shift()
       const holder = this.#init.holder(edge)
       if (holder?.waits === undefined) return // [no-false-deadlock]
-      const next = edgesOf(holder.waits)
+      const next = edgesOf(holder.waits, Math.max(edge.depth, holder.depth ?? 0) + 1)
       if (next === undefined) return
       const { mark } = holder.waits
       if (!seen.some(({ run }) => run === mark)) todo.push(...next)
@@ -92,9 +94,11 @@ export class Cycles {
 }
 
 /** The calls for which a run waits. Undefined if the run can continue by itself [no-false-deadlock]. */
-function edgesOf(waits: Waits): readonly WaitForEdge[] | undefined {
+function edgesOf(waits: Waits, depth: number): readonly WaitForEdge[] | undefined {
   const { calls, actor: from, mark: by } = waits
-  return calls === undefined || calls.length === 0 ? undefined : calls.map((call) => ({ ...call, from, by }))
+  return calls === undefined || calls.length === 0
+    ? undefined
+    : calls.map((call) => ({ ...call, from, by, depth }))
 }
 
 /**

@@ -111,6 +111,8 @@ export interface Executor {
   renew(version: StateVersion): Promise<void>
   /** The executor's worker thread has been busy with code of the app for a while. */
   readonly isComputing?: boolean
+  /** The executor has had its turn at a thread, for which other actors have waited for long [busy-actors-take-turns]. */
+  readonly isWanted?: boolean
   /**
    * Returns synchronously if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read with
    * RunAgain. A read in a thread of its own can also be lost with that thread, while the executor lives on.
@@ -144,7 +146,7 @@ export interface ThreadClaimant {
   waitFor(turn: Promise<unknown>): void
   /** Tells the callers why they wait. */
   explainWait(): void
-  /** Begins to passivate the actor if it is idle, and returns whether it does. */
+  /** Begins to stop the actor's object if it is idle, or has had its turn. Returns whether it does. */
   giveWay(): boolean
 }
 
@@ -170,6 +172,12 @@ export interface ExecutorInit {
 
 /** Makes an object. Rejects with the constructor's error, with ExecutorLost, or with NotNeeded. */
 export type OpenExecutor = (init: ExecutorInit) => Promise<Executor>
+
+/**
+ * Waits for the claimant's turn, and keeps the room for the next executor that is opened with this claimant. Resolves with a
+ * function that frees the room if no executor has taken it. Rejects with NotNeeded, or with the reason of `signal`.
+ */
+export type ReserveThread = (claimant: ThreadClaimant, signal: AbortSignal) => Promise<() => void>
 
 /** The executor failed, and its unfinished work is discarded. Used only inside the host. */
 export class ExecutorLost extends Error {

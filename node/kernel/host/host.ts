@@ -370,9 +370,9 @@ export class Host {
   }
 
   /** The run for which a call waits, in the search for deadlocks. Undefined if the call is not here, or has returned. */
-  holder(call: Pick<CancelFrame, 'actor' | 'id'>): BlockingRun | undefined {
+  holder(call: Pick<CancelFrame, 'actor' | 'id'> & { readonly depth?: number }): BlockingRun | undefined {
     return this.#pendingOf(call.actor)
-      .map((pending) => pending.holder(call.id))
+      .map((pending) => pending.holder(call.id, call.depth))
       .find((holder) => holder !== undefined)
   }
 

@@ -47,7 +47,14 @@ export interface HostingInit
   extends PeerParts,
     Pick<
       HostInit,
-      'isOnDisk' | 'openExecutor' | 'onChange' | 'guardsOf' | 'ranges' | 'coordinator' | 'waits'
+      | 'isOnDisk'
+      | 'openExecutor'
+      | 'reserveThread'
+      | 'onChange'
+      | 'guardsOf'
+      | 'ranges'
+      | 'coordinator'
+      | 'waits'
     >,
     Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving' | 'workflows'> {
   readonly reachable: ContextServices

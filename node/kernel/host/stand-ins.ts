@@ -20,10 +20,10 @@ import { LiveActor } from '../activation/live-actor.ts'
 import type { LiveActorInit } from '../activation/live-actor-init.ts'
 import { PendingCalls } from '../activation/pending-calls.ts'
 import { quarantinedError, START } from '../activation/poison-checks.ts'
-import { threadClaimant } from '../activation/thread-claimant.ts'
+import { threadClaimant, threadReservation } from '../activation/thread-claimant.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
-import { ExecutorLost, versionOf } from '../execute/executor.ts'
+import { ExecutorLost, type ThreadClaimant, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, MOVED, type Reply } from '../messages/frames.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
@@ -98,7 +98,7 @@ export class StandIns {
   }
 
   #find({ actor, init = NO_ARGUMENTS }: StandInRequest): StandIn | undefined {
-    return this.#all.get(actor)?.find((each) => !each.isOver && Buffer.compare(each.init, init) === 0)
+    return this.#all.get(actor)?.find((each) => each.takesReads && Buffer.compare(each.init, init) === 0)
   }
 
   #make({ actor, init = NO_ARGUMENTS }: StandInRequest): StandIn {
@@ -137,6 +137,7 @@ class StandIn {
   #live: LiveActor | undefined
   /** Since when the actor is known to exist. */
   #createdAt: number | undefined
+  #hasGivenWay = false
 
   constructor(entry: ActorEntry, init: Uint8Array, info: TypeInfo, services: HostParts) {
     this.init = init
@@ -167,6 +168,17 @@ class StandIn {
   }
   get isOver(): boolean {
     return this.#over.signal.aborted
+  }
+
+  get takesReads(): boolean {
+    return !this.isOver && !this.#hasGivenWay
+  }
+
+  /** A steady stream of reads would keep the thread for ever. So further reads get a new stand-in, and this one expires. */
+  #giveWay(): boolean {
+    const live = this.#live
+    this.#hasGivenWay = live?.executor.isWanted === true && !live.isBusy && this.#users === 0 // [busy-actors-take-turns]
+    return this.#hasGivenWay
   }
 
   receive(frame: CallFrame, reply: Reply): void {
@@ -216,9 +228,12 @@ class StandIn {
   /** The constructor may have crashed an earlier host, so it is checked like an actor's start [culprit-ends-one-host]. */
   async #startUnlessQuarantined(): Promise<void> {
     const { poisonChecks, turns } = this.#services
-    const start = () => turns.take(() => this.#start())
+    // A stand-in needs no request to stop waiting [stand-in-expires].
+    const claimant = this.info.isolation && threadClaimant(this.pending, true, () => this.#giveWay())
+    const start = () => turns.take(() => this.#start(claimant))
     if (poisonChecks.lostWith(this.entry, () => START) === 0) return start()
-    const endPoisonCheck = await poisonChecks.begin(this.entry, START)
+    const reserveThread = threadReservation(this.#services, claimant, this.#over.signal)
+    const endPoisonCheck = await poisonChecks.beginStart(this.entry, reserveThread)
     if (endPoisonCheck === undefined) return this.end(errorAnswer(quarantinedError(this.entry, START)))
     try {
       await start()
@@ -227,7 +242,7 @@ class StandIn {
     }
   }
 
-  async #start(): Promise<void> {
+  async #start(claimant: ThreadClaimant | undefined): Promise<void> {
     const { entry, info, pending } = this
     const services = this.#services
     const { isGone, makeRef } = services
@@ -238,8 +253,7 @@ class StandIn {
       info,
       context: services.context({ ...entry, epoch: 0, restarts: 0 }, false),
       init: args,
-      // A stand-in needs no request to give way, or to stop waiting [stand-in-expires].
-      claimant: threadClaimant(pending, true, () => false),
+      claimant,
       signal: this.#over.signal,
       lost: (_executor, cause) => this.end(lost(cause)),
       strayed: (error) => services.strayed(entry, error),
@@ -272,6 +286,7 @@ class StandIn {
       restored: false,
       delegate: {
         administer: () => {},
+        requeue: () => {},
         deleted: () => {},
         preparedChanged: () => {},
         delivered: async () => {},

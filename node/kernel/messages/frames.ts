@@ -193,6 +193,8 @@ export interface WaitForEdge extends AwaitedAnswer {
   readonly from: ActorKey
   /** The `Waits.mark` of the waiting run. */
   readonly by: string
+  /** At least so many calls wait for each other on the way to this one [waiters-lend-depth]. */
+  readonly depth: number
 }
 
 /** The run for which a call waits at its host: its own run, or one that has to end first. */
@@ -285,7 +287,7 @@ const answer = variants<Answer, 'kind'>('kind', {
   running: {},
   missing: {},
 })
-const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name }
+const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name, depth: count }
 const edges = list(object<WaitForEdge>(edge), MAX_LINKS)
 const links = list(
   object<AwaitedRun>({ ...edge, run: name, isQueued: flag, isStart: flag, isTransaction: flag }),

@@ -8,9 +8,13 @@
 //   adds more, which takes an actor that has got its thread for deep work, and has since become a shallower controller.
 // - [deeper-work-gets-a-thread] Work never waits only for threads with shallower work, because those may be waiting for it.
 //   So the deepest work of the mesh can always go on, and needs no knowledge of other peers for that.
+// - [waiters-lend-depth] Deep work may wait in the mailbox of a third actor, behind a shallow call that needs a thread. The probes for
+//   deadlocks follow such waits (call/cycles.ts), and give the shallow call the depth of what waits for it.
 // - [stalled-pool-grows] Threads may wait for others in ways that no depth shows, as at a barrier. So if none of those that could
-//   make room is working, the reserve gives one thread each `STALL_MS`. So it does for a user who has no thread at all.
+//   make room is working, the reserve gives one thread each `STALL_MS`. It always does for users who have no thread at all.
 // - [users-share-threads] The next thread goes to the user who has the fewest, and among equals to the one who has waited longest.
+// - [busy-actors-take-turns] An actor with a steady stream of calls is never idle. So once work has waited for `TURN_MS`, actors
+//   that have served for as long stop between two calls, and wait in their turn. Those of users with fewer threads go on.
 
 import { NotNeeded, type ThreadClaimant } from '../../kernel/execute/executor.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -20,6 +24,8 @@ import { Debounce } from '../../ports/timing.ts'
 const LOOK_MS = 100
 /** About the time that a thread needs to start, and to show what it does. */
 export const STALL_MS = 1000
+/** Long enough that the starts of threads take only a small share of the time. */
+export const TURN_MS = 10_000
 
 /** The room for one thread. Its executor sets the fields that can change. */
 export interface ThreadSlot {
@@ -30,6 +36,8 @@ export interface ThreadSlot {
   usedAt: number
   /** The thread will soon end, and release its slot. */
   isLeaving: boolean
+  /** Set by the pool while work has waited for `TURN_MS`, and has as good a right to the thread. */
+  isWanted: boolean
   /** Whether the thread starts, or runs a long method that waits for no other actor. */
   isWorking: () => boolean
   /** The depth of the deepest running method, if the thread only waits for other actors. Otherwise infinite. */
@@ -41,6 +49,7 @@ interface Waiter {
   readonly claimant: ThreadClaimant | undefined
   readonly admit: (slot: ThreadSlot) => void
   readonly reject: (error: unknown) => void
+  readonly since: number
   user: string
   depth: number
 }
@@ -53,10 +62,13 @@ export class ThreadPool {
   readonly #waiters = new Set<Waiter>()
   /** For each user with waiting work, the number of the latest admission of that user. */
   readonly #lastTurns = new Map<string, number>()
+  readonly #reserved = new WeakMap<ThreadClaimant, ThreadSlot>()
   readonly #nextLook: Debounce
   #turns = 0
   /** When a thread was last admitted, or work began to wait. */
   #movedAt = 0
+  /** When the reserve last gave a thread to a user who had none. */
+  #newUserAt = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock, size: number) {
     this.#clock = clock
@@ -79,18 +91,34 @@ export class ThreadPool {
    * runs a constructor, for which any other thread may be waiting. So it counts as the deepest.
    */
   take(claimant: ThreadClaimant | undefined, signal: AbortSignal | undefined): Promise<ThreadSlot> {
-    const { promise, resolve, reject } = Promise.withResolvers<ThreadSlot>()
-    const waiter: Waiter = { claimant, admit: resolve, reject, user: '', depth: Number.POSITIVE_INFINITY }
+    const reserved = claimant && this.#takeReserved(claimant)
+    if (reserved !== undefined) return Promise.resolve(reserved)
+    const { promise, resolve: admit, reject } = Promise.withResolvers<ThreadSlot>()
+    const since = this.#clock.now()
+    const waiter: Waiter = { claimant, admit, reject, since, user: '', depth: Number.POSITIVE_INFINITY }
     const abort = (): void => this.#refuse(waiter, signal?.reason)
     if (signal?.aborted) return Promise.reject(signal.reason)
     signal?.addEventListener('abort', abort)
+    claimant?.waitFor(promise)
     this.#waiters.add(waiter)
     // A look goes through all waiters, so a burst must not cause one for each.
     if (this.#waiters.size === 1) {
-      this.#movedAt = this.#clock.now()
+      this.#movedAt = since
       this.#look()
     }
     return promise.finally(() => signal?.removeEventListener('abort', abort))
+  }
+
+  /** See `ReserveThread`. */
+  async reserve(claimant: ThreadClaimant, signal: AbortSignal): Promise<() => void> {
+    this.#reserved.set(claimant, await this.take(claimant, signal))
+    return () => this.#takeReserved(claimant)?.release()
+  }
+
+  #takeReserved(claimant: ThreadClaimant): ThreadSlot | undefined {
+    const slot = this.#reserved.get(claimant)
+    this.#reserved.delete(claimant)
+    return slot
   }
 
   stop(): void {
@@ -100,6 +128,7 @@ export class ThreadPool {
   #look(): void {
     for (const waiter of this.#waiters) this.#refresh(waiter)
     for (let next = this.#next(); next !== undefined; next = this.#next()) this.#admit(next)
+    this.#markWanted()
     if (this.#waiters.size === 0) return this.#lastTurns.clear()
     this.#nextLook.ask()
     this.#passivateIdle()
@@ -121,8 +150,7 @@ export class ThreadPool {
   /** The waiter whose turn it is, among those that may start now [users-share-threads]. */
   #next(): Waiter | undefined {
     const slots = [...this.#slots]
-    const byUser = Map.groupBy(slots, ({ user }) => user)
-    const threadsOf = ({ user }: Waiter): number => byUser.get(user)?.length ?? 0
+    const threadsOf = this.#countThreads()
     const lastTurnOf = ({ user }: Waiter): number => this.#lastTurns.get(user) ?? 0
     const goesBefore = (a: Waiter, b: Waiter): boolean =>
       (threadsOf(a) - threadsOf(b) || lastTurnOf(a) - lastTurnOf(b) || b.depth - a.depth) < 0
@@ -136,7 +164,24 @@ export class ThreadPool {
     return next
   }
 
-  #mayStart({ depth }: Waiter, slots: readonly ThreadSlot[], threadsOfUser: number): boolean {
+  /** Returns a function that tells how many threads a user has now. */
+  #countThreads(): (of: Pick<Waiter, 'user'>) => number {
+    const byUser = Map.groupBy(this.#slots, ({ user }) => user)
+    return ({ user }) => byUser.get(user)?.length ?? 0
+  }
+
+  /** [busy-actors-take-turns] */
+  #markWanted(): void {
+    const threadsOf = this.#countThreads()
+    const longAgo = this.#clock.now() - TURN_MS
+    let fewest = Number.POSITIVE_INFINITY
+    for (const waiter of this.#waiters)
+      if (waiter.since <= longAgo) fewest = Math.min(fewest, threadsOf(waiter))
+    for (const slot of this.#slots) slot.isWanted = threadsOf(slot) >= fewest
+  }
+
+  #mayStart(waiter: Waiter, slots: readonly ThreadSlot[], threadsOfUser: number): boolean {
+    const { depth } = waiter
     if (slots.length < this.#size) return true
     const asDeep = slots.filter((slot) => slot.depth >= depth)
     if (asDeep.length === 0) return true // [deeper-work-gets-a-thread]
@@ -144,14 +189,21 @@ export class ThreadPool {
     if (!this.hasReserve) return this.#isStalled && asDeep.every(isShallowerNow) // [threads-are-bounded]
     // Otherwise the workers of a pool that is full of controllers would run one at a time.
     if (asDeep.length < this.#size / 2) return true
-    if (!this.#isStalled) return false
-    return threadsOfUser === 0 || !asDeep.some((slot) => slot.isLeaving || slot.isWorking()) // [stalled-pool-grows]
+    // The pool need not stall for a new user, because the workers of others may keep it moving for hours.
+    if (threadsOfUser === 0) return this.#isTimeForNewUser(waiter)
+    return this.#isStalled && !asDeep.some((slot) => slot.isLeaving || slot.isWorking()) // [stalled-pool-grows]
+  }
+
+  #isTimeForNewUser({ since }: Waiter): boolean {
+    return this.#clock.now() - Math.max(since, this.#newUserAt) >= STALL_MS
   }
 
   #admit(waiter: Waiter): void {
     this.#waiters.delete(waiter)
     this.#lastTurns.set(waiter.user, ++this.#turns)
     this.#movedAt = this.#clock.now()
+    const isNewUser = this.#slots.size >= this.#size && this.#countThreads()(waiter) === 0
+    if (isNewUser && this.#isTimeForNewUser(waiter)) this.#newUserAt = this.#movedAt
     waiter.admit(this.#newSlot(waiter))
   }
 
@@ -166,6 +218,7 @@ export class ThreadPool {
       depth,
       usedAt: this.#clock.now(),
       isLeaving: false,
+      isWanted: false,
       isWorking: () => true,
       waitingDepth: () => Number.POSITIVE_INFINITY,
       // The look comes later, because it calls other actors, and a thread may end in the middle of a step of its own actor.

@@ -53,7 +53,7 @@ import {
 import { mayUseReader, NeedsObject, ReaderThread } from './reader.ts'
 import { type PeerCalls, WorkerRequests } from './requests.ts'
 import type { StartThread, Thread, ThreadInit } from './thread.ts'
-import { STALL_MS, type ThreadPool, type ThreadSlot } from './thread-pool.ts'
+import { STALL_MS, type ThreadPool, type ThreadSlot, TURN_MS } from './thread-pool.ts'
 
 const CHECK_MS = 200
 /** A thread that was busy for over half an interval counts as computing for this many checks, which covers a checkpoint. */
@@ -153,6 +153,8 @@ class WorkerExecutor implements Executor {
   #holdsUpReads = false
   /** When the thread last made a request, such as a call. */
   #requestedAt = Number.NEGATIVE_INFINITY
+  /** When the first run ended. The thread's turn counts from then, because an `onActivate` may take all of it. */
+  #servesSince: number | undefined
 
   constructor(init: ExecutorInit, isolation: Isolation, slot: ThreadSlot, settings: WorkerExecutorSettings) {
     this.#init = init
@@ -241,6 +243,11 @@ class WorkerExecutor implements Executor {
 
   get isComputing(): boolean {
     return this.#isBusy && this.#longRuns.length > 0
+  }
+
+  get isWanted(): boolean {
+    if (!this.#slot.isWanted || this.#servesSince === undefined) return false
+    return this.#settings.clock.now() - this.#servesSince >= TURN_MS
   }
 
   dropped(): void {
@@ -493,6 +500,7 @@ class WorkerExecutor implements Executor {
 
   #done(run: number, outcome: MethodOutcome): void {
     const running = this.#remove(run)
+    this.#servesSince ??= this.#settings.clock.now()
     for (const output of running?.outputs ?? []) running?.work.scope.emit?.(output)
     running?.resolve('error' in outcome ? outcome : { ...outcome, hasCalledOut: running.scope.hasCalledOut })
   }

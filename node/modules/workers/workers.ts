@@ -38,10 +38,8 @@ export function workers(
   }
   const pool = new ThreadPool(clock, limits.threads)
   const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, pool, calls, types, makeRef }
-  const openIsolated: ProvidedApi['openIsolated'] = async (wanted, isolation) => {
-    const slot = pool.take(wanted.claimant, wanted.signal)
-    wanted.claimant?.waitFor(slot)
-    return openWorkerExecutor(wanted, isolation, await slot, parts)
-  }
-  return { provides: { openIsolated }, stop: () => pool.stop() }
+  const openIsolated: ProvidedApi['openIsolated'] = async (wanted, isolation) =>
+    openWorkerExecutor(wanted, isolation, await pool.take(wanted.claimant, wanted.signal), parts)
+  const reserveThread: ProvidedApi['reserveThread'] = (claimant, signal) => pool.reserve(claimant, signal)
+  return { provides: { openIsolated, reserveThread }, stop: () => pool.stop() }
 }

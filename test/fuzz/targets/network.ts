@@ -223,7 +223,7 @@ const call = {
   leftMs: 9,
   seed: { id: '', at: 1 },
 }
-const edge = { actor, at: boot, id, token, from: actor, by: 'm' }
+const edge = { actor, at: boot, id, token, from: actor, by: 'm', depth: 1 }
 /** Without stacks, which have the paths of this machine. */
 const bare = <Thrown extends Error>(error: Thrown): Thrown => Object.assign(error, { stack: '' })
 const errors = [
