@@ -69,6 +69,9 @@ class Task extends Actor {
     await this.work(100)
     this.context.actor(Task, this.context.name).send.spin()
   }
+  workAfter(ms: number): void {
+    this.schedule.after(ms, this.work, 0)
+  }
   async peek(): Promise<void> {
     await sleep(100)
   }
@@ -238,16 +241,32 @@ test('[blame-only-running-work]: a start that waits for its thread is not blamed
   }
 })
 
-test('a caller that gives up learns why it has waited, and no thread starts for its call', async () => {
+test.each(['new', 'sleeping'])(
+  'a caller that gives up learns why it has waited, and no thread starts for its %s actor',
+  async (kind) => {
+    await start()
+    if (kind === 'sleeping') await finish([call('late', 'work', [0])])
+    made = 0
+    const busy = namesOf('busy', SIZE).map((name) => call(name, 'work', [20_000]))
+    await at.mesh.clock.run(2000)
+    const late = call('late', 'work', [0], { timeoutMs: 5000 })
+    await finish([code(late)])
+    await expect(late).rejects.toThrow('it waits for a thread')
+    await finish(busy)
+    await at.mesh.clock.run(1000)
+    expect(made).toBe(SIZE)
+    expect(await finish([call('late', 'work', [0])])).toEqual([kind === 'new' ? 1 : 2])
+  },
+)
+
+test('an actor that has waited in vain for a thread still gets one for its alarm', async () => {
   await start()
+  await finish([call('late', 'workAfter', [10_000])])
   const busy = namesOf('busy', SIZE).map((name) => call(name, 'work', [20_000]))
   await at.mesh.clock.run(2000)
-  const late = call('late', 'work', [0], { timeoutMs: 5000 })
-  await finish([code(late)])
-  await expect(late).rejects.toThrow('it waits for a thread')
-  await finish(busy)
-  await at.mesh.clock.run(1000)
-  expect(made).toBe(SIZE)
+  await finish([code(call('late', 'work', [0], { timeoutMs: 3000 })), ...busy])
+  await at.mesh.clock.run(2000)
+  expect(begun).toContain('late')
 })
 
 test('more actors are watched than there are threads, and the pool comes to rest', async () => {

@@ -2,7 +2,19 @@
 
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { closeSync, constants, cpSync, existsSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -77,6 +89,26 @@ test.skipIf(!hasPosixTools).each(Object.keys(FATES))(
     for (const node of nodes) await expect(add(node)).rejects.toThrow(cause)
     for (const node of nodes) expect(warningsOf(node)).toMatch(cause)
     if (/removed|renamed|only/.test(fate)) expect(existsSync(join(dataDir, 'store'))).toBe(false)
+  },
+)
+
+test.skipIf(!hasPosixTools)(
+  '[only-proof-means-gone]: a peer goes on when a deployment switches the link to its directory, or a backup is made',
+  async () => {
+    const root = await temporaryDirectory()
+    const at = (name: string): string => join(root, name)
+    for (const name of ['shared', 'one', 'two']) mkdirSync(at(name))
+    for (const release of ['one', 'two']) symlinkSync('../shared', at(`${release}/data`))
+    symlinkSync('one', at('current'))
+    symlinkSync('two', at('next'))
+    const node = await start(at('current/data'))
+    await add(node)
+    renameSync(at('next'), at('current'))
+    rmSync(at('one'), { recursive: true })
+    copy(at('shared'), at('backup'))
+    utimesSync(at('shared/store/presence'), 1, 1)
+    await sleep(200)
+    expect(await add(node)).toBe(2)
   },
 )
 

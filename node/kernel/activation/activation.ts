@@ -161,6 +161,9 @@ export class Activation {
   get isStoring(): boolean {
     return this.#init.services.journals.isTransferring(this.entry.key, this.log.now)
   }
+  get isDue(): boolean {
+    return this.#life.isDue
+  }
   get isLeaving(): boolean {
     return this.#life.isLeaving
   }

@@ -39,6 +39,7 @@ function endsOfTask({ life, log, adminCall }: World): readonly Move[] {
       ['done', { ...written(log === 'absent' ? 'provisional' : log), hasObject: true }],
       ['done', { ...written('deleted'), hasObject: true }],
       ['failed'],
+      ['unneeded', { call: 'none' }],
     ],
     pausing: [['done'], ...(log === 'actor' ? [['done', written('halted')] as const] : [])],
     stopping: [['done', { hasObject: false }], ['failed']],

@@ -91,6 +91,8 @@ export type LifeEvent =
   /** The task of the current phase has ended. `failed`: a start has thrown, or the object is lost. */
   | 'done'
   | 'failed'
+  /** A start has given up its wait for a thread, because all its callers have. */
+  | 'unneeded'
   /** A task or an effect has thrown, or an invariant of this actor is broken. */
   | 'broke'
 
@@ -170,6 +172,8 @@ function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTran
         return enter({ ...life, isDue: true }, 'pausing', 'kill')
       // An actor that does not exist yet is tried again only while a call waits for it.
       return enter({ ...life, isDue: situation.log === 'actor' }, 'pausing')
+    case 'unneeded':
+      return decide(life, situation)
     case 'done':
       if (phase !== 'starting') return decide(life, situation)
       return enter({ ...life, isDue: false }, situation.log === 'deleted' ? 'stopping' : 'serving')

@@ -22,10 +22,10 @@ const SEND_DEPTH = 0.5
 
 const depthOf = ({ chain, id }: CallFrame): number => (isSend(id) ? SEND_DEPTH : chain.length)
 
-/** `exists`: the actor has records, so it may need its object without a call. */
+/** `hasOwnWork`: the actor needs its object even without a call. */
 export const threadClaimant = (
   pending: PendingCalls,
-  exists: boolean,
+  hasOwnWork: () => boolean,
   giveWay: () => boolean,
 ): ThreadClaimant => ({
   demand() {
@@ -33,7 +33,7 @@ export const threadClaimant = (
     const now = pending.clock.now()
     for (const call of [...pending.waiting]) if (call.deadline <= now) pending.answer(call, TOO_LATE)
     const { first } = pending
-    if (first === undefined) return exists ? OWN_WORK : undefined
+    if (first === undefined) return hasOwnWork() ? OWN_WORK : undefined
     let depth = pending.lentDepth
     for (const { frame } of pending.waiting) depth = Math.max(depth, depthOf(frame))
     return { user: userOf(first.frame), depth }

@@ -184,7 +184,7 @@ export class ExecutorLost extends Error {
   override name = 'ExecutorLost'
 }
 
-/** All callers have given up while a new actor waited for its thread. Used only inside the host. */
+/** All callers have given up while an actor waited for its thread. Used only inside the host. */
 export class NotNeeded extends Error {
   override name = 'NotNeeded'
 }

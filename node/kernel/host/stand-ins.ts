@@ -229,7 +229,13 @@ class StandIn {
   async #startUnlessQuarantined(): Promise<void> {
     const { poisonChecks, turns } = this.#services
     // A stand-in needs no request to stop waiting [stand-in-expires].
-    const claimant = this.info.isolation && threadClaimant(this.pending, true, () => this.#giveWay())
+    const claimant =
+      this.info.isolation &&
+      threadClaimant(
+        this.pending,
+        () => true,
+        () => this.#giveWay(),
+      )
     const start = () => turns.take(() => this.#start(claimant))
     if (poisonChecks.lostWith(this.entry, () => START) === 0) return start()
     const reserveThread = threadReservation(this.#services, claimant, this.#over.signal)
