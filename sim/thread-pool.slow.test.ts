@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
+import { leave } from '../node/peer/leave.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { SIM_ISOLATION } from './sim-thread.ts'
@@ -286,4 +287,41 @@ test('more actors are watched than there are threads, and the pool comes to rest
   await at.mesh.clock.run(20_000)
   expect([...seen.values()]).toEqual(names.map(() => 2))
   expect(made).toBe(before)
+})
+
+test('peers crash and leave while calls wait for threads: each runs once, and no room is lost', async () => {
+  await start(3)
+  const names = namesOf('busy', 8 * SIZE)
+  const answers = new Map<string, number>()
+  const caller = at.runtimes.get(at.head)!
+  let isOver = false
+  const client = async (name: string): Promise<void> => {
+    while (!isOver) {
+      await caller.call('Ledger', name, 'work', [1000], {})
+      answers.set(name, (answers.get(name) ?? 0) + 1)
+    }
+  }
+  const calls = [...names, ...names].map(client)
+  calls.push(...namesOf('c', 6).map((name) => call(name, 'control', [2, 3000]).then(() => {})))
+  watch(Promise.all(calls))
+  const others = at.others(at.head)
+  for (let round = 0; round < 4; round++) {
+    await at.mesh.clock.run(12_000)
+    const id = others[round % 2]!
+    if (round % 3 === 1)
+      await at.mesh.await(leave(at.mesh.peers.get(id)!.driver, at.runtimes.get(id)!), 60_000)
+    at.mesh.kill(id)
+    await at.mesh.clock.run(3000)
+    await at.mesh.start(id)
+  }
+  isOver = true
+  await finish(calls)
+  expect(await finish(names.map((name) => call(name, 'runs', [])))).toEqual(
+    names.map((name) => answers.get(name)),
+  )
+
+  for (const name of namesOf('last', 12 * SIZE)) watch(call(name, 'work', [60_000]))
+  await at.mesh.clock.run(10_000)
+  const hosts = new Set(namesOf('last', 12 * SIZE).map((name) => at.owner(name)))
+  for (const host of hosts) expect(at.threads.get(host)!.size).toBeGreaterThanOrEqual(SIZE)
 })
