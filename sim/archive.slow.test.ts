@@ -1154,6 +1154,7 @@ test.each([
   ['arrive after the lease is removed', 'late'],
   ['miss a lease that is listed', 'missing'],
   ['return half of a lease', 'cut'],
+  ['sometimes miss the lease of a peer that was faster', 'raced'],
 ])('[only-a-successor-supersedes]: reads that %s stop no write', async (_, fault) => {
   const mesh = await archivedMesh(3)
   const { at, objects } = mesh
@@ -1166,10 +1167,11 @@ test.each([
     // While uploads fail, all peers renew the lease, and so have to read each other's.
     vi.spyOn(objects, 'put').mockImplementation(async (name, ...rest) => {
       if (!name.startsWith('leases/')) throw new StoreUnavailable('it is overloaded')
-      return put(name, ...rest)
+      return (await put(name, ...rest)) && fault !== 'raced'
     }),
     vi.spyOn(objects, 'get').mockImplementation(async (name, range) => {
       if (!name.startsWith('leases/')) return get(name, range)
+      if (fault === 'raced') return ++reads % 3 === 0 ? get(name, range) : undefined
       if (fault === 'late' && ++reads % 2 === 0) return pause(12_000).then(() => get(name, range))
       const found = await get(name, range)
       await pause(7000)

@@ -19,9 +19,11 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
+import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
 import { CLOSE } from '../../node/api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import { realRandom } from '../../node/ports/real-world.ts'
 import { createTestnet } from '../testnet.ts'
 import { canFillDisk } from './full.ts'
 
@@ -145,6 +147,20 @@ test.skipIf(!hasPosixTools)(
     await sleep(200)
     await release()
     await refused
+  },
+)
+
+test.skipIf(!hasPosixTools)(
+  '[gone-store-answers-nothing]: a store notices before its next operation, even if no timer has run',
+  async () => {
+    const directory = join(await temporaryDirectory(), 'store')
+    const store = await openHypercoreStore({ directory, random: realRandom.id, onGone: () => {} })
+    onTestFinished(() => store.close())
+    const log = await store.createLog()
+    await store.append(log, Uint8Array.of(1))
+    renameSync(directory, `${directory}.old`)
+    execFileSync('sleep', ['0.15'])
+    await expect(store.append(log, Uint8Array.of(2))).rejects.toThrow('was removed, renamed or unmounted')
   },
 )
 
