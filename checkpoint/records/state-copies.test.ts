@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { encode } from './codec.ts'
+import { encodeValue } from './large-value.ts'
 import { KEYS, PIECES, VALUE } from './patches.ts'
+import { joined, lend, type Rope } from './rope.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 
 interface State {
@@ -64,6 +66,17 @@ test('[copy-on-write]: a borrowed state stays as it is, and is not copied again 
   copies.apply(setting(51), undefined, 0)
   copies.apply(encode([KEYS, [], 'other', [KEYS, [], 'a', [VALUE, 1]]]), undefined, 0)
   expect(state).toEqual({ map: new Map(), other: {} })
+})
+
+test('[lent-bytes-stay]: a small patch leaves the array of a large one alone while that is being written', () => {
+  const copies = new StateCopies({})
+  const large = encodeValue([KEYS, [], 'weights', [VALUE, new Uint8Array(LARGE)]], LARGE) as Rope
+  const written = Buffer.from(joined(large))
+  copies.apply(large, undefined, LARGE)
+  lend(large)
+  copies.apply(encode([KEYS, [], 'weights', [PIECES, [Uint8Array.of(7), 1, LARGE]]]), undefined, LARGE)
+  expect((copies.newest.state as { weights: Uint8Array }).weights[0]).toBe(7)
+  expect(written.equals(joined(large))).toBe(true)
 })
 
 test.each([
