@@ -47,7 +47,7 @@ const stateIn = async (reader: JournalReader, segment: Segment, { actor }: { act
   reader.read([(await newestOf(reader, actor, [segment], {}))!])
 
 function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped): JournalReader {
-  const mesh = { self, ...parts }
+  const mesh = { self, lagMs: () => 0, ...parts }
   return new JournalReader({
     records: new RecordCache(0),
     mesh: mesh as unknown as MeshHandle,
