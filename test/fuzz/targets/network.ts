@@ -416,7 +416,8 @@ export const network: Targets = {
       if (read) deliver(read, { message() {}, service() {}, warning() {} })
       return read
     },
-    check: (read, bytes) => read === undefined || ok(bytes.equals(writePacket(read))),
+    check: (read, bytes) =>
+      read === undefined || ok(bytes.equals(writePacket({ ...read, flow: bytes.readUInt16BE(1) }))),
   }),
   gossip: passedOn(
     [[fact], [fact, { ...fact, liveness: 'suspect', unreached: [peer], relayed: [{ peer, relay: peer }] }]],
