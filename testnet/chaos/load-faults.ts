@@ -12,6 +12,8 @@ const LOOPS_PER_PROCESSOR = { least: 3, most: 10 }
 const QUEUED_HASHES = { least: 16, most: 512 }
 /** `slow-archive` delays each request by up to this long. Leases last for some seconds, so the longest delays outlast them. */
 const ARCHIVE_DELAY_MS = { least: 500, most: 15_000 }
+/** On busy processors, a pool needs minutes to work off its hashes. */
+const ANSWER_MS = 300_000
 
 /** Draws the logarithm, because small amounts are as interesting as large ones. */
 const between = ({ least, most }: { least: number; most: number }, draw: number): number =>
@@ -25,7 +27,7 @@ async function askRunning(
   amount: number,
 ): Promise<void> {
   await Promise.allSettled(
-    peers.flatMap((peer) => net.peer(peer).processes.map((child) => child.request(kind, amount))),
+    peers.flatMap((peer) => net.peer(peer).processes.map((child) => child.request(kind, amount, ANSWER_MS))),
   )
 }
 

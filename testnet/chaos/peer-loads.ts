@@ -5,16 +5,26 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+const POLL_MS = 100
+
 let wantedHashes = 0
 let queuedHashes = 0
 
-/** Keeps `count` password hashes queued in libuv's pool, as an import of users would. Each file operation waits behind them. */
-export function fillPool(count: number): void {
+/**
+ * Keeps `count` password hashes queued in libuv's pool, as an import of users would. Each file operation waits behind them.
+ * With 0, it resolves when the queue is empty. On busy processors that takes a minute, in which the fault still lasts.
+ */
+export async function fillPool(count: number): Promise<void> {
   wantedHashes = count
+  queueHashes()
+  while (wantedHashes === 0 && queuedHashes > 0) await sleep(POLL_MS)
+}
+
+function queueHashes(): void {
   for (; queuedHashes < wantedHashes; queuedHashes++)
     scrypt('password', 'salt', 32, () => {
       queuedHashes--
-      fillPool(wantedHashes)
+      queueHashes()
     })
 }
 
