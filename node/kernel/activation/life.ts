@@ -79,6 +79,8 @@ export type LifeEvent =
   | 'deleted'
   /** The actor is idle, and should leave memory. */
   | 'passivate'
+  /** The actor is busy, but leaves its thread to another, and waits for the next one. */
+  | 'requeue'
   | 'copy'
   | 'copied'
   /** The actor's shard moves, or its peer closes. `hurry`: the grace period for running calls is over. */
@@ -89,6 +91,8 @@ export type LifeEvent =
   /** The task of the current phase has ended. `failed`: a start has thrown, or the object is lost. */
   | 'done'
   | 'failed'
+  /** A start has given up its wait for a thread, because all its callers have. */
+  | 'unneeded'
   /** A task or an effect has thrown, or an invariant of this actor is broken. */
   | 'broke'
 
@@ -154,6 +158,8 @@ function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTran
     case 'passivate':
       if (phase === 'serving') return enter(life, 'stopping')
       return phase === 'idle' && life.copy === 'none' ? enter(life, 'saving') : stay(life)
+    case 'requeue':
+      return phase === 'serving' ? enter({ ...life, isDue: true }, 'stopping') : stay(life)
     case 'leave': {
       const leaving = { ...life, isLeaving: true }
       if (phase === 'stopping') return stay(leaving, 'redirect')
@@ -166,6 +172,8 @@ function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTran
         return enter({ ...life, isDue: true }, 'pausing', 'kill')
       // An actor that does not exist yet is tried again only while a call waits for it.
       return enter({ ...life, isDue: situation.log === 'actor' }, 'pausing')
+    case 'unneeded':
+      return decide(life, situation)
     case 'done':
       if (phase !== 'starting') return decide(life, situation)
       return enter({ ...life, isDue: false }, situation.log === 'deleted' ? 'stopping' : 'serving')

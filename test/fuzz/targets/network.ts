@@ -225,7 +225,7 @@ const call = {
   leftMs: 9,
   seed: { id: '', at: 1 },
 }
-const edge = { actor, at: boot, id, token, from: actor, by: 'm' }
+const edge = { actor, at: boot, id, token, from: actor, by: 'm', depth: 1 }
 /** Without stacks, which have the paths of this machine. */
 const bare = <Thrown extends Error>(error: Thrown): Thrown => Object.assign(error, { stack: '' })
 const errors = [
@@ -416,7 +416,8 @@ export const network: Targets = {
       if (read) deliver(read, { message() {}, service() {}, warning() {} })
       return read
     },
-    check: (read, bytes) => read === undefined || ok(bytes.equals(writePacket(read))),
+    check: (read, bytes) =>
+      read === undefined || ok(bytes.equals(writePacket({ ...read, flow: bytes.readUInt16BE(1) }))),
   }),
   gossip: passedOn(
     [[fact], [fact, { ...fact, liveness: 'suspect', unreached: [peer], relayed: [{ peer, relay: peer }] }]],
