@@ -13,17 +13,12 @@ import type { Tally } from './visitors.ts'
 
 /** The load begins this long before an action, and ends this long after it. */
 const MARGIN_MS = 5000
+/** Longer than the proxy and the mesh need to give a machine up. */
+export const OUTAGE_MS = 20_000
 
 export const report = (line: string): void => void process.stdout.write(`${line}\n`)
 
 export const shipped = (file: string): string => readFileSync(join(ROOT, 'docs/operating', file), 'utf8')
-
-/** Returns a command after making sure that production.md has it, so that what runs here is what operators are told. */
-export function documented(command: string): string {
-  for (const line of command.split('\n'))
-    assert(shipped('production.md').includes(line.trim()), `production.md does not say: ${line.trim()}`)
-  return command
-}
 
 /** An app, as its visitors reach it from the operator's machine. */
 export class Site {
@@ -104,6 +99,17 @@ export async function expectReleaseCheck(check: (image: string) => Promise<strin
   await assert.rejects(check(BROKEN), { code: EXIT.unfit, message: /a broken migration/ })
   assert.match(await check(NEW), /Tried [1-9]/)
   report('ok     "mesh check" refuses a broken image, and accepts the new one')
+}
+
+/** For `OUTAGE_MS`, the containers of `machine` reach no other peer, but still get requests. */
+export async function cutOffFromPeers(machine: Machine): Promise<void> {
+  const rules = (verb: string): string =>
+    ['--sport', '--dport']
+      .map((side) => `iptables -t raw ${verb} PREROUTING -p tcp ${side} 4001 -j DROP`)
+      .join('\n')
+  await machine.run(rules('--append'))
+  await sleep(OUTAGE_MS)
+  await machine.run(rules('--delete'))
 }
 
 /** `mesh` runs a command beside a peer. A lost machine must leave no warning behind once it is replaced. */

@@ -3,22 +3,21 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  documented,
+  cutOffFromPeers,
   expectDashboard,
   expectReleaseCheck,
+  OUTAGE_MS,
   report,
   Site,
   shipped,
   untilWhole,
 } from './checks.ts'
+import { COMPOSE } from './commands.ts'
 import { type Images, NEW, OLD, replaced } from './images.ts'
 import { type Lab, type Machine, OPERATOR, startDocker } from './lab.ts'
 
-/** Longer than the proxy and the mesh need to give a machine up. */
-const OUTAGE_MS = 20_000
-
 const inApp = (server: Machine, script: string): Promise<string> => server.run(`cd my-app\n${script}`)
-const up = (server: Machine) => inApp(server, documented('docker compose up --detach --build --wait'))
+const up = (server: Machine) => inApp(server, COMPOSE.up)
 
 /** The servers reach no registry. So their Dockerfile only names an image that the builder has made of the real one. */
 const checkOut = (server: Machine, image: string) => server.write('my-app/Dockerfile', `FROM ${image}\n`)
@@ -53,7 +52,7 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
 
   const servers = await Promise.all([install(1, OLD), install(2, OLD), install(3, OLD)])
   const [first, second, third] = servers
-  const mesh = (args: string) => inApp(first, `${documented('docker compose exec app mesh')} ${args}`)
+  const mesh = (args: string) => inApp(first, `${COMPOSE.mesh} ${args}`)
   await Promise.all(servers.map(up))
 
   const origin = `http://${OPERATOR}`
@@ -64,13 +63,12 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   await site.untilServed()
   report('ok     three machines found a mesh')
 
-  const dash = documented('docker compose run --rm --build mesh dash --port 8081')
-  await expectDashboard(first, first.start('dash', `cd my-app && ${dash}`))
+  await expectDashboard(first, first.start('dash', `cd my-app && ${COMPOSE.dash}`))
   await first.run('docker stop $(docker ps --quiet --filter label=com.docker.compose.oneoff=True)')
 
   await expectReleaseCheck((image) => {
     checkOut(first, image)
-    return inApp(first, documented('docker compose run --rm --build mesh check mesh.ts'))
+    return inApp(first, COMPOSE.check)
   })
 
   await site.planned('a roll-out of a new page and a new class', async () => {
@@ -82,7 +80,7 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   await site.expectNewRelease()
 
   await site.planned('a machine is drained, and returns', async () => {
-    await inApp(second, documented('docker compose stop'))
+    await inApp(second, COMPOSE.drain)
     await sleep(OUTAGE_MS)
     await up(second)
   })
@@ -100,6 +98,11 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
     await untilWhole(mesh)
   })
 
+  await site.unplanned('a machine is cut off from the other two', async () => {
+    await cutOffFromPeers(second)
+    await untilWhole(mesh)
+  })
+
   const successor = await install(4, NEW)
   await site.unplanned(
     'a machine is lost with its disk, and one with a new address replaces it',
@@ -108,7 +111,7 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
       await third.end()
       await up(successor)
       operator.write('Caddyfile', replaced(caddyfile, '10.0.0.3', '10.0.0.4'))
-      await operator.run(documented('caddy reload'))
+      await operator.run(COMPOSE.reloadProxy)
       await untilWhole(mesh)
     },
   )

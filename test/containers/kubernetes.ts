@@ -2,7 +2,7 @@
 
 import { strict as assert } from 'node:assert'
 import {
-  documented,
+  cutOffFromPeers,
   expectDashboard,
   expectReleaseCheck,
   report,
@@ -11,6 +11,7 @@ import {
   untilWhole,
 } from './checks.ts'
 import { startControlPlane, startNode } from './cluster.ts'
+import { KUBECTL } from './commands.ts'
 import { type Images, NEW } from './images.ts'
 import { type Lab, until } from './lab.ts'
 
@@ -26,16 +27,11 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
     operator.run(`kubectl get ${resource} -o 'jsonpath={${path}}'`)
   const podOn = (node: string) =>
     field(`pods --field-selector spec.nodeName=${node}`, '.items[0].metadata.name')
-  const rolledOut = () => operator.run(documented('kubectl rollout status statefulset mesh'))
+  const rolledOut = () => operator.run(KUBECTL.wait)
 
   for (const file of ['kubernetes.yaml', 'check-pod.json']) operator.write(file, shipped(`deploy/${file}`))
-  await operator.run(
-    documented(`
-      (umask 077; openssl rand -hex 32 > mesh.secret)
-      kubectl create secret generic mesh --from-file=mesh.secret
-      kubectl create secret generic mesh-env --from-literal=PROXIES=1
-      kubectl apply -f kubernetes.yaml`),
-  )
+  await operator.run(KUBECTL.makeSecret)
+  await operator.run(KUBECTL.deploy)
   await rolledOut()
   const site = new Site(operator, `http://${await field('service web', '.spec.clusterIP')}`)
   await site.untilServed()
@@ -43,34 +39,25 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
   const lastingPod = await podOn(first.name)
   const mesh = (args: string) => operator.run(`kubectl exec ${lastingPod} -- mesh ${args}`)
 
-  const dash = documented('kubectl exec -it mesh-0 -- mesh dash --port 8081')
-  const printed = operator.start('dash', `sleep infinity | ${dash}`)
-  operator.start('port-forward', documented('kubectl port-forward mesh-0 8081'))
+  const printed = operator.start('dash', `sleep infinity | ${KUBECTL.dash}`)
+  operator.start('port-forward', KUBECTL.forward)
   await expectDashboard(operator, printed)
 
-  await expectReleaseCheck((image) =>
-    operator.run(
-      documented(
-        'kubectl run mesh-check --image=my-mesh:2 --rm --attach --restart=Never --override-type=strategic --overrides="$(cat check-pod.json)"',
-      ).replace(NEW, image),
-    ),
-  )
+  await expectReleaseCheck((image) => operator.run(KUBECTL.check.replace(NEW, image)))
 
   await site.planned('a roll-out of a new page and a new class', async () => {
-    await operator.run(documented('kubectl set image statefulset/mesh mesh=my-mesh:2'))
+    await operator.run(KUBECTL.rollOut)
     await rolledOut()
   })
   await site.expectNewRelease()
 
   await site.planned('a node is drained, and returns', async () => {
-    const drain = documented('kubectl drain NODE --ignore-daemonsets --delete-emptydir-data')
-    await operator.run(drain.replace('NODE', second.name))
+    await operator.run(KUBECTL.drain.replace('NODE', second.name))
     await assert.rejects(
-      operator.run(`${drain.replace('NODE', third.name)} --timeout 10s`),
+      operator.run(`${KUBECTL.drain.replace('NODE', third.name)} --timeout 10s`),
       /disruption budget/,
     )
-    for (const { name } of [second, third])
-      await operator.run(documented('kubectl uncordon NODE').replace('NODE', name))
+    for (const { name } of [second, third]) await operator.run(KUBECTL.uncordon.replace('NODE', name))
     await rolledOut()
   })
 
@@ -88,16 +75,18 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
     await untilWhole(mesh)
   })
 
+  await site.unplanned('a node is cut off from the other two', async () => {
+    await cutOffFromPeers(second)
+    await rolledOut()
+    await untilWhole(mesh)
+  })
+
   await startNode(lab, operator, 4, images)
   await site.unplanned('a node is lost with its disk, and one with a new address replaces it', async () => {
     const pod = await podOn(third.name)
     await operator.run(`ip link set ${third.name} down`)
     await third.end()
-    const commands = documented(`
-      kubectl delete node NODE
-      kubectl delete pvc data-mesh-2 --wait=false
-      kubectl delete pod mesh-2 --force --ignore-not-found`)
-    await operator.run(commands.replace('NODE', third.name).replaceAll('mesh-2', pod))
+    await operator.run(KUBECTL.giveUp.replace('NODE', third.name).replaceAll('mesh-2', pod))
     await rolledOut()
     await untilWhole(mesh)
   })

@@ -216,6 +216,15 @@ export class Lab {
     return server
   }
 
+  /** The last lines of each program that was started, since `close` deletes them. */
+  lastWords(): string {
+    const tailOf = (file: string): string =>
+      readFileSync(join(this.folder, file), 'utf8').trimEnd().split('\n').slice(-3).join('\n')
+    return globSync('*/*.log', { cwd: this.folder })
+      .map((file) => `${file}:\n${tailOf(file)}\n`)
+      .join('\n')
+  }
+
   async close(): Promise<void> {
     await Promise.all(this.#machines.map((machine) => machine.end()))
     const groups = globSync(`/sys/fs/cgroup/{,*/}${basename(this.folder)}/**/`)

@@ -42,19 +42,24 @@ const missing = [
 if (missing.length > 0)
   refuse(`This needs ${missing.join(', ')}. "Containers" in CONTRIBUTING.md says how to install them.`)
 
-const open = new Set<Lab>()
-const closeAll = () => Promise.all([...open].map((lab) => lab.close()))
+const labs: Lab[] = []
+let isInterrupted = false
 for (const signal of ['SIGINT', 'SIGTERM'])
-  process.once(signal, () => closeAll().finally(() => process.exit(130)))
+  process.on(signal, async () => {
+    isInterrupted = true
+    await Promise.all(labs.map((lab) => lab.close()))
+    process.exit(130)
+  })
 
 async function inLab(work: (lab: Lab) => Promise<void>): Promise<void> {
+  if (isInterrupted) return
   const lab = new Lab()
-  open.add(lab)
+  labs.push(lab)
   try {
     await work(lab)
   } catch (error) {
     process.exitCode = 1
-    console.error(error)
+    if (!isInterrupted) console.error(lab.lastWords(), error)
   } finally {
     await lab.close()
   }
@@ -67,3 +72,5 @@ await inLab(async (workshop) => {
     await inLab((lab) => ENGINES[name].run(lab, images))
   }
 })
+// After a failed step, others may still be waiting for machines that are gone.
+process.exit()
