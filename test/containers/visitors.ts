@@ -1,11 +1,14 @@
 // `node visitors.ts <origin> <file>`: uses the starter until the file exists, and then prints a `Tally` as JSON.
 // The visitors are as plain as curl and a browser. They repeat nothing, since a retry would hide a request that has failed.
+// Only the pages that stay open use our client.
 
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { createClient } from '../../node/web/client/index.ts'
+import type { gateway } from '../../starter/mesh.ts'
 import { NEW_METHOD, NEW_TEXT } from './images.ts'
 
 export interface Tally {
@@ -24,6 +27,8 @@ const CALLS_PER_SECOND = 20
 const CALLS_PER_PAGE_LOAD = 5
 /** Each has a budget of its own. */
 const VISITORS = 40
+/** Enough for each peer to have one, most likely. */
+const OPEN_PAGES = 9
 const BOARDS_AT_ONCE = 20
 /** Fewer than a board keeps, so that each call can be looked up in the end. */
 const NOTES_PER_BOARD = 50
@@ -101,6 +106,15 @@ async function loadPage(n: number): Promise<void> {
     await send(n % VISITORS, `/mesh/Board/ideas/${NEW_METHOD}`, [])
 }
 
+/** Watches like the starter's page, and resolves when it shows the note with the text `run`. */
+async function keepPageOpen(): Promise<void> {
+  const client = createClient<typeof gateway>({ url: `${origin}/mesh` })
+  for await (const { notes } of client.actor('Board', 'ideas').watch.view())
+    if (notes.some(({ text }) => text === run)) break
+  client.close()
+}
+
+const openPages = Promise.all(Array.from({ length: OPEN_PAGES }, keepPageOpen))
 const requests: Promise<void>[] = []
 let calls = 0
 let pageLoads = 0
@@ -109,6 +123,10 @@ for (; !existsSync(stopFile!); await sleep(1000 / CALLS_PER_SECOND)) {
   if (calls % CALLS_PER_PAGE_LOAD === 0) requests.push(loadPage(pageLoads++))
 }
 await Promise.all(requests)
+
+await send(0, '/mesh/Board/ideas/add', [run])
+const areLive = await Promise.race([openPages, sleep(TIMEOUT_MS, false, { ref: false })])
+if (!areLive) throw new Error('a page that was open all the time does not show a new note')
 
 let lost = 0
 let doubled = 0
