@@ -62,6 +62,7 @@ export async function buildImage(context: string, scratch: string): Promise<Imag
       if (workdir === undefined) mkdirSync(image.folder, { recursive: true })
       else cpSync(join(scratch, words[0]!), image.folder, WHOLE)
     } else if (instruction === 'WORKDIR') workdir = words[0]
+    else if (line === 'COPY . .') cpSync(context, image.folder, { ...WHOLE, filter: isCopied })
     else if (line.startsWith('COPY --from=')) {
       const stage = join(scratch, words[0]!.replace('--from=', ''))
       cpSync(words[1]!.replace(workdir!, stage), join(image.folder, words[2]!), WHOLE)
