@@ -2,14 +2,28 @@
 
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { closeSync, constants, cpSync, existsSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
+import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
 import { CLOSE } from '../../node/api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
+import { realRandom } from '../../node/ports/real-world.ts'
 import { createTestnet } from '../testnet.ts'
 import { canFillDisk } from './full.ts'
 
@@ -80,6 +94,26 @@ test.skipIf(!hasPosixTools).each(Object.keys(FATES))(
   },
 )
 
+test.skipIf(!hasPosixTools)(
+  '[only-proof-means-gone]: a peer goes on when a deployment switches the link to its directory, or a backup is made',
+  async () => {
+    const root = await temporaryDirectory()
+    const at = (name: string): string => join(root, name)
+    for (const name of ['shared', 'one', 'two']) mkdirSync(at(name))
+    for (const release of ['one', 'two']) symlinkSync('../shared', at(`${release}/data`))
+    symlinkSync('one', at('current'))
+    symlinkSync('two', at('next'))
+    const node = await start(at('current/data'))
+    await add(node)
+    renameSync(at('next'), at('current'))
+    rmSync(at('one'), { recursive: true })
+    copy(at('shared'), at('backup'))
+    utimesSync(at('shared/store/presence'), 1, 1)
+    await sleep(200)
+    expect(await add(node)).toBe(2)
+  },
+)
+
 test.skipIf(!hasPosixTools)('a peer that stops leaves the directory in its place as it is', async () => {
   const root = await temporaryDirectory()
   const dataDir = join(root, 'data')
@@ -113,6 +147,20 @@ test.skipIf(!hasPosixTools)(
     await sleep(200)
     await release()
     await refused
+  },
+)
+
+test.skipIf(!hasPosixTools)(
+  '[gone-store-answers-nothing]: a store notices before its next operation, even if no timer has run',
+  async () => {
+    const directory = join(await temporaryDirectory(), 'store')
+    const store = await openHypercoreStore({ directory, random: realRandom.id, onGone: () => {} })
+    onTestFinished(() => store.close())
+    const log = await store.createLog()
+    await store.append(log, Uint8Array.of(1))
+    renameSync(directory, `${directory}.old`)
+    execFileSync('sleep', ['0.15'])
+    await expect(store.append(log, Uint8Array.of(2))).rejects.toThrow('was removed, renamed or unmounted')
   },
 )
 
