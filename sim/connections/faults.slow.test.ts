@@ -338,3 +338,21 @@ test('a host that is short of memory closes the connections that keep an actor a
   expect(socket.live).toBe(false)
   expect(await socket.ended).toMatchObject({ code: 1012 })
 })
+
+test('a connection that was closed just before a move is not resumed at the next host [gap-is-told]', async () => {
+  const { at, host, holder, connect, run, events } = await begin()
+  const ada = connect('ada')
+  await run(1000)
+  const failing = Promise.withResolvers<void>()
+  hooks = { after: (event) => event === 'bad' && failing.promise }
+  ada.socket.send('bad')
+  await run(20)
+  const { key: shard, epoch } = at.entry('x')!
+  await at.mesh.await(at.mesh.peers.get(at.head)!.driver.command({ kind: 'move', shard, epoch, to: holder }))
+  await run(50) // The host begins no more hooks, so `onDisconnect` is left to the next one.
+  failing.reject(new Error('as planned'))
+  await run(15_000)
+  expect(at.owner('x')).not.toBe(host)
+  expect(ada.code).toBe(1011)
+  expect(await events()).toEqual(['+ada', '-ada'])
+})
