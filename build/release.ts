@@ -33,10 +33,11 @@ function step(program: string, ...args: string[]): void {
 }
 
 step('git', 'clone', '--quiet', ROOT, '.')
+step('npm', 'ci')
+step('npm', 'run', 'test:containers') // First, because it stops at once if it lacks root or a program.
 step('bash', '.ci/run', '--night')
 step('npm', 'run', 'test:package')
 step('git', 'checkout', '--quiet', '.') // That has written its table into a document.
-step('npm', 'run', 'test:containers')
 step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT)
 step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT, `./${CLIENT_PACKAGE}`)
 
