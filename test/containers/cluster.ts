@@ -48,8 +48,10 @@ export async function startControlPlane(operator: Machine): Promise<void> {
   operator.start('kube-apiserver', `kube-apiserver ${flags.join(' ')}`)
   await until('the API server is ready', () => operator.run('kubectl get --raw /readyz'))
 
-  for (const program of ['kube-controller-manager', 'kube-scheduler'])
-    operator.start(program, `${program} --kubeconfig .kube/config --leader-elect=false`)
+  const common = '--kubeconfig .kube/config --leader-elect=false'
+  operator.start('kube-scheduler', `kube-scheduler ${common}`)
+  // The default folder would be made in the host's /usr [host-untouched].
+  operator.start('controllers', `kube-controller-manager ${common} --flex-volume-plugin-dir volume-plugins`)
   operator.write('Corefile', '. {\n kubernetes cluster.local {\n  kubeconfig .kube/config lab\n }\n}\n')
   operator.start('coredns', 'coredns')
   await apply(operator, {
