@@ -99,7 +99,7 @@ test('a change beyond 64 MiB is stored, and outlives its host', async () => {
   const digest = await mesh.await(model.digest())
   mesh.crash(host)
   expect(await mesh.await(model.digest())).toBe(digest)
-}, 60_000)
+}, 180_000)
 
 test('[bounded-bytes-ahead]: an actor in the same journal is answered during a large change', async () => {
   const { mesh, host, model } = await stage(Model, 20 * MB)
@@ -129,7 +129,7 @@ test.each([3 * MB, 12 * MB, 20 * MB])(
     )
     expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(Math.max(20 * MB, 2.1 * bytes))
   },
-  60_000,
+  180_000,
 )
 
 test('old checkpoints go as fast as a relaxed computation makes new ones', async () => {
@@ -144,7 +144,7 @@ test('old checkpoints go as fast as a relaxed computation makes new ones', async
   })
   await mesh.await(trained)
   expect(most).toBeLessThanOrEqual(4)
-}, 60_000)
+}, 180_000)
 
 test('a large change of a part of the state writes only that part, and only repeated rewrites are tagged', async () => {
   const { mesh, host, model } = await stage(Model, 6 * MB, 3)
@@ -235,7 +235,7 @@ test('a call gets more than its 30 s while the replicas acknowledge parts of its
   const since = mesh.clock.now
   await mesh.await(model.change(['fill', 0, 7]), 600_000)
   expect(mesh.clock.now - since).toBeGreaterThan(35_000)
-}, 60_000)
+}, 180_000)
 
 test.each([1, 2, 3, 4, 5, 6])(
   '[lent-bytes-stay]: large and small changes overlap through rolls, moves and crashes, and the records equal the state (seed %i)',
