@@ -140,4 +140,6 @@ for (const [n, [board, sent]] of [...boards].entries()) {
     if (found.length > 1) doubled++
   }
 }
-process.stdout.write(JSON.stringify({ calls, pageLoads, failures, longest, lost, doubled } satisfies Tally))
+const tally: Tally = { calls, pageLoads, failures, longest, lost, doubled }
+// Node would wait a quarter of an hour for a lost machine to confirm that its WebSockets are closed.
+process.stdout.write(JSON.stringify(tally), () => process.exit())
