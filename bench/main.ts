@@ -14,7 +14,13 @@
 // --weights-mb <n,n> (8,48,512) the sizes of `checkpoints`
 // --beside <checkout>      `start`, `cores` and `stack` also measure another checkout, which must be built
 //
-// docs/performance.md has the options of `day`: --size, --rate, --seconds, --phases, --systems, --plot, --host-flag.
+// The options of `day`:
+// --size <n> (100000), --rate <n> (300)   records; calls a second
+// --seconds <n> (30)       the length of `steady`; the other times change in proportion
+// --phases <a,b>           of steady, zipf, uniform, deploy, after, kill and backup, in any order, also repeated
+// --systems <a,b>          of mesh, small-mesh, archived-mesh, postgres and etcd
+// --plot <file>            draws the latency through the first deployment, as SVG
+// --host-flag=<flag>       for the Node.js of the hosts, such as --cpu-prof; can be repeated
 // `stack` shares most of them, with defaults of its own. `live` and `peers-actors` take --host-flag.
 // --phases and --systems apply to `stack` if it is the only case.
 //

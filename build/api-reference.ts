@@ -4,7 +4,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { wrap } from '../cli/helpers/output.ts'
-import { ERRORS } from '../node/api/errors.ts'
 
 export const API_PATH = 'docs/reference/api.md'
 
@@ -93,14 +92,6 @@ const unique = (declarations: readonly Declaration[]): readonly Declaration[] =>
     return { ...same[0]!, code: [...byKeyword.values()].map(([first]) => first!.code).join('\n') }
   })
 
-function errorTable(): string {
-  const rows = Object.entries(ERRORS).map(
-    ([code, { when, executed = '', http }]) =>
-      `| \`${code}\` | ${when} | ${executed} | ${http?.[0] ?? 500} |`,
-  )
-  return ['| code | when | `executed` | HTTP |', '| --- | --- | --- | --- |', ...rows].join('\n')
-}
-
 export function apiText({ exported, parts }: Api): string {
   const groups = GROUPS.map(([title, modules]) => ({
     title,
@@ -110,7 +101,7 @@ export function apiText({ exported, parts }: Api): string {
     [`### ${name}`, ...(docstring === '' ? [] : [docstring]), `\`\`\`ts\n${code}\n\`\`\``].join('\n\n')
   return `${[
     '# API',
-    'Everything that `actor-mesh` and its entries `/admin`, `/http`, `/client`, `/react`, `/server` and `/test` export, from their docstrings.\nWritten by `npm run build`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
+    'Everything that `actor-mesh` and its entries `/admin`, `/http`, `/client`, `/react`, `/server` and `/test` export, from their docstrings.\nWritten by `npm run build`: change those, not this.\nBegin with [the tutorial](../guide/tutorial.md). Tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
     ...groups.map(({ title, all }) =>
       wrap(
         all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · '),
@@ -119,9 +110,6 @@ export function apiText({ exported, parts }: Api): string {
       ).trimEnd(),
     ),
     ...groups.flatMap(({ title, all }) => [`## ${title}`, ...all.map(entry)]),
-    '## Error codes',
-    'The codes of `MeshError`. `executed` is the usual value. `HTTP` is the status that the clients of a gateway get.',
-    errorTable(),
     '## Parts of these',
     'Types that the ones above are made of. They cannot be imported by name.',
     ...parts.map(entry),

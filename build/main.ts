@@ -1,13 +1,16 @@
 // `npm run build` writes the code (chunks.ts) and the types of each source into dist/, and then the package for front ends
-// (client-package.ts), the API reference and llms.txt. `node build/main.ts <folder>` writes them below another folder than the project's.
+// (client-package.ts), the pages of the reference and llms.txt. `node build/main.ts <folder>` writes them below another folder than the project's.
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { API_PATH, apiText, readApi } from './api-reference.ts'
 import { writeChunks } from './chunks.ts'
+import { CLI_PATH, cliText } from './cli-reference.ts'
 import { CLIENT_PACKAGE, writeClientPackage } from './client-package.ts'
 import { contentsOf, llmsText } from './contents.ts'
+import { Docstrings } from './docstrings.ts'
+import { OPTIONS_PATH, optionsText } from './options-reference.ts'
 
 const ROOT = dirname(import.meta.dirname)
 const target = resolve(process.argv[2] ?? ROOT)
@@ -43,3 +46,11 @@ writeFileSync(
     ]),
   ),
 )
+
+const docstrings = new Docstrings(ROOT)
+try {
+  writeFileSync(join(target, CLI_PATH), await cliText(docstrings))
+  writeFileSync(join(target, OPTIONS_PATH), optionsText(docstrings))
+} finally {
+  docstrings.close()
+}

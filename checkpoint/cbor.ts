@@ -1,5 +1,5 @@
-// The part of CBOR (RFC 8949) that cbor-writer.ts writes and cbor-reader.ts reads. docs/internals/protocol/wire.md has the
-// layout. These numbers are on disk and on the wire, so they never change.
+// The part of CBOR (RFC 8949) that cbor-writer.ts writes and cbor-reader.ts reads.
+// These numbers are on disk and on the wire, so they never change.
 
 /** The major types: the upper three bits of an item's first byte. */
 export const WHOLE = 0

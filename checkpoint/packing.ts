@@ -1,5 +1,5 @@
 // The fields of packed call frames: a byte for the kind, then texts and counts, and at last bytes that take the
-// rest. docs/internals/protocol/calls.md has the layout.
+// rest.
 
 import { Buffer } from 'node:buffer'
 import { asBuffer, textAt } from './cbor-reader.ts'

@@ -21,7 +21,20 @@ export const exportCommand: CommandSpec = {
 
 With <type>/<name>, it writes the state of that actor as it is stored, also if it cannot start. "mesh import" reads both.
 
-  mesh export Account/ada > ada.jsonl`,
+  mesh export Account/ada > ada.jsonl
+
+An export has every call that was answered before it began, but is no snapshot of one instant. Without --follow, only the exit code 0 says that it is complete. The tags are:
+
+  {"$date": "2030-01-31T00:00:00.000Z"}      a Date
+  {"$bigint": "12"}                          a BigInt
+  {"$map": [[key, value]]}                   a Map
+  {"$set": [item]}                           a Set
+  {"$bytes": base64}, {"$Buffer": base64}    a Uint8Array, a Buffer
+  {"$Float32Array": [1, 2]}                  another typed array
+  {"$number": "NaN"}                         NaN, infinities and -0
+  {"$undefined": true}                       undefined, or a hole in an array
+  {"$actor": [type, name]}                   a reference
+  {"$$key": value}                           a key of yours that begins with $`,
   options: (command) => {
     command
       .option('--after <cursor>', 'only what has changed since the line with this cursor')

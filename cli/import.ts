@@ -52,7 +52,9 @@ export const importCommand: CommandSpec = {
 To repair an actor, also one that cannot start:
 
   mesh export Account/ada > ada.jsonl
-  mesh import --replace Account ada.jsonl   (after you have edited the file)`,
+  mesh import --replace Account ada.jsonl   (after you have edited the file)
+
+Nothing is imported if a line is malformed. A line that its class or a unique index refuses is listed, and the others go on. An export has no alarms, workflows, sends or history: a replaced actor keeps its own, and a new one has none. To move those too, restore a backup.`,
   options: (command) => {
     command.option(
       '--replace',

@@ -321,3 +321,8 @@ test('an empty invite founds no mesh, and a misplaced one is in no error', async
     expect([code, err]).toEqual([2, expect.not.stringContaining('hush')])
   }
 })
+
+test('it refuses MESH_JOIN without --join, instead of forming a cluster of its own', async () => {
+  const { code, err } = await cli(['node', '--data-dir', tempDir()], { env: { MESH_JOIN: '10.0.0.1:4001' } })
+  expect([code, err]).toEqual([2, expect.stringContaining('Give its addresses with --join')])
+})

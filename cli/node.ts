@@ -195,6 +195,11 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
     }
     const processes =
       options.processes ?? parseCount(io.env['MESH_PROCESSES'] || '1', 'MESH_PROCESSES', 1, MAX_PROCESSES)
+    // Otherwise each machine would silently form a cluster of its own.
+    if (io.env['MESH_JOIN'] && options.join === undefined)
+      throw new UsageError(
+        'MESH_JOIN is only for apps that embed the peer. Give its addresses with --join, and likewise use --listen, --expect and --secret-file',
+      )
     const invite = await inviteOf(options, io, log)
     const archive = archiveIn(io.env, {
       ...options,

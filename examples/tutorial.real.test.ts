@@ -62,6 +62,9 @@ test.skipIf(CHROMIUM === undefined)(
       symlinkSync(join(ROOT, 'node_modules/.bin', tool), join(bin, tool))
     for (const { file, code } of BLOCKS) if (file) writeFileSync(join(folder, file), code)
     await run('npx tsc --noEmit --strict --skipLibCheck --module preserve --types node *.ts')
+    const script = next('try.ts')
+    expect(await run(script)).toContain('soup: 1')
+    expect(await run(script)).toContain('soup: 2')
     expect(await run(next('--test'))).toContain('pass 1')
     await run(next('vite build'))
 

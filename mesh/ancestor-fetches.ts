@@ -1,4 +1,4 @@
-// Fetches the ancestors that a pointer is too short to name (ADR 0048). Say a peer went away at depth 100, and is now shown
+// Fetches the ancestors that a pointer is too short to name (ADR 0009). Say a peer went away at depth 100, and is now shown
 // a pointer of depth 9,000. It asks the sender for the logs in between, page by page. With them, the pointer is judged and
 // stored like any other. A new peer fetches them all, because it may be the only one left to answer such a peer later.
 //

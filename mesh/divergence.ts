@@ -1,4 +1,4 @@
-// Decides whether a pointer from another peer belongs to this store's history (ADR 0048). A peer with another history is
+// Decides whether a pointer from another peer belongs to this store's history (ADR 0009). A peer with another history is
 // *diverged*: the two sides exchange no data, and operators get a warning. It does not matter which peer sends a pointer,
 // because an honest member that was away may have been shown a false one.
 //

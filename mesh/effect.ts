@@ -7,6 +7,7 @@ import type { HardStatePatch, JournalClass, LogHardState } from './log-types.ts'
 import type { Fact } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
 import type { Command, CommandResult, MoveCommand } from './registry/types.ts'
+import type { WarningCode } from './warning-codes.ts'
 
 export type StoreEffect =
   | { readonly type: 'createLog'; readonly op: number }
@@ -75,7 +76,7 @@ export type MeshEvent =
   | { readonly kind: 'fenced'; readonly old: BootId; readonly boot: BootId }
   | { readonly kind: 'recovering'; readonly boot: BootId; readonly cause: string }
   | { readonly kind: 'deed'; readonly by: PeerId; readonly command: Command }
-  | { readonly kind: 'warning'; readonly code: string; readonly text: string }
+  | { readonly kind: 'warning'; readonly code: WarningCode; readonly text: string }
 
 export type Effect =
   | StoreEffect

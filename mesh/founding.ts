@@ -1,4 +1,4 @@
-// Founding a mesh (docs/adr/0045). A peer without join addresses founds one at once. Identical peers, which all have the
+// Founding a mesh (docs/adr/0047). A peer without join addresses founds one at once. Identical peers, which all have the
 // same addresses to join, vote on which of them does.
 //
 // - [one-durable-vote] A store has one vote, and syncs it before sending it. Otherwise a peer that starts again votes for

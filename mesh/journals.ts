@@ -1,6 +1,6 @@
 // The journals that this boot writes. Each is opened in the registry before its first record, one per class in use. It
 // is rolled when a replica is lost or most of it is history, and closed when everything in it is acknowledged
-// (docs/internals/protocol/recovery.md).
+// (docs/internals/protocol.md).
 //
 // - [no-append-before-open] Nothing is appended to a journal before its `open` is committed and applied here. Otherwise a
 //   recovery misses its records.

@@ -1,4 +1,4 @@
-// The registry logs from which a log descends (ADR 0048). Terms alone cannot tell a successor from a fork: old copies of
+// The registry logs from which a log descends (ADR 0009). Terms alone cannot tell a successor from a fork: old copies of
 // data directories begin terms of their own, and may begin more of them than the mesh.
 
 import { type LogKey, type PeerId, peerOfBoot } from './ids.ts'

@@ -2,7 +2,7 @@
 // only to chosen successors, and is on disk before any answer that relies on it [sync-before-reply].
 //
 // - [pointer-follows-lineage] It moves only to a descendant. Two histories that have forked make two meshes, which are
-//   never merged (ADR 0048).
+//   never merged (ADR 0009).
 // - [store-knows-all-ancestors] It is stored together with all its ancestors. So any peer can show one that was away, for
 //   however long, that the mesh continues its history.
 

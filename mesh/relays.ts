@@ -6,7 +6,7 @@
 //
 // - [forward-only-link-free] Only messages whose meaning does not depend on a link are relayed (messages.ts). No
 //   relayed vote, promise or command shows that two peers can talk to each other, so appending, confirming and failure
-//   detection use links only. A circuit through a relay is such a link (docs/adr/0043).
+//   detection use links only. A circuit through a relay is such a link (docs/adr/0010).
 // - [relay-names-sender] A relay names the boot at the other end of its own authenticated link. The receiver accepts
 //   the message only if it considers this the peer's current boot, so a restart ends what the earlier boot had relayed.
 //   Part of [fence-late-messages].

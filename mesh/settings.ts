@@ -5,10 +5,17 @@ import { defaultMembershipSettings } from './membership/settings.ts'
 import type { MembershipSettings } from './membership/types.ts'
 
 export interface MeshSettings {
+  /**
+   * How silent peers are detected. The defaults assume round trips below 280 ms. On a slower network, give every peer a
+   * `probeTimeoutMs` above the longest round trip, and raise the other timeouts with it. For round trips of 1.4 s, the
+   * simulator has tried 2,000, with five times the default of `suspicionMinMs`, `suspicionMaxMs`, `headTimeoutMs`,
+   * `candidateStaggerMs`, `stickinessMs` and `stepTimeoutMs`.
+   */
   readonly membership: MembershipSettings
   /**
    * A silent peer keeps its shards for this long if its port is open: it computes, collects garbage, or is frozen. Well
    * below the default time limit of calls, so that they outlast a process that never wakes. 0: no extra time.
+   * The head's value decides, so give all peers the same.
    */
   readonly busyTimeoutMs: number
   /** The tick of a peer at work (ticks.ts). A tenth of the shortest time-out, so that a time-out is late by 10 % at most. */
@@ -36,11 +43,12 @@ export interface MeshSettings {
   /**
    * After a planned stop, a peer is expected back for this long, and after its return the next stop is. Meanwhile its
    * cold segments are not copied, and load is not rebalanced. Longer than a container takes to restart. 0: no wait.
+   * Set it above one step of your rollouts. The head's value decides.
    */
   readonly restartGraceMs: number
   /**
    * The replication factor grows to this as peers join, 3 or 5, or to what a class asks for. Only an operator lowers it,
-   * so it should not exceed the smallest size of an autoscaling group.
+   * so it should not exceed the smallest size of an autoscaling group. With the option `expect`, that is the default.
    */
   readonly maxCopies: number
   /** After a take-over, peers in the registry that the head has not heard of have this long to appear. */
@@ -55,9 +63,15 @@ export interface MeshSettings {
   readonly journalMaxBytes: number
   /** …and beyond this many times its live size. At 2, half of it is history, and a compaction costs as much as was written. */
   readonly journalGrowth: number
-  /** An erasure begins this long after the first deletion since the last one. Laws commonly allow a month. */
+  /**
+   * An erasure begins this long after the first deletion since the last one. Laws commonly allow a month. The head's
+   * value decides.
+   */
   readonly eraseEveryMs: number
-  /** The shards of each type, and so the most hosts that share its actors. Fixed when the mesh is founded. */
+  /**
+   * The shards of each type, and so the most hosts that share its actors; 32 times as many with `isolation`. Fixed when
+   * the cluster is formed.
+   */
   readonly shards: number
   /** A store forgets the names of retired logs once it has this many. That takes one sync; until then each costs some 200 bytes. */
   readonly retiredNames: number
@@ -65,11 +79,11 @@ export interface MeshSettings {
   readonly commandsPerBlock: number
   /** Bytes of blocks in one message to a follower that is behind. */
   readonly catchUpBytes: number
-  /** How many shards the head moves to better owners at the same time; 0: only those that must follow the head… */
+  /** How many shards the head moves to better owners at the same time; 0: only those that must follow the head. */
   readonly rebalanceMoves: number
-  /** …and the shortest time between two rounds of moves. Callers of a moving shard wait for a moment, so few should move at once. */
+  /** The shortest time between two rounds of moves. Callers of a moving shard wait briefly, so few should move at once. */
   readonly rebalanceEveryMs: number
-  /** The longest hand-over when a peer leaves. */
+  /** The time for running calls and the hand-over when a peer leaves. `mesh node` and the adapters default to 5,000. */
   readonly leaveTimeoutMs: number
   /**
    * If one sync takes this long, the disk counts as failed, and its peer stops. Far more than a slow disk needs, and

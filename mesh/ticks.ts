@@ -1,5 +1,5 @@
 // When the core needs its next tick. Roles set no timers: each compares its deadlines with `now` at a tick. So a peer that
-// has work ticks every `tickMs`. A peer at rest leaves out all ticks but those for its next probe or heartbeat (ADR 0105):
+// has work ticks every `tickMs`. A peer at rest leaves out all ticks but those for its next probe or heartbeat:
 //
 //     at work   | | | | | | | | | | | | | | | | | | | | | | | |
 //     at rest   |               |   |           | | | | | | | |

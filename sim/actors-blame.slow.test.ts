@@ -149,7 +149,7 @@ test.each(['deadly', 'onActivate'])(
   },
 )
 
-/** After this time at its next owner, the registry has forgotten that an actor lost a host (ADR 0034). */
+/** After this time at its next owner, the registry has forgotten that an actor lost a host. */
 const FORGOTTEN_MS = STEADY_MS + 3000
 
 test('[blame-only-running-work] [quarantine-is-a-pause]: a call that takes seconds to end its host is quarantined after three hosts, too', async () => {

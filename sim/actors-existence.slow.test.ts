@@ -1,4 +1,4 @@
-// Directed scenarios of a name's life (ADR 0052): creation, deletion, the tombstone, and the next actor.
+// Directed scenarios of a name's life (ADR 0042): creation, deletion, the tombstone, and the next actor.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

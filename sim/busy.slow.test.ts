@@ -1,4 +1,4 @@
-// Peers whose process is there, but takes no steps for seconds (docs/adr/0036).
+// Peers whose process is there, but takes no steps for seconds (docs/adr/0053).
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'

@@ -1,4 +1,4 @@
-// Directed scenarios of chains that span journals (ADR 0065). The ledgers are large, share one shard, and get short tokens.
+// Directed scenarios of chains that span journals (ADR 0002). The ledgers are large, share one shard, and get short tokens.
 
 import { describe, expect, test } from 'vitest'
 import { readHeader } from '../checkpoint/records/records.ts'

@@ -1,4 +1,4 @@
-// Two histories of one mesh meet (docs/adr/0048). Whatever the other side has done, no peer gives up an answered call.
+// Two histories of one mesh meet (docs/adr/0009). Whatever the other side has done, no peer gives up an answered call.
 
 import { describe, expect, test } from 'vitest'
 import { doorWithoutKeys } from '../mesh/door.ts'

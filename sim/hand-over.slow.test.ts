@@ -1,4 +1,4 @@
-// What a passivation and a move write, and what wakes an actor afterwards (ADR 0055).
+// What a passivation and a move write, and what wakes an actor afterwards (ADR 0042).
 
 import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'

@@ -1,4 +1,4 @@
-// Checks incarnations when names are deleted or stopped, and created again (ADR 0052, [no-acknowledged-call-is-lost]). A
+// Checks incarnations when names are deleted or stopped, and created again (ADR 0042, [no-acknowledged-call-is-lost]). A
 // `life` is the number that a ledger's constructor puts into its initial state. The actor may stay provisional: then only
 // reads and calls that throw see it, and it ends without a deletion.
 //

@@ -1,4 +1,4 @@
-// A peer returns with its disk after more terms than a pointer names (docs/adr/0048).
+// A peer returns with its disk after more terms than a pointer names (docs/adr/0009).
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'

@@ -1,4 +1,4 @@
-// A rescue from a disk whose copy of the registry is older than its journals (docs/adr/0049).
+// A rescue from a disk whose copy of the registry is older than its journals (docs/adr/0009).
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'

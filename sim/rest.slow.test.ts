@@ -1,4 +1,4 @@
-// What a mesh does while nobody calls it, and that its sleep delays nothing (docs/adr/0105).
+// What a mesh does while nobody calls it, and that its sleep delays nothing.
 
 import { expect, test } from 'vitest'
 import { logKey, type PeerId } from '../mesh/ids.ts'

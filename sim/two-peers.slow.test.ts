@@ -1,4 +1,4 @@
-// Meshes that are small, or shrink (docs/adr/0046).
+// Meshes that are small, or shrink (docs/adr/0047).
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'

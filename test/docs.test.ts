@@ -17,15 +17,9 @@ const markdownIn = (folder: string): string[] =>
 const documents = [
   ...markdownIn('.'),
   'site/home.mdx',
-  ...[
-    'docs',
-    'docs/adr',
-    'docs/guide',
-    'docs/operating',
-    'docs/reference',
-    'docs/internals',
-    'docs/internals/protocol',
-  ].flatMap(markdownIn),
+  ...['docs', 'docs/adr', 'docs/guide', 'docs/operating', 'docs/reference', 'docs/internals'].flatMap(
+    markdownIn,
+  ),
 ]
 
 /** Anchors as GitHub makes them. */

@@ -1,4 +1,4 @@
-// Shows that docs/internals/protocol.md and the types are enough to write another peer (second-peer.ts).
+// Shows that a peer without any of our code can take part (second-peer.ts).
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,7 @@ class Counter extends Actor<{ count: number }> {
   }
 }
 
-test('a peer that was written from the documentation joins, reads the registry, and calls an actor once', async () => {
+test('a peer without any of our code joins, reads the registry, and calls an actor once', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'second-peer-'))
   const node = await createNode({ dataDir, actors: { Counter } })
   onTestFinished(async () => {

@@ -1,5 +1,5 @@
-// A peer that follows docs/internals/protocol.md and its chapters, and uses nothing of the project. It shows that
-// they suffice, with the types, to join a mesh, read its registry and call an actor.
+// A peer that uses nothing of the project. It shows what has to be on the wire to join a mesh, read its registry and call
+// an actor.
 
 import { createHash, createHmac, createPrivateKey, randomBytes, sign } from 'node:crypto'
 import { noise } from '@libp2p/noise'
@@ -17,14 +17,13 @@ type Invite = {
 }
 type Message = Readonly<Record<string, unknown>>
 
-/** wire.md, "Encoding": messages, and values inside of them. */
+/** Messages, and values inside of them. */
 const plain = new Encoder({ useRecords: false, mapsAsObjects: true, tagUint8Array: true })
 export const values = new Encoder({ useRecords: true, mapsAsObjects: false, tagUint8Array: true })
 
 const LAST = 0x80
 const Lane = { handshake: 0, control: 1, membership: 2, protocol: 3, service: 4 }
 
-/** wire.md, "Connections" */
 function readInvite(invite: string): Invite {
   const bytes = Buffer.from(invite.replace(/^mesh2-\w{8}-/, ''), 'base64url')
   const payload = bytes.subarray(0, -4)
@@ -87,7 +86,7 @@ export class SecondPeer {
     this.#frame(isMembership ? Lane.membership : Lane.protocol, plain.encode(message))
   }
 
-  /** registry.md: the committed blocks of a registry log, decoded. */
+  /** The committed blocks of a registry log, decoded. */
   async follow(log: string): Promise<readonly Uint8Array[]> {
     const blocks: Uint8Array[] = []
     this.send({ kind: 'follow', log, from: 0 })
@@ -100,7 +99,7 @@ export class SecondPeer {
     }
   }
 
-  /** calls.md: the answer to a frame of the service `call`. */
+  /** The answer to a frame of the service `call`. */
   async call(frame: Message): Promise<Message> {
     this.#frame(Lane.service, plain.encode({ service: 'call', body: { kind: 'call', ...frame }, stamp: 0 }))
     const { body } = await this.#next(
@@ -109,7 +108,6 @@ export class SecondPeer {
     return (body as Message)['answer'] as Message
   }
 
-  /** wire.md, "Handshake" */
   async #shakeHands({ id, meshKey, secret }: Invite, other: string): Promise<void> {
     const mark = (from: string, to: string): string =>
       createHmac('sha256', meshKey).update(`actor-mesh/1 mark ${from} ${to}`).digest('hex').slice(0, 32)
@@ -137,7 +135,7 @@ export class SecondPeer {
     }
   }
 
-  /** wire.md, "Frames". No frame here is larger than a chunk. */
+  /** No frame here is larger than a chunk. */
   #frame(lane: number, payload: Uint8Array): void {
     const header = Buffer.alloc(4)
     header.writeUInt32BE(payload.length)
@@ -171,7 +169,7 @@ export class SecondPeer {
   }
 }
 
-/** wire.md, "Service frames", and calls.md, "Packed frames": a result. */
+/** A service frame with a packed result. */
 function unpacked(frame: Buffer): Message {
   const service = frame.toString('latin1', 1, 1 + frame[0]!)
   const body = frame.subarray(1 + frame[0]! + 6) // after the stamp

@@ -11,10 +11,9 @@ import { snippetsOf } from './snippets.ts'
 /** In these documents, every block of TypeScript must belong to a program. */
 const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[] = [
   ...[
-    'actors',
     'how-it-works',
     'choosing-actors',
-    'from-ray',
+    'computations',
     'kv',
     'budgets',
     'state',
@@ -43,15 +42,13 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     path: `docs/guide/${page}.md`,
     complete: true,
   })),
-  ...['calls', 'indexes', 'state', 'lifecycle', 'transactions', 'placement'].map((page) => ({
-    path: `docs/reference/${page}.md`,
-    complete: true,
-  })),
   { path: 'site/home.mdx', complete: true },
   { path: 'README.md', complete: false },
   { path: 'docs/guide/testing.md', complete: false },
   { path: 'docs/operating/observing.md', complete: true },
   { path: 'docs/operating/networks.md', complete: true },
+  { path: 'docs/operating/one-machine.md', complete: true },
+  { path: 'docs/operating/upgrades.md', complete: true },
 ]
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))

@@ -1,5 +1,5 @@
 // The day for a long time, with alarms, workflows, watches and deletions. Each of its equal periods has one rolling
-// deployment, and prints a row. docs/performance.md says how to read them.
+// deployment, and prints a row. It passes if nothing has failed, and latency and sizes have stopped growing.
 // A restart hides what a process leaks, so `uptime` is the same trial without the deployments.
 
 import { youngGenerationFlags } from '../../node/ports/young-generation.ts'

@@ -1,4 +1,4 @@
-// The idempotency keys and sessions that an actor knows, with the answers of their calls (docs/adr/0038). Their names
+// The idempotency keys and sessions that an actor knows, with the answers of their calls (docs/adr/0108). Their names
 // are chosen outside the mesh, so no registry can say when they are over. A key is a session with the one number 0.
 //
 // - [key-commits-with-change] A call's entry is in the record with its change, and in every snapshot. So a state has the

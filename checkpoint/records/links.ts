@@ -1,4 +1,4 @@
-// Where an actor's chain lies: its last snapshot, and the deltas since (ADR 0065). The part in one journal is a *link*.
+// Where an actor's chain lies: its last snapshot, and the deltas since (ADR 0002). The part in one journal is a *link*.
 // The first delta of a later link names its *base*, the record on which it builds.
 //
 //     journal 4: snapshot 10, delta 11      journal 7: delta 12 (base 11), delta 13      journal 9: delta 14 (base 13)

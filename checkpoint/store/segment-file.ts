@@ -1,4 +1,4 @@
-// A log as one file of its signed blocks (ADR 0069): a log that has ended, or one with large blocks. Only a repair writes a
+// A log as one file of its signed blocks (ADR 0004): a log that has ended, or one with large blocks. Only a repair writes a
 // block twice.
 //
 //     entry 0, entry 1, … entry n − 1 | block 0, signature 0, block 1, signature 1, …

@@ -1,32 +1,33 @@
 // The exit codes of all `mesh` commands. They are part of the interface, so a number never changes its meaning.
 
 export const EXIT = {
+  /** Done. */
   ok: 0,
-  /** The operation was carried out and failed: a method threw, an unknown actor type, a demo that lost something. */
+  /** The operation failed: a method threw, a type is unknown, the demo lost something, or a node had to stop. */
   failed: 1,
   /** A wrong flag, argument or value. Nothing was done. */
   usage: 2,
   /** No node runs in that data directory, or no testnet in its directory, or it does not answer. */
   notRunning: 3,
-  /** The data directory is in use, unreadable, damaged or of another mesh. */
+  /** The data directory is in use, a copy, unreadable, damaged or of another mesh. */
   dataDirectory: 4,
-  /** The mesh refused this peer: wrong secret or key, or another version. */
+  /** The mesh refused this peer: wrong secret or key, too low a role, or another version. */
   refused: 5,
   /** The address to listen on is in use. */
   listen: 6,
-  /** None of the peers to join answered. */
+  /** A first join failed: none of the peers answered within `--join-timeout`. */
   join: 7,
   /** The actors module is missing, fails to load, or exports no actor. */
   actorsModule: 8,
-  /** Node is too old (bin/mesh.mjs). */
-  nodeTooOld: 9,
+  /** Node.js is too old. */
+  nodeTooOld: 9, // bin/mesh.mjs has the number, too.
   /** Not available at present: no majority, no host, or a time-out. A later attempt may work. */
   unavailable: 10,
-  /** The peer has stopped, but its hand-over did not finish. */
+  /** The peer has stopped, but its hand-over did not finish. Wait for `/readyz` before you stop the next one. */
   notHandedOver: 11,
   /** The actor does not exist, and this command does not create it. */
   notFound: 12,
-  /** The export has to begin anew. */
+  /** The cursor has expired. Discard the export, and begin again without `--after`. */
   cursorExpired: 13,
   /** Another actor has that unique value. Nothing was changed. */
   taken: 14,

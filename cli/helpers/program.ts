@@ -77,15 +77,21 @@ function addCommand(
     .configureHelp({ subcommandTerm: (each) => each.name() })
     .summary(spec.summary)
     .description(spec.details === undefined ? spec.summary : `${spec.summary}\n\n${spec.details}`)
+  addOptions(command, spec, dataDir)
+  // Options after the name of a subcommand belong to the subcommand.
+  if (spec.subcommands !== undefined) command.enablePositionalOptions()
+  for (const each of spec.subcommands ?? []) addCommand(command, each, dataDir, action)
+  if (spec.run !== undefined) command.action(() => action(spec, command))
+}
+
+/** Adds the options of every command, and those of this one. */
+export function addOptions(command: Command, spec: CommandSpec, dataDir: string): void {
+  command
     .option('--data-dir <dir>', "the peer's data directory; also MESH_DATA_DIR", dataDir)
     .option('--json', 'print JSON for programs', false)
     .option('--verbose', 'say more, with stack traces of errors', false)
   spec.options?.(command)
   if (spec.destroys) command.option('-y, --yes', 'do not ask before data is destroyed', false)
-  // Options after the name of a subcommand belong to the subcommand.
-  if (spec.subcommands !== undefined) command.enablePositionalOptions()
-  for (const each of spec.subcommands ?? []) addCommand(command, each, dataDir, action)
-  if (spec.run !== undefined) command.action(() => action(spec, command))
 }
 
 const version = (): string => JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8')).version

@@ -1,5 +1,5 @@
 // Taking over the registry. Only its head can write a registry log, so a new head needs a new log. The replicas of the
-// current log choose that one successor with single-decree Paxos (docs/internals/protocol/registry.md).
+// current log choose that one successor with single-decree Paxos (docs/internals/protocol.md).
 //
 // A, B and C are the replicas of term 4. A was the head, and is dead. B has 20 blocks of its log, and C has 21. B campaigns:
 //

@@ -1,5 +1,5 @@
 // When this peer tries to become head: the current one is gone or makes no progress, and peers try in the order of their
-// IDs (docs/internals/protocol/registry.md). Safety does not depend on this, only on the replicas' votes.
+// IDs (docs/internals/protocol.md). Safety does not depend on this, only on the replicas' votes.
 
 import { type BootId, compareIds, isAttached, type PeerId, peerOfBoot } from '../ids.ts'
 import type { PeerDescription } from '../membership/types.ts'

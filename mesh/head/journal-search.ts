@@ -1,5 +1,5 @@
 // A step of a rescue: reads the remaining journals that may have records of which the rescued registry knows nothing.
-// These are the journals that it has as open, and those that were opened after its end (ADR 0049).
+// These are the journals that it has as open, and those that were opened after its end (ADR 0009).
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'

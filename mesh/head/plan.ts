@@ -53,7 +53,7 @@ const hasSuccessor = (state: RegistryState, machine: PeerId): boolean =>
         machineOf(peer) === machine && canHost && !leaving && !isGone(state, boot),
     )
 
-/** A stopping peer stays a replica, unless the mesh has no quorum to protect (docs/adr/0046) and its whole machine stops. */
+/** A stopping peer stays a replica, unless the mesh has no quorum to protect (docs/adr/0047) and its whole machine stops. */
 const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
   removed === true ||
   roleIn(state, peer) === 'call' ||

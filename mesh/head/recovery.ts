@@ -1,4 +1,4 @@
-// Recovery of one lost boot by the head (docs/internals/protocol/recovery.md). It seals each open journal of the boot at a
+// Recovery of one lost boot by the head (docs/internals/protocol.md). It seals each open journal of the boot at a
 // majority of the replicas, repairs them up to the longest sealed length, and then commits the result as one registry
 // command. journal-recovery.ts does this for one journal.
 

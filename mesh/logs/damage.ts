@@ -1,6 +1,6 @@
 // Local copies that have lost blocks: the store found them short at its opening, or met a block that it cannot read. The
 // replica says so in its answers [seal-counts-owed-blocks], and this file has them fetched again (repairs.ts). A log has
-// one writer and signed blocks, so any other copy is as good as the lost one. See ADR 0033.
+// one writer and signed blocks, so any other copy is as good as the lost one. See docs/internals/protocol.md.
 //
 // - [repair-only-needed] A copy is repaired only up to the log's end. A journal may have ended before the last blocks of
 //   this copy, and then perhaps no other replica has them.

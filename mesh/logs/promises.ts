@@ -1,5 +1,5 @@
 // A replica's promises about a log: it seals the log for a ballot, and accepts a successor of a registry log. These are
-// the two halves of Paxos at an acceptor (docs/internals/protocol/logs.md).
+// the two halves of Paxos at an acceptor (docs/internals/protocol.md).
 //
 // - [seal-reply-is-stable] A seal's answer never changes: length and hash are stored with it. Blocks that a repair has
 //   added to a journal since are reported beside it, once they are on disk. So the last remaining copy can report all of

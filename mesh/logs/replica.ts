@@ -1,4 +1,4 @@
-// A replica: one store's copies of logs, and its answers about them (docs/internals/protocol/logs.md). promises.ts has its
+// A replica: one store's copies of logs, and its answers about them (docs/internals/protocol.md). promises.ts has its
 // promises, repairs.ts gets missing blocks, and kept-logs.ts knows which logs there are.
 //
 // - [no-ack-after-seal] No record of a sealed log is acknowledged: the flag is tested after the write, and a seal

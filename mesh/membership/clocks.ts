@@ -1,4 +1,4 @@
-// Compares this machine's wall clock with those of the other hosts and replicas (docs/adr/0050). Their readings come
+// Compares this machine's wall clock with those of the other hosts and replicas. Their readings come
 // with the first view on each link, and with pongs. Each is kept as an offset from this peer's monotonic time.
 //
 // - [majority-sets-time] The mesh's time is that of the clock with which most clocks agree. In a tie, a clock that is

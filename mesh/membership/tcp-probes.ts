@@ -1,4 +1,4 @@
-// Tells a busy process from a vanished machine (docs/adr/0036). Both are silent, but the kernel of a busy process still
+// Tells a busy process from a vanished machine (docs/adr/0053). Both are silent, but the kernel of a busy process still
 // accepts connections. So this peer probes the port of each suspect, again and again, until it answers or is dead.
 //
 // - [busy-needs-open-port] A silent peer is waited for only while its port accepts every TCP probe in time, and for

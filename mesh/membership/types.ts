@@ -149,9 +149,12 @@ export interface MembershipSettings {
   readonly probeTimeoutMs: number
   /** How many peers are asked to probe on this one's behalf. */
   readonly indirectProbes: number
-  /** Suspicion lasts at least this long when enough others confirm it… */
+  /**
+   * A silent peer is suspected for at least this long before it is declared dead, when enough others confirm the
+   * suspicion.
+   */
   readonly suspicionMinMs: number
-  /** …and at most this long when nobody does. */
+  /** The same when nobody confirms the suspicion. */
   readonly suspicionMaxMs: number
   /** A peer or link must work for this long before it is fully trusted, so that one that flaps does not move work around. */
   readonly holdDownMs: number

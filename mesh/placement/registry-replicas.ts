@@ -1,6 +1,6 @@
 // Chooses the stores that keep the registry: as many as the mesh has copies, and more once enough peers are present
 // (docs/adr/0047). With two peers, the sole replica stays the same even if the head changes, so that losing the second
-// peer cannot stop the mesh (docs/adr/0046). The other peer follows the log too, so `mesh rescue` can use its copy.
+// peer cannot stop the mesh (docs/adr/0047). The other peer follows the log too, so `mesh rescue` can use its copy.
 
 import type { PeerId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'

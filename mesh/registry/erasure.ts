@@ -1,4 +1,4 @@
-// An erasure removes from all files what the mesh no longer needs, such as the data of deleted actors (ADR 0054).
+// An erasure removes from all files what the mesh no longer needs, such as the data of deleted actors.
 //
 // 1. `erase`: the open journals are rolled.
 // 2. `inspected`: one peer goes through the older journals, and condemns those with erased data. Their shards' owners compact

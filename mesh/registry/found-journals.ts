@@ -1,4 +1,4 @@
-// Brings a rescued registry up to date with the journals that remain (ADR 0049). After the end of its copy, journals may
+// Brings a rescued registry up to date with the journals that remain (ADR 0009). After the end of its copy, journals may
 // have been opened, and shards created or moved. The epochs in their records say which are the newest.
 
 import { type BootId, type LogKey, typeOfActor } from '../ids.ts'

@@ -1,4 +1,4 @@
-// What the registry knows of migrations (ADR 0070): for each type, how far the pass over its states has come, and whether
+// What the registry knows of migrations: for each type, how far the pass over its states has come, and whether
 // an operator has asked for an older version. node/modules/queries/migration/migrator.ts makes the pass.
 //
 // - [downgrade-is-final] Once the pass of a downgrade has ended, the newer class starts no actor of the type. Each shard is

@@ -1,4 +1,4 @@
-// The registry places shards, and knows nothing of the actors in them (ADR 0052). Only a shard's log says which exist.
+// The registry places shards, and knows nothing of the actors in them (ADR 0042). Only a shard's log says which exist.
 //
 // A type has its shards from the admission of its first host. Names are hashed over them. If the actors of a type have to
 // be placed one by one, each name is the key of a dedicated shard. A shard gets its row and an owner at its first use.

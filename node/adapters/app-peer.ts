@@ -1,4 +1,4 @@
-// A peer with its gateway, whose app can be replaced (ADR 0064). The peer then leaves, and starts again on its directory.
+// A peer with its gateway, whose app can be replaced. The peer then leaves, and starts again on its directory.
 // So an edit takes the path of every deployment, and needs no rules of its own.
 
 import { asServer } from '../api/as-server.ts'

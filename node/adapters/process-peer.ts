@@ -1,4 +1,4 @@
-// The one peer of a server's process: how it starts, and in which order all ends (ADR 0064).
+// The one peer of a server's process: how it starts, and in which order all ends.
 
 import cluster from 'node:cluster'
 import type { Server } from 'node:http'
@@ -76,7 +76,7 @@ const terminal: Reporter = {
 let started: Promise<StartedMesh> | undefined
 
 /**
- * Starts the peer of this process, with the settings of the environment (docs/reference/frameworks.md). It waits for the other
+ * Starts the peer of this process, with the settings of the environment (docs/guide/frameworks.md). It waits for the other
  * peers as long as it takes. Rejects like `createNode`; it can be called again then. In a framework's build,
  * it rejects with MESH_UNAVAILABLE.
  *

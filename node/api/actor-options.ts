@@ -56,7 +56,7 @@ export interface MethodOptions {
    * the actor awake only while that is watched. It can read other actors, but has to send to change them.
    */
   readonly everyMs?: number
-  /** Default: the `durability` of the class. */
+  /** When the method's change is written. Default: the `durability` of the class. */
   readonly durability?: Durability
 }
 
@@ -81,7 +81,10 @@ export interface RetryOptions {
 export interface ActorOptions {
   /** By the name of a method: `{ view: { read: true }, pay: { transaction: true }, _tick: { everyMs: 50 } }`. */
   readonly methods?: Readonly<Record<string, MethodOptions>>
-  /** Default `'synced'`. */
+  /**
+   * When changes are written. `'synced'` (default): before each call is answered. `{ everyMs, everyCalls }` and `'manual'`
+   * answer first, so a lost host loses answered calls (docs/guide/state.md).
+   */
   readonly durability?: Durability
   /**
    * How many starts in a row may fail before the actor is halted: it keeps its state, and its calls reject with
@@ -95,6 +98,7 @@ export interface ActorOptions {
   readonly replicas?:
     | number
     | {
+        /** From 1 to 9. Default 3. */
         readonly count?: number
         /** Only peers with all these labels. */
         readonly labels?: Readonly<Record<string, string>>

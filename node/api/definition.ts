@@ -1,4 +1,4 @@
-// One description of an app, for every way of running it (ADR 0063). It is only data: nothing starts when it is made.
+// One description of an app, for every way of running it. It is only data: nothing starts when it is made.
 
 import type { ActorClass, ActorClasses, ActorRef } from './actor.ts'
 import type { CheckedClasses } from './class-checks.ts'

@@ -1,7 +1,7 @@
 // The errors that an app sees. A `MeshError` comes from the mesh: its code never changes, and its message says what to do
 // next. An `ActorError` is what a method has thrown.
 //
-// `ERRORS` is the one list of the mesh's codes. The reference (build/api-reference.ts) and the statuses of the gateway
+// `ERRORS` is the one list of the mesh's codes. The reference (build/options-reference.ts) and the statuses of the gateway
 // (node/web/http/problems.ts) are made from it.
 
 export type Executed = 'no' | 'unknown'
@@ -39,7 +39,7 @@ export const ERRORS = catalogue({
     http: [503, 'INDEX_NOT_READY', 'The list is being prepared. Try again later.'],
   },
   CURSOR_EXPIRED: {
-    when: "a reader of the [change feed](indexes.md#the-change-feed) may have missed a deletion, or an index's keys [have changed between two pages](indexes.md#during-a-deployment). Begin anew",
+    when: "a reader of the [change feed](../guide/indexes.md#the-change-feed) may have missed a deletion, or an index's keys [have changed between two pages](../guide/indexes.md#during-a-deployment). Begin anew",
   },
   NOT_FOUND: {
     when: 'the actor does not exist, and this operation [does not create it](../guide/lists.md#methods-that-create)',
@@ -47,7 +47,7 @@ export const ERRORS = catalogue({
     http: [404, 'NOT_FOUND', 'The actor does not exist.'],
   },
   ACTOR_UNAVAILABLE: {
-    when: 'no working host in time, or its host has [another version](state.md#calls-between-versions) of the class; has `why` and `since` (ms). Try again later',
+    when: 'no working host in time, or its host has [another version](../guide/state.md#calls-between-versions) of the class; has `why` and `since` (ms). Try again later',
     http: AWAY,
   },
   CALL_TIMEOUT: {
@@ -68,14 +68,14 @@ export const ERRORS = catalogue({
     http: [409, 'TAKEN', 'This value is taken. Choose another.'],
   },
   TRANSACTION_LIMIT: {
-    when: 'a transaction is [too slow or too large](transactions.md#limits), and has changed nothing',
+    when: 'a transaction is [too slow or too large](../guide/transactions.md#limits), and has changed nothing',
     executed: 'no',
   },
   TRANSACTION_ABORTED: {
-    when: 'only inside a transaction: this attempt is over. [Let the error pass](transactions.md#errors)',
+    when: 'only inside a transaction: this attempt is over. [Let the error pass](../guide/transactions.md#errors)',
   },
   AMBIGUOUS_RERUN: {
-    when: 'work [cannot run again](calls.md#repeats), because it makes other calls than before, has used what no trail can store, or has thrown after it has changed another actor. Or a transaction cannot run again because it has [written through the node](transactions.md#the-node-beside-a-transaction)',
+    when: 'work [cannot run again](../guide/calls.md#repeats), because it makes other calls than before, has used what no trail can store, or has thrown after it has changed another actor. Or a transaction cannot run again because it has [written through the node](../guide/transactions.md#the-node-beside-a-transaction)',
     executed: 'unknown',
   },
   KEY_REUSED: {
@@ -109,12 +109,12 @@ export const ERRORS = catalogue({
     http: [507, 'DISK_FULL', 'There is no room for new data. You can still read and delete.'],
   },
   QUARANTINED: {
-    when: 'the call has ended its host, or was running at three crashes ([quarantined](lifecycle.md#what-ends-the-process)); `mesh actors restart` makes the mesh try it again',
+    when: 'the call has ended its host, or was running at three crashes ([quarantined](../guide/lifecycle.md#what-ends-the-process)); `mesh actors restart` makes the mesh try it again',
     executed: 'no',
     http: AWAY,
   },
   UNFIT_WORK: {
-    when: 'an alarm, a send or a stored reference has the arguments of another version, which [`migrateWork`](state.md#stored-work-of-other-versions) does not convert',
+    when: 'an alarm, a send or a stored reference has the arguments of another version, which [`migrateWork`](../guide/state.md#stored-work-of-other-versions) does not convert',
     executed: 'no',
   },
   OVERTAKEN: {
@@ -141,13 +141,13 @@ export const ERRORS = catalogue({
     executed: 'no',
   },
   BAD_STATE_CHANGE: {
-    when: 'a read-only method changed the state, or a part of it was frozen, cloned or used after its call ([values](state.md#values)); or a transaction did not await a call',
+    when: 'a read-only method changed the state, or a part of it was frozen, cloned or used after its call ([values](../guide/state.md#values)); or a transaction did not await a call',
     executed: 'no',
   },
   TOO_LARGE: { when: 'more than 64 MiB in one argument list or result', executed: 'no' },
   MESH_UNAVAILABLE: { when: 'the head or the registry is out of reach, or this node was closed', http: AWAY },
   BAD_INPUT: { when: 'a wrong option or value' },
-  KV_FULL: { when: "the key's part of the [key-value store](kv.md#limits) is full", executed: 'no' },
+  KV_FULL: { when: "the key's part of the [key-value store](../guide/kv.md#limits) is full", executed: 'no' },
   ROLE_TOO_LOW: {
     when: 'the [role](../operating/trust.md#roles) of this peer does not allow that',
     executed: 'no',

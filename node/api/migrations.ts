@@ -1,4 +1,4 @@
-// Migrations, as an app and an operator see them (ADR 0070).
+// Migrations, as an app and an operator see them.
 
 export interface MigrateOptions {
   /**

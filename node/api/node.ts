@@ -147,11 +147,15 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly diskReserveBytes?: number
   /**
    * What the retired logs of the last day may take on this peer's disk. `admin.actors.history` and `admin.actors.restore` read them
-   * (docs/reference/history.md). They give way when the disk gets short. 0 keeps none. Default: a tenth of the disk.
+   * (docs/guide/history.md). They give way when the disk gets short. 0 keeps none. Default: a tenth of the disk.
    */
   readonly retainedBytes?: number
+  /** Timeouts and limits of the protocol. Omitted ones keep their defaults. */
   readonly settings?: NodeSettings
-  /** Default: warnings on stderr. */
+  /**
+   * A pino logger, or any object with its methods `debug`, `info`, `warn`, `error` and `fatal`. Default: warnings on
+   * stderr.
+   */
   readonly logger?: Logger
   /** Answer the `mesh` commands on the local control socket. Default false. */
   readonly control?: boolean
@@ -203,7 +207,9 @@ export interface ActorHere {
 
 /** The events of a node, with their details. */
 export interface NodeEvents {
+  /** A peer has joined the mesh, or has come back. */
   readonly 'peer:joined': PeerRef
+  /** A peer was declared `dead`, or has `left` in order. */
   readonly 'peer:lost': PeerRef & { readonly liveness: 'dead' | 'left' }
   /** Once for each shard that the report of a lost peer names: up to 200, the worst outcomes first. */
   readonly 'actor:recovered': ActorRecovered
@@ -221,8 +227,12 @@ export interface NodeEvents {
    * and its running calls continue. `error` is the thrown value, or a copy if the actor runs in a worker.
    */
   readonly 'actor:error': ActorHere & { readonly error: unknown }
-  /** On every running peer. The logger gets it too, as `info`. */
+  /**
+   * Somebody has changed the members, or ended an actor. It comes on every running peer, and the logger gets it as
+   * `info`.
+   */
   readonly audit: Audit
+  /** Another peer leads the mesh now. */
   readonly 'head:changed': { readonly head: PeerRef | null; readonly term: number }
   /** The others considered this peer lost: it dropped its actors and continues as if newly started. */
   readonly fenced: { readonly boot: string }
@@ -232,6 +242,7 @@ export interface NodeEvents {
   readonly 'alarm:failed': AlarmFailure
   /** A workflow of an actor on this peer has failed, and becomes a dead letter. */
   readonly 'workflow:failed': WorkflowFailure
+  /** Something needs the attention of an operator. Without a listener, the logger gets it. */
   readonly warning: { readonly code: string; readonly text: string }
 }
 

@@ -40,6 +40,7 @@ import { classKey } from '../../mesh/registry/class.ts'
 import { isAlone } from '../../mesh/registry/recover.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
+import type { WarningCode } from '../../mesh/warning-codes.ts'
 import { MeshError } from '../api/errors.ts'
 import { outside } from '../api/running-call.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports/ports.ts'
@@ -518,7 +519,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   unsent(frame: ServiceFrame): void {
     this.#frames.unsent(frame)
   }
-  warning(code: string, text: string): void {
+  warning(code: WarningCode, text: string): void {
     this.#options.onEvent({ kind: 'warning', code, text })
   }
 

@@ -1,4 +1,4 @@
-// Whether the mesh's data may grow (docs/adr/0068). Each peer measures its own disk (../peer/directory/reserve.ts), and
+// Whether the mesh's data may grow. Each peer measures its own disk (../peer/directory/reserve.ts), and
 // gossips a shortage. Nothing is stored, so the state ends by itself, also when the full peer is stopped.
 // A mesh that has lost its archive to another one has no room at all (../modules/past/archive/ownership.ts).
 //

@@ -1,4 +1,4 @@
-// Keeps the logs that the mesh has retired for a day, so that the past can be read although the present is compacted (ADR 0077).
+// Keeps the logs that the mesh has retired for a day, so that the past can be read although the present is compacted.
 // Nothing in the protocol depends on them. They are stored like the logs of an archive (checkpoint/archive/stored-log.ts):
 //
 //     logs/<key>/…            the blocks, compressed, and the inventory of names

@@ -1,4 +1,4 @@
-// Tells the store which of its logs are cold segments, so that it moves each into a file of its own (ADR 0069).
+// Tells the store which of its logs are cold segments, so that it moves each into a file of its own (ADR 0004).
 //
 // - [moving-keeps-up] Moving is background work, until segments queue up for it. Then it does not rest, because the
 //   store's upkeep is cheap only while few logs are in the corestore.

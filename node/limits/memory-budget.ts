@@ -1,4 +1,4 @@
-// Divides a peer's memory among actors, unanswered calls, clients, caches and RocksDB (ADR 0057).
+// Divides a peer's memory among actors, unanswered calls, clients, caches and RocksDB.
 
 import { availableParallelism } from 'node:os'
 import { defaultLimits, type RuntimeLimits } from './runtime-limits.ts'

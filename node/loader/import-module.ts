@@ -1,4 +1,4 @@
-// Imports a module of an app as a bundler would understand it (ADR 0080). Node.js still loads each file by itself, so
+// Imports a module of an app as a bundler would understand it. Node.js still loads each file by itself, so
 // packages are shared with the rest of the process. Two hooks help it, and only with what the app's module leads to.
 //
 // The module can be anywhere. In it, `actor-mesh` and its subpaths resolve to this copy of the package. So it needs no

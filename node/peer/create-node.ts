@@ -10,6 +10,7 @@ import { capabilityAt } from '../../mesh/capabilities.ts'
 import { attachedPeer, peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { CPU } from '../../mesh/resources.ts'
+import type { WarningCode } from '../../mesh/warning-codes.ts'
 import { IS_DEV_SERVER } from '../api/as-server.ts'
 import { CLOSE } from '../api/close.ts'
 import type { Audit } from '../api/membership.ts'
@@ -123,8 +124,8 @@ export async function startPeer(
     let node: Node | undefined
     // During the start, warnings are kept, because its outcome says what matters. After it, they go to a listener, or
     // else to the log.
-    const early: [code: string, text: string][] = []
-    const warn = (code: string, text: string): void => {
+    const early: [code: WarningCode, text: string][] = []
+    const warn = (code: WarningCode, text: string): void => {
       if (!started) early.push([code, text])
       else if (!events.emit('warning', { code, text })) logger.warn({ code }, text)
     }

@@ -1,4 +1,4 @@
-// Whether a peer runs actors and keeps copies (docs/adr/0079). A cron script often has the classes and the environment of
+// Whether a peer runs actors and keeps copies (docs/adr/0047). A cron script often has the classes and the environment of
 // its server. If two of them became replicas, they would take the majority with them when they exit.
 //
 // - [replicas-are-declared] A peer keeps copies only if somebody has said so: it has founded the mesh, has `keep: true` or

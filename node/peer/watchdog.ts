@@ -1,4 +1,4 @@
-// Notices that the running code is about to end this process: it exits or hangs (ADR 0060).
+// Notices that the running code is about to end this process: it exits or hangs.
 //
 // A blocked event loop runs no timer. So a thread watches it, and interrupts it through the inspector, as a debugger does.
 // No port is opened for that. All peers of a process share the thread, as they share the event loop.

@@ -5,6 +5,7 @@ import type { BootId, PeerId } from '../../mesh/ids.ts'
 import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
+import type { WarningCode } from '../../mesh/warning-codes.ts'
 
 /** A frame between two peers beside the protocol: calls, or the transfer of states. The transport does not know its content. */
 export type ServiceFrame = {
@@ -43,7 +44,7 @@ export interface NetworkListener {
   unsent?(frame: ServiceFrame): void
   gossip(from: PeerId, facts: readonly Fact[]): void
   /** For people: wrong secret, other mesh, incompatible version, failed connections. Safety never depends on it. */
-  warning(code: string, text: string): void
+  warning(code: WarningCode, text: string): void
 }
 
 export interface Network {

@@ -61,7 +61,7 @@ export async function until(done: () => boolean, timeoutMs: number): Promise<boo
 const HEAP_GROWTH_PERCENT = 70
 
 /**
- * Makes V8 collect garbage early enough for a budget that it cannot know of (ADR 0057). This affects the whole process,
+ * Makes V8 collect garbage early enough for a budget that it cannot know of. This affects the whole process,
  * so it is only for a budget that the app has asked for. A heap limit within the budget has the same effect already.
  */
 export function collectWithin(budgetBytes: number): void {

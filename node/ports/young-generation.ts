@@ -1,5 +1,5 @@
 // The size of V8's young generation. In a busy peer it grows to more than 100 MiB, nearly all of it garbage. Only a flag
-// at the start of a process can bound it (ADR 0057).
+// at the start of a process can bound it.
 
 import { totalmem } from 'node:os'
 

@@ -1,4 +1,4 @@
-// One budget for all work of a peer that no call waits for (ADR 0056). Each piece of work asks first, and says how many
+// One budget for all work of a peer that no call waits for. Each piece of work asks first, and says how many
 // items and bytes it is about to handle. As in PostgreSQL's cost-based vacuum delay, these are converted into time, because
 // much of the real cost arises later, in other threads, and on other peers.
 //

@@ -1,4 +1,4 @@
-// The rule for repeats (ADR 0051).
+// The rule for repeats (ADR 0108).
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'

@@ -78,7 +78,7 @@ export abstract class TestnetLinks {
   /** Gives a peer another address while it runs, as a laptop has in another network; only with `links: 'packets'`. */
   renumber(_peer: number): void {
     throw new Error(
-      "peers have addresses of their own only with `links: 'packets'` (docs/reference/testing.md)",
+      "peers have addresses of their own only with `links: 'packets'` (docs/guide/testing.md)",
     )
   }
   /** The options with which a peer must start to use these links. */

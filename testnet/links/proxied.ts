@@ -53,7 +53,7 @@ export class ProxiedLinks extends TestnetLinks {
   protected changed(changes: readonly LinkChange[]): void {
     if (changes.some(({ from, to }) => this.condition(from, to).loss > 0))
       throw new Error(
-        "proxies lose no packets: make the testnet with `links: 'packets'` (docs/reference/testing.md)",
+        "proxies lose no packets: make the testnet with `links: 'packets'` (docs/guide/testing.md)",
       )
     for (const { from, to } of changes) for (const proxy of this.#between(from, to)) proxy.changed()
     for (const peer of new Set(changes.flatMap(({ from, to }) => [from, to])))

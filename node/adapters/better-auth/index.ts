@@ -1,4 +1,4 @@
-// actor-mesh/better-auth: keeps the users, sessions and other records of Better Auth in the mesh (ADR 0086).
+// actor-mesh/better-auth: keeps the users, sessions and other records of Better Auth in the mesh.
 //
 //   import { authActors, meshAdapter } from 'actor-mesh/better-auth'
 //

@@ -1,4 +1,4 @@
-// Cuts values into chunks, so that a thread stores only once what its values have in common (ADR 0087).
+// Cuts values into chunks, so that a thread stores only once what its values have in common.
 //
 // LangGraph hands over the whole conversation at each step. Say that it grows, and then loses its first messages:
 //

@@ -1,4 +1,4 @@
-// Stores the state of one actor in the shape of its class (ADR 0070).
+// Stores the state of one actor in the shape of its class.
 //
 // Say that a release adds `token: randomUUID()`. The pass, an index, the feed and a call may all meet the old state at the
 // same moment. If each converted it for itself, the actor would have four tokens. So they all come here, the first one writes

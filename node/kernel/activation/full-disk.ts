@@ -1,4 +1,4 @@
-// What a write may do while a disk is full (docs/adr/0068).
+// What a write may do while a disk is full.
 //
 // `post(text)` and `clear()` look alike from outside. So a call of the app runs, and its change is judged afterwards: one
 // that makes the actor smaller counts, and any other is discarded, as if the method had thrown.

@@ -1,4 +1,4 @@
-// Calls with an idempotency key or a session (ADR 0038). A page sends `deposit(5)`, loses its gateway, and sends it again
+// Calls with an idempotency key or a session (ADR 0108). A page sends `deposit(5)`, loses its gateway, and sends it again
 // through another one. These are two calls with two IDs, and only their key says that the second is a repeat.
 //
 //     through     call                 the account                                                  answer

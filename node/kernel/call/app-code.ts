@@ -1,4 +1,4 @@
-// The door through which the mesh runs code of the app (ADR 0060).
+// The door through which the mesh runs code of the app.
 //
 // Say that an index function calls `process.exit` for one state. The next owner of that actor makes the same rows, and exits
 // too. All code that the mesh repeats at another peer can end peer after peer like that. So none of it runs without an

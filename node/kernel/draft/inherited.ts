@@ -1,4 +1,4 @@
-// What the containers of a state inherit (ADR 0060). Users choose the keys in `this.state.votes[poll][choice]++`. In plain
+// What the containers of a state inherit. Users choose the keys in `this.state.votes[poll][choice]++`. In plain
 // JavaScript, the poll `constructor` and the choice `keys` would overwrite `Object.keys` for the whole process.
 //
 // - [keys-stay-in-state] No key leads from an object, list, Map or Set of the state to something that the process shares.

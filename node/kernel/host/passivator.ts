@@ -1,4 +1,4 @@
-// Chooses actors to passivate: those past their idle timeout, and the least recently used when memory is short (ADR 0057).
+// Chooses actors to passivate: those past their idle timeout, and the least recently used when memory is short.
 // An actor's *weight* is its estimated memory. All weights add up to at most `actorBytes`, unless the actors cannot leave.
 //
 // - [one-giant-stays] No actor counts for the whole limit. Otherwise a state beyond it would be loaded for every call.

@@ -1,5 +1,5 @@
 // A compact form for the usual call and its result, which are nearly all frames. Every other call or answer travels as
-// plain data (frames.ts). docs/internals/protocol/calls.md has the layout.
+// plain data (frames.ts).
 
 import { FieldReader, packFields } from '../../../checkpoint/packing.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'

@@ -10,11 +10,11 @@ export const MAX_SEND_BYTES = 16 * 1024 * 1024
 /** Alarms and intervals. With more of them, an app should keep a table of jobs in the state, behind one alarm. */
 export const MAX_ALARMS = 1000
 /** Bytes of the arguments of one alarm or workflow. */
-const MAX_ALARM_BYTES = 64 * 1024
+export const MAX_ALARM_BYTES = 64 * 1024
 /** Each run costs two records at a majority of the replicas. More frequent work belongs into a loop of the app. */
 export const MIN_INTERVAL_MS = 1000
 /** Length of an ID that the app chooses. */
-const MAX_ID_LENGTH = 256
+export const MAX_ID_LENGTH = 256
 
 /** Sends in flight to one target. The target writes them in batches, which would get no cheaper with more. */
 export const MAX_UNDER_WAY = 256

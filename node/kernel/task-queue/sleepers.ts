@@ -1,4 +1,4 @@
-// What a host remembers of actors that sleep although their work is due (ADR 0057).
+// What a host remembers of actors that sleep although their work is due.
 //
 // Ten thousand tickets each have a webhook that waits for one of four slots. Their records say "due now", which is all that
 // the next owner needs to know. This host knows better: it keeps their claims in the limit's queue, and wakes each ticket

@@ -1,4 +1,4 @@
-// Converts stored work for the release that runs it (ADR 0070).
+// Converts stored work for the release that runs it.
 //
 // An alarm was set to `charge(20)` when amounts were euros, and rings when they are cents. Types are gone at run time, so only
 // the class can say what has changed: `static migrateWork` has an entry for each other version whose work it can run.

@@ -2,5 +2,5 @@
 
 export { CONNECTION_SECTION } from './connection-table.ts'
 export { type HeldSocket, ON_REFUSAL, RESUME, type SocketOptions } from './held-socket.ts'
-export { AWAY_MS, RESUME_MS } from './limits.ts'
+export { AWAY_MS, MAX_CONNECTIONS, MAX_MESSAGE_BYTES, MAX_STORED_BYTES, RESUME_MS } from './limits.ts'
 export { readStreamFrame } from './stream-frames.ts'

@@ -1,5 +1,5 @@
 // Some built-in actors keep data of the app that no deletion removes. A requested erasure first removes that data from their
-// states, and then rewrites their earlier states like those of deleted actors (ADR 0054).
+// states, and then rewrites their earlier states like those of deleted actors.
 //
 // Say that a transaction with a key returns Ada's address, and that Ada is deleted an hour later. Its receipt keeps that result
 // for repeats. Nothing shows whose data a result has, because the function may have read it anywhere. So all results go.

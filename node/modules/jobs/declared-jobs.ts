@@ -1,4 +1,4 @@
-// Runs the jobs that an app declares (ADR 0063). The calendar lives in the code, and not in a state: each host that declares a
+// Runs the jobs that an app declares. The calendar lives in the code, and not in a state: each host that declares a
 // job has its own timer, and then calls the built-in actor `JobLog`, which turns the first call into a durable send. So a job
 // that a release changes or removes leaves nothing behind that would have to be cancelled.
 //

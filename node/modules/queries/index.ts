@@ -1,6 +1,6 @@
 // What code outside node/ may use of queries. The test mesh checks classes before it has a peer, and the simulator drops claims.
 
 export type { UnreadyType } from './migration/trials.ts'
-export { CLAIM } from './query-requests.ts'
+export { CLAIM, MOST_PREFIXES, MOST_ROWS } from './query-requests.ts'
 export type { ReplicaStatus } from './replica/index-service.ts'
-export { declaredIndexes } from './rows/indexes.ts'
+export { declaredIndexes, ENTRIES_BYTES, MOST_ENTRIES, VALUE_BYTES } from './rows/indexes.ts'

@@ -1,4 +1,4 @@
-// Indexes, change feeds and migrations on one peer (ADRs 0061 and 0070).
+// Indexes, change feeds and migrations on one peer (ADR 0061).
 
 import { MemoryTable, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'

@@ -437,7 +437,7 @@ export interface Ruling {
   readonly rivals: NamesByKey
 }
 
-/** From the owner of an actor to a replica of the index (ADR 0062). */
+/** From the owner of an actor to a replica of the index (ADR 0061). */
 export const CLAIM = requestType(
   'claim',
   object<ClaimRequest>({

@@ -2,6 +2,7 @@
 // The simulator counts the messages of a cut.
 
 export { cutsOf } from './cuts.ts'
-export { WatchReading } from './reading.ts'
+export { MAX_QUERY_BYTES } from './query.ts'
+export { MOST_DEPTH, MOST_INPUTS, WatchReading } from './reading.ts'
 export { digestOfValue, nextValue } from './values.ts'
 export { readWatchFrame } from './watch-frames.ts'

@@ -1,4 +1,4 @@
-// A live query is a watched method that reads other actors or indexes (ADR 0074). Say that `home` reads a page of articles,
+// A live query is a watched method that reads other actors or indexes (ADR 0037). Say that `home` reads a page of articles,
 // and then the name of each author:
 //
 //     Views/all.home                  its inputs, which watches keep fresh

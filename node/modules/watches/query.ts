@@ -12,7 +12,7 @@ import { checkMethod, type TypeInfo } from '../../kernel/type/type-info.ts'
 import type { WatchQuery } from './watch-frames.ts'
 
 /** The arguments of a watch stay in memory at both ends, and are its key. */
-const MAX_QUERY_BYTES = 64 * 1024
+export const MAX_QUERY_BYTES = 64 * 1024
 
 /** Encodes the method and arguments of a watch. Throws if they are invalid. */
 export function queryOf(parts: KernelParts, target: Target, method: string, args: Arguments): WatchQuery {

@@ -15,9 +15,9 @@ import type { InputSource, ReadOutcome, WatchInput, WatchInputs } from './inputs
 import type { WatchQuery } from './watch-frames.ts'
 
 /** Enough for the largest page of an index, with a few reads for each row. Each may cost a stream. */
-const MOST_INPUTS = 5000
+export const MOST_INPUTS = 5000
 /** Confirming a result asks all queries below it, so its cost grows quickly with their depth. */
-const MOST_DEPTH = 8
+export const MOST_DEPTH = 8
 
 /** What the runs of one host share. */
 export interface WatchReadingParts extends Pick<FeedLimits, 'makeRef'> {

@@ -27,7 +27,7 @@
 //   had not been replaced by then, and the next host knows of the attempt.
 // - [turn-is-atomic] A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
 // - [interrupted-step-keeps-number] An interrupted attempt passes its task number to the next, whose calls are thus
-//   deduplicated. After a throw the number is new, because the step may have undone its calls (ADR 0051).
+//   deduplicated. After a throw the number is new, because the step may have undone its calls (ADR 0108).
 // - [cancellation-keeps-results] A cancellation is the outcome of all cancellable names, open or later, once their
 //   attempts have ended. It never replaces a result.
 // - [crash-uses-no-attempt] An attempt that was lost with its host or its thread does not count against the step's limit.

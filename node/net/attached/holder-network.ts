@@ -11,6 +11,7 @@ import { type BootId, isAttached, machineOf, type PeerId, peerOfBoot } from '../
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
+import type { WarningCode } from '../../../mesh/warning-codes.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import type { Flow, Network, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
 import { CHUNK_BYTES, MAX_QUEUED_SERVICE_BYTES } from '../transport/limits.ts'
@@ -178,7 +179,7 @@ export class HolderNetwork implements Network, NetworkListener {
   gossip(from: PeerId, facts: readonly Fact[]): void {
     this.#driver.gossip(from, facts)
   }
-  warning(code: string, text: string): void {
+  warning(code: WarningCode, text: string): void {
     this.#driver.warning(code, text)
   }
 }

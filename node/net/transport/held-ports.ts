@@ -1,4 +1,4 @@
-// The ports of a peer that has not started libp2p yet (ADR 0107). Plain servers listen there, so that the peer has its
+// The ports of a peer that has not started libp2p yet (ADR 0015). Plain servers listen there, so that the peer has its
 // addresses from the start, and hears when another peer comes.
 
 import { once } from 'node:events'

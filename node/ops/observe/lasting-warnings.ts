@@ -1,11 +1,13 @@
 // Warnings that a person should know of. The log gets each once when it has lasted for a moment, and once when it is
 // over. A flapping warning counts as continuous.
 
+import type { WarningCode } from '../../../mesh/warning-codes.ts'
+
 export interface Warning {
   /** Several warnings with the same key are one for the log. */
   readonly key: string
   /** For programs: the same for all warnings of a kind. */
-  readonly code: string
+  readonly code: WarningCode
   /** What is wrong, since when, and what to do. */
   readonly text: string
   /** Shown on this peer only, because it can contain the error of an app. */

@@ -222,7 +222,7 @@ function waitingActors(driver: MeshDriver): readonly Warning[] {
   const listed = lines.slice(0, WAITING_LISTED).map(({ text }) => text)
   const more = actorsIn(lines.slice(WAITING_LISTED))
   if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
-  const warning = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' }
+  const warning = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' } as const
   return listed.map((text) => ({ ...warning, text }))
 }
 

@@ -42,7 +42,7 @@ function missingOlderClass(
   return [
     {
       key: `downgrade ${type}`,
-      code: 'ACTORS_WAIT',
+      code: 'ACTORS_WAIT' as const,
       text: `all calls of ${type} wait, because its states were taken back to version ${version}. Start a host with that release, or undo it with "mesh actors migrate ${type} --to ${Math.max(...versions)}"`,
       over: `calls of ${type} do not wait for an older release any more`,
     },
@@ -53,7 +53,7 @@ function missingOlderClass(
 export function classWarnings({ trials, replicas }: Queries, peerName: string): readonly Warning[] {
   const ofTrials = trials.failures().map(({ type, why }) => ({
     key: `trial ${type}`,
-    code: 'RELEASE_FAILS',
+    code: 'RELEASE_FAILS' as const,
     text: `do not roll out the release of ${peerName}: ${why}`,
     over: `the class ${type} of ${peerName} can use the stored states now`,
   }))

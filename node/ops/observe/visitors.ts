@@ -1,4 +1,4 @@
-// A visitor may be a script, or a server whose operator believes that it has copies (docs/adr/0079). Only a person knows
+// A visitor may be a script, or a server whose operator believes that it has copies (docs/adr/0047). Only a person knows
 // which, so the log, the status and the health checks all give the same advice.
 
 import type { MeshHandle } from '../../driver/mesh-handle.ts'

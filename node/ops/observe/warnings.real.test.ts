@@ -229,7 +229,7 @@ test('calls that wait for silent replicas are told', async () => {
 })
 
 test('a warning of the mesh that comes and goes is told once, and one of a moment never', async () => {
-  const warning = { key: 'x', code: 'X', text: 'it is bad', over: 'it is good' }
+  const warning: Warning = { key: 'x', code: 'AT_RISK', text: 'it is bad', over: 'it is good' }
   let present: readonly Warning[] = []
   const peer = await watched(() => present)
   present = [warning]
@@ -243,9 +243,9 @@ test('a warning of the mesh that comes and goes is told once, and one of a momen
     present = []
     await peer.pass(4)
   }
-  expect(peer.told).toEqual(['X it is bad'])
+  expect(peer.told).toEqual(['AT_RISK it is bad'])
   await peer.pass(10)
-  expect(peer.told).toEqual(['X it is bad', 'X over: it is good'])
+  expect(peer.told).toEqual(['AT_RISK it is bad', 'AT_RISK over: it is good'])
 })
 
 function watchedHeads() {

@@ -1,5 +1,6 @@
 // Collects the warnings about this peer and its mesh, for `status()`, the log and the metrics.
 
+import type { WarningCode } from '../../../mesh/warning-codes.ts'
 import type { Runtime } from '../../runtime.ts'
 import type { Background } from '../../scheduling/background.ts'
 import type { LoopBlock } from '../../scheduling/blocked-loop.ts'
@@ -19,7 +20,7 @@ export interface WarningsInit {
   readonly background: Pick<Background, 'share' | 'backlog'>
   readonly busyTimeoutMs: number
   /** Called once when a warning has lasted for a moment, and once when it is over. */
-  readonly warn: (code: string, text: string) => void
+  readonly warn: (code: WarningCode, text: string) => void
 }
 
 const HOLDER_ANSWERS = 'the data directory has a holder that answers again'

@@ -1,4 +1,4 @@
-// Measures the space on a peer's disk, and keeps a reserve of it (docs/adr/0068). A log frees space only by writing:
+// Measures the space on a peer's disk, and keeps a reserve of it. A log frees space only by writing:
 // a tombstone, copies of the neighbours, commands of the registry. So a disk counts as full while that still fits.
 //
 // On a disk of 1,000 MB, the reserve is 100 MB. With less space than…

@@ -1,4 +1,4 @@
-// Guesses whose request this is before the app's `user` has said so, because `user` may cost more than the call (ADR 0058).
+// Guesses whose request this is before the app's `user` has said so, because `user` may cost more than the call.
 //
 // - [known-credentials-pay-first] A request with the `Authorization` and `Cookie` of an earlier one waits in the lane of
 //   that account, and is refused by its budget, without a run of `user`. The guess grants nothing: `user` still decides.

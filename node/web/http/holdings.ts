@@ -1,4 +1,4 @@
-// What clients hold in a process, as a tree: the peer's memory, its gateways, their groups, and their users (ADR 0058).
+// What clients hold in a process, as a tree: the peer's memory, its gateways, their groups, and their users.
 //
 //     peer 128 MiB ─ gateway ─┬─ visitors 64 MiB ─┬─ visitor:1
 //                             │                   └─ visitor:2 …

@@ -1,5 +1,5 @@
 // During a roll-out, a client may ask this peer for a script or a method that only a peer of another release has. So each peer
-// tells the others what it offers, as a list of names for each topic (docs/adr/0112).
+// tells the others what it offers, as a list of names for each topic.
 //
 // - [misses-share-a-question] A peer asks for the whole list, and never for one name. All who miss something wait for the next
 //   question, which leaves after a pause. So a flood of unknown addresses costs the other peers a few tiny answers a second.

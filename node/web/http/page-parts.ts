@@ -1,4 +1,4 @@
-// Keeps the scripts and styles of other releases (docs/adr/0112). A browser gets its HTML from one peer, and asks another for the
+// Keeps the scripts and styles of other releases. A browser gets its HTML from one peer, and asks another for the
 // script that the HTML names. And a page that is open may load a chunk when all peers of its release are long gone.
 //
 //     --page of this release ──── at the start ───▶ <data directory>/page-parts ◀── at the start, and at a miss ── other peers

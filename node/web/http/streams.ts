@@ -1,5 +1,5 @@
 // Brings the POSTs of a client to its event stream. A load balancer may give each to another peer, so the address of a
-// stream names its peer, and batches travel there through the mesh (docs/adr/0059).
+// stream names its peer, and batches travel there through the mesh.
 //
 // - [stream-has-one-user] A stream takes only the batches of the user who has opened it.
 

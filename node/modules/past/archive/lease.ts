@@ -1,4 +1,4 @@
-// The lease says which mesh owns an archive (ADR 0096). A platform starts the new container of a shop before it stops the
+// The lease says which mesh owns an archive (ADR 0076). A platform starts the new container of a shop before it stops the
 // old one. Without a lease, the new one would restore the archive at once, and lack all that the old one answers after that.
 //
 //     lease 41    mesh A                    renewed every five seconds, each time under the next number

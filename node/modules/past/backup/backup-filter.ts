@@ -1,4 +1,4 @@
-// Keeps deleted actors out of a backup, without a write to the mesh (ADR 0054). A first pass over the journals finds the
+// Keeps deleted actors out of a backup, without a write to the mesh. A first pass over the journals finds the
 // newest incarnation of each name. The second pass rewrites each block, which keeps its number even if nothing is left in it.
 //
 // - [backup-omits-deleted] A backup has no record of an incarnation that has ended, apart from a tombstone without results.

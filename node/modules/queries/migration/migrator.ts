@@ -1,4 +1,4 @@
-// Brings every state of a type to the shape of its class, once (ADR 0070).
+// Brings every state of a type to the shape of its class, once.
 //
 // Say that a release changes euros into cents, and 100,000 accounts sleep. While the deployment goes on, nothing happens
 // here: an account that is called is converted by its owner, and the others can still go back to the old release. When the

@@ -1,4 +1,4 @@
-// Makes the ranges that a transaction reads a part of it (ADR 0091). A range has no actor that could be locked, so the commit
+// Makes the ranges that a transaction reads a part of it (ADR 0072). A range has no actor that could be locked, so the commit
 // checks that no row has moved in it since the read. Only the hosts can tell that: an index skips states, and would miss a row that
 // has come and gone.
 //

@@ -1,4 +1,4 @@
-// Reads the states of many actors with one request to each of their owners, and starts none of them (ADR 0073).
+// Reads the states of many actors with one request to each of their owners, and starts none of them.
 //
 // A call proves that its host is still the owner by a round of that host's replicas. Here the reader catches up with the registry
 // while the owners answer, which proves the same for all of them in the same round trip.

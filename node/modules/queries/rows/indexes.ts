@@ -13,11 +13,11 @@ import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { partsOf, sortable } from './index-keys.ts'
 
 /** The most entries of one actor in one index. A change makes them all again at once, which takes some milliseconds. */
-const MOST_ENTRIES = 10_000
+export const MOST_ENTRIES = 10_000
 /** The most bytes of those entries. They are made, sent and written at once, which takes many times as much memory. */
-const ENTRIES_BYTES = 6 * 1024 * 1024
+export const ENTRIES_BYTES = 6 * 1024 * 1024
 /** So that the largest page fits into a frame. */
-const VALUE_BYTES = 16 * 1024
+export const VALUE_BYTES = 16 * 1024
 
 export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
   readonly name: string

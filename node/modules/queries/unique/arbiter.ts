@@ -1,4 +1,4 @@
-// The arbiter of a unique index is the replica that owners ask whether a key is free (ADR 0062).
+// The arbiter of a unique index is the replica that owners ask whether a key is free (ADR 0061).
 //
 // Ada's owner has noted its intent to take ada@example.com, and asks. To be sure, the arbiter makes a *round*: it reads the
 // intents of all owners, and then lets its rows catch up. That takes three round trips, and messages to all hosts.

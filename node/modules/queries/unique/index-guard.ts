@@ -1,4 +1,4 @@
-// The guard that checks a change against the indexes of its type, between its method and its record (ADR 0062).
+// The guard that checks a change against the indexes of its type, between its method and its record (ADR 0061).
 //
 // - [change-fits-indexes] A change is refused if an index function fails on its state. But an actor can always be started,
 //   deleted, and repaired one index at a time.

@@ -1,4 +1,4 @@
-// Lets one actor at most take a unique key (ADR 0062). A look at the index is not enough, because a row appears only after
+// Lets one actor at most take a unique key (ADR 0061). A look at the index is not enough, because a row appears only after
 // its change is committed, and two actors could both find none. So an owner first notes an *intent* in its memory, and then
 // asks a replica of the index who has a row or an intent with that key (arbiter.ts).
 //

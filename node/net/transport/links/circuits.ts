@@ -1,4 +1,4 @@
-// Connections through a member, for peers that cannot dial each other: libp2p's circuit relay (docs/adr/0043). Every
+// Connections through a member, for peers that cannot dial each other: libp2p's circuit relay (docs/adr/0010). Every
 // peer is a relay for those with a direct link to it. A circuit is a connection like any other, with its own encryption
 // and its own handshake, so the relay can neither read nor forge what passes.
 //

@@ -196,10 +196,10 @@ describe('discovery', () => {
 it('warnings are not repeated within a minute, per code and peer', () => {
   const said: string[] = []
   const warnings = new WarningThrottle((code, text) => said.push(`${code} ${text}`))
-  warnings.warn('A', 'x', '1', 0)
-  warnings.warn('A', 'x', '2', 1)
-  warnings.warn('A', 'y', '3', 2)
-  warnings.warn('B', 'x', '4', 3)
-  warnings.warn('A', 'x', '5', WARNING_REPEAT_MS)
-  expect(said).toEqual(['A 1', 'A 3', 'B 4', 'A 5'])
+  warnings.warn('DENIED', 'x', '1', 0)
+  warnings.warn('DENIED', 'x', '2', 1)
+  warnings.warn('DENIED', 'y', '3', 2)
+  warnings.warn('STALLED', 'x', '4', 3)
+  warnings.warn('DENIED', 'x', '5', WARNING_REPEAT_MS)
+  expect(said).toEqual(['DENIED 1', 'DENIED 3', 'STALLED 4', 'DENIED 5'])
 })

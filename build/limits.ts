@@ -1,0 +1,54 @@
+// The fixed limits that an app can run into, for docs/reference/options-and-errors.md. Each number is the constant itself.
+
+import { GRACE_MS } from '../node/kernel/call/nested-calls.ts'
+import { MAX_NAME } from '../node/kernel/call/target.ts'
+import * as tasks from '../node/kernel/task-queue/limits.ts'
+import * as transactions from '../node/kernel/transaction/limits.ts'
+import { defaultLimits } from '../node/limits/runtime-limits.ts'
+import * as connections from '../node/modules/connections/index.ts'
+import * as kv from '../node/modules/kv/index.ts'
+import {
+  ENTRIES_BYTES,
+  MOST_ENTRIES,
+  MOST_PREFIXES,
+  MOST_ROWS,
+  VALUE_BYTES,
+} from '../node/modules/queries/index.ts'
+import { MAX_QUERY_BYTES, MOST_DEPTH, MOST_INPUTS } from '../node/modules/watches/index.ts'
+import { MAX_NAMES, MAX_RESULT_BYTES, MAX_WORKFLOWS } from '../node/modules/workflows/index.ts'
+import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../node/ports/timing.ts'
+
+export const count = (amount: number): string => amount.toLocaleString('en-US')
+const size = (bytes: number): string => (bytes >= 2 ** 20 ? `${bytes / 2 ** 20} MiB` : `${bytes / 1024} KiB`)
+const seconds = (ms: number): string => `${ms / 1000} s`
+const days = (ms: number): string => `${count(Math.floor(ms / 86_400_000))} days`
+
+export const LIMITS: Readonly<Record<string, string>> = {
+  'the name of an actor or a type': `${MAX_NAME} characters`,
+  'the arguments of a call, or its result': size(defaultLimits.maxBytes),
+  'calls that wait for one actor': count(defaultLimits.mailboxLimit),
+  'the timeout of a call': days(MAX_TIMEOUT_MS),
+  'time for a method to end after its caller has given up': seconds(GRACE_MS),
+  'undelivered sends of one actor': `${count(tasks.MAX_SENDS)}, with ${size(tasks.MAX_SEND_BYTES)} of arguments`,
+  'alarms of one actor': count(tasks.MAX_ALARMS),
+  'the arguments of an alarm or a workflow': size(tasks.MAX_ALARM_BYTES),
+  'the ID of an alarm': `${tasks.MAX_ID_LENGTH} characters`,
+  'how far ahead an alarm can be': days(MAX_AHEAD_MS),
+  'the interval of a repeating alarm': `at least ${seconds(tasks.MIN_INTERVAL_MS)}`,
+  'open and failed workflows of one actor': `${MAX_WORKFLOWS}, with ${size(MAX_RESULT_BYTES)} of results together`,
+  'names of steps and waits in one workflow': count(MAX_NAMES),
+  'one attempt at a transaction': `${seconds(transactions.ATTEMPT_MS)} at first, and up to ${seconds(transactions.LONGEST_ATTEMPT_MS)} for later ones`,
+  'actors in one transaction': `${transactions.MOST_ACTORS}, with ${size(transactions.MOST_CHANGE_BYTES)} of changes to each`,
+  'queries in one transaction': count(transactions.MOST_QUERIES),
+  'different watches of one actor': `${count(defaultLimits.watchLimit)}, each with ${size(MAX_QUERY_BYTES)} of arguments`,
+  'inputs of one live query': count(MOST_INPUTS),
+  'live queries that read each other': `${MOST_DEPTH} deep`,
+  'entries of one actor in one index': `${count(MOST_ENTRIES)}, with ${size(ENTRIES_BYTES)} together`,
+  'the value of an entry in an index': size(VALUE_BYTES),
+  'one query of an index': `${count(MOST_PREFIXES)} prefixes, and ${count(MOST_ROWS)} rows`,
+  'connections of one actor': count(connections.MAX_CONNECTIONS),
+  'one message of a connection': size(connections.MAX_MESSAGE_BYTES),
+  'the user of a connection, and its data': `${size(connections.MAX_STORED_BYTES)} each`,
+  'an entry of the key-value store': `a key of ${kv.KV_KEY_BYTES} bytes, and a value of ${size(kv.KV_VALUE_BYTES)}`,
+  [`each of the ${kv.shardNames.length} shards of the key-value store`]: `${count(kv.KV_SHARD_KEYS)} keys, with ${size(kv.KV_SHARD_BYTES)}`,
+}
