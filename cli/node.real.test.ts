@@ -112,6 +112,13 @@ test('a warning of the node is printed as it is told', async () => {
   await node[CLOSE]()
 })
 
+test('the end of a warning is not printed as another warning', async () => {
+  const { run, node } = await started()
+  node.emit('warning', { code: 'AT_RISK', text: 'resolved: all replicas are healthy' })
+  expect(run.out()).toMatch(/^[\d:]+ {2}resolved: all replicas are healthy$/m)
+  await node[CLOSE]()
+})
+
 test('messages of the node have their reason, and the place in the app', async () => {
   const { run, node, options } = await started()
   const err = new TypeError('n is undefined')

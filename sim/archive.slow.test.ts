@@ -536,7 +536,7 @@ test.each([
   objects.isAway = false
   await at.mesh.clock.run(15_000)
   for (const log of logs.values())
-    expect(log).toEqual([warning, 'ARCHIVE_BEHIND over: the archive is written again'])
+    expect(log).toEqual([warning, 'ARCHIVE_BEHIND resolved: uploads to the archive work again'])
 })
 
 test('a long first upload is a warning with its progress', async () => {
@@ -555,7 +555,7 @@ test('a long first upload is a warning with its progress', async () => {
   await at.mesh.clock.run(15_000)
   expect(logs.get(at.head)).toEqual([
     expect.stringMatching(/^ARCHIVE_BEGINS the first upload to the archive memory is at \d\d? %/),
-    expect.stringMatching(/^ARCHIVE_BEGINS over/),
+    expect.stringMatching(/^ARCHIVE_BEGINS resolved/),
   ])
 })
 

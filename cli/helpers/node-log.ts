@@ -3,6 +3,7 @@
 
 import { type Logger, pino } from 'pino'
 import { shortId, withNames } from '../../mesh/peer-names.ts'
+import { isResolved } from '../../node/ops/observe/lasting-warnings.ts'
 import { inWords, type LogLine, printable } from '../../node/ops/observe/printable.ts'
 import type { Io } from './io.ts'
 
@@ -35,6 +36,6 @@ function forPeople(line: string): string {
   // The node's own messages need the details from their fields. Those of the command are whole sentences.
   const text = from === 'node' ? inWords({ msg, actor, err }) : (msg ?? err?.message ?? '')
   const detail = from === 'node' && Object.keys(fields).length > 0 ? ` ${JSON.stringify(fields)}` : ''
-  const mark = level >= WARN && !msg?.startsWith('warning') ? 'warning: ' : ''
+  const mark = level >= WARN && !msg?.startsWith('warning') && !isResolved(msg ?? '') ? 'warning: ' : ''
   return `${clock}  ${mark}${withNames(`${printable(text)}${detail}`, shortId)}\n`
 }

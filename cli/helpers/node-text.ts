@@ -7,6 +7,7 @@ import { HOSTS, isAmong } from '../../mesh/registry/roles.ts'
 import type { MemberStatus } from '../../node/api/admin.ts'
 import type { ArchiveOptions } from '../../node/api/archive.ts'
 import type { ActorRecovered, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
+import { isResolved } from '../../node/ops/observe/lasting-warnings.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { quote } from '../../node/peer/shell-quote.ts'
 import { count, facts, shortAddress } from './output.ts'
@@ -138,7 +139,7 @@ export const EVENT_TEXT: {
     `alarm ${id} of ${type}/${name}: ${method} failed ${attemptText(attempt, willRetry)}: ${said(error)}`,
   'workflow:failed': ({ type, name, id, error }) =>
     `workflow ${id} of ${type}/${name} failed: ${said(error)}`,
-  warning: ({ text }) => `warning: ${text}`,
+  warning: ({ text }) => (isResolved(text) ? text : `warning: ${text}`),
 }
 
 const attemptText = (attempt: number, willRetry: boolean): string =>

@@ -11,6 +11,7 @@ import type { LibP2pNetwork } from '../net/transport/index.ts'
 import type { Authorizer } from '../net/trust/authorizer.ts'
 import { handOver } from '../ops/control/hand-over.ts'
 import { LastingGaps } from '../ops/observe/lasting-gaps.ts'
+import { resolved } from '../ops/observe/lasting-warnings.ts'
 import { inSentences } from '../ops/observe/link-sentences.ts'
 import { missingLinksOf } from '../ops/observe/node-status.ts'
 import { addOperations, OF_REAL_PEER } from '../ops/operations.ts'
@@ -37,7 +38,7 @@ const DEPARTED = 3
 export class Node extends RealNode implements Omit<MeshNode, 'dashboard'> {
   readonly #parts: NodeParts
   readonly #gaps = new LastingGaps(({ to }) =>
-    this.#parts.driver.warning('NO_LINK', `over: this peer does not miss its link to ${to.name} any more`),
+    this.#parts.driver.warning('NO_LINK', resolved(`the link to ${to.name} is no longer missing`)),
   )
   #addresses: string
 

@@ -37,7 +37,7 @@ const stopped = ({ message }: Error): Warning => ({
   key: 'stopped',
   code: 'STOPPED',
   text: `this peer has stopped: ${message}`,
-  over: 'this peer runs again',
+  over: 'this peer is running again',
 })
 
 /** Returns the parts for the node, and `measure`, which offers its metrics until it has closed. */

@@ -84,7 +84,7 @@ export class ArchiveWarnings {
         key: `archive gap ${from}`,
         code: 'ARCHIVE_GAP',
         text: `the archive has a gap from ${iso(from)} to ${iso(to)}, because ${why}. The moments before and after it can be restored`,
-        over: 'the gap in the archive is no news any more. "mesh archive" lists it until it expires',
+        over: 'the gap in the archive is no longer recent. "mesh archive" lists it until it expires',
       }))
   }
 
@@ -135,7 +135,7 @@ function behind(
       key: 'archive',
       code: 'ARCHIVE_BEHIND',
       text: `the archive ${status ? `${status.address} ` : ''}${reach}: ${why}`,
-      over: 'the archive is written again',
+      over: 'uploads to the archive work again',
     },
   ]
 }
@@ -158,7 +158,7 @@ const TAKEN_OVER: Warning = {
   key: 'archive taken over',
   code: 'ARCHIVE_TAKEN_OVER',
   text: SUPERSEDED,
-  over: 'this mesh owns its archive again, and takes writes',
+  over: 'this mesh owns its archive again, and accepts writes',
 }
 
 const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>
@@ -169,7 +169,7 @@ const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>
           key: 'archive lacks',
           code: 'ARCHIVE_LACKS',
           text: `the archive goes on, but lacks ${lacksText(status.lacks)}. Start the lost peers again, or give their data up with "mesh rescue"`,
-          over: 'the newest moment of the archive is whole again',
+          over: 'the newest restore point of the archive is complete again',
         },
       ]
 
@@ -181,7 +181,7 @@ const uncleaned = (status: ArchiveStatus | undefined): readonly Warning[] =>
           key: 'archive not cleaned',
           code: 'ARCHIVE_NOT_CLEANED',
           text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. The upload goes on. Let the mesh delete there`,
-          over: 'expired objects are deleted from the archive again',
+          over: 'expired objects are being deleted from the archive again',
         },
       ]
 

@@ -45,7 +45,7 @@ export class BucketWarnings {
       key: `bucket ${ability}`,
       code: 'BUCKET_LACKS',
       text: `${this.#peerName} ${CONSEQUENCES[ability]}. ${this.#objects.address}: ${why}`,
-      over: `the probe of the archive does not fail any more at: ${ability}`,
+      over: `the archive no longer fails the check "${ability}"`,
       afterMs: 0,
     }))
   }

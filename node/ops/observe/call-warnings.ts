@@ -96,7 +96,7 @@ export class CallWarnings {
       code: 'LONG_CALL',
       badness: forMs,
       text: `${method} has been running on ${actor} for ${roughly(forMs)}${usually}${others}. ${help}`,
-      over: `${method} runs no longer than usual on any actor here`,
+      over: `no call of ${method} is running unusually long on this peer`,
     }
   }
 }
@@ -120,7 +120,7 @@ const crowded = (
   code: 'LONG_MAILBOX',
   badness: waiting,
   text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: more come than it can run one after the other. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or give methods that only read the option read: true`,
-  over: `no actor of the type ${typeOfActor(actor)} has many waiting calls here`,
+  over: `no ${typeOfActor(actor)} actor on this peer has a backlog of calls`,
 })
 
 const locked = (actor: ActorKey, lock: TransactionLock, forMs: number): RankedWarning => ({
@@ -128,7 +128,7 @@ const locked = (actor: ActorKey, lock: TransactionLock, forMs: number): RankedWa
   code: 'LONG_CALL',
   badness: forMs,
   text: `${lockedBy(actor, lock, forMs)}. "mesh explain ${actor}" says more`,
-  over: `no actor of the type ${typeOfActor(actor)} is locked for long here`,
+  over: `no ${typeOfActor(actor)} actor on this peer has been locked for long`,
 })
 
 const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: string): RankedWarning => ({
@@ -137,7 +137,7 @@ const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: 
   badness: waitingMs,
   text: `${actor} has not been ready for ${roughly(waitingMs)}, and ${calls(waiting)} for it`,
   cause: problem,
-  over: `no calls wait for an actor of the type ${typeOfActor(actor)} to be ready here`,
+  over: `no calls on this peer are waiting for ${typeOfActor(actor)} actors to become ready`,
 })
 
 const unsaved = (actor: ActorKey, forMs: number): RankedWarning => ({
@@ -145,7 +145,7 @@ const unsaved = (actor: ActorKey, forMs: number): RankedWarning => ({
   code: 'NOT_SAVED',
   badness: forMs,
   text: `calls of ${actor} have run, but have been waiting for its replicas for ${roughly(forMs)}. Start the peers again that "mesh members" shows as lost, or look for a full disk or an overloaded machine among the replicas that "mesh actors" shows`,
-  over: 'calls do not wait for replicas any more',
+  over: 'calls are no longer waiting for replicas',
 })
 
 /** The worst one of a kind, and how many there are. */

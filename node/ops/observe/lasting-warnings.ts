@@ -48,11 +48,17 @@ export class LastingWarnings {
     for (const [key, { seen, reported }] of this.#known) {
       if (seen === now || (reported !== undefined && now - seen < CALM_MS)) continue
       this.#known.delete(key)
-      if (reported !== undefined) toReport.push({ code: reported.code, text: `over: ${reported.over}` })
+      if (reported !== undefined) toReport.push({ code: reported.code, text: resolved(reported.over) })
     }
     return toReport
   }
 }
+
+const RESOLVED = 'resolved: '
+
+/** The end of a warning is an event `warning` too, with the same code. Only this prefix tells the two apart. */
+export const resolved = (text: string): string => `${RESOLVED}${text}`
+export const isResolved = (text: string): boolean => text.startsWith(RESOLVED)
 
 export const inFull = ({ text, cause }: Warning): string => (cause === undefined ? text : `${text}: ${cause}`)
 

@@ -42,7 +42,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     key: `diverged ${peer}`,
     code: 'REFUSED',
     text,
-    over: `${nameOf(peer)} is refused no more, or is gone`,
+    over: `${nameOf(peer)} is no longer refused, or is gone`,
   }))
   const missing = missingRegistryReplicas(driver)
   const isHere = new Set(live(driver).map(({ peer }) => peer))
@@ -57,7 +57,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
       key: 'registry',
       code: 'NO_MAJORITY',
       text: `only ${pointer.replicas.length - missing.length} of the registry's ${pointer.replicas.length} replicas are here. Until a majority is, no actor can be created or recovered. Start ${names.join(', ')} again. If too many of their disks are gone for good, "mesh rescue" on one peer says what can be saved`,
-      over: "a majority of the registry's replicas is here again",
+      over: 'the registry has a quorum again',
     })
   }
   for (const [boot, { waitingFor, lacksReplicas }] of driver.recoveries()) {
@@ -72,7 +72,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
         key: `recovery ${boot}`,
         code: 'ACTORS_WAIT',
         text: `${actors} wait: ${waitingFor}${help}`,
-        over: `${actors} do not wait any more`,
+        over: `${actors} are no longer waiting`,
       })
   }
   const letters = registry?.shards.get(DEAD_LETTERS)?.notices?.[0]?.text
@@ -81,7 +81,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
       key: 'dead letters',
       code: 'DEAD_LETTERS',
       text: letters,
-      over: 'there are no dead letters any more',
+      over: 'no dead letters are left',
     })
   return [
     ...(registry?.isPaused ? [PAUSE] : []),
@@ -115,7 +115,7 @@ const busyPeers = (driver: MeshDriver): readonly Warning[] =>
       key: `busy ${peer}`,
       code: 'PEER_BUSY',
       text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause. If that is a method, its class needs the option isolation: 'worker'`,
-      over: `${name} is not busy any more`,
+      over: `${name} is no longer busy`,
       afterMs: 0,
     }))
 
@@ -127,7 +127,7 @@ const wrongClocks = (driver: MeshDriver): readonly Warning[] =>
           key: `clock ${peer}`,
           code: 'WRONG_CLOCK',
           text: `the clock of ${name} is ${roughly(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? 'ahead of' : 'behind'} the mesh's time, so it gets no actors that another peer can run. Check "date -u" on all machines, and turn on NTP where it is wrong`,
-          over: `the clock of ${name} agrees with the others again, or that peer is gone`,
+          over: `the clock of ${name} is back in sync, or that peer is gone`,
         },
   )
 
@@ -139,7 +139,7 @@ const shortDisks = (driver: MeshDriver): readonly Warning[] =>
         key: `disk ${peer}`,
         code: 'DISK_FILLS',
         text: `the disk of ${name} is nearly full. When only its reserve is left, new data is refused. Delete actors, free space or enlarge the disk`,
-        over: `the disk of ${name} has enough space, or is full by now, or that peer is gone`,
+        over: `the disk of ${name} is no longer nearly full: it has enough space, or is now full, or that peer is gone`,
       }
     const remedy =
       disk.level === 'full'
@@ -149,7 +149,7 @@ const shortDisks = (driver: MeshDriver): readonly Warning[] =>
       key: `full disk ${peer}`,
       code: 'DISK_FULL',
       text: `the disk of ${name} is full. New data is refused, and sends, alarms and workflows wait. ${remedy}: the mesh then goes on by itself`,
-      over: `the disk of ${name} has room again, or that peer is gone`,
+      over: `the disk of ${name} has free space again, or that peer is gone`,
       afterMs: 0,
     }
   })
@@ -165,7 +165,7 @@ const damagedCopies = (driver: MeshDriver): readonly Warning[] =>
       key: 'damaged copies',
       code: 'COPY_DAMAGED',
       text: `${describeDamage(copy)}. ${when}, ${restart}"${command}" says what can be saved, and "mesh restore" goes back to a backup`,
-      over: 'all copies on this disk are sound again. If it damages more of them, replace it',
+      over: 'all replicas on this disk are healthy again. If more get damaged, replace the disk',
     }
   })
 
@@ -183,7 +183,7 @@ function emptiedTypes({ registry }: MeshDriver): readonly Warning[] {
       key: `emptied ${type}`,
       code: 'TYPE_WITHOUT_CLASS',
       text: `no host has the class ${type}. It has no known actors, but its shards hold up counts and keep their disk space. Start a host with the class, or discard them with "mesh actors delete --all ${type}" or node.admin.actors.deleteAll`,
-      over: `the shards of ${type} hold nothing up any more`,
+      over: `the shards of ${type} no longer block anything`,
     }))
 }
 
@@ -194,7 +194,7 @@ const unintendedRisks = (driver: MeshDriver): readonly Warning[] =>
       key: 'risks',
       code: 'AT_RISK',
       text,
-      over: 'the mesh is as safe again as it was set up to be',
+      over: 'all replicas are healthy',
       afterMs: ALONE_MS,
     }))
 
@@ -222,7 +222,7 @@ function waitingActors(driver: MeshDriver): readonly Warning[] {
   const listed = lines.slice(0, WAITING_LISTED).map(({ text }) => text)
   const more = actorsIn(lines.slice(WAITING_LISTED))
   if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
-  const warning = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' }
+  const warning = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actors are waiting' }
   return listed.map((text) => ({ ...warning, text }))
 }
 

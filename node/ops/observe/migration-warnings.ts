@@ -44,7 +44,7 @@ function missingOlderClass(
       key: `downgrade ${type}`,
       code: 'ACTORS_WAIT',
       text: `all calls of ${type} wait, because its states were taken back to version ${version}. Start a host with that release, or undo it with "mesh actors migrate ${type} --to ${Math.max(...versions)}"`,
-      over: `calls of ${type} do not wait for an older release any more`,
+      over: `calls of ${type} are no longer waiting for an older release`,
     },
   ]
 }
@@ -74,10 +74,10 @@ export function classWarnings({ trials, replicas }: Queries, peerName: string): 
 
 const failing = (isBroad: boolean, key: string, text: string, things: string): Warning =>
   isBroad
-    ? { key: `many ${key}`, code: 'RELEASE_FAILS', text, over: `the ${things} do not fail broadly any more` }
+    ? { key: `many ${key}`, code: 'RELEASE_FAILS', text, over: `the ${things} no longer fail in large numbers` }
     : {
         key,
         code: 'UNFIT_STATES',
         text,
-        over: `no ${things} fail any more, or so many that the release is to blame`,
+        over: `the ${things} no longer fail, or so many fail now that the release is to blame`,
       }

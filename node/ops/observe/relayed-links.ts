@@ -48,14 +48,14 @@ export function relayWarnings(
     key: `only relay ${peerId}`,
     code: 'ONE_RELAY',
     text: `${inList(endsOf(links))} depend on one relay, ${name}: without it, they do not all reach each other. To be safe, ${ANOTHER_RELAY}`,
-    over: `${name} is not the only relay any more, or is gone`,
+    over: `${name} is no longer the only relay, or is gone`,
     afterMs: RELAYED_MS,
   }))
   const lost = byRelay(missing).map(([{ peerId, name }, links]) => ({
     key: `lost relay ${peerId}`,
     code: 'RELAY_LOST',
     text: `the relay ${name} is lost, and with it the way to ${inList(links.map(({ to }) => to.name))}, which may still be running. Start ${name} again, or check the network between here and there`,
-    over: `no link waits for the relay ${name} any more`,
+    over: `no link is waiting for the relay ${name}`,
   }))
   return [...lost, ...only]
 }

@@ -18,6 +18,6 @@ export const visitorWarnings = (mesh: MeshHandle): readonly Warning[] =>
     key: `visitor ${peer}`,
     code: 'VISITOR',
     text: visitorAdvice(name),
-    over: `${name} is no visitor any more, or is gone`,
+    over: `${name} is no longer a visitor, or is gone`,
     afterMs: LOGGED_AFTER_MS,
   }))

@@ -89,7 +89,7 @@ test('a method that hangs is told once, with its actor, who waits and what to do
   expect(peer.warnings.full).toEqual([])
   await peer.pass(10)
   expect(peer.told.slice(1)).toEqual([
-    'LONG_CALL over: Ship.send runs no longer than usual on any actor here',
+    'LONG_CALL resolved: no call of Ship.send is running unusually long on this peer',
   ])
 })
 
@@ -201,7 +201,7 @@ test('60 calls that wait for one slow actor are told, and a burst that is over w
   ])
   await peer.pass(60)
   expect(peer.told).toHaveLength(2)
-  expect(peer.told[1]).toContain('over: ')
+  expect(peer.told[1]).toContain('resolved: ')
 })
 
 test('an actor that does not get ready is told, with what others may not hear apart', async () => {
@@ -245,7 +245,7 @@ test('a warning of the mesh that comes and goes is told once, and one of a momen
   }
   expect(peer.told).toEqual(['X it is bad'])
   await peer.pass(10)
-  expect(peer.told).toEqual(['X it is bad', 'X over: it is good'])
+  expect(peer.told).toEqual(['X it is bad', 'X resolved: it is good'])
 })
 
 function watchedHeads() {

@@ -22,7 +22,7 @@ export interface WarningsInit {
   readonly warn: (code: string, text: string) => void
 }
 
-const HOLDER_ANSWERS = 'the data directory has a holder that answers again'
+const HOLDER_ANSWERS = 'the process that holds the data directory is responding again'
 const DISK_EVERY_MS = 60_000
 /** Calls notice background work that takes this share of the time. */
 const NOTICED_SHARE = 0.5
@@ -91,7 +91,7 @@ function ofBacklog({
       key: 'backlog',
       code: 'BACKLOG',
       text: `the mesh's own ${work} is behind by ${mib} MiB, and takes time from the calls of this peer. That passes after a bulk load or a new disk. If it lasts, add hosts`,
-      over: 'compaction and the inventory keep up again',
+      over: 'compaction and the inventory have caught up',
     },
   ]
 }

@@ -19,14 +19,14 @@ export const SHORTAGES: Readonly<Record<Shortage, Warning>> = {
     key: 'thread pool',
     code: 'THREAD_POOL_FULL',
     text: "the thread pool of Node.js is full, so this peer's reads and writes wait, although its disk answers. All threads of a process share that pool for crypto, zlib, files and addons such as sharp or bcrypt. Run fewer such jobs at once than the pool has threads (4 by default), or start the process with a higher UV_THREADPOOL_SIZE",
-    over: 'the thread pool has room again',
+    over: 'the thread pool is no longer full',
     afterMs: 0,
   },
   descriptors: {
     key: 'descriptors',
     code: 'TOO_MANY_OPEN_FILES',
     text: 'this process has no file descriptor left, so its peer waits for one. Close files or sockets, or raise the limit ("ulimit -n", or LimitNOFILE in systemd)',
-    over: 'the process has file descriptors again',
+    over: 'the process has free file descriptors again',
     afterMs: 0,
   },
 }
