@@ -21,10 +21,10 @@ test('status for people and for programs', async () => {
 
 test('status has a note about a risk that is intended', async () => {
   const node = await fakeNode()
-  const risk = { peers: [], text: 'only shop-1 keeps copies', intended: true }
+  const risk = { peers: [], text: 'only shop-1 keeps replicas', intended: true }
   node.currentStatus = { ...node.currentStatus, risks: [risk, { ...risk, intended: false }] }
   const { out } = await cli(['status'], { node })
-  expect(out.match(/^note.*/gm)).toEqual(['note: only shop-1 keeps copies'])
+  expect(out.match(/^note.*/gm)).toEqual(['note: only shop-1 keeps replicas'])
 })
 
 test('status has the warnings of other peers, each once', async () => {

@@ -59,7 +59,7 @@ test('its one peer is no risk to note, and a save is no lost peer', async () => 
   }
   expect(JSON.parse(await output('reports', '--json'))).toEqual([])
   expect(await output('status')).not.toMatch(/note:|warning/)
-  expect(await output('explain', 'Counter/a')).not.toMatch(/copies|What to do/)
+  expect(await output('explain', 'Counter/a')).not.toMatch(/has (complete )?replicas|What to do/)
 }, 120_000)
 
 test('an edit that hangs blocks neither the next save nor Ctrl-C', async () => {

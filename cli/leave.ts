@@ -7,7 +7,7 @@ export const leaveCommand: CommandSpec = {
   usage: 'leave',
   summary: 'Hand the actors of the running node over, and end it.',
   details:
-    'Like Ctrl-C in its terminal. The peer keeps its vote and its copies, and returns with its data directory. "mesh members remove" takes it out of the mesh.',
+    'Like Ctrl-C in its terminal. The peer keeps its vote and its replicas, and returns with its data directory. "mesh members remove" takes it out of the mesh.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)
     const { name } = await client.send('GET /v1/status')
@@ -15,7 +15,7 @@ export const leaveCommand: CommandSpec = {
     run.print({ left: name, handedOver }, () =>
       handedOver
         ? `${name} has handed its actors over, and stopped\n`
-        : `${name} has stopped without handing its actors over. The others recover them from their copies\n`,
+        : `${name} has stopped without handing its actors over. The others recover them from their replicas\n`,
     )
     return handedOver ? EXIT.ok : EXIT.notHandedOver
   },

@@ -145,7 +145,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       .option('--resources <k=n,…>', 'what the actors here share, for example gpu=2,slots=10', parseResources)
       .option('--mdns', 'find peers of the same mesh on the local network', false)
       .option('--no-host', 'run no actors here')
-      .option('--no-keep', "keep no copies of other peers' actors here")
+      .option('--no-keep', "keep no replicas of other peers' actors here")
       .option(
         '--memory <size>',
         "the budget for actors, caches and storage, such as 512MiB (default: MESH_MEMORY, or 3/4 of the container's limit)",

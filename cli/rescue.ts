@@ -17,12 +17,12 @@ const MAX_NAMED = 20
 
 export const rescueCommand: CommandSpec = {
   usage: 'rescue [peer]',
-  summary: 'Continue although a majority of the disks is gone for good.',
+  summary: 'Recover after a majority of the disks is lost for good.',
   details: `"mesh status" says when you need it, and in which form. First start every peer that still has its disk. Without --accept-loss, the command only says what would be lost.
 
-With a peer, the actors of that lost peer continue from the copies that are left. Give its name, its ID, or one of its starts.
+With a peer, the actors of that lost peer continue from the remaining replicas. Give its name, its ID, or one of its starts.
 
-Without one, the registry continues from its longest copy, and then all actors. Run that on one peer only: two rescues that do not know of each other make two meshes, which can never be merged.`,
+Without one, the registry continues from its longest replica, and then all actors. Run that on one peer only: two rescues that do not know of each other make two meshes, which can never be merged.`,
   options: (command) => {
     command.option('--accept-loss', 'do it, and lose the changes that only the missing disks have', false)
   },
@@ -51,12 +51,12 @@ async function rescueActors(run: CommandRun, target: string): Promise<ActorsResc
 
 function registryText(outcome: RegistryRescue, nameOf: NameOf): string {
   const { holder, replicas, missing, records, done, reports } = outcome
-  const copy = `the copy of ${nameOf(holder.peerId)}, which has ${count(records, 'record')} of the newest term`
+  const copy = `the replica on ${nameOf(holder.peerId)}, which has ${count(records, 'record')} of the newest term`
   if (done)
     return `${wrap(`the registry was rescued from ${copy}`)}\n${describeReports(reports, nameOf, false)}`
   return [
     `${missing.length} of the ${count(replicas.length, 'peer')} that kept the registry are not here: ${missing.map(({ peerId }) => nameOf(peerId)).join(', ')}`,
-    `A rescue continues from the longest copy that is here: ${copy}.`,
+    `A rescue continues from the longest available replica: ${copy}.`,
     'It loses later changes of the registry, such as shards moved and peers admitted. Later records in the journals that are here are used.',
     'If an actor has lost a majority of its replicas too, its latest acknowledged calls may be lost. Every actor is reported.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',

@@ -85,7 +85,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       : []),
     [
       'registry',
-      `${count(status.registryReplicas, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
+      `${count(status.registryReplicas, 'replica')}${status.registrySafe ? '' : ', fewer than there could be'}`,
     ],
     ...(status.copying ?? []).map((each) => ['copying', copyProgress(each)] as const),
     ...(links.length > 0

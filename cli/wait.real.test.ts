@@ -39,7 +39,7 @@ test('unfulfilled conditions are explained, and the exit code is 10', async () =
   expect({ code, out }).toEqual({ code: 10, out: '' })
   expect(err).toBe(
     'mesh: not after 150 ms: members=2: it sees 1 live peer: shop-1; not alive: shop-2; ' +
-      'replicas-ok: 1 of 2 actors: Counter/visits 1 of 3 copies\n',
+      'replicas-ok: 1 of 2 actors: Counter/visits 1 of 3 replicas\n',
   )
 })
 
@@ -51,16 +51,16 @@ test('a large shard counts with all its members, and an empty one not at all', a
     { ...bare, shard: { number: 8, of: 128 }, count: 0, names: [] },
   ]
   expect((await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).err).toContain(
-    '5000 of 5000 actors: Counter shard 7 with 5000 actors: 0 of 3 copies\n',
+    '5000 of 5000 actors: Counter shard 7 with 5000 actors: 0 of 3 replicas\n',
   )
 })
 
 test('copies that are behind or damaged do not count', async () => {
   const node = await healthy()
-  node.currentStatus = { ...node.currentStatus, unsoundCopies: ['shop-2 has damaged copies'] }
+  node.currentStatus = { ...node.currentStatus, unsoundCopies: ['shop-2 has damaged replicas'] }
   expect(await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).toMatchObject({
     code: 10,
-    err: 'mesh: not after 150 ms: replicas-ok: shop-2 has damaged copies\n',
+    err: 'mesh: not after 150 ms: replicas-ok: shop-2 has damaged replicas\n',
   })
 })
 

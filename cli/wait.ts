@@ -51,8 +51,8 @@ export const waitCommand: CommandSpec = {
   members=<n>  the node sees exactly n live peers, itself included; visitors do not count
   head         there is a head, and it is alive
   replicas-ok  every actor runs, and as many live peers keep it as it asks for (or as there are);
-               the registry is kept by as many as it can be; no copy is behind or damaged;
-               the node is no visitor; if the registry has one copy, it is here, and no visitor runs;
+               the registry is kept by as many as it can be; no replica is behind or damaged;
+               the node is not a visitor; if the registry has one replica, it is here, and no visitor runs;
                the node's classes do not fail for many stored states (a few unfit ones do not count)
   migrated     every state has the version and the fields of its class
 
@@ -185,14 +185,14 @@ async function unmigrated({ status }: MeshAnswers, control: ControlClient): Prom
 }
 
 function lackingCopies({ status, members, groups }: MeshAnswers): string | undefined {
-  if (status.copying) return `copies are being made: ${some(status.copying.map(copyProgress), '; ')}`
+  if (status.copying) return `replicas are catching up: ${some(status.copying.map(copyProgress), '; ')}`
   if (status.unsoundCopies.length > 0) return some(status.unsoundCopies, '; ')
   const lacking = notWhole({ members, groups })
   if (lacking.length === 0)
     return status.registrySafe ? undefined : 'the registry has fewer live replicas than it could'
   const listed = lacking.map((group) => {
     const { type, name, shard, status, replicasWanted, cause } = group
-    const copies = `${copiesOf(group, members)} of ${count(replicasWanted, 'copy', 'copies')}`
+    const copies = `${copiesOf(group, members)} of ${count(replicasWanted, 'replica')}`
     const title = shard
       ? `${shardKey(type, shard.number)} with ${count(group.count, 'actor')}:`
       : `${type}/${name}`

@@ -31,7 +31,7 @@ import type { RegistryState } from './registry/types.ts'
 type State = 'staying' | 'handing-over' | 'departing' | 'gone'
 
 const RECOVERED =
-  'this peer leaves without handing its actors over: the mesh had lost contact with it, and has recovered them from their copies'
+  'this peer leaves without handing its actors over: the mesh had lost contact with it, and has recovered them from their replicas'
 
 export interface LeavingParts extends MeshParts {
   readonly leadership: Leadership
@@ -157,7 +157,7 @@ export class Leaving {
     const { env } = this.#parts
     // An attached process keeps no copies, so without shards it has nothing that it could have handed over.
     if (isAttached(env.self) && !this.#hasShards()) return this.#done()
-    const text = `this peer leaves without handing its actors over: ${why}. The others recover them from their copies, and its data directory stays as it is`
+    const text = `this peer leaves without handing its actors over: ${why}. The others recover them from their replicas, and its data directory stays as it is`
     env.event({ kind: 'warning', code: 'NOT_HANDED_OVER', text })
     this.#done(false)
   }

@@ -123,7 +123,7 @@ test('[longest-copy-needs-proof]: a replica with a shortened registry elects no 
   for (const id of [damaged, late]) await at.mesh.start(id)
   await at.mesh.clock.run(15_000)
   expect(driverOf(at, late).pointer?.key).toBe(key)
-  expect(warnings(at, damaged)).toMatch(/its copy of the registry.*"mesh rescue"/)
+  expect(warnings(at, damaged)).toMatch(/its replica of the registry.*"mesh rescue"/)
   await at.mesh.start(head)
   expect(await at.tokens(late, 'a')).toEqual(['kept'])
 })
@@ -190,8 +190,8 @@ test('while a copy cannot be mended, every peer says so, and its replica acknowl
   await at.call(host, 'a', 'add', 'later')
   await at.mesh.clock.run(2000)
   expect(new Set(acknowledged)).toEqual(new Set([0]))
-  expect(warnings(at, replica)).toMatch(`its copy of journal ${key.slice(0, 8)} of ${host}`)
-  expect(warnings(at, other)).toMatch(new RegExp(`one more loss .* ${replica} has damaged copies`))
+  expect(warnings(at, replica)).toMatch(`its replica of journal ${key.slice(0, 8)} of ${host}`)
+  expect(warnings(at, other)).toMatch(new RegExp(`one more loss .* ${replica} has damaged replicas`))
 })
 
 test('rot that the loss of the host brings to light stops no actor', async () => {
@@ -300,7 +300,7 @@ test('a single peer with a shortened disk loses nothing quietly, and the advice 
   for (const [log, length] of lengths) diskOf(at, id).shorten(log, length)
   await at.mesh.start(id)
   expect(await at.mesh.await(code(at.send(id, 'a', 'all', [], 10_000)))).not.toMatch('kept')
-  expect(warnings(at, id)).toMatch(/No other peer has a copy.*"mesh rescue"/)
+  expect(warnings(at, id)).toMatch(/No other peer has a replica.*"mesh rescue"/)
   expect(await at.mesh.await(driverOf(at, id).rescue(true))).toMatchObject({ done: true })
   expect(await at.tokens(id, 'a')).toEqual(['kept'])
   expect(at.registry().reports.find((report) => report.boot === boot)?.shards).toMatchObject([

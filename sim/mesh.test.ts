@@ -200,6 +200,6 @@ test('[no-append-before-open]: a host gets no journal that the registry has refu
   const { mesh, ids } = await started(3, 2)
   const opening = mesh.peers.get(ids[1]!)!.driver.journal({ ...three, labels: { zone: 'nowhere' } })
   expect(await mesh.await(opening.then(() => 'opened', String))).toContain(
-    'no connected peer can keep copies',
+    'no connected peer can keep replicas',
   )
 })

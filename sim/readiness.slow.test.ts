@@ -70,8 +70,8 @@ test.each(['a journal', 'the registry'])(
         : 0
     await at.call(ids[0], 'a', 'add', 'second')
     await at.mesh.await(driver.command({ kind: 'noop' }))
-    expect(await whyNotReady()).toEqual(expect.stringMatching(/peer-02 is behind/))
-    expect(await whyNotServing(ids[2])).toEqual(expect.stringMatching(/peer-02 is behind/))
+    expect(await whyNotReady()).toEqual(expect.stringMatching(/peer-02 has lagging replicas/))
+    expect(await whyNotServing(ids[2])).toEqual(expect.stringMatching(/peer-02 has lagging replicas/))
     expect(risksOf(driver)).toEqual([])
     at.mesh.network.fate = undefined
     await ready()
@@ -131,7 +131,7 @@ test('the inventory delays only the first readiness of a peer', async () => {
   for (const { driver } of at.live) driver.background.backlog.inventory++
   expect([await whyNotReady(ids[0]), await whyNotReady(ids[1])]).toEqual([
     undefined,
-    'the peer is still taking the inventory of its copies',
+    'the peer is still taking the inventory of its replicas',
   ])
   for (const { driver } of at.live) driver.background.backlog.inventory--
   await ready(ids[1])
@@ -191,7 +191,7 @@ test('[only-copy-stays]: a second server serves once it has the journals, and is
   const { driver, clock } = at.live[1]!
   const second = new Readiness(driver, clock, () => false)
   await at.mesh.clock.run(1000)
-  expect(await at.mesh.await(second.whyNotServing())).toEqual(expect.stringMatching(/the last copy/))
+  expect(await at.mesh.await(second.whyNotServing())).toEqual(expect.stringMatching(/the last replica/))
   expect(await whyNotServing()).toBeUndefined()
   at.mesh.network.fate = undefined
   await at.mesh.clock.run(10_000)

@@ -30,7 +30,7 @@ test('a replica that answers pings, but gets no blocks of a journal', async () =
   at.mesh.network.fate = (_from, to, message) =>
     to === ids[2] && message.kind === 'append' && message.class !== 'registry' ? 'lost' : 0
   await at.call(ids[0], 'a', 'add', 'second')
-  await allSay(at, /would stop Ledger actors: peer-02 is behind with its copies/)
+  await allSay(at, /would stop Ledger actors: peer-02 has lagging replicas/)
   at.mesh.network.fate = undefined
   await allSay(at, undefined)
 })
@@ -40,7 +40,7 @@ test('a replica that gets no blocks of the registry', async () => {
   at.mesh.network.fate = (_from, to, message) =>
     to === ids[2] && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
   await at.mesh.await(at.live[0]!.driver.command({ kind: 'noop' }))
-  await allSay(at, /would stop the registry: peer-02 is behind/)
+  await allSay(at, /would stop the registry: peer-02 has lagging replicas/)
 })
 
 const allName = (at: ActorMesh, ...sentences: string[]): Promise<void> =>
@@ -54,7 +54,7 @@ test('a copy that is behind is named, also where four others make it no risk', a
   await at.mesh.until('the registry has five replicas', () => driver.pointer?.replicas.length === 5)
   at.mesh.network.fate = (_from, to, { kind }) => (to === at.ids[4] && kind === 'append' ? 'lost' : 0)
   await at.mesh.await(driver.command({ kind: 'noop' }))
-  await allName(at, 'peer-04 is behind with its copies')
+  await allName(at, 'peer-04 has lagging replicas')
   expect(risksOf(driver)).toEqual([])
   at.mesh.network.fate = undefined
   await allName(at)
@@ -68,7 +68,7 @@ test('a damaged copy is named until it is mended', async () => {
   const disk = at.mesh.disks.get(ids[2])!
   disk.shorten(at.journals('a').at(-1)!.key, 0)
   await at.mesh.start(ids[2])
-  await allName(at, 'peer-02 has damaged copies')
+  await allName(at, 'peer-02 has damaged replicas')
   at.mesh.network.fate = undefined
   await allName(at)
 })
@@ -124,7 +124,7 @@ test('a cold segment counts with the types that sleep in it, until its lost copy
   at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fetched' ? 'lost' : 0)
   at.mesh.kill(coldSegment()!.replicas.find(({ peer }) => peer !== head && peer !== owner)!.peer)
   await at.mesh.clock.run(15_000) // the open journals have new replicas by then
-  await allSay(at, /would stop Ledger actors: \S+ is lost. The mesh is making new copies/)
+  await allSay(at, /would stop Ledger actors: \S+ is lost. The mesh is creating new replicas/)
   expect(isWhole()).toBe(false)
   at.mesh.network.fate = undefined
   await allSay(at, undefined)

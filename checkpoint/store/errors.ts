@@ -74,7 +74,7 @@ export class StoreDamagedError extends StoreError {
   constructor(what: string, cause?: unknown) {
     super(
       'STORE_DAMAGED',
-      `${what}. If other peers have copies, move the store away and start this peer with an invite. ` +
+      `${what}. If other peers have replicas, move the store away and start this peer with an invite. ` +
         'Otherwise keep it, and use "mesh restore" of a backup with an empty data directory.',
       cause,
     )

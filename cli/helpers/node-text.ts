@@ -71,7 +71,7 @@ export function startText({ node, types, env, isVerbose, archive }: StartText): 
   const others = status.members - 1
   const role = node.admin.members.list().find((member) => member.self)?.role ?? 'admin'
   const none = isAmong(role, HOSTS)
-    ? 'none; this peer only keeps copies. To run actors, add --actors ./actors.js'
+    ? 'none; this peer only keeps replicas. To run actors, add --actors ./actors.js'
     : `none; this peer has the role ${role}`
   const about = facts(
     [

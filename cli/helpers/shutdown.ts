@@ -60,6 +60,6 @@ async function stop(node: Stopping, log: Logger, failed: () => void): Promise<vo
   await handOver(node, (why) => {
     failed()
     log.warn(`handing over failed: ${why}`)
-    log.warn('stopping without the hand-over. The others recover the actors from their copies')
+    log.warn('stopping without the hand-over. The others recover the actors from their replicas')
   })
 }

@@ -71,7 +71,7 @@ export function resultText(result: DemoResult): string {
     },
     { title: 'max', value: (kill) => (kill.actors === 0 ? '-' : ms(kill.firstCallMs.max)), align: 'right' },
     {
-      title: 'copies restored',
+      title: 'replicas restored',
       value: (kill) => (kill.copiesRestoredMs === null ? 'not yet' : ms(kill.copiesRestoredMs)),
       align: 'right',
     },

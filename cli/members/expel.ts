@@ -14,7 +14,7 @@ export const expelCommand: CommandSpec = {
   usage: 'expel <peer>',
   summary: 'Remove a peer from the mesh for good.',
   details:
-    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its copies are replaced. All invites end. If it was an admin, the mesh also gets a new secret, as by "mesh members rotate-secret". This cannot be undone: the machine can only join as a new peer.',
+    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its replicas are replaced. All invites end. If it was an admin, the mesh also gets a new secret, as by "mesh members rotate-secret". This cannot be undone: the machine can only join as a new peer.',
   destroys: true,
   options: (command) => {
     command.option('--force', 'do it even if some log then lacks a majority of its replicas', false)
@@ -41,7 +41,7 @@ function describe(outcome: ExpelOutcome, dataDir: string): string {
   ]
   return [
     wrap(
-      `${peer.name} is expelled. The mesh recovers its actors and replaces its copies; "mesh wait --for replicas-ok" waits for that.`,
+      `${peer.name} is expelled. The mesh recovers its actors and replaces its replicas; "mesh wait --for replicas-ok" waits for that.`,
     ),
     rotationText(outcome, dataDir),
     '\nWhat remains:\n',

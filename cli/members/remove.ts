@@ -9,14 +9,14 @@ export const removeCommand: CommandSpec = {
   usage: 'remove [peer]',
   summary: 'Take a peer out of the mesh, whether it runs or not.',
   details:
-    '[peer] is a name or an ID; the default is the running node itself. Others take over its copies, and then it stops. If too few peers remain, the mesh keeps fewer copies from now on. To replace a machine, start the new one instead: that needs no command. The peer may join again; "mesh members expel" keeps it out.',
+    '[peer] is a name or an ID; the default is the running node itself. Others take over its replicas, and then it stops. If too few peers remain, the mesh keeps fewer replicas from now on. To replace a machine, start the new one instead: that needs no command. The peer may join again; "mesh members expel" keeps it out.',
   destroys: true,
   async run(run) {
     const client = run.services.control(run.options().dataDir)
     const peer = run.args[0]?.toString() ?? (await client.send('GET /v1/status')).peerId
     await confirm(
       run,
-      `takes ${run.args[0] ?? 'this peer'} out of the mesh, which may keep fewer copies then`,
+      `takes ${run.args[0] ?? 'this peer'} out of the mesh, which may then keep fewer replicas`,
     )
     const outcome = await client.send('POST /v1/remove', { peer })
     run.print(outcome, () => describe(outcome))
@@ -27,7 +27,7 @@ export const removeCommand: CommandSpec = {
 function describe({ peer, copies }: RemoveOutcome): string {
   const rest =
     copies > 1
-      ? `The registry has ${copies} copies.`
-      : 'Fewer than three peers keep copies now, so the mesh depends on one of them. "mesh status" names it.'
+      ? `The registry has ${copies} replicas.`
+      : 'Fewer than three peers keep replicas now, so the mesh depends on one of them. "mesh status" names it.'
   return wrap(`${peer.name} is removed, and its disk is no longer needed. ${rest}`)
 }

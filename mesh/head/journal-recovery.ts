@@ -95,7 +95,7 @@ export class JournalRecovery {
     if (!this.#goal)
       return `${Math.max(need, this.#answers.size + 1)} of ${this.#replicas.length} replicas of its journal must answer; missing: ${silent.join(', ')}`
     if (this.#isRepaired(this.#goal)) return ''
-    return `its journal is being repaired; ${this.#holders.size} of ${need} copies are complete`
+    return `its journal is being repaired; ${this.#holders.size} of ${need} replicas are complete`
   }
 
   get isSealed(): boolean {

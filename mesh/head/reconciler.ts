@@ -46,7 +46,7 @@ const STARTED_AGAIN = 'its peer started again'
 const DEAD = 'its peer is dead'
 const LEFT = 'its peer left'
 const EXPELLED = 'its peer was expelled'
-const LOSS_ACCEPTED = 'the loss of its missing copies was accepted'
+const LOSS_ACCEPTED = 'the loss of its missing replicas was accepted'
 
 export class Reconciler {
   readonly #parts: ReconcilerParts

@@ -200,7 +200,7 @@ export class Rescue {
       else if (due) this.#ask()
     } else if (state.kind === 'reading') {
       if (late)
-        this.#refuse('failed', `${state.reading.holder} stopped sending its copy. Run the rescue again`)
+        this.#refuse('failed', `${state.reading.holder} stopped sending its replica. Run the rescue again`)
       else if (due) {
         this.#askedAt = now
         state.reading.ask()
@@ -238,7 +238,7 @@ export class Rescue {
     if (!found)
       return this.#refuse(
         'nothing-found',
-        'no connected peer has a readable copy of the registry. Start the peers that kept it, or make a new mesh from a backup with "mesh restore"',
+        'no connected peer has a readable replica of the registry. Start the peers that kept it, or make a new mesh from a backup with "mesh restore"',
       )
     const offered = [found, ...this.#stored(), ...[...answers.values()].flatMap(({ copies }) => copies)]
     this.#longest = Math.max(0, ...offered.map(({ log, length }) => (log === pointer.key ? length : 0)))
@@ -405,7 +405,7 @@ export class Rescue {
   ): void {
     const env = this.#env
     const pointer = this.#pointers.current!
-    const cause = `the registry lost the majority of its replicas. It was rescued from the copy of ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost, unless a remaining journal has them`
+    const cause = `the registry lost the majority of its replicas. It was rescued from the replica on ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost, unless a remaining journal has them`
     env.event({ kind: 'warning', code: 'RESCUE', text: cause })
     addFoundJournals(table, found, env.boot) // this boot ends now
     this.#delegate.fence()

@@ -129,6 +129,6 @@ export function describeDamage({
   const what =
     logClass === 'registry' ? 'the registry' : `journal ${log.slice(0, 8)} of ${peerOfBoot(writer)}`
   const outlook =
-    holders.length > 0 ? `It is fetched again from ${holders.join(' or ')}` : 'No other peer has a copy'
-  return `this peer's disk has damaged its copy of ${what}: ${sound} of ${needed} blocks are sound. ${outlook}`
+    holders.length > 0 ? `It is fetched again from ${holders.join(' or ')}` : 'No other peer has a replica'
+  return `this peer's disk has damaged its replica of ${what}: ${sound} of ${needed} blocks are intact. ${outlook}`
 }

@@ -264,7 +264,7 @@ function open(table: RegistryTable, command: Command & { kind: 'open' }): Comman
   const boot = table.boots.get(command.boot)
   if (boot?.status !== 'live') return reject('boot-dead', 'this boot may not open journals any more')
   if (command.replicas.length === 0)
-    return reject('no-replicas', 'no connected peer can keep copies of such shards')
+    return reject('no-replicas', 'no connected peer can keep replicas of such shards')
   if (table.journals.has(command.journal)) return done
   const { journal: key, boot: owner, class: journalClass, replicas } = command
   table.journals.set(key, {

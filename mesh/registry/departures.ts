@@ -82,7 +82,7 @@ function whyIrreplaceable(table: RegistryTable, { peer, boot, name }: PeerEntry)
     const absent = allowed.filter((each) => isGone(table, each.boot)).map((each) => each.name)
     const running = allowed.length - absent.length
     if (running === 0)
-      return `no running peer may take all copies of ${name}. Start one first, with the labels that their classes ask for`
+      return `no running peer may take over all replicas on ${name}. Start one first, with the labels that their classes ask for`
     if (!isGone(table, boot) && running < majority(Math.min(log.class.replicas, copies, allowed.length)))
       return `without ${name}, some logs would lack a majority of their replicas. Start or remove ${absent.join(', ')} first`
   }

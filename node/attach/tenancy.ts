@@ -303,7 +303,7 @@ export class Tenancy {
       hasReported = true
       logger.warn(
         this.#standing.place === Infinity
-          ? `this process would run no actors, keep no copies or write files as another user, so it waits for a server on ${dataDir}. Start one, or restart this one`
+          ? `this process would run no actors, keep no replicas or write files as another user, so it waits for a server on ${dataDir}. Start one, or restart this one`
           : whyUnattached(),
       )
     }

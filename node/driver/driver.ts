@@ -431,7 +431,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     const promise = this.#once<OpenJournal>(
       (token) => ({ type: 'openJournal', token, class: wanted }),
       DEFAULT_COMMAND_TIMEOUT_MS,
-      'opening a journal took too long. Too few peers that keep copies, or the registry, can be reached',
+      'opening a journal took too long. Too few peers that keep replicas, or the registry, can be reached',
     ).finally(() => this.#wantedJournals.delete(name))
     this.#wantedJournals.set(name, promise)
     return promise

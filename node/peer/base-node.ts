@@ -123,7 +123,7 @@ export abstract class BaseNode {
     if (!this.#haveProcessesHandedOver)
       this.#parts.driver.warning(
         'NOT_HANDED_OVER',
-        'a process of this data directory has not handed its actors over. They are recovered from their copies',
+        'a process of this data directory has not handed its actors over. They are recovered from their replicas',
       )
     await leave(this.#parts.driver, this.#parts.runtime)
     await this.#closeOnce('leaving')

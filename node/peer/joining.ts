@@ -88,7 +88,7 @@ export function planJoining(
     addresses.push(...(mesh?.addresses.filter(readAddress) ?? [])) // other peers have chosen them
     if (addresses.length === 0 && options.mdns !== true) throw storeIsGone(directory.path, archive)
     warn(
-      `the store in ${directory.path} is empty, although this peer is a member of mesh ${known.slice(0, 8)}. It rejoins with a new disk, and gets its copies from the others`,
+      `the store in ${directory.path} is empty, although this peer is a member of mesh ${known.slice(0, 8)}. It rejoins with a new disk, and gets its replicas from the others`,
     )
     return { kind: 'rejoin', meshId: known, addresses }
   }

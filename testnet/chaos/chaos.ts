@@ -204,8 +204,8 @@ class Chaos {
     this.#stuck.push(...attacker.failures)
     if (this.#isHostile) await this.#rest(net) // a mesh cannot recover while actors go on ending peers
     await this.#comesBack('the peers do not see each other and agree on a head', net.settled(BACK_MS))
-    this.#enter('copies are being restored')
-    await this.#comesBack('not every actor has its copies again', whole(net))
+    this.#enter('replicas are being restored')
+    await this.#comesBack('not every actor has its replicas again', whole(net))
     await sleep(CALM_MS)
     if (!this.#isHostile) await this.#rest(net)
     for (const peer of this.#isHostile ? [] : net.peers)
@@ -400,4 +400,4 @@ class Chaos {
 const clientsOf = (peer: number, serial: number): string => `p${peer}.${serial}`
 
 const whole = (net: Testnet): Promise<unknown> =>
-  net.waitUntil('every actor has its copies on live peers', isWholeNow, WHOLE_MS)
+  net.waitUntil('every actor has its replicas on live peers', isWholeNow, WHOLE_MS)

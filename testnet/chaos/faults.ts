@@ -66,7 +66,7 @@ const oneDisk =
     if (away.size > 0) return 'another fault is under way'
     const seen = answering(views)
     const isMending = seen.some((view) => view.seen.status.warnings.some((text) => text.includes('damaged')))
-    if (seen.length < net.peers.length || isMending || !isWholeNow(views)) return 'copies are being restored'
+    if (seen.length < net.peers.length || isMending || !isWholeNow(views)) return 'replicas are being restored'
     const suspect = seen.find((view) => view.number === harmed && view.seen.status.uptimeMs < SCRUBBED_MS)
     const peer = suspect?.number ?? at(seen, draws[0]!)!.number
     return { ...attack(peer, draws), peers: [peer] }
@@ -130,7 +130,7 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
       return 'no head or no host'
     if (spare(target) < 2) return 'no more peers can be spared'
     const whole = answering(target.views).every(({ seen }) => isWhole(seen))
-    return whole ? killed([head, host]) : 'copies are being restored'
+    return whole ? killed([head, host]) : 'replicas are being restored'
   },
   'kill-all': ({ net, away }) =>
     away.size > 0 ? 'another fault is under way' : killed(net.peers.map(({ number }) => number)),

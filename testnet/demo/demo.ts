@@ -179,7 +179,7 @@ class Demo {
     await net.kill(peer)
     const answered = (): boolean => kill.answeredMs.size === lost.length && kill.detectedMs.size > 0
     if (!(await until(answered, RECOVERY_MS))) return
-    this.#enter('every lost actor answers; copies are being restored')
+    this.#enter('every lost actor answers; replicas are being restored')
     let asked = witness.number
     const whole = async (): Promise<boolean> => {
       const seen = await net.status(asked).catch(() => undefined)

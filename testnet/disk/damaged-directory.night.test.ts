@@ -267,7 +267,7 @@ describe('the file of a cold segment', () => {
     await node[CLOSE]()
     lose(dataDir, file, 'store/lengths')
     await start({ ...options, dataDir })
-    const warning = expect.stringContaining('has damaged its copy of journal')
+    const warning = expect.stringContaining('has damaged its replica of journal')
     await vi.waitFor(() => expect(log).toContainEqual(warning), 10_000)
   })
 })

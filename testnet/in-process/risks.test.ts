@@ -52,7 +52,7 @@ test('it gets no quieter when the majority is lost', async () => {
   const mesh = await start({})
   await mesh.crash(1, 2)
   expect(risksAt(mesh, [0])).toEqual([
-    'one more loss (peer-0) could take the last copy of Counter actors and the registry: peer-1 and peer-2 are lost. Start peer-1 and peer-2 again',
+    'one more loss (peer-0) could destroy the last replica of Counter actors and the registry: peer-1 and peer-2 are lost. Start peer-1 and peer-2 again',
     NO_OTHER_HOST,
   ])
 })
@@ -72,13 +72,13 @@ test.each([
   ['three peers of which one keeps nothing', [{}, {}, { keep: false }]],
 ])('%s are at risk', async (_what, peers) => {
   expect(risksAt(await start({ peers }))).toEqual([
-    'one more loss (peer-0) would stop Counter actors and the registry: fewer than three peers can keep copies. Add a peer',
+    'one more loss (peer-0) would stop Counter actors and the registry: fewer than three peers can keep replicas. Add a peer',
   ])
 })
 
 test('a single peer is told so, and gets no warning', async () => {
   const mesh = await start({ peers: 1 })
-  expect(risksAt(mesh)).toEqual([expect.stringMatching(/^intended: only peer-0 keeps copies/)])
+  expect(risksAt(mesh)).toEqual([expect.stringMatching(/^intended: only peer-0 keeps replicas/)])
   expect(mesh.peer(0).admin.status().warnings).toEqual([])
 })
 
@@ -89,7 +89,7 @@ test('the last peer of three that have left is no single peer', async () => {
   await mesh.advance('1s')
   expect(risksAt(mesh, [0])).toEqual([
     expect.stringMatching(
-      /^one more loss .* last copy .*: peer-1 and peer-2 have stopped. Start peer-1 and peer-2/,
+      /^one more loss .* last replica .*: peer-1 and peer-2 have stopped. Start peer-1 and peer-2/,
     ),
     NO_OTHER_HOST,
   ])
@@ -105,8 +105,8 @@ test('a type that asks for one replica is told so, and one that finds too few is
   const fast = { labels: { disk: 'fast' } }
   const mesh = await start({ actors: { Cheap, Picky }, peers: [fast, fast, {}] }, ['Cheap', 'Picky'])
   expect(risksAt(mesh).toSorted()).toEqual([
-    expect.stringMatching(/^intended: .* last copy of Cheap actors: their options ask for fewer/),
-    'one more loss (peer-0 or peer-1) would stop Picky actors: fewer than three peers can keep copies. Add a peer that their options allow as a replica',
+    expect.stringMatching(/^intended: .* last replica of Cheap actors: their options ask for fewer/),
+    'one more loss (peer-0 or peer-1) would stop Picky actors: fewer than three peers can keep replicas. Add a peer that their options allow as a replica',
   ])
 })
 
@@ -167,7 +167,7 @@ test('[no-zone-has-majority]: it is a risk while a zone is away, and after its r
     await addToAll()
     expect(mesh.node.admin.status().risks.map(({ text }) => text)).toContainEqual(
       expect.stringMatching(
-        `^the loss of zone (.) would stop Counter actors.*: the majority of their copies is in zone \\1. Start peer-${zone} and peer-${zone + 3} again, or add a peer in another zone$`,
+        `^the loss of zone (.) would stop Counter actors.*: the majority of their replicas is in zone \\1. Start peer-${zone} and peer-${zone + 3} again, or add a peer in another zone$`,
       ),
     )
     for (const peer of [zone, zone + 3]) await mesh.restart(peer)
@@ -182,6 +182,6 @@ test('[no-zone-has-majority]: two zones are no risk, and a third one that cannot
   await mesh.restart(4, { labels: { zone: 'c' } })
   await mesh.advance('30s')
   expect(risksAt(mesh)).toEqual([
-    'the loss of zone a would stop the registry: the majority of their copies is in zone a. Add a peer in another zone',
+    'the loss of zone a would stop the registry: the majority of their replicas is in zone a. Add a peer in another zone',
   ])
 })

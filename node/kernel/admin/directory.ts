@@ -235,7 +235,7 @@ export class Directory {
       isThere &&
       (await mesh.ask(peerOfBoot(writer), RANGE, { ...extent, ...range }, GLANCE_MS).catch(() => undefined))
     if (rows) return rows
-    const doubt = `the writer of journal ${extent.journal.slice(0, 8)} does not answer, and a copy may lack its newest actors`
+    const doubt = `the writer of journal ${extent.journal.slice(0, 8)} does not answer, and a replica may lack its newest actors`
     return { ...(await reader.range(extent, range)), doubt }
   }
 }

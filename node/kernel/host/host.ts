@@ -462,7 +462,7 @@ export class Host {
     if (first === undefined) return true
     const more = others.length === 0 ? '' : ` (and that of ${others.length} more)`
     const why =
-      'too few of the peers that keep its copies answered. Stop peers one after the other, and let each finish its leave()'
+      'too few of the peers that keep its replicas answered. Stop peers one after the other, and let each finish its leave()'
     const text = `its last change${more} may be lost, because this peer closed before it was saved`
     this.#init.warn(first.entry, text, new Error(why))
     return false

@@ -61,7 +61,7 @@ export async function removePeer(
   if (isDone()) return { peer: ref, copies: driver.registry!.copies }
   throw new MeshError(
     'MESH_UNAVAILABLE',
-    `the copies of ${ref.name} are still being replaced, so keep its disk. "mesh status" says what is missing. Run the command again to wait for the end`,
+    `the replicas on ${ref.name} are still being replaced, so keep its disk. "mesh status" says what is missing. Run the command again to wait for the end`,
     { executed: 'unknown' },
   )
 }
@@ -80,7 +80,7 @@ export async function expelPeer(
     await checkUnneeded(
       driver,
       peer,
-      '. With --force it is expelled all the same, and "mesh status" then says how to continue with the copies that are left',
+      '. With --force it is expelled all the same, and "mesh status" then says how to continue with the remaining replicas',
     )
   const outcome = await carryOut(parts, { kind: 'expel', peer, at: driver.wall, ...secret })
   const refOf = refsOf(driver)

@@ -137,8 +137,8 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   })
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
-    await see('2 actors with 1 copy')
-    await see('Only berlin keeps copies')
+    await see('2 actors with 1 replica')
+    await see('Only berlin keeps replicas')
     // The only calls so far were made before the page was opened.
     expect(await page.getByText('peak').first().textContent()).toMatch(/[1-9]/)
     await node

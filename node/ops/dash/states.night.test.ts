@@ -101,7 +101,7 @@ describe.skipIf(CHROMIUM === undefined)('the table of states', () => {
       await expect
         .poll(rows, PATIENCE)
         .toEqual([
-          `Card|rank|${HOSTILE}|tags|Host|Copies`,
+          `Card|rank|${HOSTILE}|tags|Host|Replicas`,
           `${HOSTILE}|1|${HOSTILE}|–|berlin|`,
           'a|2|–|["secret"]|berlin|',
         ])

@@ -68,7 +68,7 @@ test('an actor that is well: where it lives, and who keeps it', () => {
     sentences: [
       'Cart/a answers calls.',
       'Cart/a lives on one. two could run it, too.',
-      'Complete copies of it are on one, two and three.',
+      'It has complete replicas on one, two and three.',
     ],
     advice: [],
   })
@@ -189,7 +189,7 @@ test('a copy that lacks megabytes is not called complete', () => {
     { peer: 'three', bytes: 9e6 },
   ]
   expect(explain(known([seen('a', { missing })])).sentences.slice(2)).toEqual([
-    'Copies of it are on one, two and three.',
+    'It has replicas on one, two and three.',
     'Of the journal that has its changes, three still lacks 9 MB.',
   ])
 })

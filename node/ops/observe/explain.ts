@@ -325,13 +325,13 @@ function copies(
       ? ''
       : ` ${some(away)} ${away.length === 1 ? 'has one, but is' : 'have one, but are'} lost.`
   if (here.length >= replicasWanted)
-    return [`${lagging.length === 0 ? 'Complete copies' : 'Copies'} of it are on ${some(here)}.`, ...catchUp]
+    return [`${lagging.length === 0 ? 'It has complete replicas' : 'It has replicas'} on ${some(here)}.`, ...catchUp]
   const have =
-    here.length === 0 ? 'No complete copy of it is here' : `Complete copies of it are only on ${some(here)}`
+    here.length === 0 ? 'None of its replicas is available' : `It has complete replicas only on ${some(here)}`
   const why =
     canKeep < replicasWanted
-      ? `there should be ${replicasWanted}, but only ${count(canKeep, 'peer')} of this mesh can keep copies`
-      : `there should be ${replicasWanted}, and the others are being made`
+      ? `there should be ${replicasWanted}, but only ${count(canKeep, 'peer')} of this mesh can keep replicas`
+      : `there should be ${replicasWanted}, and the others are being created`
   return [`${have}: ${why}.${lost}`, ...catchUp]
 }
 

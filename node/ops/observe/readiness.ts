@@ -287,7 +287,7 @@ export class Readiness {
       ...ofPeers,
       ...ofCopies,
       ...this.#lastIndexReplicas(last),
-      ...(isTakingInventory ? [passing('the peer is still taking the inventory of its copies')] : []),
+      ...(isTakingInventory ? [passing('the peer is still taking the inventory of its replicas')] : []),
     ]
   }
 }

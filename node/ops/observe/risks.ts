@@ -174,7 +174,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   const ifLost = keeping[0]!.canArchive
     ? 'they have to be restored from the archive. Three peers avoid both'
     : 'so are they. Give it an archive (--archive), or run three peers'
-  const text = `only ${name} keeps copies. While it is down, actors wait, and if its disk is lost, ${ifLost}`
+  const text = `only ${name} keeps replicas. While it is down, actors wait, and if its disk is lost, ${ifLost}`
   const ofHosts = ofOwners(seen).filter(({ peers }) => !peers.includes(peer))
   return [{ peers: [{ peerId: peer, name }], text }, ...inSentences(ofHosts, seen)].map((risk) => ({
     ...risk,
@@ -244,7 +244,7 @@ function inSentences(findings: readonly RiskFinding[], { nameOf }: RiskInputs): 
     const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
     const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
     const { zone, intended } = alike[0]!
-    const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could take the last copy of' : 'would stop'
+    const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could destroy the last replica of' : 'would stop'
     const what = alike.flatMap((finding) => finding.what)
     return {
       peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
@@ -311,8 +311,8 @@ function ofZones(
     const away = known.filter((peer) => !able.includes(peer) && peer.labels[ZONE] !== zone)
     const start =
       away.length > 0 ? `Start ${listed(away.map(({ peer }) => nameOf(peer)))} again, or add` : 'Add'
-    const remedy = isPossible ? 'The mesh is moving copies' : `${start} a peer in another zone`
-    const why = `the majority of their copies is in zone ${zone}. ${remedy}`
+    const remedy = isPossible ? 'The mesh is moving replicas' : `${start} a peer in another zone`
+    const why = `the majority of their replicas is in zone ${zone}. ${remedy}`
     const isPassing = isPossible && isRenewed && !reach.isAnybodyApart
     return { peers: [], zone, mayLoseData: false, what, why, intended: false, isPassing }
   })
@@ -345,8 +345,8 @@ const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
   lost: ['is lost', 'are lost'],
   left: ['has stopped', 'have stopped'],
   'new disk': ['has lost its disk', 'have lost their disks'],
-  damaged: ['has damaged copies', 'have damaged copies'],
-  behind: ['is behind with its copies', 'are behind with their copies'],
+  damaged: ['has damaged replicas', 'have damaged replicas'],
+  behind: ['has lagging replicas', 'have lagging replicas'],
 }
 
 function whyTooFew(
@@ -403,11 +403,11 @@ function whyTooFew(
   }
   if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)
   if (isShort && !(awaitsSecond && isCopied))
-    return said(`Add ${another}`, 'fewer than three peers can keep copies')
+    return said(`Add ${another}`, 'fewer than three peers can keep replicas')
   if (apart.length > 0) return said('"mesh doctor" says why')
   if (having('damaged').length > 0) return said('"mesh status" there says more')
   if (having('behind').length > 0) return said('If that lasts, run "mesh doctor" there')
-  return said('The mesh is making new copies', 'there are too few copies')
+  return said('The mesh is creating new replicas', 'there are too few replicas')
 }
 
 const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: RiskInputs): readonly string[] =>

@@ -9,7 +9,7 @@ import type { Warning } from './lasting-warnings.ts'
 const LOGGED_AFTER_MS = 60_000
 
 export const visitorAdvice = (name: string): string =>
-  `${name} is a visitor, and keeps no copies. If it is a server, start it with keep: true, or list its own address with the others in MESH_JOIN (the option join). If it only calls, host: false, keep: false says so`
+  `${name} is a visitor, and keeps no replicas. If it is a server, start it with keep: true, or list its own address with the others in MESH_JOIN (the option join). If it only calls, host: false, keep: false says so`
 
 export const visitorsOf = (mesh: MeshHandle) => live(mesh).filter(({ description }) => description.visitor)
 

@@ -43,7 +43,7 @@ export async function findingsIn(path: string): Promise<readonly DirectoryFindin
   else if (inFile === DAMAGED) stops(lostSecret(secret))
 
   if (wasMember && (await isStoreGone(path))) {
-    if (hasOthers) heals(`the store in ${path} is gone, but other members have copies`)
+    if (hasOthers) heals(`the store in ${path} is gone, but other members have replicas`)
     else stops(storeIsGone(path))
   }
   return findings

@@ -76,7 +76,7 @@ async function setAside(directory: string, damage: StoreDamagedError): Promise<s
     return aside
   } catch (cause) {
     throw unreadable(
-      `${damage.what}, and it cannot be set aside (${reasonOf(cause)}). Move all that is in ${directory} elsewhere, and start again: the peer then gets its copies from the others`,
+      `${damage.what}, and it cannot be set aside (${reasonOf(cause)}). Move all that is in ${directory} elsewhere, and start again: the peer then gets its replicas from the others`,
       cause,
     )
   }

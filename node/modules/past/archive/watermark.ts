@@ -58,7 +58,7 @@ export function serveWatermarks({ mesh, hosting, store }: PastParts): void {
     const length = await store.length(journal)
     const { storeId, logs } = store.hardState
     const isReplica = mesh.registry?.journals.get(journal)?.replicas.some((each) => each.store === storeId)
-    if (!isReplica || length < (logs[journal]?.owed ?? 0)) throw new Error('has no sound copy') // [lost-data-never-votes]
+    if (!isReplica || length < (logs[journal]?.owed ?? 0)) throw new Error('has no healthy replica') // [lost-data-never-votes]
     return length
   })
 }

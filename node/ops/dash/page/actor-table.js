@@ -18,7 +18,7 @@ function copiesOf(mesh, actor) {
     { length: mesh.status.development ? 1 : actor.replicasWanted },
     (_, n) => html`<span class=${`dot ${n < names.length ? 'good' : 'warn hollow'}`}></span>`,
   )
-  return html`<span role="img" aria-label=${plural(names.length, 'copy', 'copies')} title=${names.join(', ')}>${dots}</span>`
+  return html`<span role="img" aria-label=${plural(names.length, 'replica')} title=${names.join(', ')}>${dots}</span>`
 }
 
 const cell = (text, kind) =>
@@ -55,7 +55,7 @@ export function ActorTable({ mesh, type, actors, keys = [] }) {
             ${keys.map(({ title }) => html`<th scope="col" class="key" title="From the index">${title}</th>`)}
             ${columns.map((title) => html`<th scope="col" title=${title}>${title}</th>`)}
             ${hasStates && columns.length === 0 && html`<th scope="col">State</th>`}
-            ${isPlaced && html`<th scope="col" class="number wide">Host</th><th scope="col" class="number">Copies</th>`}
+            ${isPlaced && html`<th scope="col" class="number wide">Host</th><th scope="col" class="number">Replicas</th>`}
           </tr>
         </thead>
         <tbody>

@@ -68,8 +68,8 @@ function findingsOf(mesh, copies) {
 function safetyOf({ risks, development }, copies) {
   if (development) return ['good', 'The dev server is running']
   if (risks.some(({ intended }) => !intended)) return ['warn', 'The mesh cannot spare another peer']
-  if (risks.length > 0) return ['active', 'The mesh runs with few copies']
-  if (copies.some(({ tone }) => tone !== 'good')) return ['warn', 'Some copies are missing']
+  if (risks.length > 0) return ['active', 'The mesh runs with few replicas']
+  if (copies.some(({ tone }) => tone !== 'good')) return ['warn', 'Some replicas are missing']
   return ['good', 'The mesh survives the loss of any peer']
 }
 
@@ -99,7 +99,7 @@ function Verdict({ mesh, showsLetters }) {
     </div>
     <div class="shares" hidden=${development || tone === 'bad' || others.length > 0}>${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
     <div class="row">
-      ${!development && copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'copy', 'copies')}</span>`)}
+      ${!development && copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'replica')}</span>`)}
       ${others.map(([tone, text]) => badge(tone, text))}
       ${mesh.status.rollOut && badge('active', `roll-out: ${mesh.status.rollOut}`)}
     </div>

@@ -38,7 +38,7 @@ export function PeerCard({ mesh, member, isWhole }) {
     ['Memory', ifMeasured(bytes(sum(({ memory }) => memory.rss)))],
   ]
   const more = [
-    ['Copies', isThere(member) ? kept.toLocaleString('en') : undefined],
+    ['Replicas', isThere(member) ? kept.toLocaleString('en') : undefined],
     ['Disk used', disk && bytes(Object.values(disk.used).reduce((sum, each) => sum + each, 0))],
     ['Disk free', disk && bytes(disk.free)],
     ['Role', role],
