@@ -74,7 +74,7 @@ test('every peer shows the newest moment, and a verification names a missing obj
   const sound = await second.mesh('archive', 'verify')
   expect(sound).toMatchObject({ code: 0, err: '' })
   expect(sound.out).toMatch(
-    /^timeline 1 of mesh \w{8}: \d+ objects, .+\n {2}moments +from \S+ to \S+\n\S+ is sound\n$/,
+    /^timeline 1 of mesh \w{8}: \d+ objects, .+\n {2}restore points +from \S+ to \S+\n\S+ is healthy\n$/,
   )
 
   await Promise.all([first.node[CLOSE](), second.node[CLOSE]()])

@@ -78,7 +78,7 @@ const retentionCommand: CommandSpec = {
     const days = Number(argument(run, 0))
     if (!(days > 0 && Number.isFinite(days)))
       throw new UsageError(`"${argument(run, 0)}" is not a number of days; write for example 30`)
-    await confirm(run, `deletes the moments of the archive that are older than ${count(days, 'day')}`)
+    await confirm(run, `deletes the restore points of the archive that are older than ${count(days, 'day')}`)
     await run.services.control(run.options().dataDir).send('POST /v1/archive/retention', { days })
     return show(run)
   },
@@ -88,7 +88,7 @@ export const archiveCommand: CommandSpec = {
   usage: 'archive',
   summary: 'Show or verify the continuous backup.',
   details:
-    'Without a subcommand, it shows which moments of the running mesh can be restored, and exits with 1 while the upload fails.',
+    'Without a subcommand, it shows the restore points of the running mesh, and exits with 1 while the upload fails.',
   subcommands: [verifyCommand, takeOverCommand, retentionCommand],
   run: show,
 }
@@ -117,13 +117,13 @@ async function show(run: CommandRun): Promise<ExitCode> {
 
 function verifiedText({ address, timelines, problems }: ArchiveVerified, isRunning: boolean): string {
   const advice = isRunning
-    ? 'The mesh now uploads again those that it still uses. Any that a second verification still names are needed only by earlier moments, which cannot be restored until you put them back'
-    : 'Moments that need them cannot be restored until you put them back. If the mesh runs, "mesh archive verify" without an address has it upload again what it still uses'
+    ? 'The mesh now uploads again those that it still uses. If a second verification still lists some, only earlier restore points need them, and those are unusable until you put the objects back'
+    : 'Restore points that need these objects are unusable until you put the objects back. If the mesh runs, "mesh archive verify" without an address has it upload again what it still uses'
   return [
     ...timelines.map(timelineText),
     ...problems.map(({ object, why }) => `bad: ${object} ${why}\n`),
     problems.length === 0
-      ? `${address} is sound\n`
+      ? `${address} is healthy\n`
       : wrap(`${address} has ${count(problems.length, 'bad object')}. ${advice}.`),
   ].join('')
 }
@@ -142,7 +142,7 @@ function timelineText({
   const moments =
     oldest === undefined || newest === undefined ? 'none' : `from ${iso(oldest)} to ${iso(newest)}`
   return `${title} of mesh ${meshId.slice(0, 8)}: ${count(objects, 'object')}, ${size(bytes)}\n${facts(
-    [['moments', moments], ...gaps.map((gap) => ['gap', gapText(gap)] as const)],
+    [['restore points', moments], ...gaps.map((gap) => ['gap', gapText(gap)] as const)],
     '  ',
   )}${lacksLine(lacks)}`
 }

@@ -72,8 +72,8 @@ interface Options extends CommonOptions {
 
 export const nodeCommand: CommandSpec = {
   usage: 'node',
-  summary: 'Run a peer: found a mesh, or join one.',
-  details: `With an empty data directory and nothing to join, the peer founds a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Identical machines all get --join, --secret-file and --expect. Started again with its data directory, it comes back to its mesh and needs neither.
+  summary: 'Run a peer: bootstrap a mesh, or join one.',
+  details: `With an empty data directory and nothing to join, the peer bootstraps a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Identical machines all get --join, --secret-file and --expect. Started again with its data directory, it comes back to its mesh and needs neither.
 
 Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
   options: (command) => {
@@ -110,7 +110,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       )
       .option(
         '--expect <n>',
-        'found a mesh together once so many peers answer at --join, unless one is there',
+        'form a cluster once this many peers answer at --join, unless one exists',
         (text) => parseCount(text, '--expect', 1, 1000),
       )
       .option(

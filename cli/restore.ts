@@ -36,7 +36,7 @@ export const restoreCommand: CommandSpec = {
     command
       .option(
         '--at <time>',
-        'the moment to restore, such as 2026-03-01T14:30:00Z, or 15m for so long ago (default: the newest)',
+        'the restore point, such as 2026-03-01T14:30:00Z, or 15m for 15 minutes ago (default: the newest)',
         (text) => parseTime(text, '--at'),
       )
       .option('--timeline <n>', 'which one, to get the last changes of a mesh that was taken over', (text) =>
@@ -64,7 +64,7 @@ async function restore(run: CommandRun): Promise<undefined> {
   // With a wrong time zone, the restore would bring back just what it was meant to undo.
   if (at !== undefined && at > Date.now() + SKEW_MS)
     throw new UsageError(
-      `--at: ${iso(at)} is in the future. Check the time zone, or leave it out for the newest moment`,
+      `--at: ${iso(at)} is in the future. Check the time zone, or leave it out for the newest restore point`,
     )
   const source = sourceOf(run, argument(run, 0))
   // The first process of a container ignores signals for which it has no listener.
@@ -100,6 +100,6 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
 
 function earlierText({ at, gap }: RestoreOutcome, wanted: number | undefined): string {
   if (wanted === undefined || wanted <= at) return ''
-  const why = gap ? `the archive has a gap ${gapText(gap)}` : 'no later moment up to that time was written'
+  const why = gap ? `the archive has a gap ${gapText(gap)}` : 'no restore point was written in between'
   return wrap(`That is ${duration(wanted - at)} before ${iso(wanted)}, because ${why}.`)
 }

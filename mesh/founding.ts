@@ -132,18 +132,18 @@ export class Founding {
     const { env } = this.#parts
     if (this.#turn === 'preparing') return ''
     const other = this.#otherChosen()
-    if (other) return `${other} is chosen to found the mesh, and reads the archive first. Its log says more`
+    if (other) return `${other} was chosen to bootstrap the mesh, and is reading the archive first. Its log says more`
     const votes = [this.#vote, ...this.#voters().values()]
     const away = votes.find(({ for: chosen }) => chosen && !env.reaches(chosen.peer))?.for
     if (away)
-      return `${away.peer} was about to found the mesh, and may have done so. Start it again. If it is gone for good, start the other peers with empty data directories`
+      return `${away.peer} was about to bootstrap the mesh, and may have done so. Start it again. If it is gone for good, start the other peers with empty data directories`
     const silent = this.#named?.filter((peer) => !this.#heard.has(peer)) ?? []
     if (silent.length > 0)
       return `${silent.join(', ')} does not vote on a new mesh. It was started without "expect", or is a member of a mesh and has lost its store`
     if (votes.length < this.#expect)
       return `${votes.length} of the ${this.#expect} expected peers are here. Start the others, with the same secret`
     const undecided = [...this.#voters()].flatMap(([peer, vote]) => (vote.for ? [] : peer))
-    const electing = `${votes.length} peers are here, which is enough, and are electing the founder`
+    const electing = `${votes.length} peers are here, which is enough, and are electing one to bootstrap the mesh`
     return undecided.length > 0
       ? `${electing}. That needs the vote of ${undecided.join(', ')}. If this lasts, look there: a peer votes only once all its addresses to join answer`
       : `${electing}. If this lasts, check that each of them reaches all the others`

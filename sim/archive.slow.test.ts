@@ -374,7 +374,7 @@ test('[horizon-before-removal]: old logs expire, also at rest, and the oldest mo
   const reader = await mesh.open()
   expect(now() - reachOf(reader.catalog).oldest!).toBeGreaterThanOrEqual(20_000)
   expect((await restored(at, reader, recent, 'a')).tokens[0]!.at(-1)).toBe('recent0')
-  await expect(reader.moment(recent - 11_000)).rejects.toThrow('has no moment up to')
+  await expect(reader.moment(recent - 11_000)).rejects.toThrow('has no restore point up to')
   await at.mesh.clock.run(20_000)
   const journals = new Set(
     [...objects.objects.keys()].flatMap((name) => /logs\/(\w{64})/.exec(name)?.[1] ?? []),
@@ -1066,7 +1066,7 @@ test('[retention-belongs-to-archive]: the longest option of any peer stays, and 
   }
   await shorten()
   await at.mesh.clock.run(5000)
-  await expect(then()).rejects.toThrow('has no moment up to')
+  await expect(then()).rejects.toThrow('has no restore point up to')
 })
 
 const spoil = (objects: MemoryObjects, names: RegExp, bytes?: Uint8Array): void => {

@@ -94,7 +94,7 @@ test('[one-durable-vote], [vote-stays-until-withdrawal]: voters wait for a found
   for (const id of peers(3)) if (id !== founder) mesh.kill(id, true)
   await startAll(mesh, peers(5))
   await mesh.clock.run(20_000)
-  expect(mesh.peers.get(nameOf(4))!.driver.whyNotFounded()).toContain(`${founder} was about to found`)
+  expect(mesh.peers.get(nameOf(4))!.driver.whyNotFounded()).toContain(`${founder} was about to bootstrap`)
   await endsAsOneMesh(mesh, peers(5))
 })
 

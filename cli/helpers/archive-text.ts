@@ -48,7 +48,7 @@ export const size = (bytes: number): string =>
 export const gapText = ({ from, to, why }: ArchiveGap): string => `from ${iso(from)} to ${iso(to)}: ${why}`
 
 export const lacksLine = (lacks: readonly Lack[] | undefined): string =>
-  lacks ? wrap(`warning: the moment lacks ${lacksText(lacks)}.`) : ''
+  lacks ? wrap(`warning: the restore point lacks ${lacksText(lacks)}.`) : ''
 
 /** The newest moment with its age, or why there is none. */
 function newestText({ newest, firstUpload }: ArchiveStatus): string {

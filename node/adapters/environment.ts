@@ -32,7 +32,7 @@ export function inviteIn(env: Environment): string | undefined {
   if (env['MESH_INVITE'] !== '') return env['MESH_INVITE']
   throw new MeshError(
     'BAD_INPUT',
-    'MESH_INVITE is empty. Set it to an invite, or unset it to found a mesh or return to one',
+    'MESH_INVITE is empty. Set it to an invite, or unset it to bootstrap a mesh or rejoin one',
   )
 }
 
@@ -65,7 +65,7 @@ export function optionsIn(env: Environment, given: Partial<NodeOptions> = {}): N
   if (env['MESH_JOIN'] !== undefined && listOf(env['MESH_JOIN']).length === 0)
     throw new MeshError(
       'BAD_INPUT',
-      'MESH_JOIN is empty. Set it to addresses of peers, or unset it to found a mesh or return to one',
+      'MESH_JOIN is empty. Set it to addresses of peers, or unset it to bootstrap a mesh or rejoin one',
     )
   const invite = inviteIn(env)
   const own = typeof given.archive === 'string' ? { url: given.archive } : given.archive

@@ -170,7 +170,7 @@ export const ERRORS = catalogue({
     isForOperators: true,
   },
   DATA_DIR_EMPTY: {
-    when: 'it has no mesh, but the `archive` has one, or a restore into it was interrupted; nothing was founded',
+    when: 'it has no mesh, but the `archive` has one, or a restore into it was interrupted; no new mesh was bootstrapped',
     isForOperators: true,
   },
   WRONG_SECRET: {

@@ -101,7 +101,7 @@ export function checkNodeOptions(options: NodeOptions): void {
   if (options.expect !== undefined && (!options.join?.length || options.invite !== undefined))
     throw new MeshError(
       'BAD_INPUT',
-      'peers that found a mesh together (expect) have to find each other. Give all of them the same secret and the same addresses to join, and no invite',
+      'peers that form a cluster (expect) have to find each other. Give all of them the same secret and the same addresses to join, and no invite',
     )
   if (!options.dataDir)
     throw new MeshError(

@@ -236,7 +236,7 @@ test('peers that all join each other are told that one of them has to found the 
   const joining = others.map((address) =>
     start({ listen: [address], join: [founder!, ...others], secret, logger }),
   )
-  await vi.waitFor(() => expect(told.join()).toMatch(/still joining.*it founds the mesh/), 20_000)
+  await vi.waitFor(() => expect(told.join()).toMatch(/still joining.*it bootstraps the mesh/), 20_000)
   await seesAll([await start({ listen: [founder!], secret }), ...(await Promise.all(joining))])
 })
 

@@ -100,7 +100,7 @@ export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
 async function foundEmpty(parts: FounderParts, claim?: FounderLease, last?: Timeline): Promise<false> {
   const { archive, directory, driver, logger } = parts
   if (directory.wasRestoring) throw interrupted(directory.path)
-  if (last) logger.warn(`the first upload to ${archive!.url} has never ended, so a new mesh begins there`)
+  if (last) logger.warn(`the first upload to ${archive!.url} never finished, so a new mesh starts there`)
   await winAgain(parts)
   await claim?.confirm()
   goOn(parts)
@@ -152,7 +152,7 @@ async function look(archive: CheckedArchive, parts: FounderParts): Promise<Archi
       if (performance.now() >= deadline)
         throw new MeshError(
           'MESH_UNAVAILABLE',
-          `the archive ${archive.url} cannot be read: ${cause.message}. It may have a mesh, so no new one is founded. Start again when it can be read`,
+          `the archive ${archive.url} cannot be read: ${cause.message}. It may contain a mesh, so this peer does not bootstrap a new one. Start again when it can be read`,
           { executed: 'no', cause },
         ) // [no-empty-mesh-beside-archive]
     } finally {
@@ -186,7 +186,7 @@ async function restore(
   parts: FounderParts,
 ): Promise<void> {
   const { directory, driver, logger } = parts
-  logger.warn(`this peer has no mesh, so it restores the newest moment of ${archive.url}`)
+  logger.warn(`this peer has no mesh, so it restores the newest restore point of ${archive.url}`)
   let reportedAt = performance.now()
   const onProgress = ({ doneBytes, totalBytes }: Progress): void => {
     goOn(parts)
@@ -212,8 +212,8 @@ async function restore(
     }),
   )
   const outlook = isComplete
-    ? 'Its predecessor has stopped in order, so it goes on where that has ended'
-    : 'Its predecessor has not stopped in order, so the last seconds may be missing. It is paused: no alarm, job or workflow runs until "mesh resume"'
+    ? 'The previous mesh shut down cleanly, so this one continues where it stopped'
+    : 'The previous mesh did not shut down cleanly, so its last seconds may be missing. This one is paused: no alarm, job or workflow runs until "mesh resume"'
   logger.warn(
     { code: 'RESTORED' },
     `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. ${outlook}`,
@@ -226,12 +226,12 @@ function filledArchive({ url, cipher }: CheckedArchive, { directory }: FounderPa
   const command = `mesh restore ${quote(url)} --take-over --data-dir ${quote(directory.path)}${key}`
   return new MeshError(
     'DATA_DIR_EMPTY',
-    `${directory.path} has no mesh, but the archive ${url} has one, so no empty mesh is founded. If that mesh still runs, join it. If it is gone, run "${command}" and start again, or start with --archive-restore (restore: true, MESH_ARCHIVE_RESTORE=1). To begin anew on purpose, give the archive another address`,
+    `${directory.path} has no mesh, but the archive ${url} has one, so this peer refuses to bootstrap an empty one. If that mesh still runs, join it. If it is gone, run "${command}" and start again, or start with --archive-restore (restore: true, MESH_ARCHIVE_RESTORE=1). To start from scratch on purpose, give the archive another address`,
   )
 }
 
 const interrupted = (path: string): MeshError =>
   new MeshError(
     'DATA_DIR_EMPTY',
-    `a restore into ${path} was interrupted, so no empty mesh is founded there. Repeat the restore. To begin anew on purpose, use an empty data directory`,
+    `a restore into ${path} was interrupted, so this peer refuses to bootstrap an empty mesh there. Repeat the restore. To start from scratch on purpose, use an empty data directory`,
   )

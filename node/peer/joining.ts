@@ -98,7 +98,7 @@ export function planJoining(
   if (!toJoin && hasNoDuties)
     throw new MeshError(
       'BAD_INPUT',
-      'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join',
+      'a peer that neither hosts nor keeps cannot bootstrap a mesh. Give it an invite, or the secret and an address to join',
     )
   const secret = invite ? undefined : (given ?? stored ?? (toJoin ? undefined : createSecret()))
   if (!secret && !(invite && toJoin))
@@ -209,10 +209,10 @@ const callTheRoll = ({ driver, network, duties }: JoiningParts): NodeJS.Timeout 
 function whyNotFounded(driver: MeshDriver, network: LibP2pNetwork, duties: Duties): string {
   const silent = network.rollCall()?.silent ?? []
   if (silent.length === 0 && duties.isVisitor)
-    return `there is no mesh yet, and only servers found one: ${visitorAdvice('this peer')}`
+    return `there is no mesh yet, and only servers can bootstrap one: ${visitorAdvice('this peer')}`
   return silent.length === 0
     ? withNames(driver.whyNotFounded() ?? '', knownNames(driver))
-    : `no peer with this secret answers at ${silent.join(', ')}. There may be a mesh already, so none is founded. Start a peer there, or remove the address from those to join`
+    : `no peer with this secret answers at ${silent.join(', ')}. There may be a mesh already, so this peer does not bootstrap one. Start a peer there, or remove the address from those to join`
 }
 
 const isStop = (error: Error): boolean => error instanceof TransportError && error.code === 'STOPPED'
@@ -225,7 +225,7 @@ function whyNotYet(kind: Joining['kind'], { driver, network, duties, archive }: 
   if (kind === 'rejoin' && driver.pointer === undefined)
     return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${withoutAnyStore(archive)}`
   if (isReached && driver.pointer === undefined)
-    return 'the peers that answer are in no mesh yet, and wait to join one as well. Start all of them with "expect", or one without an invite or address, so that it founds the mesh'
+    return 'the peers that answer are in no mesh yet, and wait to join one as well. Start all of them with "expect", or one without an invite or address, so that it bootstraps the mesh'
   if (isReached)
     return 'the mesh answers, but has not admitted this peer yet. It has no head ("mesh status" on a member says why), or its machines are overloaded'
   return (

@@ -161,7 +161,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: The newest moment that the archive can restore is {{ $value | humanizeDuration }} old.
+          summary: The newest restore point in the archive is {{ $value | humanizeDuration }} old.
           description: mesh status says why. Calls go on, but the loss of all disks would take all changes since then.
 
       - alert: ActorMeshArchiveFailing
@@ -176,5 +176,5 @@ groups:
         expr: max by (job) (actor_mesh_archive_gaps) > max by (job) (actor_mesh_archive_gaps offset 1h)
         labels: { severity: warning }
         annotations:
-          summary: The archive has a new gap, from which no moment can be restored.
+          summary: The archive has a new gap, which has no restore points.
           description: mesh archive says when, and why. With a larger --retained, the hosts bridge longer outages of the store.

@@ -71,7 +71,7 @@ export const isQuarantined = (error: unknown): boolean => causeOf(error).code ==
 export const broughtBack = (what: 'alarm' | 'workflow'): Error =>
   new MeshError(
     'AMBIGUOUS_RERUN',
-    `a restore has brought this ${what} back, and it may have ${what === 'alarm' ? 'rung' : 'gone on'} since the restored moment. Check what it has done to other actors and services. Then retry the dead letter, which makes those calls anew, or drop it`,
+    `a restore has brought this ${what} back, and it may have ${what === 'alarm' ? 'rung' : 'gone on'} since the restore point. Check what it has done to other actors and services. Then retry the dead letter, which makes those calls anew, or drop it`,
   )
 
 export const OVERTAKEN = 'OVERTAKEN'

@@ -131,7 +131,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
 
   test('it shows the newest moment of the archive', PATIENCE, async () => {
-    const archive = page.locator('section', { hasText: 'Newest moment' }).last()
+    const archive = page.locator('section', { hasText: 'Newest restore point' }).last()
     await archive.getByText(/\d s ago/).waitFor()
     expect(await archive.textContent()).toContain(join(directory, 'archive'))
   })

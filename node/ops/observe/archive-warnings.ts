@@ -83,7 +83,7 @@ export class ArchiveWarnings {
       .map(({ from, to, why }) => ({
         key: `archive gap ${from}`,
         code: 'ARCHIVE_GAP',
-        text: `the archive has a gap from ${iso(from)} to ${iso(to)}, because ${why}. The moments before and after it can be restored`,
+        text: `the archive has a gap from ${iso(from)} to ${iso(to)}, because ${why}. The restore points before and after it are usable`,
         over: 'the gap in the archive is no longer recent. "mesh archive" lists it until it expires',
       }))
   }

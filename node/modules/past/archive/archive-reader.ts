@@ -201,17 +201,17 @@ export class ArchiveReader {
     const { summary, problems } = this.catalog
     const { oldest, newest, gaps } = reachOf(this.catalog)
     if (summary === undefined || oldest === undefined || newest === undefined)
-      throw problems[0] ?? new Unrestorable('it has no moment: its first upload has never ended')
+      throw problems[0] ?? new Unrestorable('it has no restore point: its first upload never finished')
     if (problems.length > 0 && at > newest)
       throw new Unrestorable(
         problems[0]!.message,
-        `Put it back, or restore the last moment before it (--at ${iso(newest)})`,
+        `Put it back, or use the last restore point before it (--at ${iso(newest)})`,
       ) // [restore-never-guesses]
     const stamp = stampAt(summary.clockSteps, Math.floor(at))
     const span = summary.spans.findLast(({ from, to }) => to !== undefined && from <= stamp)
     if (span === undefined)
       throw new Unrestorable(
-        `it has no moment up to ${iso(at)}`,
+        `it has no restore point up to ${iso(at)}`,
         `Choose one from ${iso(oldest)} to ${iso(newest)}`,
       )
     const moment = await this.momentIn(span, Math.min(stamp, span.to!.stamp))

@@ -91,7 +91,7 @@ class Verification {
           if (!(error instanceof Unrestorable || error instanceof MomentGone)) throw error
           this.problems.set(
             `${store.path}manifests/`,
-            `has a moment that cannot be restored: ${error.message}`,
+            `has an unusable restore point: ${error.message}`,
           )
           return undefined
         })

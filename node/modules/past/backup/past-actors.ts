@@ -153,7 +153,7 @@ export class PastActors {
     const lack = lacks.find((each) => each.type === type)
     if (lack !== undefined)
       throw new Unrestorable(
-        `the moment ${iso(at)} lacks ${lacksText([lack])}`,
+        `the restore point ${iso(at)} lacks ${lacksText([lack])}`,
         lack.wholeAt === undefined
           ? 'Choose another time or backup'
           : `Choose ${iso(lack.wholeAt)}, or an earlier time`,

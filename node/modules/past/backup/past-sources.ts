@@ -114,7 +114,7 @@ export class PastSources {
       since === undefined ? 'This peer retains no logs' : `This peer retains logs since ${iso(since)}`,
       oldest === undefined
         ? archive
-          ? 'the archive has no moment of this mesh yet'
+          ? 'the archive has no restore point of this mesh yet'
           : 'knows no archive'
         : `the archive reaches from ${iso(oldest)} to ${iso(newest!)}`,
     ]

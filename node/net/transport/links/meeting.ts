@@ -313,7 +313,7 @@ const failed = (where: string, code: TransportError['code'], why: string): DialO
 })
 
 const ITSELF =
-  'that is this peer itself (to found a mesh, start it without an address to join, or with "expect")'
+  'that is this peer itself (to bootstrap a mesh, start it without an address to join, or with "expect")'
 export const metItself = (attempt: DialOutcome): boolean =>
   attempt.kind === 'failed' && attempt.error.message.includes(ITSELF)
 

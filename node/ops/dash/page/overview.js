@@ -118,7 +118,7 @@ function Archive({ archive }) {
   return html`<section>
     <div class="row spread"><h2>Archive</h2><span class="soft">${address}</span></div>
     <table>
-      <thead><tr><th>Newest moment</th><th>Oldest moment</th><th class="number">Size</th><th class="number">Gaps</th></tr></thead>
+      <thead><tr><th>Newest restore point</th><th>Oldest restore point</th><th class="number">Size</th><th class="number">Gaps</th></tr></thead>
       <tbody>
         <tr>
           <td>${newest === undefined ? none : html`${time(newest)} <span class="soft">${age()} ago</span>`}</td>
