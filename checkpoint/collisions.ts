@@ -8,7 +8,7 @@ export const MAX_CHAIN = 128
 export const MAX_HASHED_LENGTH = 16_383
 
 /** What is wrong, and what to do. */
-export const COLLIDING = "too many keys that collide in the engine's hash table (use short texts as keys)"
+export const COLLIDING = "too many keys that collide in the engine's hash table (use short strings as keys)"
 
 /** Whether a Map or Set with these keys would be slow to fill. A repeated key counts each time. Takes linear time. */
 export function collide(keys: readonly unknown[]): boolean {

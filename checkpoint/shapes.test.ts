@@ -61,7 +61,7 @@ test.each([
   [
     'a text that is too long',
     { ...cat, name: 'Methusalem' },
-    '"name" has to be a non-empty text, 5 long at most',
+    '"name" has to be a non-empty string, 5 long at most',
   ],
   ['a text that is empty', { ...cat, name: '' }, '"name"'],
   ['a mistake deep inside', { ...dog, tricks: [trick, { ...trick, steps: -1 }] }, '"tricks.1.steps"'],

@@ -72,7 +72,7 @@ const upTo = (most: number): string => (Number.isFinite(most) ? `, ${most} long 
 export const text = <Text extends string>(most = Number.POSITIVE_INFINITY, least = 0): ShapeReader<Text> =>
   where(
     (value) => typeof value === 'string' && value.length <= most && value.length >= least,
-    `a${least > 0 ? ' non-empty' : ''} text${upTo(most)}`,
+    `a${least > 0 ? ' non-empty' : ''} string${upTo(most)}`,
   )
 export const integer = (least: number): ShapeReader<number> =>
   where((value) => Number.isSafeInteger(value) && (value as number) >= least, `a whole number from ${least}`)

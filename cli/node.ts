@@ -120,7 +120,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       .addOption(new Option('--invite <invite>').hideHelp().conflicts('inviteFile'))
       .option(
         '--join-timeout <duration>',
-        'time limit for a first join; by default the peer waits for the others, and says so',
+        'timeout for the first join; by default the peer waits for the others, and says so',
         (text) => parseDuration(text, '--join-timeout'),
       )
       .option(

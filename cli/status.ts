@@ -66,7 +66,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
     ...(status.processes ?? []).map(
       (each, n) => [n === 0 ? 'holder' : 'attached', processText(each)] as const,
     ),
-    ...(status.rollOut ? ([['roll-out', status.rollOut]] as const) : []),
+    ...(status.rollOut ? ([['rollout', status.rollOut]] as const) : []),
     ...(status.migrations ?? []).map((each) => ['migration', migrationText(each)] as const),
     ...Array.from(
       Map.groupBy(status.indexes ?? [], ({ title, text }) => `${title} ${text}`).values(),

@@ -114,11 +114,11 @@ test('no node within the time limit: exit 3, as for every command', async () => 
 
 test.each([
   [['wait'], 'required option'],
-  [['wait', '--for', 'peace'], '"peace" is no condition'],
-  [['wait', '--for', 'members'], '"members" is no condition'],
+  [['wait', '--for', 'peace'], '"peace" is not a condition'],
+  [['wait', '--for', 'members'], '"members" is not a condition'],
   [['wait', '--for', 'members=many'], '"many" is not a whole number'],
-  [['wait', '--for', 'head=shop-1'], '"head=shop-1" is no condition'],
-  [['wait', '--for', ''], '"" is no condition'],
+  [['wait', '--for', 'head=shop-1'], '"head=shop-1" is not a condition'],
+  [['wait', '--for', ''], '"" is not a condition'],
 ])('%j is refused', async (argv, said) => {
   const { code, err } = await cli(argv)
   expect(code).toBe(2)

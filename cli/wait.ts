@@ -56,11 +56,11 @@ export const waitCommand: CommandSpec = {
                the node's classes do not fail for many stored states (a few unfit ones do not count)
   migrated     every state has the version and the fields of its class
 
-A node that is not running yet is waited for, too. Exits 10 when the time is over, and says what does not hold.`,
+A node that is not running yet is waited for, too. Exits 10 on timeout, and says which conditions are not met.`,
   options: (command) => {
     command
       .requiredOption('--for <conditions>', 'for example members=5,head,replicas-ok', parseConditions)
-      .option('--timeout <time>', 'time limit', (text: string) => parseDuration(text, '--timeout'), 30_000)
+      .option('--timeout <time>', 'how long to wait', (text: string) => parseDuration(text, '--timeout'), 30_000)
   },
   async run(run) {
     const { for: conditions, timeout, json } = run.options<Options>()
@@ -132,7 +132,7 @@ function parseConditions(text: string): readonly WaitCondition[] {
     if (name === 'replicas-ok' && value === undefined) return { name, lacks: notReady }
     if (name === 'migrated' && value === undefined) return { name, lacks: unmigrated }
     throw new UsageError(
-      `--for: "${each.trim()}" is no condition; write for example members=5,head,replicas-ok`,
+      `--for: "${each.trim()}" is not a condition; write for example members=5,head,replicas-ok`,
     )
   })
 }

@@ -17,6 +17,6 @@ export function crowding(peers: number) {
   if (peers <= MOST_AT_FULL_SPEED) return undefined
   return {
     settings: { ...slowed(defaultMeshSettings), membership: slowed(defaultMeshSettings.membership) },
-    warning: `this machine runs ${MOST_AT_FULL_SPEED} peers at full speed. With ${peers}, intervals and time-outs are ${SLOWER} times as long as in a real mesh`,
+    warning: `this machine runs ${MOST_AT_FULL_SPEED} peers at full speed. With ${peers}, intervals and timeouts are ${SLOWER} times as long as in a real mesh`,
   }
 }

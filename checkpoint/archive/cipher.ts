@@ -48,7 +48,7 @@ export class Cipher {
 
   /** [tampering-throws] */
   decrypt(label: string, bytes: Uint8Array): Uint8Array {
-    if (bytes.length < NONCE_BYTES + TAG_BYTES) throw new RangeError('it is too short for an encrypted text')
+    if (bytes.length < NONCE_BYTES + TAG_BYTES) throw new RangeError('it is too short to be encrypted data')
     const nonce = bytes.subarray(0, NONCE_BYTES)
     const gcm = createDecipheriv('aes-256-gcm', this.#keyOf(nonce), nonce.subarray(HALF_BYTES), {
       authTagLength: TAG_BYTES,

@@ -42,7 +42,7 @@ export const actorsCommand: CommandSpec = {
   options: (command) => {
     command
       .option('--type <type>', 'only actors of this type')
-      .option('--prefix <text>', 'only names that begin with this text; needs --type')
+      .option('--prefix <text>', 'only names that begin with this string; needs --type')
       .option('--all', 'include names that were deleted with --keep-name', false)
   },
   async run(run) {

@@ -72,7 +72,7 @@ export function parseActor(text: string): { readonly type: string; readonly name
 /** An ID of 19 digits would arrive as another one. */
 function refuseRounding(_key: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
   if (!/^-?\d+$/.test(source) || Number.isSafeInteger(value)) return value
-  throw new UsageError(`${source} has more digits than a number can keep; write it as a text: '"${source}"'`)
+  throw new UsageError(`${source} has more digits than a number can keep; write it as a string: '"${source}"'`)
 }
 
 /** Parses JSON. A word that does not look like JSON is a string, so that names need no quotes. */
@@ -119,7 +119,7 @@ export function parseTime(text: string, flag: string, now = Date.now()): number 
   const time = isDay ? Date.parse(text.replace(' ', 'T')) : Math.floor(now - ago)
   if (time >= 0) return time
   throw new UsageError(
-    `${flag}: "${text}" is not a time; write for example 2026-03-01T14:30:00Z, 2026-03-01T14:30 for local time, or 15m for so long ago`,
+    `${flag}: "${text}" is not a time; write for example 2026-03-01T14:30:00Z, 2026-03-01T14:30 for local time, or 15m for 15 minutes ago`,
   )
 }
 
@@ -158,6 +158,6 @@ export function parsePeer(text: string): number {
 export const MAX_TESTNET_PEERS = 100
 export function parseRole(text: string): Role {
   const role = ROLES.find((each) => each === text)
-  if (role === undefined) throw new UsageError(`"${text}" is no role. Give one of ${ROLES.join(', ')}`)
+  if (role === undefined) throw new UsageError(`"${text}" is not a role. Give one of ${ROLES.join(', ')}`)
   return role
 }

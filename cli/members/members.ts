@@ -36,7 +36,7 @@ export const membersCommand: CommandSpec = {
       members,
       () =>
         table(members.flatMap(rowsOf), columns(verbose), { isWide: verbose }) +
-        (rollOut ? wrap(`roll-out: ${rollOut}`) : ''),
+        (rollOut ? wrap(`rollout: ${rollOut}`) : ''),
     )
     return undefined
   },

@@ -11,7 +11,7 @@ export type OptionRule = readonly [isRight: (value: unknown) => boolean, wanted:
 
 /** The text 'false', as from the environment, would count as true. */
 export const FLAG: OptionRule = [(value) => typeof value === 'boolean', 'true or false']
-export const TEXT: OptionRule = [(value) => typeof value === 'string', 'a text']
+export const TEXT: OptionRule = [(value) => typeof value === 'string', 'a string']
 export const FUNCTION: OptionRule = [(value) => typeof value === 'function', 'a function']
 export const SIGNAL: OptionRule = [
   (value) => typeof (value as AbortSignal | null)?.addEventListener === 'function',

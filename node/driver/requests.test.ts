@@ -46,7 +46,7 @@ test.each([a, b])('peer %s answers, or says why it does not, and no timer stays'
   await expect(asker.ask(peer, LENGTH, 'abc', 1)).rejects.toThrow('does not know the request')
   asked.answer(LENGTH, (word) => word.length)
   expect(await asker.ask(peer, LENGTH, 'abc', 1)).toBe(3)
-  await expect(asker.ask(peer, UNCHECKED, ['a'], 1)).rejects.toThrow('has to be a text')
+  await expect(asker.ask(peer, UNCHECKED, ['a'], 1)).rejects.toThrow('has to be a string')
   asked.answer(LENGTH, () => Promise.reject(new Error('is busy')))
   await expect(asker.ask(peer, LENGTH, 'abc', 1)).rejects.toThrow('is busy')
   asked.answer(UNCHECKED, () => 'three')

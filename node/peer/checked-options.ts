@@ -48,7 +48,7 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
   join: ADDRESSES,
   expect: [(value) => Number.isInteger(value) && (value as number) >= 1, 'a number of peers, such as 3'],
   joinTimeoutMs: [(value) => typeof value === 'number' && value >= 0, 'a number of milliseconds'],
-  invite: [isText, 'a text; invite() of a node gives a promise, which has to be awaited'],
+  invite: [isText, 'a string; invite() of a node gives a promise, which has to be awaited'],
   secret: TEXT,
   actors: [isObject, 'classes by the names of their types, such as { Counter }'],
   gateway: OBJECT,
@@ -76,7 +76,7 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
   ],
   control: FLAG,
   dashboard: FLAG,
-  metrics: [isText, "a text: an address such as '127.0.0.1:9464', or only a port"],
+  metrics: [isText, "a string: an address such as '127.0.0.1:9464', or only a port"],
 }
 
 /** Options whose values no message may contain, because messages end up in logs. */

@@ -34,7 +34,7 @@ async function askRunning(
 /** These faults take no peer away, so they claim none, and other faults can hit any peer meanwhile. */
 export const LOAD_FAULTS: Readonly<Record<(typeof LOAD_FAULT_KINDS)[number], Choose>> = {
   'busy-cpu': ({ kinds }, draws) => {
-    if (kinds.has('busy-cpu')) return 'the processors are busy already'
+    if (kinds.has('busy-cpu')) return 'the CPUs are already busy'
     const loops: Worker[] = []
     // Half of these faults have the full load.
     const count = availableParallelism() * between(LOOPS_PER_PROCESSOR, Math.min(1, 2 * draws[0]!))

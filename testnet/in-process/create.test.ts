@@ -261,7 +261,7 @@ test.each<[unknown, string]>([
 test('mistakes in a test say what to do, and change nothing', async () => {
   await using mesh = await createTestMesh({ actors })
   await expect(mesh.advance('1 month')).rejects.toThrow(
-    "the duration is '1 month': give milliseconds, or a text",
+    "the duration is '1 month': give milliseconds, or a string",
   )
   await expect(mesh.advance(-1)).rejects.toThrow('the duration is -1')
   await expect(mesh.advance(1e18)).rejects.toThrow('give at most 100 years')

@@ -88,7 +88,7 @@ test.each<[unknown, string]>([
   [{ limit: 1001 }, 'from 1 to 1000'],
   [{ limit: '5' }, 'from 1 to 1000'],
   [{ prefix: 'a' }, 'give type, too'],
-  [{ type: 'Room', prefix: 1 }, 'give a text'],
+  [{ type: 'Room', prefix: 1 }, 'give a string'],
   [{ type: 'Room/a' }, 'without slashes'],
   [{ type: 'Room', after: 'a' }, 'give the "next" of a page'],
   [{ type: 'Room', after: 'RoomKey/a' }, 'give the "next" of a page'],

@@ -37,7 +37,7 @@ test('an option of a call, or a name of an actor, that is mistyped is refused', 
   isRefused(() => ref.with({ timeout: 5000 } as object), 'options.timeout does not exist')
   isRefused(() => ref.with({ signal: new AbortController() } as object), 'controller.signal')
   for (const name of [5n, 5, {}, null] as unknown[])
-    isRefused(() => node.actor(Counter, name as string), 'must be a text')
+    isRefused(() => node.actor(Counter, name as string), 'must be a string')
   expect(await ref.with({ timeoutMs: 5000, signal: undefined } as object).increment(2)).toBe(2)
 })
 

@@ -136,7 +136,7 @@ export function durationOf(duration: number | string): number {
     Number.isFinite(ms) && ms >= 0,
     'the duration',
     duration,
-    "milliseconds, or a text with one of the units ms, s, m, h, d, weeks and years, such as '90s' or '30 days'",
+    "milliseconds, or a string with one of the units ms, s, m, h, d, weeks and years, such as '90s' or '30 days'",
   )
   check(ms <= LONGEST_MS, 'the duration', duration, 'at most 100 years')
   return ms

@@ -72,7 +72,7 @@ test.each<[string, (node: MeshNode) => unknown]>([
   ['maxRetries is -2', () => plan().with({ maxRetries: -2 })],
   ['give a number', (node) => node.admin.actors.erase({ waitMs: wrong('5') })],
   ['give a list', (node) => node.createActor(Plan, 'b', { init: wrong('ada') })],
-  ['give a text', (node) => node.admin.deadLetters.list({ actor: wrong(Plan) })],
+  ['give a string', (node) => node.admin.deadLetters.list({ actor: wrong(Plan) })],
   ['no function', (node) => node.on('warning', wrong(undefined))],
 
   ['give an AbortSignal', () => plan().with({ signal: wrong(new AbortController()) })],

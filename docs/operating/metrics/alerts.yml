@@ -48,7 +48,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The class {{ $labels.actor_mesh_actor_type }} fails for many stored states of {{ $labels.job }}.
-          description: Stop the roll-out, and deploy a repaired release. "mesh status" says what fails, and why.
+          description: Stop the rollout, and deploy a repaired release. "mesh status" says what fails, and why.
 
       - alert: ActorMeshUnfitStates
         expr: max by (job, actor_mesh_actor_type) (actor_mesh_migration_failed) > 0
@@ -64,7 +64,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The migration of {{ $labels.actor_mesh_actor_type }} makes no progress.
-          description: A roll-out may have stopped half-way. "mesh status" says what is missing.
+          description: A rollout may have stopped half-way. "mesh status" says what is missing.
 
       - alert: ActorMeshIndexFails
         expr: max by (job, actor_mesh_index) (actor_mesh_index_failed) > 0
@@ -114,7 +114,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Data of {{ $labels.instance }} has fewer copies than it asks for.
+          summary: Data of {{ $labels.instance }} has fewer replicas than it asks for.
           description: Start the missing peers again, or add one.
 
       - alert: ActorMeshHeadChangesOften
@@ -130,7 +130,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is too busy to answer in time."
-          description: The others may consider it lost. Look for methods that compute for long, or add processors.
+          description: The others may consider it lost. Look for methods that compute for long, or add CPUs.
 
       - alert: ActorMeshDiskFillsUp
         expr: predict_linear(actor_mesh_disk_free_bytes[6h], 86400) < actor_mesh_disk_reserve_bytes

@@ -240,7 +240,7 @@ function threadOf(id: unknown): string {
   if ((typeof id === 'string' && id !== '') || Number.isFinite(id)) return String(id)
   throw new MeshError(
     'BAD_INPUT',
-    "a thread_id is a text that is not empty, or a number: write graph.invoke(input, { configurable: { thread_id: 'chat-1' } })",
+    "a thread_id must be a non-empty string or a number: write graph.invoke(input, { configurable: { thread_id: 'chat-1' } })",
   )
 }
 

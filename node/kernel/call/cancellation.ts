@@ -65,7 +65,7 @@ export class Cancellation {
 }
 
 const reason = (): MeshError<'CALL_CANCELLED'> =>
-  new MeshError('CALL_CANCELLED', 'the caller cancelled this call, or its time is over. End the method', {
+  new MeshError('CALL_CANCELLED', 'the caller cancelled this call, or it timed out. End the method', {
     executed: 'unknown',
   })
 

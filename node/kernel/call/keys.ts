@@ -78,6 +78,6 @@ function checkedText(text: unknown, what: string): string {
   const given = inspect(text, { maxStringLength: 40 })
   throw new MeshError(
     'BAD_INPUT',
-    `${what} is ${given}: give a text of 1 to ${MAX_LENGTH} whole characters, such as crypto.randomUUID()`,
+    `${what} is ${given}: give a string of 1 to ${MAX_LENGTH} whole characters, such as crypto.randomUUID()`,
   )
 }

@@ -117,7 +117,7 @@ export const CALL_OPTIONS: Readonly<Record<keyof CallOptions, OptionRule | true>
   timeoutMs: TIMEOUT,
   maxRetries: [
     (value) => value === Infinity || (Number.isInteger(value) && (value as number) >= -1),
-    'a whole number, or -1 to retry until the time-out',
+    'a whole number, or -1 to retry until the timeout',
   ],
   signal: SIGNAL,
   durability: true,

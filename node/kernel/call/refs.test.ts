@@ -161,6 +161,6 @@ test.each([
   ['x'.repeat(100_000), 'one of 100000'],
 ])('an impossible name is refused in a short sentence: %#', (name, given) => {
   expect(() => makeTarget('Counter', name, undefined, [])).toThrow(
-    `an actor's name must be a text of 1 to 512 whole characters, not ${given}`,
+    `an actor's name must be a string of 1 to 512 whole characters, not ${given}`,
   )
 })

@@ -43,7 +43,7 @@ export function checkType(type: string): void {
   if (!/^[^/\s]+$/.test(type) || type.length > MAX_NAME)
     throw new MeshError(
       'BAD_INPUT',
-      `${JSON.stringify(type)} can't be an actor type: give a text without slashes and spaces, ${MAX_NAME} long at most`,
+      `${JSON.stringify(type)} can't be an actor type: give a string without slashes and spaces, ${MAX_NAME} long at most`,
     )
 }
 
@@ -60,7 +60,7 @@ export function makeTarget(
     const given = name?.length > MAX_NAME ? `one of ${name.length}` : text
     throw new MeshError(
       'BAD_INPUT',
-      `an actor's name must be a text of 1 to ${MAX_NAME} whole characters, not ${given}`,
+      `an actor's name must be a string of 1 to ${MAX_NAME} whole characters, not ${given}`,
     )
   }
   return {

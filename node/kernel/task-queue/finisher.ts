@@ -106,7 +106,7 @@ export class Finisher {
     const frame = this.#frameOf(entry)
     const reply: Reply = (answer) => this.#answered(pending, answer)
     if (frame.leftMs > 0) return this.#resume(frame, reply, entry.waiter.alarm)
-    const late = `the time-out of ${frame.actor}.${frame.method} was over before the call could go on from its checkpoint`
+    const late = `the timeout of ${frame.actor}.${frame.method} expired before the call could continue from its checkpoint`
     reply({ kind: 'error', error: toFrame(new MeshError('CALL_TIMEOUT', late, { executed: 'unknown' })) })
   }
 

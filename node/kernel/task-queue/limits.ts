@@ -44,7 +44,7 @@ export function checkId(what: TaskKindText, id: string): void {
   if (isText && id !== '' && id.length <= MAX_ID_LENGTH && !id.startsWith('#')) return
   throw new MeshError(
     'BAD_INPUT',
-    `${what} can't have the id ${JSON.stringify(id)}: give a text of 1 to ${MAX_ID_LENGTH} characters that does not begin with #`,
+    `${what} can't have the id ${JSON.stringify(id)}: give a string of 1 to ${MAX_ID_LENGTH} characters that does not begin with #`,
   )
 }
 

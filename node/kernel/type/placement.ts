@@ -31,7 +31,7 @@ export function checkLabels(labels: Readonly<Record<string, string>>, what: stri
   if (isRecordOf(labels, isName)) return
   throw new MeshError(
     'BAD_INPUT',
-    `${what} is ${JSON.stringify(labels)}: labels with their values, such as { disk: 'ssd' }, whole texts all of them`,
+    `${what} is ${JSON.stringify(labels)}: labels with their values, such as { disk: 'ssd' }, all of them well-formed strings`,
   )
 }
 

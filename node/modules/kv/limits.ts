@@ -33,7 +33,7 @@ export function checkKey(key: unknown): asserts key is string {
   if (typeof key !== 'string' || key === '')
     throw new MeshError(
       'BAD_INPUT',
-      `a key of the key-value store must be a text that is not empty, not ${describe(key)}`,
+      `a key of the key-value store must be a non-empty string, not ${describe(key)}`,
     )
   if (!key.isWellFormed())
     throw new MeshError('BAD_INPUT', 'a key of the key-value store has half of a surrogate pair')
@@ -49,7 +49,7 @@ export function checkPrefix(prefix: unknown): asserts prefix is string {
   if (typeof prefix !== 'string')
     throw new MeshError(
       'BAD_INPUT',
-      `a prefix of keys must be a text, which may be empty, not ${describe(prefix)}`,
+      `a prefix of keys must be a string, which may be empty, not ${describe(prefix)}`,
     )
 }
 

@@ -353,7 +353,7 @@ function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
   if (!isName(name))
     throw new MeshError(
       'BAD_INPUT',
-      `${inspect(name, { maxStringLength: 40 })} can't be a name in a workflow. Begin with a text of 1 to ${MAX_NAME_LENGTH} characters: flow.step('pay', () => …)`,
+      `${inspect(name, { maxStringLength: 40 })} can't be a name in a workflow. Begin with a string of 1 to ${MAX_NAME_LENGTH} characters: flow.step('pay', () => …)`,
     )
   if (used.has(name))
     throw new MeshError(

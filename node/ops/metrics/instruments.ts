@@ -137,7 +137,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.replicas.missing',
     unit: '{replica}',
     description:
-      "Copies that the peer's journals lack, because replicas are lost or there are too few peers.",
+      "Replicas that the peer's journals are missing, because peers are lost or there are too few.",
     values: ({ replicasMissing }) => [[replicasMissing]],
   },
   {
@@ -177,7 +177,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.background.time',
     isCounter: true,
     unit: 's',
-    description: 'Estimated processor time of the work that no call waits for.',
+    description: 'Estimated CPU time of background work, which no call waits for.',
     values: ({ background }) =>
       Object.entries(background.spentMs).map(([work, ms]) => [ms / 1000, { 'actor_mesh.work': work }]),
   },
@@ -190,19 +190,19 @@ const OBSERVED: readonly Observed[] = [
   {
     name: 'actor_mesh.index.progress',
     unit: '{replica}',
-    description: 'About how much of that replica is built, from 0 to 1.',
+    description: 'Approximate build progress of the index replica, from 0 to 1.',
     values: ofIndexes('progress'),
   },
   {
     name: 'actor_mesh.index.rows',
     unit: '{row}',
-    description: 'The rows of that replica.',
+    description: 'Rows in the index replica.',
     values: ofIndexes('rows'),
   },
   {
     name: 'actor_mesh.index.failed',
     unit: '{actor}',
-    description: 'Actors whose rows that replica cannot make. Each keeps those that it had.',
+    description: 'Actors for which the index function fails. Each keeps its previous rows.',
     values: ofIndexes('failed'),
   },
   {
@@ -262,7 +262,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.memory.actors_limit',
     unit: 'By',
     description:
-      'Their share of the budget in this process. Beyond it, the least recently used are passivated.',
+      'Memory limit for the awake actors in this process. Beyond it, the least recently used are passivated.',
     values: ({ actorMemory }) => [[actorMemory.limit]],
   },
   {
@@ -277,7 +277,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.disk.free',
     isOfMachine: true,
     unit: 'By',
-    description: 'What the file system has left for the peer.',
+    description: 'Free disk space available to the peer.',
     values: ({ disk }) => [[disk!.free]],
   },
   {
@@ -305,35 +305,35 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.archive.age',
     isOfMachine: true,
     unit: 's',
-    description: 'Age of the newest moment that the archive can restore. It also stays low at rest.',
+    description: 'Age of the newest restore point in the archive. It also stays low while the mesh is idle.',
     values: ofArchive(({ newest }, now) => newest && Math.max(0, now - newest) / 1000),
   },
   {
     name: 'actor_mesh.archive.newest_timestamp',
     isOfMachine: true,
     unit: 's',
-    description: 'The newest moment that the archive can restore, since 1970.',
+    description: 'The newest restore point in the archive, as Unix time.',
     values: ofArchive(({ newest }) => newest && newest / 1000),
   },
   {
     name: 'actor_mesh.archive.oldest_timestamp',
     isOfMachine: true,
     unit: 's',
-    description: 'The oldest moment that the archive can restore, since 1970.',
+    description: 'The oldest restore point in the archive, as Unix time.',
     values: ofArchive(({ oldest }) => oldest && oldest / 1000),
   },
   {
     name: 'actor_mesh.archive.size',
     isOfMachine: true,
     unit: 'By',
-    description: 'What the logs of this mesh take in the archive.',
+    description: 'Size of the logs of this mesh in the archive.',
     values: ofArchive(({ bytes }) => bytes),
   },
   {
     name: 'actor_mesh.archive.gaps',
     isOfMachine: true,
     unit: '{gap}',
-    description: 'Times between those two moments that cannot be restored. It counts up to ten.',
+    description: 'Gaps between the oldest and the newest restore point. At most ten are counted.',
     values: ofArchive(({ gaps }) => gaps.length),
   },
   {
@@ -371,49 +371,49 @@ type Unsubscribe = () => void
 export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => Unsubscribe {
   const served = meter.createHistogram('rpc.server.call.duration', {
     ...TIMES,
-    description: 'Runs of methods by calls, sends and alarms, without the wait before.',
+    description: 'Run time of methods for calls, sends and alarms, without the time in the mailbox.',
   })
   const called = meter.createHistogram('rpc.client.call.duration', {
     ...TIMES,
-    description: 'Calls from the peer until their answer, with all retries.',
+    description: 'Latency of calls made by the peer, including all retries.',
   })
   const watched = meter.createHistogram('actor_mesh.watch.run.duration', {
     ...TIMES,
     description:
-      'Runs of watched methods, with the search for what has changed. One serves all its watchers.',
+      'Run time of watched methods, including the search for changes. One run serves all watchers.',
   })
   const waited = meter.createHistogram('actor_mesh.mailbox.wait.duration', {
     ...TIMES,
-    description: 'The wait of calls for their turn.',
+    description: 'Time that calls wait in the mailbox for their turn.',
   })
   const appended = meter.createHistogram('actor_mesh.append.duration', {
     ...TIMES,
-    description: 'From the writing of a block until a majority of its replicas has it.',
+    description: 'Replication latency: from writing a block until a quorum of replicas has it.',
   })
   const activated = meter.createHistogram('actor_mesh.activation.duration', {
     ...TIMES,
-    description: 'Loading of an actor into memory.',
+    description: 'Time to load an actor into memory.',
   })
   const recovered = meter.createHistogram('actor_mesh.recovery.duration', {
     ...TIMES,
     description:
-      'From the moment when the peer missed another one until the mesh had decided about its actors.',
+      'Failover time: from noticing that a peer is missing until the mesh has decided about its actors.',
   })
   const answered = meter.createHistogram('actor_mesh.gateway.request.duration', {
     ...TIMES,
-    description: "Requests of a gateway's clients until their answer, or the first value of a watch.",
+    description: 'Latency of gateway requests, until the answer or the first value of a watch.',
   })
   const transacted = meter.createHistogram('actor_mesh.transaction.duration', {
     ...TIMES,
-    description: 'Transactions until they were committed or aborted, with all their attempts.',
+    description: 'Latency of transactions until commit or abort, including all attempts.',
   })
   const retried = meter.createCounter('actor_mesh.transaction.retries', {
     unit: '{attempt}',
-    description: 'Attempts at transactions that were repeated after a conflict.',
+    description: 'Retries of transactions after a conflict.',
   })
   const locked = meter.createHistogram('actor_mesh.lock.wait.duration', {
     ...TIMES,
-    description: 'The wait of transactions for the lock of an actor.',
+    description: 'Time that transactions wait for the lock of an actor.',
   })
   const attributesOf = (call: CallLabels) => ({
     call: attributesOfCall(call),

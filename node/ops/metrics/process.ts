@@ -9,7 +9,7 @@ export function reportProcess(meter: Meter): () => void {
   const vitals = new Vitals()
   const processor = meter.createObservableCounter('process.cpu', {
     unit: 's',
-    description: 'Processor time of the process.',
+    description: 'CPU time of the process.',
   })
   const startTime = meter.createObservableGauge('process.start_time', {
     unit: 's',
@@ -21,11 +21,11 @@ export function reportProcess(meter: Meter): () => void {
   })
   const heap = meter.createObservableGauge('nodejs.heap_size_used', {
     unit: 'By',
-    description: 'Memory of the objects of JavaScript.',
+    description: 'Memory used by the JavaScript heap.',
   })
   const delay = meter.createObservableGauge('nodejs.eventloop_lag_p99', {
     unit: 's',
-    description: 'How late timers were in the last seconds: 99 of 100 were not later.',
+    description: 'Event loop lag over the last few seconds, 99th percentile.',
   })
   const instruments = [processor, startTime, resident, heap, delay]
   const observe: Observe = async (observer) => {

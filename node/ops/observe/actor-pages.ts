@@ -35,7 +35,7 @@ export async function actorPage(driver: MeshDriver, runtime: Runtime, query: Act
       `limit is ${inspect(limit)}: give a whole number from 1 to ${LARGEST_PAGE}, and ask for further pages with after`,
     )
   if (typeof prefix !== 'string')
-    throw new MeshError('BAD_INPUT', `prefix is ${inspect(prefix)}: give a text`)
+    throw new MeshError('BAD_INPUT', `prefix is ${inspect(prefix)}: give a string`)
   if (prefix !== '' && type === undefined)
     throw new MeshError('BAD_INPUT', 'prefix is the beginning of names within one type: give type, too')
   const start = type === undefined ? '' : actorKey(type, prefix)

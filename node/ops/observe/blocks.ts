@@ -12,7 +12,7 @@ const IN_ACTOR =
 const IN_APP = 'Move long work to a worker thread, or split it with awaits of setImmediate'
 const IN_EITHER = `If it is the method, give its class the option isolation: 'worker'. Otherwise: ${IN_APP}`
 const IN_MESH =
-  'Check that the machine has free memory and processor time. If it has, please report this as a bug'
+  'Check that the machine has free memory and CPU time. If it has, please report this as a bug'
 const OUTSIDE = 'code outside actors (the app, a garbage collection, or a pause of the whole process)'
 
 export class LoopBlockWarnings {

@@ -10,7 +10,7 @@ const refusal = (text: string) =>
 test.each<[unknown, string]>([
   [url, 'must be an object'],
   [{ url, tokn: 'secret' }, 'options.tokn does not exist'],
-  [{ url, token: Promise.resolve('secret') }, 'a text or a function'],
+  [{ url, token: Promise.resolve('secret') }, 'a string or a function'],
   [{ url, transport: 'sse' }, "'websocket' or 'http'"],
 ])('no client is made with %j', (options, text) => {
   expect(() => createClient(options as never)).toThrow(refusal(text))

@@ -8,7 +8,7 @@ type Rules<Options> = Readonly<Record<keyof Options, OptionRule | true>>
 
 export const CLIENT_OPTIONS: Rules<ClientOptions> = {
   url: true,
-  token: [(value) => typeof value === 'string' || typeof value === 'function', 'a text or a function'],
+  token: [(value) => typeof value === 'string' || typeof value === 'function', 'a string or a function'],
   transport: [(value) => value === 'websocket' || value === 'http', "'websocket' or 'http'"],
 }
 

@@ -153,7 +153,7 @@ export async function restoreActors(
 function spanOfNames(type: string, { name, prefix, gt, gte, lt, lte }: RestoreActorsOptions): NameSpan {
   for (const [option, value] of Object.entries({ name, prefix, gt, gte, lt, lte }))
     if (value !== undefined && (typeof value !== 'string' || !value.isWellFormed()))
-      throw new MeshError('BAD_INPUT', `options.${option} must be a text, not ${inspect(value)}`)
+      throw new MeshError('BAD_INPUT', `options.${option} must be a string, not ${inspect(value)}`)
   const after = (text: string | undefined) => (text === undefined ? undefined : `${text}\0`)
   const sorted = (...texts: (string | undefined)[]) => texts.filter((text) => text !== undefined).sort()
   const end = (prefix ?? '').padEnd(MAX_NAME + 1, '\uffff')

@@ -85,7 +85,7 @@ test.each(['a', 'abc'])(
 test('a wrong read is refused with advice', async () => {
   const { mesh, ticket, open, states } = await stage(1, 'a')
   await expect(states(Ticket, 't0' as never)).rejects.toThrow(/as a list/)
-  await expect(states(Ticket, [''])).rejects.toThrow(/name must be a text/)
+  await expect(states(Ticket, [''])).rejects.toThrow(/name must be a string/)
   await expect(mesh.await(states('Tickte', ['t0']))).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
   await expect(states(Ticket, Array(1001).fill('t0'))).rejects.toThrow(/at most 1000/)
   await expect(mesh.await(ticket('t0').peek())).rejects.toThrow(/Call a read-only method/)

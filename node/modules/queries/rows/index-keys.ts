@@ -21,7 +21,7 @@ export function sortable(key: unknown, what: string): string {
     if (text.length > MOST_CHARACTERS)
       throw new MeshError(
         'BAD_INPUT',
-        `${what} has more than ${MOST_CHARACTERS} characters. Cut long texts with slice`,
+        `${what} has more than ${MOST_CHARACTERS} characters. Shorten long strings with slice`,
       )
   }
   return text
@@ -93,7 +93,7 @@ function sortablePart(part: unknown, what: string): string {
     return `f${part.toWellFormed().replaceAll('\x01', '\x01\x02').replaceAll(END, '\x01\x01')}${END}`
   throw new MeshError(
     'BAD_INPUT',
-    `${what} has ${inspect(part, { depth: -1 })}, which cannot be ordered. Use texts, numbers, dates, booleans and null, or a flat list of them`,
+    `${what} has ${inspect(part, { depth: -1 })}, which cannot be ordered. Use strings, numbers, dates, booleans and null, or a flat list of them`,
   )
 }
 

@@ -32,13 +32,13 @@ export function Overview({ mesh }) {
     <${DeadLetters} letters=${letters} />
     <div class="cards">${members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} />`)}</div>
     <div class="columns">
-      <${Chart} title="Calls a second" times=${times} values=${calls} colour="#6d70f0" inWords=${rate} />
-      <${Chart} title="Average time in a method" times=${times} values=${ms} colour="#14a89a" inWords=${duration} />
-      <${Chart} title="Errors a second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
+      <${Chart} title="Calls per second" times=${times} values=${calls} colour="#6d70f0" inWords=${rate} />
+      <${Chart} title="Average method latency" times=${times} values=${ms} colour="#14a89a" inWords=${duration} />
+      <${Chart} title="Errors per second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
     </div>
     <${Archive} archive=${mesh.status.archive} />
     <${Methods} mesh=${mesh} />
-    <${ActorLines} title="Long work" actors=${workingActors(mesh)} />`
+    <${ActorLines} title="Long-running work" actors=${workingActors(mesh)} />`
 }
 
 /** All that is wrong, the worst first, and then how safe the copies are. Only the last one can be good. */
@@ -101,7 +101,7 @@ function Verdict({ mesh, showsLetters }) {
     <div class="row">
       ${!development && copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'replica')}</span>`)}
       ${others.map(([tone, text]) => badge(tone, text))}
-      ${mesh.status.rollOut && badge('active', `roll-out: ${mesh.status.rollOut}`)}
+      ${mesh.status.rollOut && badge('active', `rollout: ${mesh.status.rollOut}`)}
     </div>
     ${warnings.map((text) => html`<p key=${text} class="warning"><${Linked} text=${text} mesh=${mesh} /></p>`)}
     ${notes.map(({ text }) => html`<p key=${text} class="soft">${sentence(text)}</p>`)}

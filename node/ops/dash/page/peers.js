@@ -14,7 +14,7 @@ const percent = (share) => `${Math.round(100 * share)} %`
 const metricsOf = ({ metrics }, { peerId }) => metrics.find(({ peer }) => peer.peerId === peerId) ?? {}
 
 export const Peers = ({ mesh }) => html`<h1>${plural(mesh.members.length, 'peer')}</h1>
-  ${mesh.status.rollOut && html`<p>${badge('active', `roll-out: ${mesh.status.rollOut}`)}</p>`}
+  ${mesh.status.rollOut && html`<p>${badge('active', `rollout: ${mesh.status.rollOut}`)}</p>`}
   <div class="columns">
     ${mesh.members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} isWhole />`)}
   </div>`
@@ -34,7 +34,7 @@ export function PeerCard({ mesh, member, isWhole }) {
   )
   const load = [
     ['Actors', actors.toLocaleString('en')],
-    ['Processor', ifMeasured(percent(sum(({ processor }) => processor)))],
+    ['CPU', ifMeasured(percent(sum(({ processor }) => processor)))],
     ['Memory', ifMeasured(bytes(sum(({ memory }) => memory.rss)))],
   ]
   const more = [
@@ -43,7 +43,7 @@ export function PeerCard({ mesh, member, isWhole }) {
     ['Disk free', disk && bytes(disk.free)],
     ['Role', role],
     [
-      'Timers late by',
+      'Event loop lag',
       ifMeasured(duration(Math.max(0, ...measured.map(({ eventLoop }) => eventLoop.p99Ms)))),
     ],
     [`${liveness} for`, sinceMs > 0 ? duration(sinceMs) : undefined],
@@ -76,7 +76,7 @@ function Processes({ mesh, member }) {
     </tr>`
   }
   return html`<table>
-    <thead><tr><th>Process</th><th class="number">Actors</th><th class="number">Processor</th><th class="number">Memory</th></tr></thead>
+    <thead><tr><th>Process</th><th class="number">Actors</th><th class="number">CPU</th><th class="number">Memory</th></tr></thead>
     <tbody>${member.processes.map(row)}</tbody>
   </table>`
 }
