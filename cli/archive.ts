@@ -26,7 +26,7 @@ const NONE =
 
 const verifyCommand: CommandSpec = {
   usage: 'verify [address]',
-  summary: 'Read a whole archive or backup file, and name each bad object.',
+  summary: 'Read a whole archive or backup file, and list its bad objects.',
   details:
     'Without an address, the running peer reads its own archive, and the mesh uploads again what is damaged and still in use. With a directory, s3://bucket/prefix or a backup file, no mesh is needed. It exits with 1 if an object is missing, damaged or forged.',
   options: (command) => {
@@ -53,9 +53,9 @@ const verifyCommand: CommandSpec = {
 
 const takeOverCommand: CommandSpec = {
   usage: 'take-over',
-  summary: 'Let this mesh go on at an address that has the archive of another one.',
+  summary: 'Let this mesh take over the archive of another mesh.',
   details:
-    'Use it only if the other mesh is gone for good: it fails while that runs. This mesh begins a timeline of its own there, and a restore then gives its state.',
+    'Use it only if the other mesh is gone for good: the command fails while that mesh is running. This mesh starts its own timeline in the archive, and restores then return the state of this mesh.',
   destroys: true,
   async run(run) {
     await confirm(
@@ -72,7 +72,7 @@ const retentionCommand: CommandSpec = {
   usage: 'retention <days>',
   summary: 'Set how far back the archive can be restored.',
   details:
-    'The archive remembers its retention. --archive-days of a peer can lengthen it, and only this command shortens it.',
+    'The archive remembers its retention. A peer can extend it with --archive-days, but only this command shortens it.',
   destroys: true,
   async run(run) {
     const days = Number(argument(run, 0))

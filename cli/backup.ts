@@ -11,7 +11,7 @@ export const backupCommand: CommandSpec = {
   usage: 'backup <file>',
   summary: 'Write a backup of the whole mesh, while it runs.',
   details:
-    'Any peer can do it. The file has every actor with its alarms and sends, and the key-value store. It is encrypted with the key of the peer\'s archive, or with --key-file. The secret of the mesh and the identities of its peers are not in it. "mesh restore" makes a new mesh from it, and "mesh actors restore --source" gives some actors their states back. It exits with 1 if it has written a file that lacks the journals of a lost peer.',
+    'Any peer can do it. The file has every actor with its alarms and sends, and the key-value store. It is encrypted with the key of the peer\'s archive, or with --key-file. The secret of the mesh and the identities of its peers are not in it. "mesh restore" creates a new mesh from the file, and "mesh actors restore --source" restores individual actors. It exits with 1 if the file was written without the journals of a lost peer.',
   destroys: true,
   options: (command) => {
     command.option(

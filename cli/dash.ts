@@ -13,11 +13,11 @@ export const dashCommand: CommandSpec = {
   usage: 'dash',
   summary: 'Show the mesh on a web page.',
   details:
-    'The page is only for this machine, and needs the token in its address, which is new each time. From elsewhere, forward the port: ssh -L 8081:127.0.0.1:8081 host.',
+    'The page is served only to this machine, and needs the token in its URL, which changes at every start. From elsewhere, forward the port: ssh -L 8081:127.0.0.1:8081 host.',
   options: (command) => {
     command.option(
       '--port <port>',
-      'the port of the page; 0: any free one',
+      'the port of the page; 0 picks a free one',
       (text) => parseCount(text, '--port', 0, 65_535),
       0,
     )

@@ -24,9 +24,9 @@ interface Options extends CommonOptions {
 
 export const devCommand: CommandSpec = {
   usage: 'dev <module>',
-  summary: 'Run a peer that loads your actors again at each save.',
+  summary: 'Run a peer that reloads your actors on every save.',
   details:
-    'The module exports actor classes, or the result of defineMesh. When you save it, or a file that it imports, the peer restarts with the new code. Actors keep their states, and open pages go on. If the new code fails to load or to start, the error is shown, and the last good code serves on.',
+    'The module exports actor classes, or the result of defineMesh. When you save it, or a file that it imports, the peer restarts with the new code. Actors keep their states, and open pages keep working. If the new code fails to load or to start, the error is shown, and the last good code keeps serving.',
   options: (command) => {
     command
       .option('--http <host:port>', 'serve the gateway of the module; a port alone is for this machine only')

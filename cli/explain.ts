@@ -13,7 +13,7 @@ export const explainCommand: CommandSpec = {
   usage: 'explain <actor>',
   summary: 'Say where an actor lives, and why it does not answer.',
   details:
-    '<actor> is <type>/<name>. The most important comes first, then its workflows, and what to do comes last.',
+    '<actor> is <type>/<name>. The output begins with the most important finding, then lists the workflows of the actor, and ends with what to do.',
   async run(run) {
     const { type, name } = parseActor(argument(run, 0))
     const explained = await run.services

@@ -25,7 +25,7 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
   options: (command) => {
     command
       .option('--after <cursor>', 'only what has changed since the line with this cursor')
-      .option('--follow', 'go on with each change, until Ctrl-C', false)
+      .option('--follow', 'keep writing each change, until Ctrl-C', false)
   },
   async run(run) {
     if (argument(run, 0).includes('/')) return exportOne(run)

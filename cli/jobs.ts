@@ -6,7 +6,7 @@ import { facts } from './helpers/output.ts'
 
 const runCommand: CommandSpec = {
   usage: 'run <name>',
-  summary: 'Begin a run of a job now, without waiting for its end.',
+  summary: 'Start a job now, without waiting for it to finish.',
   async run(run) {
     const name = argument(run, 0)
     await run.services.control(run.options().dataDir).send('POST /v1/jobs/run', { name })

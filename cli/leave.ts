@@ -5,7 +5,7 @@ import { EXIT } from './helpers/exit-codes.ts'
 
 export const leaveCommand: CommandSpec = {
   usage: 'leave',
-  summary: 'Hand the actors of the running node over, and end it.',
+  summary: 'Hand over the actors of the running node, and stop it.',
   details:
     'Like Ctrl-C in its terminal. The peer keeps its vote and its replicas, and returns with its data directory. "mesh members remove" takes it out of the mesh.',
   async run(run) {

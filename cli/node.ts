@@ -73,7 +73,7 @@ interface Options extends CommonOptions {
 export const nodeCommand: CommandSpec = {
   usage: 'node',
   summary: 'Run a peer: bootstrap a mesh, or join one.',
-  details: `With an empty data directory and nothing to join, the peer bootstraps a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Identical machines all get --join, --secret-file and --expect. Started again with its data directory, it comes back to its mesh and needs neither.
+  details: `With an empty data directory and nothing to join, the peer bootstraps a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Identical machines all get --join, --secret-file and --expect. Started again with its data directory, it comes back to its mesh and needs neither an invite nor --join.
 
 Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
   options: (command) => {
@@ -84,7 +84,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       )
       .option(
         '--processes <n>',
-        'experimental: how many processes run actors and share --http; pays only if methods compute, and makes cheap calls slower; at most one for each core (default: MESH_PROCESSES, or 1)',
+        'experimental: how many processes run actors and share --http; helps only with CPU-bound methods, and makes cheap calls slower; at most one for each core (default: MESH_PROCESSES, or 1)',
         (text) => parseCount(text, '--processes', 1, MAX_PROCESSES),
       )
       .option(
@@ -130,7 +130,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       )
       .option(
         '--busy-timeout <duration>',
-        'how long a silent peer keeps its actors while its process is there; give all peers the same (default: 10s)',
+        'how long an unresponsive peer keeps its actors while its process is alive; use the same value on all peers (default: 10s)',
         (text) => (/^0(ms|s)?$/.test(text) ? 0 : parseDuration(text, '--busy-timeout')),
       )
       .option('--secret-file <file>', 'a file with the secret of the mesh')
@@ -139,7 +139,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
         'confirms that the data directory was copied, and that the original will never run again',
         false,
       )
-      .option('--name <name>', 'for people (default: the host name and the end of the peer id)')
+      .option('--name <name>', 'a readable name (default: the host name and the end of the peer id)')
       .option('--release <name>', 'the release of the app (default: MESH_RELEASE)')
       .option('--labels <k=v,…>', 'for placement, for example zone=a,disk=ssd', parseLabels)
       .option('--resources <k=n,…>', 'what the actors here share, for example gpu=2,slots=10', parseResources)
@@ -156,11 +156,11 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       )
       .option(
         '--retained <size>',
-        'what the history of the last day may take on the disk; 0 keeps none (default: MESH_RETAINED, or a tenth of the disk)',
+        'how much disk space the history of the last day may use; 0 keeps none (default: MESH_RETAINED, or a tenth of the disk)',
       )
       .option(
         '--archive <address>',
-        'back the mesh up continuously to a directory, or to s3://bucket/prefix; give all hosts the same (default: MESH_ARCHIVE)',
+        'back the mesh up continuously to a directory, or to s3://bucket/prefix; use the same value on all hosts (default: MESH_ARCHIVE)',
       )
       .option(
         '--archive-key-file <file>',
@@ -168,7 +168,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       )
       .option(
         '--archive-days <n>',
-        'the least that it keeps (default: MESH_ARCHIVE_DAYS; a new archive keeps 7)',
+        'the minimum retention of the archive (default: MESH_ARCHIVE_DAYS; a new archive keeps 7)',
       )
       .option(
         '--archive-restore',

@@ -28,10 +28,10 @@ interface Options extends KeyOptions {
 
 export const restoreCommand: CommandSpec = {
   usage: 'restore <backup>',
-  summary: 'Make a new mesh from an archive or a backup file.',
+  summary: 'Create a new mesh from an archive or a backup file.',
   details: `It fills an empty --data-dir, which is then the first peer of that mesh. <backup> is a backup file, or the address of an archive: a directory, or s3://bucket/prefix.
 
-"mesh actors restore" takes some actors of a running mesh back instead.`,
+To restore only some actors of a running mesh, use "mesh actors restore".`,
   options: (command) => {
     command
       .option(
@@ -39,17 +39,17 @@ export const restoreCommand: CommandSpec = {
         'the restore point, such as 2026-03-01T14:30:00Z, or 15m for 15 minutes ago (default: the newest)',
         (text) => parseTime(text, '--at'),
       )
-      .option('--timeline <n>', 'which one, to get the last changes of a mesh that was taken over', (text) =>
+      .option('--timeline <n>', 'the timeline to restore, to get the last changes of a mesh that was taken over', (text) =>
         parseCount(text, '--timeline', 1, 1_000_000),
       )
       .option(
         '--take-over',
-        'the former mesh is gone for good, and the new one may go on in its archive',
+        'the former mesh is gone for good, and the new one may keep writing to its archive',
         false,
       )
       .option(
         '--key-file <file>',
-        'a file with the key of the backup; it shows that nobody has changed the backup (default: MESH_ARCHIVE_KEY_FILE)',
+        'a file with the key of the backup; it also proves that nobody has tampered with the backup (default: MESH_ARCHIVE_KEY_FILE)',
       )
   },
   run: restore,

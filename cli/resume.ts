@@ -7,7 +7,7 @@ export const resumeCommand: CommandSpec = {
   usage: 'resume',
   summary: 'Let a restored mesh run its alarms, jobs and workflows.',
   details:
-    'A restored mesh answers calls and delivers sends, but begins no work by itself, so that a copy for a trial mails nobody. This ends that pause on all peers, for good.',
+    'A restored mesh answers calls and delivers sends, but starts no work on its own, so that a test restore does not email anyone. This ends that pause on all peers, for good.',
   options: (command) => {
     command.option('-y, --yes', 'do not ask before the work begins', false)
   },

@@ -47,7 +47,7 @@ interface Options extends CommonOptions {
 export const waitCommand: CommandSpec = {
   usage: 'wait',
   summary: 'Wait until the mesh is ready for the next step of a script.',
-  details: `Conditions, with commas between them; all have to hold at the same moment:
+  details: `Conditions, with commas between them; all have to hold at the same time:
   members=<n>  the node sees exactly n live peers, itself included; visitors do not count
   head         there is a head, and it is alive
   replicas-ok  every actor runs, and as many live peers keep it as it asks for (or as there are);
@@ -56,7 +56,7 @@ export const waitCommand: CommandSpec = {
                the node's classes do not fail for many stored states (a few unfit ones do not count)
   migrated     every state has the version and the fields of its class
 
-A node that is not running yet is waited for, too. Exits 10 on timeout, and says which conditions are not met.`,
+It also waits for a node that is not running yet. Exits 10 on timeout, and says which conditions are not met.`,
   options: (command) => {
     command
       .requiredOption('--for <conditions>', 'for example members=5,head,replicas-ok', parseConditions)

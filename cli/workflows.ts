@@ -41,8 +41,8 @@ export const workflowsCommand: CommandSpec = {
     command
       .option('--type <type>', 'list only those of this type')
       .option('--method <name>', 'list only those of this method')
-      .option('--after <next>', 'go on after a page, with the "next" of its JSON')
-      .option('--limit <n>', 'list so many', (text) => parseCount(text, '--limit', 1, LARGEST_PAGE), 20)
+      .option('--after <next>', 'continue after a page, with the "next" from its JSON')
+      .option('--limit <n>', 'how many to list', (text) => parseCount(text, '--limit', 1, LARGEST_PAGE), 20)
   },
   async run(run) {
     const { dataDir, type, method, after, limit } = run.options<Options>()

@@ -25,7 +25,7 @@ interface FailedIndex extends Required<Pick<IndexStatus, 'failed' | 'failures'>>
 
 export const migrateCommand: CommandSpec = {
   usage: 'migrate [type]',
-  summary: 'Follow the migration of stored states, or take them back for a rollback.',
+  summary: 'Follow the migration of stored states, or downgrade them for a rollback.',
   details: `The mesh converts the states by itself after a deployment. With a type, this waits until that has ended, lists the actors that have failed, and exits with 1 if there are any. Ctrl-C ends only the wait.
 
   mesh actors migrate

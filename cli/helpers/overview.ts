@@ -5,18 +5,18 @@ import { type CommandSpec, nameOf } from './command.ts'
 const VERBS = `Usage: mesh <command> [options]                 "mesh help <command>" says more.
 
 Run an app
-  init, dev        Make a new app; run it, and load each file that you save.
-  node, leave      Run a peer; have it hand its actors over, and end.
+  init, dev        Create a new app; run it, and reload it on every save.
+  node, leave      Run a peer; hand its actors over and stop it.
   testnet, chaos   Run several peers on this machine; attack them with faults.
   check, wait      Try a release on the stored states; wait until all is ready.
-Look at it
+Inspect it
   status, dash     Show the mesh and its warnings, as text or as a web page.
   call, explain    Call an actor; say where it lives, and what it waits for.
-  doctor, reports  Check this machine; say what became of a lost peer's actors.
-Keep its data
-  export, import   Write states as JSON lines; make actors from such lines.
-  backup, restore  Write the whole mesh to a file; make a mesh from a backup.
-  resume, rescue   End the pause of a restored mesh; go on without lost disks.
+  doctor, reports  Check this machine; show how lost peers' actors recovered.
+Protect its data
+  export, import   Write states as JSON lines; create actors from them.
+  backup, restore  Back the mesh up to a file; restore a mesh from a backup.
+  resume, rescue   Unpause a restored mesh; recover from losing most disks.
 Subjects and their commands, as in "mesh members" and "mesh members invite"
 `
 

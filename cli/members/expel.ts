@@ -14,7 +14,7 @@ export const expelCommand: CommandSpec = {
   usage: 'expel <peer>',
   summary: 'Remove a peer from the mesh for good.',
   details:
-    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its replicas are replaced. All invites end. If it was an admin, the mesh also gets a new secret, as by "mesh members rotate-secret". This cannot be undone: the machine can only join as a new peer.',
+    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its replicas are replaced. All invites are revoked. If it was an admin, the mesh also gets a new secret, as by "mesh members rotate-secret". This cannot be undone: the machine can only join as a new peer.',
   destroys: true,
   options: (command) => {
     command.option('--force', 'do it even if some log then lacks a majority of its replicas', false)
@@ -22,7 +22,7 @@ export const expelCommand: CommandSpec = {
   async run(run) {
     const { dataDir, force } = run.options<Options>()
     const request = { peer: argument(run, 0), force }
-    await confirm(run, `removes ${request.peer} from the mesh for good, and ends all invites`)
+    await confirm(run, `removes ${request.peer} from the mesh for good, and revokes all invites`)
     const outcome = await run.services.control(dataDir).send('POST /v1/expel', request)
     run.print(outcome, () => describe(outcome, dataDir))
     return undefined

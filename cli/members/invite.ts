@@ -50,7 +50,7 @@ export const invitesCommand: CommandSpec = {
 
 export const withdrawCommand: CommandSpec = {
   usage: 'withdraw <id>',
-  summary: 'End an invite.',
+  summary: 'Revoke an invite.',
   details:
     'The ID of an invite is its first part: mesh2-<ID>-…. Peers that have joined with it stay members; "mesh members expel" removes one.',
   async run(run) {

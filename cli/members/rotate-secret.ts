@@ -10,7 +10,7 @@ export const rotateSecretCommand: CommandSpec = {
   usage: 'rotate-secret',
   summary: 'Give the mesh a new secret, while it runs.',
   details:
-    'From then on, the old secret and all invites admit nobody. Members are known by their keys: they stay. Only this peer has the new secret.',
+    'From then on, nobody can join with the old secret or with an existing invite. Members stay, because they are identified by their keys. Only this peer has the new secret.',
   async run(run) {
     const { dataDir } = run.options()
     const outcome = await run.services.control(dataDir).send('POST /v1/rotate')

@@ -9,7 +9,7 @@ export const setRoleCommand: CommandSpec = {
   usage: 'set-role <peer> <role>',
   summary: 'Change what a member may do.',
   details:
-    'The roles are call, keep, host and admin. Run it on an admin. Taking a right away ends all invites, and for an admin it changes the secret. While no admin is running, "mesh members set-role <peer> admin" on most of the running hosts makes one.',
+    'The roles are call, keep, host and admin. Run it on an admin. Taking a permission away revokes all invites, and demoting an admin also rotates the secret. While no admin is running, "mesh members set-role <peer> admin" on most of the running hosts makes one.',
   async run(run) {
     const { dataDir } = run.options()
     const role = parseRole(argument(run, 1))

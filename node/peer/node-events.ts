@@ -60,7 +60,7 @@ export function guardedListener<E extends keyof NodeEvents>(
       `there is no event ${String(event)}. The events are ${Object.keys(EVENTS).join(', ')}`,
     )
   if (typeof listener !== 'function')
-    throw new MeshError('BAD_INPUT', `the listener is no function: write on('${event}', (detail) => …)`)
+    throw new MeshError('BAD_INPUT', `the listener is not a function: write on('${event}', (detail) => …)`)
   const failed = (err: unknown): void => warn({ err }, `a listener of ${event} failed`)
   return (detail) => void outside(async () => listener(detail)).catch(failed)
 }

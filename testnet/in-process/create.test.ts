@@ -95,7 +95,7 @@ test('without a majority a call rejects with the error of a real mesh, and a mon
   const host = mesh.hostOf(counter)
   await mesh.crash(host, (host + 1) % 3)
   await expect(counter.add()).rejects.toMatchObject({ code: 'ACTOR_UNAVAILABLE' })
-  expect(mesh.node.admin.status().warnings.join()).toContain("of the registry's 3 replicas are here")
+  expect(mesh.node.admin.status().warnings.join()).toContain("of the registry's 3 replicas are available")
   await mesh.advance('30 days')
   await mesh.restart(host)
   await mesh.settle()

@@ -73,7 +73,7 @@ test.each<[string, (node: MeshNode) => unknown]>([
   ['give a number', (node) => node.admin.actors.erase({ waitMs: wrong('5') })],
   ['give a list', (node) => node.createActor(Plan, 'b', { init: wrong('ada') })],
   ['give a string', (node) => node.admin.deadLetters.list({ actor: wrong(Plan) })],
-  ['no function', (node) => node.on('warning', wrong(undefined))],
+  ['not a function', (node) => node.on('warning', wrong(undefined))],
 
   ['give an AbortSignal', () => plan().with({ signal: wrong(new AbortController()) })],
   ['give an AbortSignal', (node) => node.states(Plan, ['a'], { signal: wrong(new AbortController()) })],

@@ -144,7 +144,7 @@ test('actors for which the other peers have no room', async () => {
   expect(risksAt(mesh)).toEqual([])
   await mesh.node.call('Model', 'third', 'add', [])
   expect(risksAt(mesh)).toEqual([
-    'one more loss (peer-0, peer-1 or peer-2) would stop Model actors: the other peers have no room for them. Add a peer that has',
+    'one more loss (peer-0, peer-1 or peer-2) would stop Model actors: the other peers have no room for them. Add a peer with enough resources',
   ])
   await mesh.node.deleteActor('Model', 'x')
   await mesh.advance('1s')

@@ -151,7 +151,7 @@ function whyBehind(
       : undefined
   if (status?.problem !== undefined) return status.problem
   if (!isLate || status?.firstUpload !== undefined) return undefined
-  return `${archiver} is catching up, or its store is slow or does not answer. Calls go on. If that lasts, check the store, and the network to it`
+  return `${archiver} is catching up, or its store is slow or does not answer. Calls keep working. If this persists, check the store and the network to it`
 }
 
 const TAKEN_OVER: Warning = {
@@ -180,7 +180,7 @@ const uncleaned = (status: ArchiveStatus | undefined): readonly Warning[] =>
         {
           key: 'archive not cleaned',
           code: 'ARCHIVE_NOT_CLEANED',
-          text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. The upload goes on. Let the mesh delete there`,
+          text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. Uploads continue. Give the mesh permission to delete there`,
           over: 'expired objects are being deleted from the archive again',
         },
       ]

@@ -32,7 +32,7 @@ export class LoopBlockWarnings {
     for (const [known, { at }] of this.#told) if (now - at >= REPEAT_MS) this.#told.delete(known)
     if (block.ms < 2 * (this.#told.get(cause)?.ms ?? 0)) return undefined
     this.#told.set(cause, { at: now, ms: block.ms })
-    return `the event loop was blocked for ${seconds(block.ms)} by ${cause}. This peer answered nobody meanwhile, and loses its actors after ${seconds(this.#busyTimeoutMs)} of that (settings.busyTimeoutMs, --busy-timeout). ${help}`
+    return `the event loop was blocked for ${seconds(block.ms)} by ${cause}. This peer was unresponsive during that time, and loses its actors if a block lasts ${seconds(this.#busyTimeoutMs)} (settings.busyTimeoutMs, --busy-timeout). ${help}`
   }
 }
 

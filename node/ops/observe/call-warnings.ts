@@ -119,7 +119,7 @@ const crowded = (
   key: `crowd ${typeOfActor(actor)}`,
   code: 'LONG_MAILBOX',
   badness: waiting,
-  text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: more come than it can run one after the other. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or give methods that only read the option read: true`,
+  text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: calls arrive faster than the actor can run them. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or give methods that only read the option read: true`,
   over: `no ${typeOfActor(actor)} actor on this peer has a backlog of calls`,
 })
 
@@ -144,7 +144,7 @@ const unsaved = (actor: ActorKey, forMs: number): RankedWarning => ({
   key: 'unsaved',
   code: 'NOT_SAVED',
   badness: forMs,
-  text: `calls of ${actor} have run, but have been waiting for its replicas for ${roughly(forMs)}. Start the peers again that "mesh members" shows as lost, or look for a full disk or an overloaded machine among the replicas that "mesh actors" shows`,
+  text: `calls of ${actor} have run, but have been waiting for its replicas for ${roughly(forMs)}. Restart the peers that "mesh members" shows as lost, or look for a full disk or an overloaded machine among the replicas that "mesh actors" shows`,
   over: 'calls are no longer waiting for replicas',
 })
 
@@ -152,6 +152,6 @@ const unsaved = (actor: ActorKey, forMs: number): RankedWarning => ({
 function worst(found: readonly RankedWarning[]): Warning {
   const [first, ...others] = found.toSorted((a, b) => b.badness - a.badness)
   const { badness: _badness, text, ...warning } = first!
-  const more = others.length === 0 ? '' : ` (and the like with ${others.length} more actors here)`
+  const more = others.length === 0 ? '' : ` (and the same for ${others.length} more actors on this peer)`
   return { ...warning, text: `${text}${more}` }
 }

@@ -127,7 +127,7 @@ test('too few replicas: no change can be saved, so nothing is answered', () => {
   expect(sentences[0]).toBe(
     'Cart/a answers no calls, because a majority of its 3 replicas must be here: two and three are lost.',
   )
-  expect(advice).toEqual(['Start two and three again. The calls that wait are answered then.'])
+  expect(advice).toEqual(['Start two and three again. The waiting calls are then answered.'])
 })
 
 test('a lost host: what its recovery waits for, and nothing about more copies', () => {

@@ -138,17 +138,17 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
       if (entry.owner === null)
         return no(
           `${key} answers no calls, because it has no owner: ${ended(cause || 'it gets one in a moment')}`,
-          cause ? 'Start a peer that has what is missing. The actor gets its owner by itself.' : undefined,
+          cause ? 'Start a peer that has what is missing. The actor then gets an owner automatically.' : undefined,
         )
       if (notice?.status === 'unfit')
         return no(
           `${key} has a state that cannot be converted: ${ended(cause)}`,
-          `"mesh actors migrate ${status.type}" lists all such actors. They stop no others.`,
+          `"mesh actors migrate ${status.type}" lists all such actors. They do not block other actors.`,
         )
       if (notice === undefined) return no(`${key} answers no calls: ${ended(cause)}`)
       return no(
         `${key} answers no calls, because it does not start: ${ended(cause)} It is tried again within ${roughly(START_MOST_MS)}.`,
-        'Correct the class or what it needs, and start its peers with that. The state is kept.',
+        'Fix the class or what it depends on, and deploy the fix. The state is kept.',
       )
     }
     case 'running':
@@ -158,7 +158,7 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
   if (status.replicas.length - away.length < majority(status.replicas.length))
     return no(
       `${key} answers no calls, because a majority of its ${status.replicas.length} replicas must be here: ${some(away)} ${are(away)} lost.`,
-      `Start ${some(away)} again. The calls that wait are answered then.`,
+      `Start ${some(away)} again. The waiting calls are then answered.`,
     )
   if (entry.poisonChecks.some(({ lost }) => lost > 1))
     return { answers: true, sentence: `${key} answers calls, except for one: ${ended(cause)}` }
@@ -168,7 +168,7 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
   if (silence)
     return no(
       `${key} answers no calls, because its host ${(status.process ?? status.peer)?.name} ${ended(silence)}`,
-      `See whether the process on ${status.peer?.name} is stopped or its machine too busy. If it stays silent, the mesh gives its actors to other peers.`,
+      `Check whether the process on ${status.peer?.name} is stopped or its machine is overloaded. If it stays unresponsive, the mesh gives its actors to other peers.`,
     )
   return seen.transfer ? transferring(key, calls, seen.transfer) : busy(key, calls)
 }
@@ -340,7 +340,7 @@ const moreReplicas = ({ status }: SeenActor, { canKeep, isLive }: ActorEvidence)
   canKeep < status.replicasWanted &&
   status.replicas.every(({ peerId }) => isLive(peerId)) &&
   status.status !== 'stopped'
-    ? [`Start ${count(status.replicasWanted - canKeep, 'more peer')}, so that the loss of one does no harm.`]
+    ? [`Start ${count(status.replicasWanted - canKeep, 'more peer')}, so that the mesh survives the loss of one.`]
     : []
 
 /** What happened to it. */

@@ -37,7 +37,7 @@ export class HeadChanges {
       {
         key: 'head',
         code: 'HEAD_CHANGES',
-        text: `the head was lost ${OFTEN} times within ${roughly(WITHIN_MS)}, and is now ${this.#head!.name}. Either peers crash, or their machines are too busy, or their links fail. "mesh reports" lists lost peers, "mesh dash" shows the event loop lag of each peer, and "mesh doctor" finds missing links`,
+        text: `the head was lost ${OFTEN} times within ${roughly(WITHIN_MS)}, and is now ${this.#head!.name}. Peers are crashing, their machines are overloaded, or their links are failing. "mesh reports" lists lost peers, "mesh dash" shows the event loop lag of each peer, and "mesh doctor" finds missing links`,
         over: 'the head is stable again',
       },
     ]

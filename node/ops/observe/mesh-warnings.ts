@@ -56,7 +56,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     warnings.push({
       key: 'registry',
       code: 'NO_MAJORITY',
-      text: `only ${pointer.replicas.length - missing.length} of the registry's ${pointer.replicas.length} replicas are here. Until a majority is, no actor can be created or recovered. Start ${names.join(', ')} again. If too many of their disks are gone for good, "mesh rescue" on one peer says what can be saved`,
+      text: `only ${pointer.replicas.length - missing.length} of the registry's ${pointer.replicas.length} replicas are available. Without a quorum, no actor can be created or recovered. Start ${names.join(', ')} again. If too many of their disks are gone for good, "mesh rescue" on one peer says what can be saved`,
       over: 'the registry has a quorum again',
     })
   }
@@ -114,7 +114,7 @@ const busyPeers = (driver: MeshDriver): readonly Warning[] =>
     .map(({ peer, name }) => ({
       key: `busy ${peer}`,
       code: 'PEER_BUSY',
-      text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause. If that is a method, its class needs the option isolation: 'worker'`,
+      text: `${name} is busy or frozen: its process is alive, but does not respond. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. Once it responds again, its own log names the cause. If the cause is a method, its class needs the option isolation: 'worker'`,
       over: `${name} is no longer busy`,
       afterMs: 0,
     }))
@@ -148,7 +148,7 @@ const shortDisks = (driver: MeshDriver): readonly Warning[] =>
     return {
       key: `full disk ${peer}`,
       code: 'DISK_FULL',
-      text: `the disk of ${name} is full. New data is refused, and sends, alarms and workflows wait. ${remedy}: the mesh then goes on by itself`,
+      text: `the disk of ${name} is full. New data is refused, and sends, alarms and workflows wait. ${remedy}: the mesh then resumes on its own`,
       over: `the disk of ${name} has free space again, or that peer is gone`,
       afterMs: 0,
     }

@@ -186,7 +186,7 @@ export class Readiness {
       pollUntil(this.#clock, () => driver.hearsHead, CHECK_MS, this.#isEnding),
     ])
     const isAnswered = driver.hearsHead && answers[0].status === 'fulfilled'
-    return isAnswered ? undefined : 'no head answers. If that lasts, "mesh status" says what to do'
+    return isAnswered ? undefined : 'no head answers. If this persists, "mesh status" says what to do'
   }
 
   async #check(): Promise<readonly StopObstacle[]> {

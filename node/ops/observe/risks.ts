@@ -401,12 +401,12 @@ function whyTooFew(
         : ''
     return said(`Start ${listed(away)} again, or add ${another}${fewer}`)
   }
-  if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)
+  if (away.length > 0 && !log.isRenewed) return said(`If this persists, start ${listed(away)} again`)
   if (isShort && !(awaitsSecond && isCopied))
     return said(`Add ${another}`, 'fewer than three peers can keep replicas')
   if (apart.length > 0) return said('"mesh doctor" says why')
   if (having('damaged').length > 0) return said('"mesh status" there says more')
-  if (having('behind').length > 0) return said('If that lasts, run "mesh doctor" there')
+  if (having('behind').length > 0) return said('If this persists, run "mesh doctor" there')
   return said('The mesh is creating new replicas', 'there are too few replicas')
 }
 
@@ -457,7 +457,7 @@ function ofOwners({ registry, running }: RiskInputs): readonly RiskFinding[] {
       // A shard takes room once, however many actors it has.
       for (let left = takesRoom ? count : 1; left > 0; left--) {
         const owner = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
-        if (owner === undefined) return found('the other peers have no room for them. Add a peer that has')
+        if (owner === undefined) return found('the other peers have no room for them. Add a peer with enough resources')
         owner.occupancy.count(actor, { load: 1, room: 1 })
       }
       return []

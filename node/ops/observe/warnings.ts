@@ -90,7 +90,7 @@ function ofBacklog({
     {
       key: 'backlog',
       code: 'BACKLOG',
-      text: `the mesh's own ${work} is behind by ${mib} MiB, and takes time from the calls of this peer. That passes after a bulk load or a new disk. If it lasts, add hosts`,
+      text: `the mesh's own ${work} is behind by ${mib} MiB, and slows down the calls on this peer. This is normal for a while after a bulk load or a new disk. If it persists, add hosts`,
       over: 'compaction and the inventory have caught up',
     },
   ]

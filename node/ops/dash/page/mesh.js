@@ -19,7 +19,7 @@ export async function ask(path, body) {
     method: body === undefined ? 'GET' : 'POST',
     ...(body !== undefined && { body: JSON.stringify(body) }),
   }).catch(() => {
-    throw new Error('The page has lost its node: "mesh dash" or the node has ended.')
+    throw new Error('The page has lost its connection: "mesh dash" or the node has stopped.')
   })
   const answer = await response.json()
   if (response.ok) return answer
