@@ -123,7 +123,7 @@ class CborWriter {
     else if (typeof value === 'boolean') this.#byte(value ? TRUE : FALSE)
     else if (value === undefined) this.#byte(UNDEFINED)
     else if (typeof value === 'bigint') this.#bigint(value)
-    else throw new Error(`a ${typeof value} is no plain data`)
+    else throw new Error(`a ${typeof value} is not plain data`)
   }
 
   #object(value: object): void {

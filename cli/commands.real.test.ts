@@ -362,7 +362,7 @@ test.each([
 })
 
 test.each([
-  [['frobnicate'], '"mesh frobnicate" is no command. "mesh --help" lists'],
+  [['frobnicate'], '"mesh frobnicate" is not a command. "mesh --help" lists'],
   [['sttus'], 'Did you mean "mesh status"?'],
   [['expel', 'shop-2', '--force'], 'Did you mean "mesh members expel"?'],
   [['help', 'role'], 'Did you mean "mesh members set-role"?'],

@@ -40,8 +40,8 @@ test('a swap that does not fit changes nothing and exits 1', async () => {
 })
 
 test.each([
-  [['grow', 'x'], '"mesh kv grow" is no command'],
-  [['toString'], 'is no command'],
+  [['grow', 'x'], '"mesh kv grow" is not a command'],
+  [['toString'], 'is not a command'],
   [['put', 'k'], "missing required argument 'value'"],
   [['get'], "missing required argument 'key'"],
   [['get', 'a', 'b'], 'too many arguments'],

@@ -27,7 +27,7 @@ test.each<[ArchiveAddress, string]>([
   [{ url: 's3://bucket?region=a&region=b' }, 'each once'],
   [{ url: 's3://bucket?region=' }, 'region=eu-west-1'],
   [{ url: 's3://bucket?endpoint=host:9000' }, 'endpoint=https://'],
-  [{ url: 's3://bucket?endpoint=https://host?token=hush' }, 'no plain URL'],
+  [{ url: 's3://bucket?endpoint=https://host?token=hush' }, 'not a plain URL'],
   [{ url: 's3://bucket/a/../b' }, 'prefix'],
   [{ url: 's3:/bucket' }, 'Write s3://bucket/prefix'],
   [{ url: 'https://id:hush@host/bucket' }, 's3://bucket/prefix?endpoint=https://host'],

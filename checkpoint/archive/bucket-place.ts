@@ -40,7 +40,7 @@ export function bucketPlaceOf(url: string): BucketPlace {
   const endpoint = endpointOf(parameters.get('endpoint'))
   const region = parameters.get('region') ?? undefined
   if (region !== undefined && !/^[a-z0-9]+(-[a-z0-9]+)*$/i.test(region))
-    throw badAddress('has a region that is no name. Write it like region=eu-west-1, or region=auto')
+    throw badAddress('has a region that is not a valid name. Write it like region=eu-west-1, or region=auto')
 
   const settings = [endpoint && `endpoint=${endpoint}`, region && `region=${region}`]
     .filter(Boolean)
@@ -54,7 +54,7 @@ function endpointOf(text: string | null): string | undefined {
   const url = /^https?:\/\/[^?#&]+$/i.test(text) ? URL.parse(text) : null
   if (url === null)
     throw badAddress(
-      'has an endpoint that is no plain URL. Write it like endpoint=https://s3.example.com:9000',
+      'has an endpoint that is not a plain URL. Write it like endpoint=https://s3.example.com:9000',
     )
   return url.origin + url.pathname.replace(/\/+$/, '')
 }

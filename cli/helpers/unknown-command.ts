@@ -40,7 +40,7 @@ function unknown(
     least <= word.length / 3
       ? `Did you mean ${nearest.map((path) => quoted(...path)).join(' or ')}?`
       : `${quoted('--help')} lists the commands`
-  return new UsageError(`${quoted(word)} is no command. ${advice}`)
+  return new UsageError(`${quoted(word)} is not a command. ${advice}`)
 }
 
 /** Levenshtein's distance. */

@@ -39,7 +39,7 @@ export const MAX_SECRETS = 4
 
 const done: CommandResult = { ok: true }
 const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
-const unknown = reject('not-allowed', 'that peer is no member. "mesh members" lists them')
+const unknown = reject('not-allowed', 'that peer is not a member. "mesh members" lists them')
 
 type AccessTable = Pick<RegistryState, 'access'>
 

@@ -248,8 +248,8 @@ test('a job that has run by a clock that was a year ahead goes on when the clock
 })
 
 test.each([
-  [{ cron: 'nightly' }, 'is no schedule'],
-  [{ timeZone: 'Berlin' }, 'is no schedule'],
+  [{ cron: 'nightly' }, 'is not a schedule'],
+  [{ timeZone: 'Berlin' }, 'is not a schedule'],
   [{ timeZone: undefined }, 'is incomplete'],
   [{ actor: 'Report' }, 'name a class in "actors"'],
   [{ method: 'mke' }, 'a public method'],

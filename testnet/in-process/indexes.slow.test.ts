@@ -446,7 +446,7 @@ describe('the change feed', () => {
     const waiting = reader.next()
     stop.abort()
     await expect(waiting).rejects.toMatchObject({ code: 'CALL_CANCELLED' })
-    expect(() => node.changes(Ticket, { after: 'nonsense' })).toThrow('no cursor')
+    expect(() => node.changes(Ticket, { after: 'nonsense' })).toThrow('not a cursor')
     await expect(collected(node.changes('Tickt'))).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
   })
 })

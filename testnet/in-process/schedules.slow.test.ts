@@ -125,8 +125,8 @@ test('[same-interval-keeps-time]: intervals that a method sets again keep their 
 })
 
 test.each<[Plan, string]>([
-  [(schedule) => schedule.cron('nightly', 'run'), 'is no schedule: write for example'],
-  [(schedule) => schedule.cron('0 2 * * *', { timeZone: 'Mars' }, 'run'), '"Mars" is no schedule'],
+  [(schedule) => schedule.cron('nightly', 'run'), 'is not a schedule: write for example'],
+  [(schedule) => schedule.cron('0 2 * * *', { timeZone: 'Mars' }, 'run'), '"Mars" is not a schedule'],
   [(schedule) => schedule.cron('0 2 * * *', { timezone: 'UTC' } as never, 'run'), 'The options are timeZone'],
   [(schedule) => schedule.cron('0 0 30 2 *', 'run'), 'would never run'],
 ])('a wrong calendar is refused: %#', async (plan, message) => {

@@ -24,7 +24,7 @@ export function nextTime(every: Rhythm, last: number, wall: number): number | un
   } catch (error) {
     throw new MeshError(
       'BAD_INPUT',
-      `${JSON.stringify(expression)} in ${JSON.stringify(timezone)} is no schedule: write for example cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, this.method). ${textOf(error)}`,
+      `${JSON.stringify(expression)} in ${JSON.stringify(timezone)} is not a schedule: write for example cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, this.method). ${textOf(error)}`,
     )
   }
 }

@@ -187,7 +187,7 @@ function versionOf(name: string, { version = 0, migrate, downgrade, schema }: Ac
   if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
     throw new MeshError(
       'BAD_INPUT',
-      `${name}.schema is no Standard Schema. Give it one for the state, such as z.object({ … }) of zod, or rename it`,
+      `${name}.schema is not a Standard Schema. Give it one for the state, such as z.object({ … }) of zod, or rename it`,
     )
   if (migrate !== undefined && version === 0)
     throw new MeshError(

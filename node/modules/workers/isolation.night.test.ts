@@ -409,7 +409,7 @@ test('a worker reads indexes and feeds', async () => {
     tags: ['red'],
     atStart: 0,
   })
-  await expect(note.readAfter('nonsense')).rejects.toThrow(/no cursor/)
+  await expect(note.readAfter('nonsense')).rejects.toThrow(/not a cursor/)
   for (const place of PLACES) await note.begin(place)
   await expect.poll(() => note.flows(), { timeout: 30_000 }).toMatch(ENDED_FLOWS)
 })

@@ -56,7 +56,7 @@ export function decodeValue(
   encoding: Encoding,
   maxBytes: number,
 ): { readonly value: unknown; readonly bytes: number } {
-  const json: unknown = attempt(() => JSON.parse(body), 'This is no JSON.')
+  const json: unknown = attempt(() => JSON.parse(body), 'This is not valid JSON.')
   const contents: CollectionContents = new Map()
   const maxValues = body.length * VALUES_PER_CHARACTER
   const maxSlots = Math.min(maxBytes, 8 * maxValues) + MAX_SLOT
@@ -188,7 +188,7 @@ const readMessage = variants<ClientMessage, 'kind'>('kind', {
 export function decodeClientMessage(whole: string): { message: ClientMessage; body: string } {
   const [line = ''] = whole.split('\n', 1)
   if (line.length > MAX_LINE) throw tooLarge(MAX_LINE)
-  const message = attempt(() => readMessage(JSON.parse(line)), 'This is no message of the protocol.')
+  const message = attempt(() => readMessage(JSON.parse(line)), 'This is not a message of the protocol.')
   if (message.kind === 'call') checkFloor(message)
   return { message, body: whole.slice(line.length + 1) }
 }

@@ -205,7 +205,7 @@ test('beyond the budget for new actors, a socket is asked to come back, and crea
   const { rawSocket, mesh } = await play({ budget: { newActorsPerMinute: 1 } })
   await rawSocket('Arena/a?as=eve')
   const { closed } = await rawSocket('Arena/b?as=eve')
-  expect(await closed).toBe('1013 You have used up your budget of newActorsPerMinute.')
+  expect(await closed).toBe('1013 Rate limit exceeded. You have used up your budget of newActorsPerMinute.')
   expect(await mesh.node.hasActor('Arena', 'b')).toBe(false)
 })
 

@@ -107,7 +107,7 @@ export function cursorOf(given: string): FeedCursor {
   } catch {
     throw new MeshError(
       'BAD_INPUT',
-      '"after" is no cursor of a change. Pass one unchanged, or leave it out to get all states',
+      '"after" is not a cursor of the change feed. Pass one unchanged, or leave it out to get all states',
     )
   }
 }

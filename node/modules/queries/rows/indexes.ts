@@ -51,7 +51,7 @@ function readIndexes(type: string, { indexes = {} }: ActorClass): readonly Index
     if (typeof declared?.of !== 'function' || !/^[A-Za-z][\w-]{0,99}$/.test(name))
       throw new MeshError(
         'BAD_INPUT',
-        `${title} is no index. Write static indexes = { byDate: index((state) => ({ key: state.date })) }, with names of letters and digits`,
+        `${title} is not an index. Write static indexes = { byDate: index((state) => ({ key: state.date })) }, with names of letters and digits`,
       )
     const { of, isUnique, options } = declared
     checkNames(options, { version: true }, title)
