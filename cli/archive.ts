@@ -26,7 +26,7 @@ const NONE =
 
 const verifyCommand: CommandSpec = {
   usage: 'verify [address]',
-  summary: 'Read a whole archive or backup file, and name each bad object.',
+  summary: 'Read a whole archive or backup file, and list its bad objects.',
   details:
     'Without an address, the running peer reads its own archive, and the mesh uploads again what is damaged and still in use. With a directory, s3://bucket/prefix or a backup file, no mesh is needed. It exits with 1 if an object is missing, damaged or forged.',
   options: (command) => {
@@ -53,9 +53,9 @@ const verifyCommand: CommandSpec = {
 
 const takeOverCommand: CommandSpec = {
   usage: 'take-over',
-  summary: 'Let this mesh go on at an address that has the archive of another one.',
+  summary: 'Let this mesh take over the archive of another mesh.',
   details:
-    'Use it only if the other mesh is gone for good: it fails while that runs. This mesh begins a timeline of its own there, and a restore then gives its state.',
+    'Use it only if the other mesh is gone for good: the command fails while that mesh is running. This mesh starts its own timeline in the archive, and restores then return the state of this mesh.',
   destroys: true,
   async run(run) {
     await confirm(
@@ -72,13 +72,13 @@ const retentionCommand: CommandSpec = {
   usage: 'retention <days>',
   summary: 'Set how far back the archive can be restored.',
   details:
-    'The archive remembers its retention. --archive-days of a peer can lengthen it, and only this command shortens it.',
+    'The archive remembers its retention. A peer can extend it with --archive-days, but only this command shortens it.',
   destroys: true,
   async run(run) {
     const days = Number(argument(run, 0))
     if (!(days > 0 && Number.isFinite(days)))
       throw new UsageError(`"${argument(run, 0)}" is not a number of days; write for example 30`)
-    await confirm(run, `deletes the moments of the archive that are older than ${count(days, 'day')}`)
+    await confirm(run, `deletes the restore points of the archive that are older than ${count(days, 'day')}`)
     await run.services.control(run.options().dataDir).send('POST /v1/archive/retention', { days })
     return show(run)
   },
@@ -88,7 +88,7 @@ export const archiveCommand: CommandSpec = {
   usage: 'archive',
   summary: 'Show or verify the continuous backup.',
   details:
-    'Without a subcommand, it shows which moments of the running mesh can be restored, and exits with 1 while the upload fails.',
+    'Without a subcommand, it shows the restore points of the running mesh, and exits with 1 while the upload fails.',
   subcommands: [verifyCommand, takeOverCommand, retentionCommand],
   run: show,
 }
@@ -117,13 +117,13 @@ async function show(run: CommandRun): Promise<ExitCode> {
 
 function verifiedText({ address, timelines, problems }: ArchiveVerified, isRunning: boolean): string {
   const advice = isRunning
-    ? 'The mesh now uploads again those that it still uses. Any that a second verification still names are needed only by earlier moments, which cannot be restored until you put them back'
-    : 'Moments that need them cannot be restored until you put them back. If the mesh runs, "mesh archive verify" without an address has it upload again what it still uses'
+    ? 'The mesh now uploads again those that it still uses. If a second verification still lists some, only earlier restore points need them, and those are unusable until you put the objects back'
+    : 'Restore points that need these objects are unusable until you put the objects back. If the mesh runs, "mesh archive verify" without an address has it upload again what it still uses'
   return [
     ...timelines.map(timelineText),
     ...problems.map(({ object, why }) => `bad: ${object} ${why}\n`),
     problems.length === 0
-      ? `${address} is sound\n`
+      ? `${address} is healthy\n`
       : wrap(`${address} has ${count(problems.length, 'bad object')}. ${advice}.`),
   ].join('')
 }
@@ -142,7 +142,7 @@ function timelineText({
   const moments =
     oldest === undefined || newest === undefined ? 'none' : `from ${iso(oldest)} to ${iso(newest)}`
   return `${title} of mesh ${meshId.slice(0, 8)}: ${count(objects, 'object')}, ${size(bytes)}\n${facts(
-    [['moments', moments], ...gaps.map((gap) => ['gap', gapText(gap)] as const)],
+    [['restore points', moments], ...gaps.map((gap) => ['gap', gapText(gap)] as const)],
     '  ',
   )}${lacksLine(lacks)}`
 }

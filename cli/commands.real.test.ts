@@ -21,10 +21,10 @@ test('status for people and for programs', async () => {
 
 test('status has a note about a risk that is intended', async () => {
   const node = await fakeNode()
-  const risk = { peers: [], text: 'only shop-1 keeps copies', intended: true }
+  const risk = { peers: [], text: 'only shop-1 keeps replicas', intended: true }
   node.currentStatus = { ...node.currentStatus, risks: [risk, { ...risk, intended: false }] }
   const { out } = await cli(['status'], { node })
-  expect(out.match(/^note.*/gm)).toEqual(['note: only shop-1 keeps copies'])
+  expect(out.match(/^note.*/gm)).toEqual(['note: only shop-1 keeps replicas'])
 })
 
 test('status has the warnings of other peers, each once', async () => {
@@ -362,7 +362,7 @@ test.each([
 })
 
 test.each([
-  [['frobnicate'], '"mesh frobnicate" is no command. "mesh --help" lists'],
+  [['frobnicate'], '"mesh frobnicate" is not a command. "mesh --help" lists'],
   [['sttus'], 'Did you mean "mesh status"?'],
   [['expel', 'shop-2', '--force'], 'Did you mean "mesh members expel"?'],
   [['help', 'role'], 'Did you mean "mesh members set-role"?'],

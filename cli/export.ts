@@ -38,7 +38,7 @@ An export has every call that was answered before it began, but is no snapshot o
   options: (command) => {
     command
       .option('--after <cursor>', 'only what has changed since the line with this cursor')
-      .option('--follow', 'go on with each change, until Ctrl-C', false)
+      .option('--follow', 'keep writing each change, until Ctrl-C', false)
   },
   async run(run) {
     if (argument(run, 0).includes('/')) return exportOne(run)

@@ -47,20 +47,20 @@ interface Options extends CommonOptions {
 export const waitCommand: CommandSpec = {
   usage: 'wait',
   summary: 'Wait until the mesh is ready for the next step of a script.',
-  details: `Conditions, with commas between them; all have to hold at the same moment:
+  details: `Conditions, with commas between them; all have to hold at the same time:
   members=<n>  the node sees exactly n live peers, itself included; visitors do not count
   head         there is a head, and it is alive
   replicas-ok  every actor runs, and as many live peers keep it as it asks for (or as there are);
-               the registry is kept by as many as it can be; no copy is behind or damaged;
-               the node is no visitor; if the registry has one copy, it is here, and no visitor runs;
+               the registry is kept by as many as it can be; no replica is behind or damaged;
+               the node is not a visitor; if the registry has one replica, it is here, and no visitor runs;
                the node's classes do not fail for many stored states (a few unfit ones do not count)
   migrated     every state has the version and the fields of its class
 
-A node that is not running yet is waited for, too. Exits 10 when the time is over, and says what does not hold.`,
+It also waits for a node that is not running yet. Exits 10 on timeout, and says which conditions are not met.`,
   options: (command) => {
     command
       .requiredOption('--for <conditions>', 'for example members=5,head,replicas-ok', parseConditions)
-      .option('--timeout <time>', 'time limit', (text: string) => parseDuration(text, '--timeout'), 30_000)
+      .option('--timeout <time>', 'how long to wait', (text: string) => parseDuration(text, '--timeout'), 30_000)
   },
   async run(run) {
     const { for: conditions, timeout, json } = run.options<Options>()
@@ -132,7 +132,7 @@ function parseConditions(text: string): readonly WaitCondition[] {
     if (name === 'replicas-ok' && value === undefined) return { name, lacks: notReady }
     if (name === 'migrated' && value === undefined) return { name, lacks: unmigrated }
     throw new UsageError(
-      `--for: "${each.trim()}" is no condition; write for example members=5,head,replicas-ok`,
+      `--for: "${each.trim()}" is not a condition; write for example members=5,head,replicas-ok`,
     )
   })
 }
@@ -185,14 +185,14 @@ async function unmigrated({ status }: MeshAnswers, control: ControlClient): Prom
 }
 
 function lackingCopies({ status, members, groups }: MeshAnswers): string | undefined {
-  if (status.copying) return `copies are being made: ${some(status.copying.map(copyProgress), '; ')}`
+  if (status.copying) return `replicas are catching up: ${some(status.copying.map(copyProgress), '; ')}`
   if (status.unsoundCopies.length > 0) return some(status.unsoundCopies, '; ')
   const lacking = notWhole({ members, groups })
   if (lacking.length === 0)
     return status.registrySafe ? undefined : 'the registry has fewer live replicas than it could'
   const listed = lacking.map((group) => {
     const { type, name, shard, status, replicasWanted, cause } = group
-    const copies = `${copiesOf(group, members)} of ${count(replicasWanted, 'copy', 'copies')}`
+    const copies = `${copiesOf(group, members)} of ${count(replicasWanted, 'replica')}`
     const title = shard
       ? `${shardKey(type, shard.number)} with ${count(group.count, 'actor')}:`
       : `${type}/${name}`

@@ -7,6 +7,7 @@ import { HOSTS, isAmong } from '../../mesh/registry/roles.ts'
 import type { MemberStatus } from '../../node/api/admin.ts'
 import type { ArchiveOptions } from '../../node/api/archive.ts'
 import type { ActorRecovered, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
+import { isResolved } from '../../node/ops/observe/lasting-warnings.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { quote } from '../../node/peer/shell-quote.ts'
 import { count, facts, shortAddress } from './output.ts'
@@ -70,7 +71,7 @@ export function startText({ node, types, env, isVerbose, archive }: StartText): 
   const others = status.members - 1
   const role = node.admin.members.list().find((member) => member.self)?.role ?? 'admin'
   const none = isAmong(role, HOSTS)
-    ? 'none; this peer only keeps copies. To run actors, add --actors ./actors.js'
+    ? 'none; this peer only keeps replicas. To run actors, add --actors ./actors.js'
     : `none; this peer has the role ${role}`
   const about = facts(
     [
@@ -138,7 +139,7 @@ export const EVENT_TEXT: {
     `alarm ${id} of ${type}/${name}: ${method} failed ${attemptText(attempt, willRetry)}: ${said(error)}`,
   'workflow:failed': ({ type, name, id, error }) =>
     `workflow ${id} of ${type}/${name} failed: ${said(error)}`,
-  warning: ({ text }) => `warning: ${text}`,
+  warning: ({ text }) => (isResolved(text) ? text : `warning: ${text}`),
 }
 
 const attemptText = (attempt: number, willRetry: boolean): string =>

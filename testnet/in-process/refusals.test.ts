@@ -72,8 +72,8 @@ test.each<[string, (node: MeshNode) => unknown]>([
   ['maxRetries is -2', () => plan().with({ maxRetries: -2 })],
   ['give a number', (node) => node.admin.actors.erase({ waitMs: wrong('5') })],
   ['give a list', (node) => node.createActor(Plan, 'b', { init: wrong('ada') })],
-  ['give a text', (node) => node.admin.deadLetters.list({ actor: wrong(Plan) })],
-  ['no function', (node) => node.on('warning', wrong(undefined))],
+  ['give a string', (node) => node.admin.deadLetters.list({ actor: wrong(Plan) })],
+  ['not a function', (node) => node.on('warning', wrong(undefined))],
 
   ['give an AbortSignal', () => plan().with({ signal: wrong(new AbortController()) })],
   ['give an AbortSignal', (node) => node.states(Plan, ['a'], { signal: wrong(new AbortController()) })],

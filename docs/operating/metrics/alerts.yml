@@ -48,7 +48,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The class {{ $labels.actor_mesh_actor_type }} fails for many stored states of {{ $labels.job }}.
-          description: Stop the roll-out, and deploy a repaired release. "mesh status" says what fails, and why.
+          description: Stop the rollout, and deploy a repaired release. "mesh status" says what fails, and why.
 
       - alert: ActorMeshUnfitStates
         expr: max by (job, actor_mesh_actor_type) (actor_mesh_migration_failed) > 0
@@ -64,7 +64,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The migration of {{ $labels.actor_mesh_actor_type }} makes no progress.
-          description: A roll-out may have stopped half-way. "mesh status" says what is missing.
+          description: A rollout may have stopped half-way. "mesh status" says what is missing.
 
       - alert: ActorMeshIndexFails
         expr: max by (job, actor_mesh_index) (actor_mesh_index_failed) > 0
@@ -114,7 +114,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Data of {{ $labels.instance }} has fewer copies than it asks for.
+          summary: Data of {{ $labels.instance }} has fewer replicas than it asks for.
           description: Start the missing peers again, or add one.
 
       - alert: ActorMeshHeadChangesOften
@@ -130,7 +130,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is too busy to answer in time."
-          description: The others may consider it lost. Look for methods that compute for long, or add processors.
+          description: The others may consider it lost. Look for methods that compute for long, or add CPUs.
 
       - alert: ActorMeshDiskFillsUp
         expr: predict_linear(actor_mesh_disk_free_bytes[6h], 86400) < actor_mesh_disk_reserve_bytes
@@ -161,7 +161,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: The newest moment that the archive can restore is {{ $value | humanizeDuration }} old.
+          summary: The newest restore point in the archive is {{ $value | humanizeDuration }} old.
           description: mesh status says why. Calls go on, but the loss of all disks would take all changes since then.
 
       - alert: ActorMeshArchiveFailing
@@ -176,5 +176,5 @@ groups:
         expr: max by (job) (actor_mesh_archive_gaps) > max by (job) (actor_mesh_archive_gaps offset 1h)
         labels: { severity: warning }
         annotations:
-          summary: The archive has a new gap, from which no moment can be restored.
+          summary: The archive has a new gap, which has no restore points.
           description: mesh archive says when, and why. With a larger --retained, the hosts bridge longer outages of the store.

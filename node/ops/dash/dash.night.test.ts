@@ -131,14 +131,14 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
 
   test('it shows the newest moment of the archive', PATIENCE, async () => {
-    const archive = page.locator('section', { hasText: 'Newest moment' }).last()
+    const archive = page.locator('section', { hasText: 'Newest restore point' }).last()
     await archive.getByText(/\d s ago/).waitFor()
     expect(await archive.textContent()).toContain(join(directory, 'archive'))
   })
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
-    await see('2 actors with 1 copy')
-    await see('Only berlin keeps copies')
+    await see('2 actors with 1 replica')
+    await see('Only berlin keeps replicas')
     // The only calls so far were made before the page was opened.
     expect(await page.getByText('peak').first().textContent()).toMatch(/[1-9]/)
     await node

@@ -83,8 +83,8 @@ export class ArchiveWarnings {
       .map(({ from, to, why }) => ({
         key: `archive gap ${from}`,
         code: 'ARCHIVE_GAP',
-        text: `the archive has a gap from ${iso(from)} to ${iso(to)}, because ${why}. The moments before and after it can be restored`,
-        over: 'the gap in the archive is no news any more. "mesh archive" lists it until it expires',
+        text: `the archive has a gap from ${iso(from)} to ${iso(to)}, because ${why}. The restore points before and after it are usable`,
+        over: 'the gap in the archive is no longer recent. "mesh archive" lists it until it expires',
       }))
   }
 
@@ -135,7 +135,7 @@ function behind(
       key: 'archive',
       code: 'ARCHIVE_BEHIND',
       text: `the archive ${status ? `${status.address} ` : ''}${reach}: ${why}`,
-      over: 'the archive is written again',
+      over: 'uploads to the archive work again',
     },
   ]
 }
@@ -151,14 +151,14 @@ function whyBehind(
       : undefined
   if (status?.problem !== undefined) return status.problem
   if (!isLate || status?.firstUpload !== undefined) return undefined
-  return `${archiver} is catching up, or its store is slow or does not answer. Calls go on. If that lasts, check the store, and the network to it`
+  return `${archiver} is catching up, or its store is slow or does not answer. Calls keep working. If this persists, check the store and the network to it`
 }
 
 const TAKEN_OVER: Warning = {
   key: 'archive taken over',
   code: 'ARCHIVE_TAKEN_OVER',
   text: SUPERSEDED,
-  over: 'this mesh owns its archive again, and takes writes',
+  over: 'this mesh owns its archive again, and accepts writes',
 }
 
 const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>
@@ -169,7 +169,7 @@ const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>
           key: 'archive lacks',
           code: 'ARCHIVE_LACKS',
           text: `the archive goes on, but lacks ${lacksText(status.lacks)}. Start the lost peers again, or give their data up with "mesh rescue"`,
-          over: 'the newest moment of the archive is whole again',
+          over: 'the newest restore point of the archive is complete again',
         },
       ]
 
@@ -180,8 +180,8 @@ const uncleaned = (status: ArchiveStatus | undefined): readonly Warning[] =>
         {
           key: 'archive not cleaned',
           code: 'ARCHIVE_NOT_CLEANED',
-          text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. The upload goes on. Let the mesh delete there`,
-          over: 'expired objects are deleted from the archive again',
+          text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. Uploads continue. Give the mesh permission to delete there`,
+          over: 'expired objects are being deleted from the archive again',
         },
       ]
 

@@ -12,7 +12,7 @@ const IN_ACTOR =
 const IN_APP = 'Move long work to a worker thread, or split it with awaits of setImmediate'
 const IN_EITHER = `If it is the method, give its class the option isolation: 'worker'. Otherwise: ${IN_APP}`
 const IN_MESH =
-  'Check that the machine has free memory and processor time. If it has, please report this as a bug'
+  'Check that the machine has free memory and CPU time. If it has, please report this as a bug'
 const OUTSIDE = 'code outside actors (the app, a garbage collection, or a pause of the whole process)'
 
 export class LoopBlockWarnings {
@@ -32,7 +32,7 @@ export class LoopBlockWarnings {
     for (const [known, { at }] of this.#told) if (now - at >= REPEAT_MS) this.#told.delete(known)
     if (block.ms < 2 * (this.#told.get(cause)?.ms ?? 0)) return undefined
     this.#told.set(cause, { at: now, ms: block.ms })
-    return `the event loop was blocked for ${seconds(block.ms)} by ${cause}. This peer answered nobody meanwhile, and loses its actors after ${seconds(this.#busyTimeoutMs)} of that (settings.busyTimeoutMs, --busy-timeout). ${help}`
+    return `the event loop was blocked for ${seconds(block.ms)} by ${cause}. This peer was unresponsive during that time, and loses its actors if a block lasts ${seconds(this.#busyTimeoutMs)} (settings.busyTimeoutMs, --busy-timeout). ${help}`
   }
 }
 

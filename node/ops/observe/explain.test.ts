@@ -68,7 +68,7 @@ test('an actor that is well: where it lives, and who keeps it', () => {
     sentences: [
       'Cart/a answers calls.',
       'Cart/a lives on one. two could run it, too.',
-      'Complete copies of it are on one, two and three.',
+      'It has complete replicas on one, two and three.',
     ],
     advice: [],
   })
@@ -127,7 +127,7 @@ test('too few replicas: no change can be saved, so nothing is answered', () => {
   expect(sentences[0]).toBe(
     'Cart/a answers no calls, because a majority of its 3 replicas must be here: two and three are lost.',
   )
-  expect(advice).toEqual(['Start two and three again. The calls that wait are answered then.'])
+  expect(advice).toEqual(['Start two and three again. The waiting calls are then answered.'])
 })
 
 test('a lost host: what its recovery waits for, and nothing about more copies', () => {
@@ -189,7 +189,7 @@ test('a copy that lacks megabytes is not called complete', () => {
     { peer: 'three', bytes: 9e6 },
   ]
   expect(explain(known([seen('a', { missing })])).sentences.slice(2)).toEqual([
-    'Copies of it are on one, two and three.',
+    'It has replicas on one, two and three.',
     'Of the journal that has its changes, three still lacks 9 MB.',
   ])
 })

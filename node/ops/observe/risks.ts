@@ -174,7 +174,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   const ifLost = keeping[0]!.canArchive
     ? 'they have to be restored from the archive. Three peers avoid both'
     : 'so are they. Give it an archive (--archive), or run three peers'
-  const text = `only ${name} keeps copies. While it is down, actors wait, and if its disk is lost, ${ifLost}`
+  const text = `only ${name} keeps replicas. While it is down, actors wait, and if its disk is lost, ${ifLost}`
   const ofHosts = ofOwners(seen).filter(({ peers }) => !peers.includes(peer))
   return [{ peers: [{ peerId: peer, name }], text }, ...inSentences(ofHosts, seen)].map((risk) => ({
     ...risk,
@@ -244,7 +244,7 @@ function inSentences(findings: readonly RiskFinding[], { nameOf }: RiskInputs): 
     const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
     const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
     const { zone, intended } = alike[0]!
-    const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could take the last copy of' : 'would stop'
+    const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could destroy the last replica of' : 'would stop'
     const what = alike.flatMap((finding) => finding.what)
     return {
       peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
@@ -311,8 +311,8 @@ function ofZones(
     const away = known.filter((peer) => !able.includes(peer) && peer.labels[ZONE] !== zone)
     const start =
       away.length > 0 ? `Start ${listed(away.map(({ peer }) => nameOf(peer)))} again, or add` : 'Add'
-    const remedy = isPossible ? 'The mesh is moving copies' : `${start} a peer in another zone`
-    const why = `the majority of their copies is in zone ${zone}. ${remedy}`
+    const remedy = isPossible ? 'The mesh is moving replicas' : `${start} a peer in another zone`
+    const why = `the majority of their replicas is in zone ${zone}. ${remedy}`
     const isPassing = isPossible && isRenewed && !reach.isAnybodyApart
     return { peers: [], zone, mayLoseData: false, what, why, intended: false, isPassing }
   })
@@ -345,8 +345,8 @@ const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
   lost: ['is lost', 'are lost'],
   left: ['has stopped', 'have stopped'],
   'new disk': ['has lost its disk', 'have lost their disks'],
-  damaged: ['has damaged copies', 'have damaged copies'],
-  behind: ['is behind with its copies', 'are behind with their copies'],
+  damaged: ['has damaged replicas', 'have damaged replicas'],
+  behind: ['has lagging replicas', 'have lagging replicas'],
 }
 
 function whyTooFew(
@@ -401,13 +401,13 @@ function whyTooFew(
         : ''
     return said(`Start ${listed(away)} again, or add ${another}${fewer}`)
   }
-  if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)
+  if (away.length > 0 && !log.isRenewed) return said(`If this persists, start ${listed(away)} again`)
   if (isShort && !(awaitsSecond && isCopied))
-    return said(`Add ${another}`, 'fewer than three peers can keep copies')
+    return said(`Add ${another}`, 'fewer than three peers can keep replicas')
   if (apart.length > 0) return said('"mesh doctor" says why')
   if (having('damaged').length > 0) return said('"mesh status" there says more')
-  if (having('behind').length > 0) return said('If that lasts, run "mesh doctor" there')
-  return said('The mesh is making new copies', 'there are too few copies')
+  if (having('behind').length > 0) return said('If this persists, run "mesh doctor" there')
+  return said('The mesh is creating new replicas', 'there are too few replicas')
 }
 
 const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: RiskInputs): readonly string[] =>
@@ -457,7 +457,7 @@ function ofOwners({ registry, running }: RiskInputs): readonly RiskFinding[] {
       // A shard takes room once, however many actors it has.
       for (let left = takesRoom ? count : 1; left > 0; left--) {
         const owner = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
-        if (owner === undefined) return found('the other peers have no room for them. Add a peer that has')
+        if (owner === undefined) return found('the other peers have no room for them. Add a peer with enough resources')
         owner.occupancy.count(actor, { load: 1, room: 1 })
       }
       return []

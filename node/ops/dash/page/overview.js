@@ -32,13 +32,13 @@ export function Overview({ mesh }) {
     <${DeadLetters} letters=${letters} />
     <div class="cards">${members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} />`)}</div>
     <div class="columns">
-      <${Chart} title="Calls a second" times=${times} values=${calls} colour="#6d70f0" inWords=${rate} />
-      <${Chart} title="Average time in a method" times=${times} values=${ms} colour="#14a89a" inWords=${duration} />
-      <${Chart} title="Errors a second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
+      <${Chart} title="Calls per second" times=${times} values=${calls} colour="#6d70f0" inWords=${rate} />
+      <${Chart} title="Average method latency" times=${times} values=${ms} colour="#14a89a" inWords=${duration} />
+      <${Chart} title="Errors per second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
     </div>
     <${Archive} archive=${mesh.status.archive} />
     <${Methods} mesh=${mesh} />
-    <${ActorLines} title="Long work" actors=${workingActors(mesh)} />`
+    <${ActorLines} title="Long-running work" actors=${workingActors(mesh)} />`
 }
 
 /** All that is wrong, the worst first, and then how safe the copies are. Only the last one can be good. */
@@ -68,8 +68,8 @@ function findingsOf(mesh, copies) {
 function safetyOf({ risks, development }, copies) {
   if (development) return ['good', 'The dev server is running']
   if (risks.some(({ intended }) => !intended)) return ['warn', 'The mesh cannot spare another peer']
-  if (risks.length > 0) return ['active', 'The mesh runs with few copies']
-  if (copies.some(({ tone }) => tone !== 'good')) return ['warn', 'Some copies are missing']
+  if (risks.length > 0) return ['active', 'The mesh runs with few replicas']
+  if (copies.some(({ tone }) => tone !== 'good')) return ['warn', 'Some replicas are missing']
   return ['good', 'The mesh survives the loss of any peer']
 }
 
@@ -99,9 +99,9 @@ function Verdict({ mesh, showsLetters }) {
     </div>
     <div class="shares" hidden=${development || tone === 'bad' || others.length > 0}>${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
     <div class="row">
-      ${!development && copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'copy', 'copies')}</span>`)}
+      ${!development && copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'replica')}</span>`)}
       ${others.map(([tone, text]) => badge(tone, text))}
-      ${mesh.status.rollOut && badge('active', `roll-out: ${mesh.status.rollOut}`)}
+      ${mesh.status.rollOut && badge('active', `rollout: ${mesh.status.rollOut}`)}
     </div>
     ${warnings.map((text) => html`<p key=${text} class="warning"><${Linked} text=${text} mesh=${mesh} /></p>`)}
     ${notes.map(({ text }) => html`<p key=${text} class="soft">${sentence(text)}</p>`)}
@@ -118,7 +118,7 @@ function Archive({ archive }) {
   return html`<section>
     <div class="row spread"><h2>Archive</h2><span class="soft">${address}</span></div>
     <table>
-      <thead><tr><th>Newest moment</th><th>Oldest moment</th><th class="number">Size</th><th class="number">Gaps</th></tr></thead>
+      <thead><tr><th>Newest restore point</th><th>Oldest restore point</th><th class="number">Size</th><th class="number">Gaps</th></tr></thead>
       <tbody>
         <tr>
           <td>${newest === undefined ? none : html`${time(newest)} <span class="soft">${age()} ago</span>`}</td>
