@@ -39,8 +39,10 @@ To restore only some actors of a running mesh, use "mesh actors restore".`,
         'the restore point, such as 2026-03-01T14:30:00Z, or 15m for 15 minutes ago (default: the newest)',
         (text) => parseTime(text, '--at'),
       )
-      .option('--timeline <n>', 'the timeline to restore, to get the last changes of a mesh that was taken over', (text) =>
-        parseCount(text, '--timeline', 1, 1_000_000),
+      .option(
+        '--timeline <n>',
+        'the timeline to restore, to get the last changes of a mesh that was taken over',
+        (text) => parseCount(text, '--timeline', 1, 1_000_000),
       )
       .option(
         '--take-over',

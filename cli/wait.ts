@@ -60,7 +60,12 @@ It also waits for a node that is not running yet. Exits 10 on timeout, and says 
   options: (command) => {
     command
       .requiredOption('--for <conditions>', 'for example members=5,head,replicas-ok', parseConditions)
-      .option('--timeout <time>', 'how long to wait', (text: string) => parseDuration(text, '--timeout'), 30_000)
+      .option(
+        '--timeout <time>',
+        'how long to wait',
+        (text: string) => parseDuration(text, '--timeout'),
+        30_000,
+      )
   },
   async run(run) {
     const { for: conditions, timeout, json } = run.options<Options>()

@@ -132,7 +132,8 @@ export class Founding {
     const { env } = this.#parts
     if (this.#turn === 'preparing') return ''
     const other = this.#otherChosen()
-    if (other) return `${other} was chosen to bootstrap the mesh, and is reading the archive first. Its log says more`
+    if (other)
+      return `${other} was chosen to bootstrap the mesh, and is reading the archive first. Its log says more`
     const votes = [this.#vote, ...this.#voters().values()]
     const away = votes.find(({ for: chosen }) => chosen && !env.reaches(chosen.peer))?.for
     if (away)

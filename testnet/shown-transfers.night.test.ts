@@ -43,7 +43,9 @@ test('explain follows a transfer whose host is an attached process, and then the
   expect(after.transfer).toBeUndefined()
   expect(after.answers).toBe(true)
   expect(after.sentences.join()).toContain(`peer-${slower} still lacks`)
-  await expect.poll(async () => (await explain(name)).sentences.join(), PATIENCE).toContain('It has complete replicas')
+  await expect
+    .poll(async () => (await explain(name)).sentences.join(), PATIENCE)
+    .toContain('It has complete replicas')
 })
 
 test.skipIf(CHROMIUM === undefined)(

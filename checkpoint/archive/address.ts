@@ -61,7 +61,9 @@ function placeOf({ url, credentials }: ArchiveAddress): BucketPlace | string {
 }
 
 function pathOf(url: string): string {
-  const bad = badAddress('is not the URL of a directory on this machine. Write file:///path, or only the path')
+  const bad = badAddress(
+    'is not the URL of a directory on this machine. Write file:///path, or only the path',
+  )
   if (/[?#]/.test(url)) throw bad
   try {
     return fileURLToPath(url)

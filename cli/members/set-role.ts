@@ -19,7 +19,9 @@ export const setRoleCommand: CommandSpec = {
     const { peer, missingVotes } = outcome
     run.print(outcome, () =>
       missingVotes > 0
-        ? wrap(`${peer.name} is not an admin yet. Run the same command on ${count(missingVotes, 'more host')}.`)
+        ? wrap(
+            `${peer.name} is not an admin yet. Run the same command on ${count(missingVotes, 'more host')}.`,
+          )
         : wrap(`${peer.name} has the role ${role}.`) + rotationText(outcome, dataDir),
     )
     return undefined

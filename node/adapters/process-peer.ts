@@ -142,7 +142,10 @@ export async function runningMesh<Definition extends MeshDefinition>(
 
 function checked(app: MeshDefinition): App {
   if (definitionOf(app) !== undefined) return app as App
-  throw new MeshError('BAD_INPUT', 'this is not an app: give the result of defineMesh({ actors: { Counter } })')
+  throw new MeshError(
+    'BAD_INPUT',
+    'this is not an app: give the result of defineMesh({ actors: { Counter } })',
+  )
 }
 
 type OpenPeer = (options: NodeOptions) => Promise<Pick<StartedMesh, 'meet'> & { readonly peer: AppPeer }>

@@ -25,6 +25,12 @@ test('every bug names a directed test, because any change gives a seed another r
   expect(MUTANTS.filter(({ tests }) => !tests.some(isDirected)).map(({ name }) => name)).toEqual([])
 })
 
+test('the guarantee that a bug breaks is in the documents', () => {
+  const promises = read('docs/guarantees.md')
+  const unknown = MUTANTS.filter(({ guarantee = '' }) => !promises.includes(`- **${guarantee}`))
+  expect(unknown.map(({ name }) => name)).toEqual([])
+})
+
 test('each bug has a name of its own', () => {
   expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length)
 })

@@ -66,7 +66,8 @@ const oneDisk =
     if (away.size > 0) return 'another fault is under way'
     const seen = answering(views)
     const isMending = seen.some((view) => view.seen.status.warnings.some((text) => text.includes('damaged')))
-    if (seen.length < net.peers.length || isMending || !isWholeNow(views)) return 'replicas are being restored'
+    if (seen.length < net.peers.length || isMending || !isWholeNow(views))
+      return 'replicas are being restored'
     const suspect = seen.find((view) => view.number === harmed && view.seen.status.uptimeMs < SCRUBBED_MS)
     const peer = suspect?.number ?? at(seen, draws[0]!)!.number
     return { ...attack(peer, draws), peers: [peer] }

@@ -77,9 +77,7 @@ export abstract class TestnetLinks {
   abstract reset(a: number, b: number): void
   /** Gives a peer another address while it runs, as a laptop has in another network; only with `links: 'packets'`. */
   renumber(_peer: number): void {
-    throw new Error(
-      "peers have addresses of their own only with `links: 'packets'` (docs/guide/testing.md)",
-    )
+    throw new Error("peers have addresses of their own only with `links: 'packets'` (docs/guide/testing.md)")
   }
   /** The options with which a peer must start to use these links. */
   abstract options(peer: number): Pick<PeerOptions, 'listen' | 'announce' | 'routes'>

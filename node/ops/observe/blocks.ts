@@ -11,8 +11,7 @@ const IN_ACTOR =
   "Give its class the option isolation: 'worker', or split the work with awaits of setImmediate"
 const IN_APP = 'Move long work to a worker thread, or split it with awaits of setImmediate'
 const IN_EITHER = `If it is the method, give its class the option isolation: 'worker'. Otherwise: ${IN_APP}`
-const IN_MESH =
-  'Check that the machine has free memory and CPU time. If it has, please report this as a bug'
+const IN_MESH = 'Check that the machine has free memory and CPU time. If it has, please report this as a bug'
 const OUTSIDE = 'code outside actors (the app, a garbage collection, or a pause of the whole process)'
 
 export class LoopBlockWarnings {

@@ -138,7 +138,9 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
       if (entry.owner === null)
         return no(
           `${key} answers no calls, because it has no owner: ${ended(cause || 'it gets one in a moment')}`,
-          cause ? 'Start a peer that has what is missing. The actor then gets an owner automatically.' : undefined,
+          cause
+            ? 'Start a peer that has what is missing. The actor then gets an owner automatically.'
+            : undefined,
         )
       if (notice?.status === 'unfit')
         return no(
@@ -325,7 +327,10 @@ function copies(
       ? ''
       : ` ${some(away)} ${away.length === 1 ? 'has one, but is' : 'have one, but are'} lost.`
   if (here.length >= replicasWanted)
-    return [`${lagging.length === 0 ? 'It has complete replicas' : 'It has replicas'} on ${some(here)}.`, ...catchUp]
+    return [
+      `${lagging.length === 0 ? 'It has complete replicas' : 'It has replicas'} on ${some(here)}.`,
+      ...catchUp,
+    ]
   const have =
     here.length === 0 ? 'None of its replicas is available' : `It has complete replicas only on ${some(here)}`
   const why =
@@ -340,7 +345,9 @@ const moreReplicas = ({ status }: SeenActor, { canKeep, isLive }: ActorEvidence)
   canKeep < status.replicasWanted &&
   status.replicas.every(({ peerId }) => isLive(peerId)) &&
   status.status !== 'stopped'
-    ? [`Start ${count(status.replicasWanted - canKeep, 'more peer')}, so that the mesh survives the loss of one.`]
+    ? [
+        `Start ${count(status.replicasWanted - canKeep, 'more peer')}, so that the mesh survives the loss of one.`,
+      ]
     : []
 
 /** What happened to it. */

@@ -74,7 +74,12 @@ export function classWarnings({ trials, replicas }: Queries, peerName: string): 
 
 const failing = (isBroad: boolean, key: string, text: string, things: string): Warning =>
   isBroad
-    ? { key: `many ${key}`, code: 'RELEASE_FAILS', text, over: `the ${things} no longer fail in large numbers` }
+    ? {
+        key: `many ${key}`,
+        code: 'RELEASE_FAILS',
+        text,
+        over: `the ${things} no longer fail in large numbers`,
+      }
     : {
         key,
         code: 'UNFIT_STATES',

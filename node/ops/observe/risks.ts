@@ -244,7 +244,9 @@ function inSentences(findings: readonly RiskFinding[], { nameOf }: RiskInputs): 
     const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
     const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
     const { zone, intended } = alike[0]!
-    const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could destroy the last replica of' : 'would stop'
+    const harm = alike.some(({ mayLoseData }) => mayLoseData)
+      ? 'could destroy the last replica of'
+      : 'would stop'
     const what = alike.flatMap((finding) => finding.what)
     return {
       peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
@@ -457,7 +459,8 @@ function ofOwners({ registry, running }: RiskInputs): readonly RiskFinding[] {
       // A shard takes room once, however many actors it has.
       for (let left = takesRoom ? count : 1; left > 0; left--) {
         const owner = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
-        if (owner === undefined) return found('the other peers have no room for them. Add a peer with enough resources')
+        if (owner === undefined)
+          return found('the other peers have no room for them. Add a peer with enough resources')
         owner.occupancy.count(actor, { load: 1, room: 1 })
       }
       return []

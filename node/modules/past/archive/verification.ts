@@ -89,10 +89,7 @@ class Verification {
       if (span.to)
         newest = await this.noting(reader.momentIn(span, span.to.stamp)).catch((error: unknown) => {
           if (!(error instanceof Unrestorable || error instanceof MomentGone)) throw error
-          this.problems.set(
-            `${store.path}manifests/`,
-            `has an unusable restore point: ${error.message}`,
-          )
+          this.problems.set(`${store.path}manifests/`, `has an unusable restore point: ${error.message}`)
           return undefined
         })
     // Read the catalog again: a log that the mesh has let expire meanwhile is no problem.
