@@ -17,9 +17,12 @@ import type { Services } from './services.ts'
 import type { ActorName, PeerRef } from './status.ts'
 import type { TakingTx, TransactionOptions, TransactionWork } from './transactions.ts'
 
-/** Time-outs and limits of the protocol (docs/reference/options-and-errors.md). Omitted ones keep their defaults. */
+/** Each setting can be left out, also within a group such as `membership`. */
+type Overrides<Settings> = { readonly [Name in keyof Settings]?: Partial<Settings[Name]> }
+
+/** Timeouts and limits of the protocol (docs/reference/options-and-errors.md). Omitted ones keep their defaults. */
 export interface NodeSettings
-  extends Partial<
+  extends Overrides<
     Pick<
       MeshSettings,
       | 'maxCopies'
@@ -40,7 +43,7 @@ export interface NodeSettings
   > {}
 
 /** @internal Our own tests change the other settings too. */
-export interface NodeSettings extends Partial<MeshSettings> {}
+export interface NodeSettings extends Overrides<MeshSettings> {}
 
 /** Options of `createNode`. */
 export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
