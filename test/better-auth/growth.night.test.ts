@@ -1,5 +1,6 @@
 // More records than one transaction of the mesh can call, and requests that make up their keys.
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { type BetterAuthOptions, betterAuth } from 'better-auth'
 import { deviceAuthorization } from 'better-auth/plugins'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -312,10 +313,11 @@ test.each([true, false])(
 test('[auth-no-orphans] children that keep coming do not hold up a deletion, unless they restrict it', async () => {
   const { mesh, adapter, add, ada } = await start()
   const [tokenId] = await add(1, 'token', () => ({ userId: ada.id }))
+  const asAnotherRequest = AsyncLocalStorage.snapshot()
   const deleteBeside = (model: string) =>
     adapter.transaction(async (inside) => {
       await inside.delete({ model: 'user', where: byId(ada.id) })
-      await adapter.create({ model, data: { tokenId } })
+      await asAnotherRequest(() => adapter.create({ model, data: { tokenId } }))
     })
   await expect(deleteBeside('hold')).rejects.toThrow('still refers to this token')
   await adapter.deleteMany({ model: 'hold', where: [] })
