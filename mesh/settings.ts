@@ -14,7 +14,7 @@ export interface MeshSettings {
   readonly membership: MembershipSettings
   /**
    * A silent peer keeps its shards for this long if its port is open: it computes, collects garbage, or is frozen. Well
-   * below the default time limit of calls, so that they outlast a process that never wakes. 0: no extra time.
+   * below the default timeout of calls, so that they outlast a process that never wakes. 0: no extra time.
    * The head's value decides, so give all peers the same.
    */
   readonly busyTimeoutMs: number
@@ -87,7 +87,7 @@ export interface MeshSettings {
   readonly leaveTimeoutMs: number
   /**
    * If one sync takes this long, the disk counts as failed, and its peer stops. Far more than a slow disk needs, and
-   * short enough that calls with the default time limit survive it.
+   * short enough that calls with the default timeout survive it.
    */
   readonly diskTimeoutMs: number
 }

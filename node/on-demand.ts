@@ -33,7 +33,7 @@ export async function createNode<Actors extends ActorClasses>(
  * Makes the data directory `dataDir`, from an archive or a backup file. Then start a node with it. It must be empty or new,
  * or have only what a refused start or an interrupted restore has left.
  * It is the first peer of a new mesh with a new secret, or that of the refused start, to which you can invite others.
- * Rejects with BAD_INPUT if something that the moment needs is damaged or missing,
+ * Rejects with BAD_INPUT if something that the restore point needs is damaged or missing,
  * with MESH_UNAVAILABLE if the bucket is away, and with DATA_DIR_IN_USE if the directory is not empty.
  * Nothing is changed then. What was written with a key needs `{ url, key }`, also a file. With a key, nothing else is taken.
  */

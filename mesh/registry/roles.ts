@@ -2,7 +2,7 @@
 // a web server calls and keeps no copies, and a storage server keeps copies and must not call.
 
 export const ROLES = ['call', 'keep', 'host', 'admin'] as const
-/** What a member may do: only use actors; only keep copies; do both, and run and manage actors; or also decide who belongs. */
+/** What a member may do: only use actors; only keep replicas; do both, and run and manage actors; or also decide who belongs. */
 export type Role = 'call' | 'keep' | 'host' | 'admin'
 
 export type Roles = readonly Role[]

@@ -23,7 +23,7 @@ export interface ActorQuery {
 
 /** A part of a list of actors. */
 export interface ActorPage {
-  /** In the order of the texts `type/name`, as `<` compares them. */
+  /** In the order of the strings `type/name`, as `<` compares them. */
   readonly actors: readonly ActorStatus[]
   /** Give it as `after` to get the next page. Undefined on the last one. */
   readonly next: string | undefined

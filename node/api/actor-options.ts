@@ -92,7 +92,7 @@ export interface ActorOptions {
    * planned stops and moves do not. Five seconds without a failure reset the count. Default -1: no limit.
    */
   readonly maxRestarts?: number
-  /** Retries of one call after its host was lost. The call takes effect once anyway. Default -1: until the time-out. */
+  /** Retries of one call after its host was lost. The call takes effect once anyway. Default -1: until the timeout. */
   readonly maxRetries?: number
   /** How many peers keep replicas of the actor, and which ones may. Default 3. */
   readonly replicas?:

@@ -212,7 +212,7 @@ export interface Admin {
      */
     takeOver(): Promise<void>
     /**
-     * Sets how many days the archive keeps; fractions are allowed. Older moments are deleted for good. Rejects with BAD_INPUT while
+     * Sets how many days the archive keeps; fractions are allowed. Older restore points are deleted for good. Rejects with BAD_INPUT while
      * a running peer has a higher `retentionDays`, and with MESH_UNAVAILABLE if the archive cannot be written. Needs the role `host`.
      */
     setRetention(days: number): Promise<void>
@@ -276,7 +276,7 @@ export interface NodeStatus {
   readonly relayedLinks: readonly RelayedLink[]
   /** A sentence for each live peer whose replicas are behind or damaged; empty if all is well. */
   readonly unsoundCopies: readonly string[]
-  /** The progress of the peers that are fetching their copies; left out if none is. */
+  /** The progress of the peers that are fetching their replicas; left out if none is. */
   readonly copying?: readonly CopyStatus[]
   /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
   readonly risks: readonly Risk[]
@@ -383,7 +383,7 @@ export interface MemberStatus {
   readonly processes?: readonly ProcessStatus[]
   readonly host: boolean
   readonly keep: boolean
-  /** It has joined without saying whether it keeps copies, so it keeps none. See the option `keep`. */
+  /** It has joined without saying whether it keeps replicas, so it keeps none. See the option `keep`. */
   readonly visitor?: true
   /** For how many milliseconds it has had this liveness; 0 if that is unknown. */
   readonly sinceMs: number
@@ -437,12 +437,12 @@ export interface RestoreOutcome {
   /** ID of the new mesh's first peer. */
   readonly peerId: string
   readonly meshId: string
-  /** The moment that it has, in wall-clock milliseconds: every call that was answered before, and none that began later. */
+  /** Its restore point, in wall-clock milliseconds: every call that was answered before, and none that began later. */
   readonly at: number
   readonly actors: number
-  /** Set if the archive has no moment at the wanted time, so that this one is earlier. */
+  /** Set if the archive has no restore point at the wanted time, so that this one is earlier. */
   readonly gap?: ArchiveGap
-  /** Set if the moment is not whole, because some journals were out of reach at its time. */
+  /** Set if the restore point is incomplete, because some journals were out of reach at its time. */
   readonly lacks?: readonly Lack[]
 }
 
@@ -454,7 +454,7 @@ export interface VerifyOptions {
 
 /** Options of `restoreMesh`. */
 export interface RestoreOptions extends VerifyOptions {
-  /** Restores the newest moment up to this time. A number is in milliseconds, like `Date.now()`. Default: the newest of all. */
+  /** Restores the newest restore point up to this time. A number is in milliseconds, like `Date.now()`. Default: the newest of all. */
   readonly at?: Date | number | undefined
   /** The number of a timeline. Only needed if two meshes have written to the address at the same time. */
   readonly timeline?: number | undefined

@@ -24,14 +24,14 @@ export interface ArchiveOptions extends ArchiveAddress {
    */
   readonly retentionDays?: number
   /**
-   * A peer that would found a mesh, although the archive has one, waits until that mesh has stopped, restores its newest
-   * moment and takes the archive over. Unless that stop was orderly, the mesh is then paused. Default false: it rejects with
+   * A peer that would bootstrap a mesh, although the archive has one, waits until that mesh has stopped, restores its newest
+   * restore point and takes the archive over. Unless that stop was orderly, the mesh is then paused. Default false: it rejects with
    * DATA_DIR_EMPTY. Never give it to a copy with the address of its origin.
    */
   readonly restore?: boolean
 }
 
-/** A time from which no moment can be restored. Both ends can. Wall-clock milliseconds. */
+/** A period without restore points. Both of its ends can be restored. Wall-clock milliseconds. */
 export interface ArchiveGap {
   readonly from: number
   readonly to: number
@@ -44,7 +44,7 @@ export interface ArchiveGap {
  */
 export interface Lack {
   readonly type: string
-  /** The last moment of the archive that has all of the type, in wall-clock milliseconds. Undefined if there is none. */
+  /** The last restore point of the archive that has all of the type, in wall-clock milliseconds. Undefined if there is none. */
   readonly wholeAt?: number | undefined
 }
 
@@ -56,7 +56,7 @@ export function lacksText(lacks: readonly Lack[]): string {
   return `changes of ${named.join(', ')}, whose journals were out of reach. Those actors may be older or missing, a transaction with them half there, and their sends lost or repeated`
 }
 
-/** Which moments an archive has. Times are wall-clock milliseconds. */
+/** Which restore points an archive has. Times are wall-clock milliseconds. */
 export interface ArchiveReach {
   /** Undefined until the first upload is complete. */
   readonly oldest?: number | undefined
@@ -80,11 +80,11 @@ export interface ArchiveStatus extends ArchiveReach {
   readonly manifest?: number | undefined
   /** While the first upload runs: the share of the blocks that it has sent, from 0 to 1. */
   readonly firstUpload?: number | undefined
-  /** How long it keeps its moments. Undefined until it has a manifest. */
+  /** How long it keeps its restore points. Undefined until it has a manifest. */
   readonly retentionDays?: number | undefined
   /** Why objects that have expired are still there. The upload goes on. */
   readonly uncleaned?: string | undefined
-  /** What the newest moment lacks. Left out if that is whole. */
+  /** What the newest restore point lacks. Left out if that is complete. */
   readonly lacks?: readonly Lack[] | undefined
   /** Why the upload does not get on, and what to do. */
   readonly problem?: string | undefined
@@ -104,7 +104,7 @@ export interface VerifiedTimeline extends ArchiveReach {
   readonly timeline: number
   readonly meshId: string
   readonly objects: number
-  /** What its newest moment lacks. Left out if that is whole. */
+  /** What its newest restore point lacks. Left out if that is complete. */
   readonly lacks?: readonly Lack[]
 }
 

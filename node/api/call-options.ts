@@ -8,7 +8,7 @@ export interface CallOptions {
    * call, and while the call is queued behind one. For a send, it limits only the time until that is stored.
    */
   readonly timeoutMs?: number
-  /** Retries after a lost host. The call keeps its ID, so it takes effect once. Default -1: until the time-out. */
+  /** Retries after a lost host. The call keeps its ID, so it takes effect once. Default -1: until the timeout. */
   readonly maxRetries?: number
   /**
    * Aborting it rejects the call at once with `CALL_CANCELLED`. If the call still waits for its turn, it never runs. If

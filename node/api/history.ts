@@ -37,7 +37,7 @@ export interface HistoryRecord {
   /** Time by the clock of the host that wrote it, in milliseconds. */
   readonly at: number | undefined
   readonly kind: HistoryKind
-  /** The method. For a restore it is `record <n>`, `import`, or `backup` for any earlier moment. */
+  /** The method. For a restore it is `record <n>`, `import`, or `backup` for any earlier restore point. */
   readonly method: string | undefined
   /** The peer ID or `<type>/<name>` of the caller, if there was one and it is known. */
   readonly caller: string | undefined

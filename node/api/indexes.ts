@@ -3,7 +3,7 @@
 import type { CallOptions } from './call-options.ts'
 import type { Watch } from './watch.ts'
 
-/** Parts of different types sort in this order. Texts sort as `<` compares them. NaN and invalid dates have no order. */
+/** Parts of different types sort in this order. Strings sort as `<` compares them. NaN and invalid dates have no order. */
 export type KeyPart = null | boolean | number | Date | string
 
 /** One part, or several that are compared from the left. At most 1,000 characters. */
@@ -68,7 +68,7 @@ export function index<const Key extends IndexKey, Value = undefined, State = Unn
  * A call that would make a second one fails with `TAKEN`, and changes nothing.
  *
  * `of` returns a key, entries as for {@link index}, or `false`. A key with an empty part takes nothing and has no row. Empty
- * are undefined, null and the empty text. The parts 0 and `false` are values like any other.
+ * are undefined, null and the empty string. The parts 0 and `false` are values like any other.
  */
 export function unique<const Key extends UniqueKey, Value = undefined, State = Unnamed>(
   of: (

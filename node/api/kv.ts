@@ -34,7 +34,7 @@ export interface KvWatchOptions {
 }
 
 /**
- * A small replicated key-value store that all peers share. Keys are texts of 1 to 512 bytes. Values can be anything
+ * A small replicated key-value store that all peers share. Keys are strings of 1 to 512 bytes. Values can be anything
  * that a state can contain, up to 1 MiB encoded. The store consists of 16 actors, each with a part of the keys: up to
  * 16 MiB and 10,000 keys. Operations on one key are linearizable, durable on a majority of three replicas, and take
  * effect once. Methods reject with BAD_INPUT, TOO_LARGE, UNSERIALISABLE_STATE or KV_FULL, or like calls of actors.

@@ -1,4 +1,4 @@
-/** Writes one entry of the log: a text, with or without fields before it. An error is in the field `err` or `error`. */
+/** Writes one entry of the log: a string, with or without fields before it. An error is in the field `err` or `error`. */
 export interface LogMethod {
   (fields: object, text: string): void
   (text: string): void

@@ -40,7 +40,7 @@ export interface MeasuredPeer {
   readonly eventLoop: { readonly p50Ms: number; readonly p99Ms: number; readonly maxMs: number }
   /** The work that no call waits for. */
   readonly background: BackgroundMetrics
-  /** Processor cores that the process used in the last seconds. */
+  /** CPU cores that the process used in the last seconds. */
   readonly processor: number
   /** Bytes. */
   readonly memory: { readonly rss: number; readonly heapUsed: number }
@@ -127,7 +127,7 @@ export type BackgroundWork =
 
 /** The background work of one peer. */
 export interface BackgroundMetrics {
-  /** The budget that each kind has used since the peer's start, in estimated milliseconds of processor time. */
+  /** The budget that each kind has used since the peer's start, in estimated milliseconds of CPU time. */
   readonly spentMs: Readonly<Record<BackgroundWork, number>>
   /** The size of the journals that wait for it. The work takes more time from calls as this grows. */
   readonly backlogBytes: Readonly<Record<'compaction' | 'inventory', number>>

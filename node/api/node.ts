@@ -58,7 +58,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    */
   readonly moved?: boolean
   /**
-   * Backs the mesh up continuously, so that any moment of the last week can be restored (docs/operating/backup.md). A text is
+   * Backs the mesh up continuously, so that any point in the last week can be restored (docs/operating/backup.md). A string is
    * the `url`: a directory, or `s3://bucket/prefix`. Give it to every peer that runs actors. Default: none.
    */
   readonly archive?: string | ArchiveOptions
@@ -91,11 +91,11 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
   readonly transports?: readonly ((components: never) => object)[]
   /**
    * Addresses of peers of the mesh. This peer tries them, and looks up their names again, as long as a peer is missing.
-   * A peer with this option founds no mesh, unless it has `expect`. One that finds itself at one of them is a server: see `keep`.
+   * A peer with this option bootstraps no mesh, unless it has `expect`. One that finds itself at one of them is a server: see `keep`.
    */
   readonly join?: readonly string[]
   /**
-   * For identical machines, which all have the same `secret` and `join`: once this many are there, they found one mesh.
+   * For identical machines, which all have the same `secret` and `join`: once this many are there, they form a cluster.
    * They do so only if every address behind `join` answers, and none leads to a mesh. Later peers simply join. Usually 3.
    */
   readonly expect?: number
@@ -129,7 +129,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    */
   readonly host?: boolean
   /**
-   * Keep copies, and count for the quorum. Say `true` for a server that joins, and never for a script.
+   * Keep replicas, and count for the quorum. Say `true` for a server that joins, and never for a script.
    * Default true for the founder, for a peer whose own address is in `join` or whose role is `keep`, and for a directory that
    * was one of these or had `true` before. Any other peer without this option is a visitor: it only calls, and can end at any time.
    */
@@ -346,7 +346,7 @@ export interface MeshNode {
   /**
    * Deletes an actor with its state, once its running calls have ended. The next call makes a new actor. So does one that
    * was waiting. Rejects like a call, and with NOT_FOUND if it does not exist. It waits for the actor's undelivered sends,
-   * and goes on after a time-out.
+   * and goes on after a timeout.
    */
   deleteActor(type: ActorClass | string, name: string, options?: DeleteOptions): Promise<void>
   /** For operators: the status, members, backups, dead letters, and all else that the command `mesh` does. */

@@ -4,7 +4,7 @@ import type { ArchiveAddress } from './archive.ts'
 
 /** Without `name`, `prefix` or a bound, it means all actors of the type. Names are compared like JavaScript's strings. */
 export interface RestoreActorsOptions {
-  /** A Date, or wall-clock milliseconds. With a `source` it may be left out, and is then the newest moment of that. */
+  /** A Date, or wall-clock milliseconds. With a `source` it may be left out, and is then the newest restore point of that. */
   readonly at?: Date | number | undefined
   /** In place of `at`: the number of a record in the `admin.actors.history` of the actor `name`. Unlike a time, it tells apart changes of one millisecond. */
   readonly record?: number | undefined
@@ -54,7 +54,7 @@ export interface SendBetween {
   readonly method: string
 }
 
-/** A top-level field that the restore changes. The values are shortened texts for people. */
+/** A top-level field that the restore changes. The values are shortened strings for people. */
 export interface RestoredField {
   readonly name: string
   readonly field: string
@@ -64,7 +64,7 @@ export interface RestoredField {
 
 /** What `admin.actors.restore` has done, or would do. The lists have the names of actors. Times are wall-clock milliseconds. */
 export interface RestoredActors {
-  /** The moment that it has got: the wanted time, the last one before it that the source has, or the time of the record. */
+  /** The restore point that was used: the wanted time, the last one before it that the source has, or the time of the record. */
   readonly at: number
   /** The moment just before its first change. A restore to this one undoes it. */
   readonly undoAt: number

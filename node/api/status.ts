@@ -28,11 +28,11 @@ export interface ActorStatus {
   readonly restarts: number
   /** Why it is waiting, or why some of its work is. */
   readonly cause?: string
-  /** Its state cannot be converted. That stops no other actor, and no roll-out. */
+  /** Its state cannot be converted. That stops no other actor, and no rollout. */
   readonly unfit?: true
   /**
-   * Peers with a complete copy; fewer for a moment after a change of host or replicas. If its shard has older journals,
-   * which have replicas of their own: those of the part with the fewest live copies.
+   * Peers with a complete replica; fewer for a moment after a change of host or replicas. If its shard has older journals,
+   * which have replicas of their own: those of the part with the fewest live replicas.
    */
   readonly replicas: readonly PeerRef[]
   /** How many replicas there should be: its option `replicas`. */
@@ -53,7 +53,7 @@ export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'uns
   readonly name?: string
 }
 
-/** A peer that is fetching its copies of sleeping actors, for example because it replaces a lost machine. */
+/** A peer that is fetching its replicas of sleeping actors, for example because it replaces a lost machine. */
 export interface CopyStatus {
   readonly peer: PeerRef
   /** Bytes of the cold segments that it has. A segment counts when it is complete. */

@@ -145,7 +145,7 @@ export interface Step {
   readonly key: string
   /** Counts from 1. */
   readonly attempt: number
-  /** Aborted at a cancellation, at the time limit, and when the actor leaves this peer. */
+  /** Aborted at a cancellation, at the timeout, and when the actor leaves this peer. */
   readonly signal: AbortSignal
   /**
    * Runs a synchronous function at once, which changes `this.state` and nothing else: for progress or tokens.

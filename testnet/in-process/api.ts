@@ -41,7 +41,7 @@ export interface TestMeshOptions extends Pick<TestMeshPeerOptions, 'gateway' | '
  */
 export interface TestMesh extends AsyncDisposable {
   /**
-   * The test's own node, for code that takes a `MeshNode`. It runs no actors and keeps no copies, so no fault ends it or
+   * The test's own node, for code that takes a `MeshNode`. It runs no actors and keeps no replicas, so no fault ends it or
    * its references. Its methods for invites, secrets, backups, metrics and accepted losses reject with BAD_INPUT.
    */
   readonly node: MeshNode
@@ -65,7 +65,7 @@ export interface TestMesh extends AsyncDisposable {
   ): () => void
 
   /**
-   * Lets time pass: milliseconds, or a text such as `'90s'`, `'2 hours'` or `'30 days'`, up to 100 years. Alarms run in
+   * Lets time pass: milliseconds, or a string such as `'90s'`, `'2 hours'` or `'30 days'`, up to 100 years. Alarms run in
    * order, each at its time. Resolves when they have ended, with all calls and sends that they made. These get a second
    * of the mesh's own time, and ten seconds with the real waits of methods, or `patienceMs` if that is longer. If actors
    * still run then, the log says so.

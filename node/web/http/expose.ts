@@ -59,8 +59,8 @@ export interface ExposeOptions<User, Methods, Method extends string, Messages = 
   /** The methods that clients may call, each with a Standard Schema for each argument. Reads can be watched. */
   readonly methods: Methods
   /**
-   * Lets clients connect, with a Standard Schema for their messages. The texts of a raw WebSocket are JSON, in both directions.
-   * For another protocol write `{ raw: schema }`: then texts and Uint8Arrays pass as they are, and the actor may send nothing else.
+   * Lets clients connect, with a Standard Schema for their messages. The text frames of a raw WebSocket are JSON, in both directions.
+   * For another protocol write `{ raw: schema }`: then strings and Uint8Arrays pass as they are, and the actor may send nothing else.
    */
   readonly connect?: Messages
 }

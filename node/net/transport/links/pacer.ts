@@ -24,7 +24,7 @@ import { FrameQueue } from './frame-queue.ts'
 import { SendWindow } from './send-window.ts'
 import { Signal, writeSignal } from './signals.ts'
 
-/** The shortest time between two reports of one transfer. Several fit into the time-out of a ping. */
+/** The shortest time between two reports of one transfer. Several fit into the timeout of a ping. */
 const REPORT_MS = 50
 const NO_SIGNALS: readonly Uint8Array[] = []
 
