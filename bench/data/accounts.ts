@@ -24,6 +24,7 @@ class First extends Actor {
 class Second extends Actor {
   static readonly indexes = { email: unique((s: { email: string }) => s.email.toLowerCase(), { version: 1 }) }
   static readonly version = 1
+  static readonly migrateWork = { 0: 'unchanged' }
   static readonly migrate = ({ euros, ...rest }: First['state']) => ({ ...rest, cents: 100 * euros })
   override state = { email: '', about: '', cents: 0, logins: 0, token: randomUUID() }
   open(email: string, about: string, euros: number): void {

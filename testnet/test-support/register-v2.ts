@@ -8,6 +8,7 @@ interface Entries {
 
 export class Register extends Actor<Entries> {
   static readonly version = 1
+  static readonly migrateWork = { 0: 'unchanged' }
   static migrate({ tokens }: { tokens: string[] }): Entries {
     return { entries: tokens.map((token) => ({ token })) }
   }
