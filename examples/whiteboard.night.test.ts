@@ -54,7 +54,7 @@ test.skipIf(CHROMIUM === undefined)(
         const x = 40 + 70 * (drawn % 8)
         const y = 100 + 70 * Math.floor(drawn / 8)
         drawn++
-        await page.getByTestId('tools.rectangle').click()
+        await page.keyboard.press('r') // The button can be hidden in the toolbar's overflow menu.
         await page.mouse.move(x, y)
         await page.mouse.down()
         await page.mouse.move(x + 50, y + 50, { steps: 3 })
