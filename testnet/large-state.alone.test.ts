@@ -15,27 +15,22 @@ const MB = 2 ** 20
 const STATE_BYTES = Number(process.env['LARGE_STATE_MB'] ?? 32) * MB
 const BLOBS = STATE_BYTES / BLOB_BYTES
 
-/** Bytes in the write-ahead log of a store, which contains appended data, but none that the store later rewrites. */
-const walBytes = (directory: string): number =>
-  readdirSync(directory, { recursive: true, withFileTypes: true }).reduce(
-    (sum, entry) =>
-      sum +
-      (entry.name.endsWith('.log')
-        ? (statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.size ?? 0)
-        : 0),
-    0,
-  )
+/** Bytes in the files to which a store appends, without the tables that RocksDB rewrites. */
+const appendedBytes = (directory: string): number =>
+  readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .filter((path) => !/\.(sst|blob)$/.test(path))
+    .reduce((sum, path) => sum + (statSync(join(directory, path), { throwIfNoEntry: false })?.size ?? 0), 0)
 
 /**
  * Waits until this many bytes were written in one of the directories, or something else has happened. Unnecessary logs
  * are removed meanwhile.
  */
 async function growth(directories: readonly string[], bytes: number, isOver: () => boolean): Promise<void> {
-  const grown = directories.map((directory) => ({ directory, size: walBytes(directory), written: 0 }))
+  const grown = directories.map((directory) => ({ directory, size: appendedBytes(directory), written: 0 }))
   while (!isOver() && grown.every(({ written }) => written < bytes)) {
     await sleep(5)
     for (const each of grown) {
-      const now = walBytes(each.directory)
+      const now = appendedBytes(each.directory)
       each.written += Math.max(0, now - each.size)
       each.size = now
     }
