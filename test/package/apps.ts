@@ -320,7 +320,7 @@ const classOf = ({ Actor }) => ${PLAIN}
 const [Counter, Foreign] = [classOf(one), classOf(two)]
 await assert.rejects(two.createNode({ dataDir: './refused', actors: { Counter } }), /another copy of actor-mesh/)
 const host = await one.${START}
-const caller = await two.createNode({ dataDir: './' + process.pid, invite: await host.invite(), actors: { Counter: Foreign }, host: false, keep: false })
+const caller = await two.createNode({ dataDir: './' + process.pid, invite: await host.admin.members.invite(), actors: { Counter: Foreign }, host: false, keep: false })
 const error = await caller.call('Counter', 'visits', 'missing', []).catch((error) => error)
 assert.deepEqual([error.code, error instanceof two.MeshError, error instanceof one.MeshError], ['UNKNOWN_METHOD', true, false])
 console.log('count ' + (await caller.actor(Foreign, 'visits').increment()))`
