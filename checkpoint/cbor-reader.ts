@@ -312,7 +312,7 @@ function makeSparse(object: Record<string, unknown>): void {
 }
 
 const dateOf = (seconds: unknown): Date =>
-  typeof seconds === 'number' ? new Date(Math.round(seconds * 1000)) : refuse('a date is no number')
+  typeof seconds === 'number' ? new Date(Math.round(seconds * 1000)) : refuse('a date is not a number')
 
 const longOf = (digits: Uint8Array): bigint => BigInt(`0x0${Buffer.from(digits).toString('hex')}`)
 

@@ -206,7 +206,7 @@ function admit(
   { entry: offered, previous, stopped }: Command & { kind: 'admit' },
 ): CommandResult {
   const role = roleIn(table, offered.peer)
-  if (role === undefined) return reject('not-allowed', 'that peer is no member')
+  if (role === undefined) return reject('not-allowed', 'that peer is not a member')
   const entry = withinRole({ ...offered, canKeep: offered.canKeep && !isAttached(offered.peer) }, role) // [one-copy-per-machine]
   const known = table.peers.get(entry.peer)
   const foreign = reject(

@@ -99,12 +99,12 @@ export const ERRORS = catalogue({
     http: BUSY,
   },
   ARCHIVE_TAKEN_OVER: {
-    when: '[another mesh has taken over the archive](../operating/backup.md#a-mesh-that-was-taken-over), and the call is no read',
+    when: '[another mesh has taken over the archive](../operating/backup.md#a-mesh-that-was-taken-over), and the call is not a read',
     executed: 'no',
     http: AWAY,
   },
   DISK_FULL: {
-    when: '[a disk is full](../operating/production.md#a-full-disk), and the call is no read and no deletion',
+    when: '[a disk is full](../operating/production.md#a-full-disk), and the call is neither a read nor a deletion',
     executed: 'no',
     http: [507, 'DISK_FULL', 'There is no room for new data. You can still read and delete.'],
   },

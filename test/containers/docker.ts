@@ -61,7 +61,7 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   operator.start('caddy', 'caddy run')
   const site = new Site(operator, origin)
   await site.untilServed()
-  report('ok     three machines found a mesh')
+  report('ok     three machines form a cluster')
 
   await expectDashboard(first, first.start('dash', `cd my-app && ${COMPOSE.dash}`))
   await first.run('docker stop $(docker ps --quiet --filter label=com.docker.compose.oneoff=True)')
@@ -71,7 +71,7 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
     return inApp(first, COMPOSE.check)
   })
 
-  await site.planned('a roll-out of a new page and a new class', async () => {
+  await site.planned('a rollout of a new page and a new class', async () => {
     for (const server of servers) {
       checkOut(server, NEW)
       await up(server)

@@ -35,7 +35,7 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
   await rolledOut()
   const site = new Site(operator, `http://${await field('service web', '.spec.clusterIP')}`)
   await site.untilServed()
-  report('ok     three pods found a mesh')
+  report('ok     three pods form a cluster')
   const lastingPod = await podOn(first.name)
   const mesh = (args: string) => operator.run(`kubectl exec ${lastingPod} -- mesh ${args}`)
 
@@ -45,7 +45,7 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
 
   await expectReleaseCheck((image) => operator.run(KUBECTL.check.replace(NEW, image)))
 
-  await site.planned('a roll-out of a new page and a new class', async () => {
+  await site.planned('a rollout of a new page and a new class', async () => {
     await operator.run(KUBECTL.rollOut)
     await rolledOut()
   })

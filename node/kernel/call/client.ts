@@ -254,7 +254,7 @@ export class CallClient {
     const encoded = encodedWithin(target, method, args, this.#limits.maxBytes)
     const timeoutMs = timeoutOf(options)
     if (how === 'system')
-      refuseKey(options, `restoring or copying ${target.key} is no call of a method`, 'Do it without one')
+      refuseKey(options, `restoring or copying ${target.key} is not a call of a method`, 'Do it without one')
     const key = keyOf(options, method, encoded)
     const leftMs = bounds === undefined ? timeoutMs : bounds.deadline - this.#services.clock.now()
     const limitMs = options.timeoutMs === undefined ? Number.POSITIVE_INFINITY : timeoutMs

@@ -44,7 +44,8 @@ export class AppOutbox extends Actor {
   /** Throws TASK_QUEUE_FULL or BAD_INPUT. */
   post(given: AppSend): void {
     const send = tryRead(appSend, given)
-    if (send === undefined) throw new MeshError('BAD_INPUT', 'this is no send of an app', { executed: 'no' })
+    if (send === undefined)
+      throw new MeshError('BAD_INPUT', 'this is not a send of an app', { executed: 'no' })
     const { target, init, method, args, version, trace } = send
     // An outbox never runs in a worker, so the scope has the draft itself.
     const tasks = must(currentScope(), 'the scope of a call').changing('send') as TaskQueueDraft

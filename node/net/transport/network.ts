@@ -446,7 +446,7 @@ export class LibP2pNetwork implements Network {
 
   /** Ends links and handshakes with peers that do not belong any more. */
   cut(peers: readonly PeerId[]): void {
-    const end: StreamEnd = { kind: 'local', detail: 'the peer is no member' }
+    const end: StreamEnd = { kind: 'local', detail: 'the peer is not a member' }
     const isOutsider = (peer: PeerId): boolean => peers.includes(peer)
     this.#meeting.abortAll(end, isOutsider)
     for (const link of this.#links.all()) if (isOutsider(link.peer)) link.close(end)
@@ -574,7 +574,7 @@ export class LibP2pNetwork implements Network {
       this.#warnings.warn(
         'BAD_MESSAGE',
         from,
-        `peer ${from} published something that is no list of facts; it was dropped`,
+        `peer ${from} published something that is not a list of facts; it was dropped`,
       )
     else this.#notify((to) => to.gossip(peerId(from), facts))
   }

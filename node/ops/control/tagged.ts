@@ -81,7 +81,7 @@ export function fromTagged(json: unknown): unknown {
   if (read === undefined || members.length > 1)
     throw new MeshError(
       'BAD_INPUT',
-      `"${tag}" is no tag, or not alone in its object. For a key of that name, write "$${tag}"`,
+      `"${tag}" is not a tag, or not alone in its object. For a key of that name, write "$${tag}"`,
     )
   try {
     const value = read(content)
