@@ -168,3 +168,32 @@ test.for(['order', 'pay'] as const)(
     expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ code: 'AMBIGUOUS_RERUN' }])
   },
 )
+
+test.for([
+  ['without a key', {}],
+  ['with a key', { idempotencyKey: 'k' }],
+] as const)(
+  '[deletion-fails-entered-calls]: a call %s does not begin anew after a deletion has overtaken its retry',
+  async ([, options]) => {
+    const { mesh, desk, ledger } = await stage()
+    await desk.open()
+    world.isBroken = false
+    const reached = Promise.withResolvers<void>()
+    world.hold = () => {
+      reached.resolve()
+      return new Promise(() => {})
+    }
+    const call = () => desk.with(options).failAfterWrite()
+    const failure = call().catch((error: unknown) => error)
+    await reached.promise
+    await mesh.crash(mesh.peers[0]!)
+    const deletion = mesh.node.deleteActor(Desk, 'one', { force: true })
+    await mesh.restart(mesh.peers[0]!)
+    await deletion
+    world.hold = async () => {}
+    await mesh.advance('10s')
+    expect(await ledger.lines()).toEqual(['once'])
+    expect(await failure).toMatchObject({ code: 'AMBIGUOUS_RERUN', executed: 'unknown' })
+    if ('idempotencyKey' in options) await expect(call()).rejects.toThrow('when its actor was deleted')
+  },
+)

@@ -22,6 +22,7 @@ import { type Activity, activityOf, type RunDetails, runsOf } from './activity.t
 import { receiveAdminCall, runAdminCall } from './admin-calls.ts'
 import type { Branch } from './branch.ts'
 import { type Conversion, Converter } from './converter.ts'
+import { failEnteredCalls } from './entered-calls.ts'
 import { haltedByBug } from './health.ts'
 import { ASLEEP, type LifeEffect, type LifeEvent, type LifePhase, type LifeSituation, next } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
@@ -601,6 +602,7 @@ export class Activation {
       this.pending.report('')
     }
     signal.throwIfAborted()
+    failEnteredCalls(entry.key, log.existing, services.clock.wall())
     this.pending.hook = services.waits(entry.key)
     await deliverLastSends(entry, log.existing, services.taskQueue, this.pending.hook, signal)
     // Keep the dead letters of sends that failed to create the actor: they were never its data.

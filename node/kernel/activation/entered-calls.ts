@@ -18,7 +18,10 @@
 //   the caller may have turned into a dead letter, whose retry would then do the work again.
 // - [step-calls-finish] Later sends and calls from steps of the same caller wait for an unfinished call of a step, because they
 //   may be meant to undo it.
+// - [deletion-fails-entered-calls] A deletion stores an error for each half-done call, and the tombstone keeps that error. Otherwise
+//   a retry would begin anew at the next incarnation, which has no trail, and would repeat the call's writes to other actors.
 
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { SettledCall } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf, type SettledKey } from '../../../checkpoint/records/key-table.ts'
@@ -29,12 +32,12 @@ import type {
   CallWaiter,
   TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
-import { actorOfCaller } from '../../../mesh/ids.ts'
+import { type ActorKey, actorOfCaller } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { hashOf, seedAt, seedOf } from '../call/keys.ts'
 import type { RepeatRule } from '../call/repeat-rules.ts'
 import type { CallFrame, ErrorAnswer } from '../messages/frames.ts'
-import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
+import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import { causeOf, deadLetter, withdrawLetter } from '../task-queue/failed-work.ts'
 import { FINISH_MS, Finisher, type ResumeCall } from '../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
@@ -75,6 +78,19 @@ export const trailIsGone = ({ actor, method }: CallFrame): Error =>
     'AMBIGUOUS_RERUN',
     `${actor}.${method} was half done, but its actor no longer has that call. A repeat has finished it, or it has waited too long. Check its effects, because another retry begins anew, with the first arguments, and repeats its calls`,
   )
+
+/** Ends the half-done calls of a deleted actor, with one record for each [deletion-fails-entered-calls]. */
+export function failEnteredCalls(actor: ActorKey, log: ActorLog, wall: number): void {
+  for (const { id, n, progress, waiter, key, method } of [...log.taskQueue.calls()]) {
+    if (n === 0 && progress === undefined) continue // [void-trail-is-dropped]
+    const message = `${actor}.${method} was half done when its actor was deleted. Check its effects on other actors, because a new call repeats them`
+    const error = toFrame(new MeshError('AMBIGUOUS_RERUN', message, { executed: 'unknown' }))
+    const result = encode({ kind: 'error', error } satisfies ErrorAnswer)
+    const call = { ...errorIdOf(waiter), lowWaterMarks: { own: 0, all: 0 }, result }
+    const keyEntry = key && { ...key, until: expiryOf(key, wall), result: encode(error), isError: true }
+    log.commit(undefined, call, [['ended', id]], false, `#threw ${method}`, keyEntry)
+  }
+}
 
 export class EnteredCalls {
   readonly finisher: Finisher
