@@ -440,6 +440,35 @@ describe('actor log', () => {
     },
   )
 
+  test('a snapshot in many blocks is not scattered, because another one would be no better', () => {
+    const log = makeLog(initial())
+    void log.writeSnapshot()
+    log.take(J)
+    log.acknowledged(1, J, 20, 0, [...Array(20).keys()])
+    expect(log.isScattered).toBe(false)
+    commit(log, 1, ({ list }) => void list.push(1))
+    log.take(J)
+    log.acknowledged(2, J, 21)
+    expect(log.isScattered).toBe(true)
+  })
+
+  test('[copies-roll-no-journal]: a snapshot asks for room only if it has a change', async () => {
+    const log = makeLog(initial(), inSmallSlices)
+    const roomForSnapshot = async (): Promise<number> => {
+      void log.writeSnapshot()
+      log.take(J)
+      await new Promise(setImmediate) // The slices are encoded meanwhile.
+      const { largeBytes } = log
+      log.take(J)
+      log.acknowledged(log.sequence, J, log.sequence)
+      return largeBytes
+    }
+    await roomForSnapshot() // It creates the actor.
+    expect(await roomForSnapshot()).toBe(0)
+    commit(log, 1, ({ list }) => void list.push(1))
+    expect(await roomForSnapshot()).toBeGreaterThan(0)
+  })
+
   test('promises settle when their record is acknowledged, or with the failure', async () => {
     const log = makeLog({ n: 0 })
     const first = log.writeSnapshot()

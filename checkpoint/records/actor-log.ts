@@ -343,6 +343,7 @@ export class ActorLog implements RecordSource {
   }
 
   get largeBytes(): number {
+    if (this.#changed <= this.#durable) return 0 // [copies-roll-no-journal]
     if (this.#sliced !== undefined) return this.#sliced.body?.length ?? 0
     return this.#isSmall ? 0 : this.#pending.reduce((sum, item) => sum + sizeOf(item), 0)
   }
@@ -403,7 +404,8 @@ export class ActorLog implements RecordSource {
   }
   /** The chain has so many blocks that a snapshot would cost less than it saves the next load. */
   get isScattered(): boolean {
-    return this.#isSmall && (this.written?.blocks.length ?? 0) > MOST_BLOCKS
+    // A snapshot alone can have that many blocks, and its actor would write new ones for ever.
+    return this.#isSmall && this.#chain.hasDeltas && (this.written?.blocks.length ?? 0) > MOST_BLOCKS
   }
 
   /** Whether the newest record is acknowledged, and says when the actor has to wake [record-says-when-due]. */

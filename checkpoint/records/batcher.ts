@@ -15,6 +15,8 @@
 //   parts of a record. So nothing is taken from an actor during its transfer. Otherwise a large state is put together wrongly.
 // - [large-record-gets-room] A journal is rolled for its size before a large record, and not during it. Otherwise the record
 //   would be cut off, and written again.
+// - [copies-roll-no-journal] That holds only for changes. A roll makes compaction copy the journal's actors, so two large copies
+//   that do not fit into one journal would roll the journals for ever.
 // - [tied-records-share-block] The records of tied sources are taken together and put into one block, also when they are
 //   written again after a roll. Otherwise a crash between two blocks would leave half of a transaction.
 // - [stop-after-failed-append] After a failed append nothing more is written: the outcome of the blocks in flight is
@@ -49,7 +51,7 @@ export interface BlockLog {
 export interface RecordSource {
   /** The source has a large state to write, but no change for which a caller would wait [large-copies-yield]. */
   readonly isLargeCopy?: boolean
-  /** About the size of the records that the next `take` returns. May be 0 if they are small [large-record-gets-room]. */
+  /** About the size of the records that the next `take` returns. 0 if they have no change, and may be 0 if they are small. */
   readonly largeBytes?: number
   /** The sources whose records count only together, including this one. Becomes undefined if one of them fails in `take`. */
   readonly tied?: readonly RecordSource[] | undefined

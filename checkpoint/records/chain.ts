@@ -43,6 +43,10 @@ export class Chain {
     this.snapshotBytes = snapshotBytes
   }
 
+  get hasDeltas(): boolean {
+    return this.#records > 0
+  }
+
   /** The bytes of the deltas that did not make the state larger amount to half of the next snapshot. */
   get isHalfSpent(): boolean {
     return 2 * (this.#bytes - this.#grown) >= this.snapshotBytes + this.#grown
