@@ -612,18 +612,22 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([store.close(), after.close()])
   })
 
-  it('[log-drop-before-delete]: keeps large blocks of a log that came back after it was dropped', async () => {
-    const { store: source, log } = await filled(await temporaryDirectory(), 0)
-    const { proof } = await source.append(log, randomBytes(300_000))
-    const directory = await temporaryDirectory()
-    const store = await open(directory)
-    await store.ingest(log, [proof])
-    await store.drop(log)
-    await store.ingest(log, [proof])
-    const after = await open(await afterKill(directory))
-    expect(await after.length(log)).toBe(1)
-    await Promise.all([source, store, after].map((each) => each.close()))
-  })
+  // The smaller block goes into hypercore, and the larger one into a segment file.
+  it.each([100_000, 300_000])(
+    '[log-drop-before-delete]: keeps large blocks of a log that came back after it was dropped, %i bytes',
+    async (bytes) => {
+      const { store: source, log } = await filled(await temporaryDirectory(), 0)
+      const { proof } = await source.append(log, randomBytes(bytes))
+      const directory = await temporaryDirectory()
+      const store = await open(directory)
+      await store.ingest(log, [proof])
+      await store.drop(log)
+      await store.ingest(log, [proof])
+      const after = await open(await afterKill(directory))
+      expect(await after.length(log)).toBe(1)
+      await Promise.all([source, store, after].map((each) => each.close()))
+    },
+  )
 
   it('[store-fails-for-good]: does not begin anew after a sync of hypercore failed, even if the next one succeeds', async () => {
     const directory = await temporaryDirectory()

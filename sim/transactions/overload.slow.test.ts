@@ -74,9 +74,9 @@ test('a transaction whose calls take twice its limit together commits each time'
 
 test('with far more transactions than three actors can serve, the actors go on committing, and the rest time out', async () => {
   const rotated = (client: number) => [0, 1, 2].map((step) => `purse ${(client + step) % 3}`)
-  const { commits, errors } = await commitsOf(Array.from({ length: 60 }, (_, client) => rotated(client)))
+  const { commits, errors } = await commitsOf(Array.from({ length: 120 }, (_, client) => rotated(client)))
   expect(errors).toEqual(['CALL_TIMEOUT'])
-  expect(commits).toBeGreaterThanOrEqual(8)
+  expect(commits).toBeGreaterThanOrEqual(10)
 })
 
 /** A mesh with one host. `holding` runs a transaction that keeps the locks of some purses for `ms`. */
