@@ -65,11 +65,11 @@ async function measure(bench: Bench, servers: Servers, way: (typeof WAYS)[keyof 
     rows.push(
       metric(
         title,
-        'processors: a durable message to 20',
+        'CPU time: a durable message to 20',
         'ms',
         (20 * chat.msPerSecond) / chat.heardPerSecond,
       ),
-      metric(title, 'processors: a second of a game', 'ms', game.msPerSecond / GAME.rooms),
+      metric(title, 'CPU time: a second of a game', 'ms', game.msPerSecond / GAME.rooms),
     )
     await sleep(SETTLE_MS) // The rooms store the ends of their sockets.
   }
