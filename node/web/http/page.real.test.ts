@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { mkdtemp, rm, symlink, truncate, utimes, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, symlink, truncate, utimes, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -9,9 +9,10 @@ import { expect, onTestFinished, test } from 'vitest'
 import { servePage } from './page.ts'
 import { folderWith, serving } from './test-support/pages.ts'
 
-/** A request for a large file, from a client that reads nothing. */
-async function asked() {
+/** A request for a large file or a folder, from a client that reads nothing. */
+async function asked(path: '/film' | '/docs' = '/film') {
   const folder = await mkdtemp(join(tmpdir(), 'mesh-page-'))
+  await mkdir(join(folder, 'docs'))
   await writeFile(join(folder, 'film'), '')
   await truncate(join(folder, 'film'), 2 ** 28)
   const server = createServer().listen(0, '127.0.0.1')
@@ -22,7 +23,7 @@ async function asked() {
     server.close()
     await rm(folder, { recursive: true })
   })
-  client.write('GET /film HTTP/1.1\r\nhost: page\r\n\r\n')
+  client.write(`GET ${path} HTTP/1.1\r\nhost: page\r\n\r\n`)
   const [request, response] = await once(server, 'request')
   return { response, serve: () => servePage(folder, { patienceMs: 50 })(request, response) }
 }
@@ -32,6 +33,13 @@ test('a client that hangs up while its file is looked for does not end the proce
   const served = serve()
   response.destroy()
   await expect(served).resolves.toBeUndefined()
+})
+
+test('nothing is looked up for a client that has hung up while it waited', async () => {
+  const { response, serve } = await asked('/docs')
+  response.destroy()
+  await serve()
+  expect(response.statusCode).not.toBe(301)
 })
 
 test('a client that reads nothing is cut off', async () => {

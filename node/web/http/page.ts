@@ -119,6 +119,8 @@ class ServedPage {
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<{ readonly name: string; readonly found: Found } | undefined> {
+    // Otherwise clients that hang up at once could fill `#waiting` faster than the disk answers.
+    if (response.destroyed) return undefined
     const folder = this.#folder
     const [, path, query] = /^\/([^?]*)(.*)$/.exec(request.url!) ?? []
     if (folder === undefined || path === undefined) return refuse(response)
