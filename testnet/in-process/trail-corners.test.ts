@@ -197,3 +197,15 @@ test.for([
     if ('idempotencyKey' in options) await expect(call()).rejects.toThrow('when its actor was deleted')
   },
 )
+
+test('[deletion-fails-entered-calls]: a half-done send whose actor is deleted before its retry becomes a dead letter', async () => {
+  const { mesh, desk, ledger } = await stage()
+  await desk.open()
+  await desk.send.flush()
+  await mesh.advance('1s')
+  await mesh.node.deleteActor(Desk, 'one')
+  world.isBroken = false
+  await mesh.advance('30s')
+  expect(await ledger.lines()).toEqual(['flushed'])
+  expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ code: 'AMBIGUOUS_RERUN' }])
+})

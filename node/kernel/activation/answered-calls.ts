@@ -15,7 +15,7 @@ import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { type Answer, attemptOf, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
-import { errorIdOf, isSend } from './callers.ts'
+import { errorIdOf, finalErrorIdOf, isSend } from './callers.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
 
@@ -119,7 +119,8 @@ export function rememberedAnswer(
 
 /** The recorded error of a nested write or an entered call that has run before. */
 export function storedError(log: CallTables | undefined, frame: CallFrame): Answer | undefined {
-  const threw = log?.calls.lookup(errorIdOf(frame))
+  const final = log?.calls.lookup(finalErrorIdOf(frame.id))
+  const threw = final?.kind === 'settled' ? final : log?.calls.lookup(errorIdOf(frame))
   return threw?.kind === 'settled' ? answerIn(threw.result, frame) : undefined
 }
 

@@ -43,10 +43,13 @@ export function kindOf({ id, key, ofStep, chain, leftMs }: CallFrame, isRead: bo
 }
 
 /** The ID under which the call table stores the error of this attempt. */
-export function errorIdOf(frame: Pick<CallFrame, 'id' | 'failures'>): CallId {
+export function errorIdOf(frame: CallFrame): CallId {
   const id = attemptOf(frame)
   return { ...id, path: `${id.path}!` }
 }
+
+/** The ID of an error that holds for all attempts of a call, such as the retries of a send [deletion-fails-entered-calls]. */
+export const finalErrorIdOf = (id: CallId): CallId => ({ ...id, path: `${id.path}!!` })
 
 /**
  * Whether a caller in a call table is refused for ever. A host's registry is at least as new as the one that its

@@ -42,7 +42,7 @@ import { causeOf, deadLetter, withdrawLetter } from '../task-queue/failed-work.t
 import { FINISH_MS, Finisher, type ResumeCall } from '../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../task-queue/task-queue-runner.ts'
 import { withVersion } from '../type/stored-work.ts'
-import { errorIdOf, isInsistent, isSend } from './callers.ts'
+import { errorIdOf, finalErrorIdOf, isInsistent, isSend } from './callers.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { isResumedAlone, type ResumableCall } from './pending-calls.ts'
@@ -86,7 +86,7 @@ export function failEnteredCalls(actor: ActorKey, log: ActorLog, wall: number): 
     const message = `${actor}.${method} was half done when its actor was deleted. Check its effects on other actors, because a new call repeats them`
     const error = toFrame(new MeshError('AMBIGUOUS_RERUN', message, { executed: 'unknown' }))
     const result = encode({ kind: 'error', error } satisfies ErrorAnswer)
-    const call = { ...errorIdOf(waiter), lowWaterMarks: { own: 0, all: 0 }, result }
+    const call = { ...finalErrorIdOf(waiter.id), lowWaterMarks: { own: 0, all: 0 }, result }
     const keyEntry = key && { ...key, until: expiryOf(key, wall), result: encode(error), isError: true }
     log.commit(undefined, call, [['ended', id]], false, `#threw ${method}`, keyEntry)
   }
