@@ -20,6 +20,7 @@ class FakeJournal implements BlockLog {
   constructor(name: string) {
     this.key = logKey(name)
   }
+  followsOpenJournal = (): boolean => false
   hasRoomFor(bytes: number): boolean {
     return bytes <= this.room
   }
@@ -419,6 +420,28 @@ describe('batcher', () => {
     expect(new Set(next.largeBytes)).toEqual(new Set([10 * PART_BYTES]))
     expect(clock.timers.size).toBe(0)
   })
+
+  test.each([
+    ['until the earlier journal is closed', 1000, false],
+    ['for 15 s at most', 15_000, true],
+  ])(
+    '[slow-replica-catches-up]: a large change waits %s, while small ones go on',
+    async (_, ms, staysOpen) => {
+      const journal = Object.assign(new FakeJournal('K'), { followsOpenJournal: (): boolean => true })
+      const clock = new FakeClock()
+      const batcher = make([journal], [], clock)
+      const large = new Source('l').add(10 * PART_BYTES)
+      batcher.mark(large)
+      batcher.mark(new Source('s').add(10))
+      await acknowledgeAll(journal, clock, 1)
+      await clock.pass(ms - 500)
+      expect(journal.blocks.map(names)).toEqual([['s1']])
+      journal.followsOpenJournal = () => staysOpen
+      await clock.pass(500)
+      await acknowledgeAll(journal, clock, 1)
+      expect(large.acks).toHaveLength(1)
+    },
+  )
 
   test('[large-record-gets-room]: during a large record no roll is asked for, and only a much shorter one joins', async () => {
     const journal = new FakeJournal('J')

@@ -17,6 +17,8 @@
 //   would be cut off, and written again.
 // - [copies-roll-no-journal] That holds only for changes. A roll makes compaction copy the journal's actors, so two large copies
 //   that do not fit into one journal would roll the journals for ever.
+// - [slow-replica-catches-up] A large change waits until the earlier journals are closed, which a replica delays while it gets their
+//   blocks. Otherwise one checkpoint after the other would leave the slowest replica behind for good, and no rollout could go on.
 // - [tied-records-share-block] The records of tied sources are taken together and put into one block, also when they are
 //   written again after a roll. Otherwise a crash between two blocks would leave half of a transaction.
 // - [stop-after-failed-append] After a failed append nothing more is written: the outcome of the blocks in flight is
@@ -39,6 +41,8 @@ import { bytesOf, Transfer, type TransferProgress, Transfers } from './transfers
 export interface BlockLog {
   readonly key: LogKey
   readonly rolled: boolean
+  /** Whether an earlier journal is not closed yet. */
+  followsOpenJournal(): boolean
   /** `largeBytes`: the size of the largest transfer under way if that is a large record, else 0 [large-record-gets-room]. */
   append(block: Uint8Array, largeBytes: number, parts: readonly RecordPart[], stamp: number): Promise<number>
   /** False if a record of this size had better go into a new journal. */
@@ -114,6 +118,9 @@ const WHOLE_PARTS = 2
 const LARGE_PARTS = 8
 /** A large record waits this long for a new journal. After that it goes into the full one, because there may be no head. */
 const ROLL_WAIT_MS = 3000
+/** The longest wait for a slow replica: half of the default timeout of a call [slow-replica-catches-up]. */
+const CATCH_UP_MS = 15_000
+const CATCH_UP_POLL_MS = 10
 
 /** What a block has of one source. */
 type Content =
@@ -135,6 +142,9 @@ interface SentBlock {
 /** What is in flight in one journal. */
 interface Flight {
   readonly journal: BlockLog
+  readonly beganAt: number
+  /** Set while a large change waits for the earlier journals. */
+  catchUpTimer?: { cancel(): void } | undefined
   /** Oldest first. */
   readonly sent: SentBlock[]
   readonly transfers: Transfers<RecordSource>
@@ -222,6 +232,7 @@ export class Batcher {
     this.#dirty.clear()
     this.#held.clear()
     this.#flight?.rollWait?.timer.cancel()
+    this.#flight?.catchUpTimer?.cancel()
     this.#flight = undefined
     this.#endLinger()
     this.#endGap()
@@ -303,7 +314,18 @@ export class Batcher {
 
   #newFlight(journal: BlockLog): Flight {
     const transfers = new Transfers<RecordSource>(this.#options.partBytes)
-    return { journal, sent: [], transfers, acknowledgedAt: 0, blocks: 0, bytes: 0, changes: 0, lastSentAt: 0 }
+    const beganAt = this.#options.clock.now()
+    return {
+      journal,
+      beganAt,
+      sent: [],
+      transfers,
+      acknowledgedAt: 0,
+      blocks: 0,
+      bytes: 0,
+      changes: 0,
+      lastSentAt: 0,
+    }
   }
 
   /**
@@ -315,6 +337,7 @@ export class Batcher {
     if (flight === undefined) return
     this.#flight = undefined
     flight.rollWait?.timer.cancel()
+    flight.catchUpTimer?.cancel()
     this.#releaseHeld()
     for (const source of flight.transfers.sources) {
       source.cutOff(flight.journal.key)
@@ -390,12 +413,26 @@ export class Batcher {
     return most >= LARGE_PARTS * this.#options.partBytes ? most : 0
   }
 
+  /** [slow-replica-catches-up] */
+  #waitsForReplicas(flight: Flight): boolean {
+    const { clock } = this.#options
+    if (clock.now() - flight.beganAt >= CATCH_UP_MS || !flight.journal.followsOpenJournal()) return false
+    flight.catchUpTimer ??= clock.setTimer(CATCH_UP_POLL_MS, () => {
+      flight.catchUpTimer = undefined
+      this.#releaseHeld()
+      this.#schedule()
+    })
+    return true
+  }
+
   /** Whether the source's records may begin in this journal. If not, it is rolled as soon as it can be [large-record-gets-room]. */
   #hasRoom(flight: Flight, source: RecordSource): boolean {
     const { partBytes, clock } = this.#options
     const { journal, transfers } = flight
     const bytes = source.largeBytes ?? 0
-    if (bytes < LARGE_PARTS * partBytes || journal.hasRoomFor(bytes)) return true
+    if (bytes < LARGE_PARTS * partBytes) return true
+    if (this.#waitsForReplicas(flight)) return false
+    if (journal.hasRoomFor(bytes)) return true
     // A much shorter record may join one that is under way. Those that join get ever shorter, so the roll does come.
     if (this.#largeBytesIn(flight) > 0)
       return transfers.all.values().some(({ unsentBytes }) => 2 * bytes <= unsentBytes)

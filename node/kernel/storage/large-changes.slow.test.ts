@@ -134,7 +134,8 @@ test.each([3 * MB, 12 * MB, 20 * MB])(
 
 test('old checkpoints go as fast as a relaxed computation makes new ones', async () => {
   const { mesh, model } = await stage(RelaxedModel, 12 * MB)
-  mesh.latencyMs = 20
+  // Compaction may rest for a second. With shorter round trips, several checkpoints fit into that rest.
+  mesh.latencyMs = 70
   const trained = model.train(16)
   let most = 0
   await mesh.untilTrue(() => {
@@ -143,7 +144,7 @@ test('old checkpoints go as fast as a relaxed computation makes new ones', async
     return runs.length === 17
   })
   await mesh.await(trained)
-  expect(most).toBeLessThanOrEqual(4)
+  expect(most).toBeLessThanOrEqual(3)
 }, 180_000)
 
 test('a large change of a part of the state writes only that part, and only repeated rewrites are tagged', async () => {

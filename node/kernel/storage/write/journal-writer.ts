@@ -248,6 +248,7 @@ export class JournalWriter {
         return journal.rolled
       },
       append: (...block) => this.#append(journal, written, ...block),
+      followsOpenJournal: () => !this.olderAreClosed(journal.key),
       hasRoomFor: (bytes) => this.#hasRoom(written, bytes),
       roll: () => this.#init.mesh.roll(journal.key),
       stamps: [],
