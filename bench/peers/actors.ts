@@ -63,12 +63,7 @@ async function measure(bench: Bench, servers: Servers, way: (typeof WAYS)[keyof 
     chat.close()
     game.close()
     rows.push(
-      metric(
-        title,
-        'CPU time: a durable message to 20',
-        'ms',
-        (20 * chat.msPerSecond) / chat.heardPerSecond,
-      ),
+      metric(title, 'CPU time: a durable message to 20', 'ms', (20 * chat.msPerSecond) / chat.heardPerSecond),
       metric(title, 'CPU time: a second of a game', 'ms', game.msPerSecond / GAME.rooms),
     )
     await sleep(SETTLE_MS) // The rooms store the ends of their sockets.
