@@ -51,6 +51,7 @@ export default defineConfig({
     // Real processes and real disks on a shared two-core machine: a hung test ends, a slow one does not fail.
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    expect: { poll: { timeout: 20_000 } },
     // One project after the other, because a simulation beside real peers would take their CPU.
     projects: projects.map((test, groupOrder) => ({
       extends: true,

@@ -20,7 +20,7 @@ async function started(
     return node
   }
   const run = startCli(['node', '--data-dir', dataDir, ...argv], { createNode, ...setup })
-  await vi.waitFor(() => expect(run.out()).toMatch(/ is up\n|"msg":"up"/))
+  await expect.poll(() => run.out()).toMatch(/ is up\n|"msg":"up"/)
   return { run, node, options: options! }
 }
 
@@ -29,7 +29,7 @@ test('it says what it is doing before the node is up', async () => {
   const run = startCli(['node', '--data-dir', 'a', '--join', '127.0.0.1:1'], {
     createNode: () => starting.promise,
   })
-  await vi.waitFor(() => expect(run.out()).toBe('starting a peer in a, to join a mesh\n'))
+  await expect.poll(() => run.out()).toBe('starting a peer in a, to join a mesh\n')
 })
 
 test('the archive comes from flags or variables, and the start says where it is', async () => {
@@ -167,7 +167,7 @@ test('events are printed in words, and many recovered actors are counted', async
     outcome: 'lost',
     detail: 'two of three replicas are gone',
   })
-  await vi.waitFor(() => expect(run.out()).toContain('16 Counter actors recovered'))
+  await expect.poll(() => run.out()).toContain('16 Counter actors recovered')
   const lines = run
     .out()
     .split('\n')
@@ -242,10 +242,11 @@ test('a start waits for the others by default, and a signal ends it', async () =
   expect((await started()).options.joinTimeoutMs).toBe(Number.POSITIVE_INFINITY)
   expect((await started(['--join-timeout', '30s'])).options.joinTimeoutMs).toBe(30_000)
   const waiting = startCli(['node', '--data-dir', tempDir()], { createNode: () => new Promise(() => {}) })
-  await vi.waitFor(() => {
+  const exitsAfterSignal = () => {
     waiting.signal()
-    expect(waiting.exits).toContain(130)
-  })
+    return waiting.exits
+  }
+  await expect.poll(exitsAfterSignal).toContain(130)
 })
 
 test('an unreadable secret file is a usage error', async () => {

@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import type { Ack } from './ipc.ts'
 import { Load } from './load.ts'
 
@@ -32,7 +32,7 @@ test('one call per actor at a time; an actor that hangs holds up only its own ca
     acks.push(...report.acks)
     failures.push(...report.failures.map((failure) => failure.code))
   })
-  await vi.waitFor(() => expect(acks.length).toBeGreaterThan(20))
+  await expect.poll(() => acks.length).toBeGreaterThan(20)
   expect(acks.every((ack) => ack.name === 'a' && ack.by === 'peer')).toBe(true)
   expect(new Set(failures)).toEqual(new Set(['ACTOR_UNAVAILABLE']))
   const stopped = load.stop()

@@ -637,7 +637,7 @@ describe('hypercore store: the write-ahead file', () => {
     const syncs = vi.spyOn(walDisk, 'sync')
     walDisk.failing = true
     await store.append(log, randomBytes(6000)) // More than half of the file, so hypercore is synced in the background.
-    await vi.waitFor(() => expect(syncs).toHaveBeenCalled())
+    await expect.poll(() => syncs).toHaveBeenCalled()
     await Promise.allSettled(syncs.mock.results.map(({ value }) => value))
     walDisk.failing = false
     await store.append(log, randomBytes(6000))

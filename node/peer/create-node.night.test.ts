@@ -126,7 +126,7 @@ test('the founder may end as soon as a third peer has started: its actors have t
   const invite = await founder.admin.members.invite({ uses: 2 })
   await start({ invite })
   // A term that is this old ends at once, so the registry has its copies before the actors do.
-  await vi.waitFor(() => expect(founder.admin.status().uptimeMs).toBeGreaterThan(500))
+  await expect.poll(() => founder.admin.status().uptimeMs).toBeGreaterThan(500)
   const since = performance.now()
   const third = await start({ invite })
   skip(performance.now() - since >= SPREAD_MS, 'this machine needs longer for the copies than a joiner waits')
@@ -150,7 +150,7 @@ test('a wrong secret is refused within seconds, and both sides are told', async 
   expect(error.code).toBe('WRONG_SECRET')
   expect(error.message).toContain('invite')
   expect(performance.now() - since).toBeLessThan(5000)
-  await vi.waitFor(() => expect(warnings).toContain('WRONG_SECRET'))
+  await expect.poll(() => warnings).toContain('WRONG_SECRET')
   expect(a.admin.status().members).toBe(1)
 })
 
@@ -395,14 +395,14 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
     status: 'running',
     peer: { name: 'a' },
   })
-  await vi.waitFor(() => expect(told).toContain('actor:passivated x'))
+  await expect.poll(() => told).toContain('actor:passivated x')
   expect(await ref.increment(3)).toBe(5)
   await node.admin.actors.restart('Napper', 'x', { force: true })
   expect(await ref.value()).toBe(5)
   expect(statusOfRef(ref)).toMatchObject({ epoch: 1, restarts: 0 })
   await node.deleteActor('Napper', 'x', { force: true, keepName: true })
   expect(statusOfRef(ref)).toMatchObject({ status: 'stopped', peer: null })
-  await vi.waitFor(() => expect(told).toContain('actor:left x stopped'))
+  await expect.poll(() => told).toContain('actor:left x stopped')
   await node.deleteActor('Napper', 'x')
   expect(await node.hasActor(Napper, 'x')).toBe(false)
   expect((await node.admin.actors.list()).actors).toEqual([])

@@ -56,7 +56,7 @@ test('bytes arrive in order', async () => {
   await echo(links)
   const socket = await dialled(links)
   for (let n = 0; n < 100; n++) socket.write(`${n},`)
-  await vi.waitFor(() => expect(socket.heard).toBe(Array.from({ length: 100 }, (_, n) => `${n},`).join('')))
+  await expect.poll(() => socket.heard).toBe(Array.from({ length: 100 }, (_, n) => `${n},`).join(''))
 })
 
 test('a cut holds the data of one direction, which arrives after the repair', async () => {
@@ -66,11 +66,11 @@ test('a cut holds the data of one direction, which arrives after the repair', as
   links.set(0, 1, { cut: true })
   socket.write('there')
   for (const far of server.sockets) far.write('back')
-  await vi.waitFor(() => expect(socket.heard).toContain('back'))
+  await expect.poll(() => socket.heard).toContain('back')
   expect(socket.heard).not.toContain('there')
   expect(links.routes(0)[0]).toMatchObject({ cut: true })
   links.healAll()
-  await vi.waitFor(() => expect(socket.heard).toContain('there'))
+  await expect.poll(() => socket.heard).toContain('there')
 })
 
 test('a delay applies to each direction for which it is set', async () => {

@@ -207,6 +207,6 @@ test.concurrent('[reader-sends-once]: a step streams while it computes, and so d
   step.end()
   await again
   await actor.tell()
-  await vi.waitUntil(() => ada.heard.lastIndexOf('told') > 2)
+  await vi.waitUntil(() => ada.heard.lastIndexOf('told') > 2, { timeout: 30_000 })
   expect(ada.heard.slice(3).sort()).toEqual(['later', 'named', 'told'])
 })

@@ -8,6 +8,8 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../index.ts'
 
+const PATIENT = { timeout: 20_000 }
+
 class Cart extends Actor<{ lines: string[] }> {
   override state = { lines: [] as string[] }
   add(line: string): number {
@@ -84,7 +86,7 @@ test('a peer without the class reads states: of a busy actor, and as of a record
     const { state, notes } = await other.admin.actors.state('Cart', 'ada')
     expect(state).toEqual({ lines: ['tea'] })
     expect(notes.join()).toContain('ship has been running')
-  })
+  }, PATIENT)
   const { calls } = await other.admin.actors.explain('Cart', 'ada')
   expect(calls?.running).toMatchObject([{ method: 'ship', by: 'host', waitsFor: [] }])
   ship()
@@ -148,6 +150,6 @@ test('explains actors that were not created, have no owner, or have ended', asyn
     await expect(first('Broken', 'x')).rejects.toThrow('there is no actor')
     expect(await first('Picky', 'x')).toContain('because it has no owner: needs a peer with gpu=yes')
     expect(await first('Cart', 'ada')).toBe('Cart/ada was stopped, and answers no calls.')
-  })
+  }, PATIENT)
   await expect(other.admin.actors.explain('Cart', 'nobody')).rejects.toMatchObject({ code: 'NOT_FOUND' })
 })

@@ -226,5 +226,5 @@ test('[reads-overlap]: scattered blocks are asked of the store together', async 
   for (const name of 'abcde') await store.append(journal, blockOf(name))
   const read = vi.spyOn(store, 'read').mockReturnValue(new Promise(() => {}))
   void readerOf(store, {}).blocksAt(journal, [0, 2, 4])
-  await vi.waitFor(() => expect(read).toHaveBeenCalledTimes(3))
+  await expect.poll(() => read).toHaveBeenCalledTimes(3)
 })
