@@ -61,6 +61,7 @@ async function stage(isIsolated = false) {
     async payInRounds(rounds: number): Promise<void> {
       await this.context.actor(Payer, 'bank').add(rounds > 1 ? 'round' : 'last')
       if (rounds > 1) return this.checkpoint(rounds - 1)
+      await world.afterWrite()
     }
     ignoreCheckpoint(isFirst: boolean): string {
       if (isFirst) this.checkpoint(false)
@@ -233,6 +234,29 @@ test('a call whose caller has died leaves a dead letter if it throws, also after
   const { letters } = await throwUnheard('payWithKey')
   expect(await letters()).toMatchObject([{ kind: 'call', cause: expect.stringContaining('no paper') }])
 })
+
+// After a restart of all peers, the registry lists the caller as live for some seconds more, although the caller has ended.
+test.for([
+  { ending: 'its time-out has expired', timeoutMs: 5000, cause: 'expired before the call could continue' },
+  { ending: 'its rerun throws', timeoutMs: 600_000, cause: 'no paper' },
+])(
+  '[missing-caller-hears-nothing]: a call leaves a dead letter if $ending before its caller is known to be dead',
+  async ({ timeoutMs, cause }) => {
+    const { at, mesh, world, held } = await stage()
+    const caller = at.ids[4]!
+    const others = at.ids.filter((id) => id !== caller)
+    await at.place('a', at.ids[2]!, 'open')
+    watch(at.runtimes.get(caller)!.call('Ledger', 'a', 'payInRounds', [2], { timeoutMs }))
+    await held()
+    for (const id of at.ids) mesh.kill(id)
+    world.afterWrite = () => Promise.reject(new Error('no paper'))
+    await mesh.clock.run(10_000)
+    await mesh.await(Promise.all(others.map((id) => mesh.begin(id))))
+    await mesh.clock.run(60_000)
+    const letters = await mesh.await(at.runtimes.get(others[0]!)!.deadLetters.list())
+    expect(letters).toMatchObject([{ kind: 'call', cause: expect.stringContaining(cause) }])
+  },
+)
 
 test('the dead letter of a first call creates its actor when it is retried, with the first arguments', async () => {
   const { at, app, world, letters, retry } = await throwUnheard('pay')

@@ -16,6 +16,9 @@
 //   the same state. A caller can cancel it, unless it has a key or stems from a step.
 // - [call-has-one-owner] An entry is paused before its caller hears of the interruption. So the actor never finishes a call that
 //   the caller may have turned into a dead letter, whose retry would then do the work again.
+// - [missing-caller-hears-nothing] After a restart of the mesh, the registry lists dead callers as live for some seconds. A resumed
+//   call of such a caller that throws gets a dead letter. One that would be paused waits until its caller is back or is fenced,
+//   because only then is it clear which of the two owns the call: the caller, or a dead letter.
 // - [step-calls-finish] Later sends and calls from steps of the same caller wait for an unfinished call of a step, because they
 //   may be meant to undo it.
 // - [deletion-fails-entered-calls] A deletion stores an error for each half-done call, and the tombstone keeps that error. Otherwise
@@ -191,12 +194,15 @@ export class EnteredCalls {
     const { key, id } = frame
     const entry = this.entryOf(frame)
     const isUnheard = waiting === undefined && this.#isUnheard(call)
-    if (rule.record === 'nothing' || rule.record === 'paused')
-      return entry && this.#interrupted(call, entry, rule, isUnheard && answer.error)
+    const isMissed = waiting === undefined && isResumedAlone(call) && this.#init.services.isMissing(id.caller)
+    if (rule.record === 'nothing' || rule.record === 'paused') {
+      const pauses = rule.record === 'paused' && (isUnheard || !isMissed) // [missing-caller-hears-nothing]
+      return entry && this.#interrupted(call, entry, pauses, isUnheard && answer.error)
+    }
     if (entry === undefined && id.path === '' && !key?.isSession) return undefined
     // A session's client will ask for the error, so it needs no dead letter. `isUnchanged` is no reason to leave the letter out,
     // because it ignores keyed writes, and those can leave a call half done too.
-    const hasLetter = entry && isUnheard && !key?.isSession && rule.record === 'error'
+    const hasLetter = entry && (isUnheard || isMissed) && !key?.isSession && rule.record === 'error'
     const letter = hasLetter ? [this.#letter(entry, answer.error, false)] : []
     const errorKey = key && (rule.record === 'error' ? key : errorKeyOf(waiting ?? frame, key))
     const keyEntry = errorKey &&
@@ -218,16 +224,16 @@ export class EnteredCalls {
     }
   }
 
-  /** Keeps `entry` for the next run, or for the finisher. For `unheard`, see `#pause`. */
+  /** Keeps `entry` for a repeat if the call `pauses`, or else for the finisher. For `unheard`, see `#pause`. */
   #interrupted(
     call: ResumableCall,
     entry: CallEntry,
-    rule: RepeatRule,
+    pauses: boolean,
     unheard: ErrorFrame | false,
   ): CallEnding | undefined {
     const n = call.nested?.isVoid ? 0 : entry.n // [void-trail-is-dropped]
     const dropped: Changes = n === entry.n ? [] : [['updated', entry.id, { n }]]
-    if (rule.record === 'paused') return { changes: [...dropped, ...this.#pause({ ...entry, n }, unheard)] }
+    if (pauses) return { changes: [...dropped, ...this.#pause({ ...entry, n }, unheard)] }
     this.finisher.postpone(entry)
     return dropped.length === 0 ? undefined : { changes: dropped }
   }

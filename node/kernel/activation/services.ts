@@ -51,6 +51,8 @@ export interface HostServices {
   readonly onChange: OnChange | undefined
   /** Whether the caller has ended, so that its calls are refused for ever [ended-caller-is-final]. */
   readonly isGone: (caller: CallerId) => boolean
+  /** Whether the caller is a process that this peer does not see running, although the registry still lists it as live. */
+  readonly isMissing: (caller: CallerId) => boolean
   readonly taskQueue: TaskQueueServices
   readonly guardsOf: (info: TypeInfo) => readonly ChangeGuard[]
   readonly ranges: RangeValidator | undefined

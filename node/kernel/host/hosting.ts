@@ -2,6 +2,8 @@
 // of this and makes a new one.
 
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
+import { isBoot } from '../../../mesh/ids.ts'
+import { bootsOn, live } from '../../driver/presence.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
 import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
@@ -118,6 +120,8 @@ export function makeHosting(init: HostingInit): Hosting {
       },
       context,
       isGone: (caller) => isOver(mesh.registry, caller),
+      isMissing: (caller) =>
+        isBoot(caller) && !isOver(mesh.registry, caller) && !bootsOn(live(mesh)).includes(caller),
       turns,
       drains: new Map(),
       backlog: new Backlog(clock, turns, init.limits),

@@ -2,7 +2,7 @@
 // has the ID of the call that it resumes, so the caller's retry joins it, and can cancel it.
 
 import type { CallEntry } from '../../../checkpoint/records/task-queue.ts'
-import { actorOfCaller, isBoot } from '../../../mesh/ids.ts'
+import { actorOfCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Backoff, NO_LIMIT_MS } from '../../ports/timing.ts'
@@ -20,6 +20,7 @@ const AGAIN_MOST_MS = 5 * 60_000
 interface FinisherDelegate extends Pick<TaskQueueDelegate, 'entry' | 'log'> {
   readonly services: {
     readonly clock: Clock
+    readonly isMissing: (caller: CallerId) => boolean
     warn(entry: FinisherDelegate['entry'], text: string, error: Error): void
   }
 }
@@ -115,7 +116,9 @@ export class Finisher {
     const { id, method } = pending
     if (answer.kind === 'waiting' || answer.kind === 'running' || this.#pending.get(id) !== pending) return
     const unfinished = this.#unfinished(id)
-    const goesOn = unfinished !== undefined && isTemporary(answer, unfinished)
+    const goesOn =
+      unfinished !== undefined &&
+      (isTemporary(answer, unfinished) || services.isMissing(unfinished.waiter.id.caller)) // [missing-caller-hears-nothing]
     if (goesOn) this.#runLater(pending)
     else this.#pending.delete(id)
     if (answer.kind !== 'error') return
