@@ -9,8 +9,12 @@ import { nameOf } from '../testnet/in-process/mesh.ts'
 import { meshOf } from './actor-stage.ts'
 
 /** With an actor on the first peer, which says that the mesh is ready. */
-async function readyMesh(size: number, maxCopies = 5) {
-  const at = await meshOf(size, { settings: { maxCopies } })
+async function readyMesh(
+  size: number,
+  maxCopies = 5,
+  { settings, ...options }: Parameters<typeof meshOf>[1] = {},
+) {
+  const at = await meshOf(size, { ...options, settings: { ...settings, maxCopies } })
   const ids = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', ids[0], 'first')
   await at.settled('a')
@@ -78,6 +82,31 @@ test.each(['a journal', 'the registry'])(
     expect(await whyNotServing(ids[2])).toBeUndefined()
   },
 )
+
+test('[risk-stops-no-serving]: nobody waits for cold segments that a full disk cannot take', async () => {
+  const small = { idleMs: 400, settings: { shards: 1, journalMaxBytes: 32 * 1024 } }
+  const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3, 5, small)
+  const slow = at.mesh.peers.get(ids[2])!.driver
+  at.mesh.network.fate = (_from, to, message) => {
+    const isOfJournal = message.kind === 'append' && message.class !== 'registry'
+    return to === slow.self && (isOfJournal || message.kind === 'fetched') ? 'lost' : 0
+  }
+  for (let n = 0; n < 80; n++) {
+    await at.call(ids[0], `n${n}`, 'add', `${n}`.padEnd(600, '.'))
+    await at.mesh.clock.run(50)
+  }
+  await at.mesh.until('a cold segment lacks a replica', () =>
+    [...at.registry().journals.values()].some(({ coldSegment }) => coldSegment?.whole.length === 2),
+  )
+  slow.diskChanged('full')
+  await at.mesh.clock.run(1500)
+  at.mesh.network.fate = undefined
+  await at.mesh.clock.run(30_000)
+  for (const id of [ids[1], ids[2]]) expect(await whyNotServing(id)).toBeUndefined()
+  expect(await whyNotReady()).toMatch(/peer-02 has lagging replicas. Make room on the disk of peer-02/)
+  slow.diskChanged(undefined)
+  await ready()
+})
 
 test('[risk-stops-no-serving]: two peers of three are not ready, but go on serving, or begin to', async () => {
   const { at, ids, whyNotReady, whyNotServing } = await readyMesh(3)

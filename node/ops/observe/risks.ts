@@ -15,6 +15,7 @@ import {
   typeOfActor,
 } from '../../../mesh/ids.ts'
 import type { JournalClass, Replica } from '../../../mesh/log-types.ts'
+import { hasFullDisk } from '../../../mesh/membership/facts.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
@@ -386,10 +387,14 @@ function whyTooFew(
     (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.replicas.length)
   // A second server gets a copy of each journal, and may be there to replace the first.
   const awaitsSecond = registry.copies === 1 && log.what[0] !== REGISTRY && sound.length < able
+  // A peer with a full disk fetches no cold segment (mesh/cold-segments.ts), so its replica lags until a person makes room.
+  const full = log.whole
+    ? log.replicas.filter(({ peer }) => flaws.get(peer) === 'behind' && hasFullDisk(here.get(peer)!))
+    : []
   const said = (remedy: string, otherwise = '') => ({
     why: `${[...flawed, ...apart].join('; ') || otherwise}. ${remedy}`,
     intended: false,
-    isPassing: isCopied && (!isShort || awaitsSecond) && apart.length === 0,
+    isPassing: isCopied && (!isShort || awaitsSecond) && apart.length === 0 && full.length === 0,
   })
   const away = having('lost', 'left')
   const another = isPicky ? 'a peer that their options allow as a replica' : 'a peer'
@@ -408,6 +413,7 @@ function whyTooFew(
     return said(`Add ${another}`, 'fewer than three peers can keep replicas')
   if (apart.length > 0) return said('"mesh doctor" says why')
   if (having('damaged').length > 0) return said('"mesh status" there says more')
+  if (full.length > 0) return said(`Make room on the disk of ${listed(full.map(({ peer }) => nameOf(peer)))}`)
   if (having('behind').length > 0) return said('If this persists, run "mesh doctor" there')
   return said('The mesh is creating new replicas', 'there are too few replicas')
 }
