@@ -15,8 +15,8 @@
 //   parts of a record. So nothing is taken from an actor during its transfer. Otherwise a large state is put together wrongly.
 // - [large-record-gets-room] A journal is rolled for its size before a large record, and not during it. Otherwise the record
 //   would be cut off, and written again.
-// - [copies-roll-no-journal] That holds only for changes. A roll makes compaction copy the journal's actors, so two large copies
-//   that do not fit into one journal would roll the journals for ever.
+// - [copies-roll-no-journal] Only a change asks for such a roll. A roll makes compaction copy the journal's actors, so two large
+//   copies that do not fit into one journal would roll the journals for ever.
 // - [slow-replica-catches-up] A large change waits until the earlier journals are closed, which a replica delays while it gets their
 //   blocks. Otherwise one checkpoint after the other would leave the slowest replica behind for good, and no rollout could go on.
 // - [tied-records-share-block] The records of tied sources are taken together and put into one block, also when they are

@@ -17,8 +17,8 @@
 // - [call-has-one-owner] An entry is paused before its caller hears of the interruption. So the actor never finishes a call that
 //   the caller may have turned into a dead letter, whose retry would then do the work again.
 // - [missing-caller-hears-nothing] After a restart of the mesh, the registry lists dead callers as live for some seconds. A resumed
-//   call of such a caller that throws gets a dead letter. One that would be paused waits until its caller is back or is fenced,
-//   because only then is it clear which of the two owns the call: the caller, or a dead letter.
+//   call of such a caller that throws gets a dead letter. A call that would be paused waits until its caller is back or fenced,
+//   because only then is it clear who owns the call: the caller, or a dead letter.
 // - [step-calls-finish] Later sends and calls from steps of the same caller wait for an unfinished call of a step, because they
 //   may be meant to undo it.
 // - [deletion-fails-entered-calls] A deletion stores an error for each half-done call, and the tombstone keeps that error. Otherwise
