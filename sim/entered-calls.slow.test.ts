@@ -38,6 +38,9 @@ async function stage(isIsolated = false) {
       await bank.with({ timeoutMs: world.stalls ? 100 : 30_000 }).stall()
       this.add(token)
     }
+    async payOrGiveUp(token: string): Promise<void> {
+      await this.pay(token).catch(() => Promise.reject(new Error('the bank is slow')))
+    }
     async payWithKey(token: string): Promise<void> {
       await this.context.actor(Payer, 'bank').with({ idempotencyKey: token }).add(token)
       await world.afterWrite()
@@ -79,11 +82,11 @@ async function stage(isIsolated = false) {
   }
   const at = await meshOf(5, { types: [Payer, WideLedger], describe: (id) => ({ canHost: id !== app }) })
   const { mesh } = at
-  const { deadLetters } = at.runtimes.get(app)!
-  const letters = () => mesh.await(deadLetters.list())
+  const deadLetters = () => at.runtimes.get(app)!.deadLetters // `app` has a new runtime after a restart.
+  const letters = () => mesh.await(deadLetters().list())
   const retry = async (): Promise<void> => {
     const ids = (await letters()).map(({ id }) => id)
-    await mesh.await(deadLetters.end('retry', ids))
+    await mesh.await(deadLetters().end('retry', ids))
     await mesh.clock.run(5000)
   }
   /** Ends the peer, and starts it again. */
@@ -242,7 +245,7 @@ test.for([
 ])(
   '[missing-caller-hears-nothing]: a call leaves a dead letter if $ending before its caller is known to be dead',
   async ({ timeoutMs, cause }) => {
-    const { at, mesh, world, held } = await stage()
+    const { at, mesh, world, held, letters } = await stage()
     const caller = at.ids[4]!
     const others = at.ids.filter((id) => id !== caller)
     await at.place('a', at.ids[2]!, 'open')
@@ -253,10 +256,29 @@ test.for([
     await mesh.clock.run(10_000)
     await mesh.await(Promise.all(others.map((id) => mesh.begin(id))))
     await mesh.clock.run(60_000)
-    const letters = await mesh.await(at.runtimes.get(others[0]!)!.deadLetters.list())
-    expect(letters).toMatchObject([{ kind: 'call', cause: expect.stringContaining(cause) }])
+    expect(await letters()).toMatchObject([{ kind: 'call', cause: expect.stringContaining(cause) }])
   },
 )
+
+test('[missing-caller-hears-nothing]: a rerun that gives up before its caller is known to be dead leaves a dead letter, whose retry pays once', async () => {
+  const { at, app, mesh, world, held, letters, retry } = await stage()
+  const caller = at.ids[4]!
+  await at.place('a', at.ids[2]!, 'open')
+  watch(at.runtimes.get(caller)!.call('Ledger', 'a', 'payOrGiveUp', ['x']))
+  await held()
+  for (const id of at.ids) mesh.kill(id)
+  world.stalls = true
+  await mesh.clock.run(10_000)
+  await mesh.await(Promise.all(at.ids.filter((id) => id !== caller).map((id) => mesh.begin(id))))
+  await mesh.clock.run(60_000)
+  expect(await letters()).toMatchObject([
+    { kind: 'call', cause: expect.stringContaining('the bank is slow') },
+  ])
+  world.stalls = false
+  await retry()
+  expect(await at.tokens(app, 'a')).toEqual(['open', 'x'])
+  expect(await at.tokens(app, 'bank')).toEqual(['open', 'x'])
+})
 
 test('the dead letter of a first call creates its actor when it is retried, with the first arguments', async () => {
   const { at, app, world, letters, retry } = await throwUnheard('pay')
