@@ -238,6 +238,32 @@ test('a call whose caller has died leaves a dead letter if it throws, also after
   expect(await letters()).toMatchObject([{ kind: 'call', cause: expect.stringContaining('no paper') }])
 })
 
+test('a call with a key leaves a dead letter if only its caller has died, and a repeat of the key withdraws the letter', async () => {
+  const { at, app, mesh, world, crash, letters } = await stage()
+  const caller = at.ids[4]!
+  const pay = (from: PeerId) =>
+    at.runtimes.get(from)!.call('Ledger', 'a', 'pay', ['x'], { idempotencyKey: 'order 1' })
+  await at.place('a', at.ids[2]!, 'open')
+  const resume = Promise.withResolvers<void>()
+  let hasWritten = false
+  world.afterWrite = () => {
+    hasWritten = true
+    return resume.promise
+  }
+  watch(pay(caller))
+  await mesh.until('it has written', () => hasWritten)
+  await crash(caller)
+  await mesh.clock.run(1000) // The host learns that the caller is fenced.
+  resume.reject(new Error('no paper'))
+  await mesh.clock.run(10_000)
+  expect(await letters()).toMatchObject([{ kind: 'call', cause: expect.stringContaining('no paper') }])
+  world.afterWrite = () => {}
+  await mesh.await(pay(app))
+  await mesh.clock.run(5000)
+  expect(await letters()).toEqual([])
+  expect(await at.tokens(app, 'bank')).toEqual(['open', 'x'])
+})
+
 // After a restart of all peers, the registry lists the caller as live for some seconds more, although the caller has ended.
 test.for([
   { ending: 'its time-out has expired', timeoutMs: 5000, cause: 'expired before the call could continue' },
@@ -278,6 +304,30 @@ test('[missing-caller-hears-nothing]: a rerun that gives up before its caller is
   await retry()
   expect(await at.tokens(app, 'a')).toEqual(['open', 'x'])
   expect(await at.tokens(app, 'bank')).toEqual(['open', 'x'])
+})
+
+test('[missing-caller-hears-nothing]: the dead letter is withdrawn if the caller was only frozen, and gets the error', async () => {
+  const { at, mesh, world, held, letters } = await stage()
+  const host = at.owner('bank')
+  await at.place('a', host, 'open')
+  const caller = at.others(at.head, ...at.replicas('a'))[0]! // The host's recovery must not need the caller.
+  const paying = at.send(caller, 'a', 'pay', ['x'])
+  await held()
+  let hasThrown = false
+  world.afterWrite = () => {
+    hasThrown = true
+    throw new Error('no paper')
+  }
+  mesh.freeze(caller)
+  await mesh.clock.run(3000)
+  mesh.kill(host)
+  await mesh.until('the rerun has thrown', () => hasThrown)
+  await mesh.clock.run(500)
+  expect(await letters()).toMatchObject([{ method: 'pay' }])
+  mesh.thaw(caller)
+  await expect(mesh.await(paying)).rejects.toThrow('no paper')
+  await mesh.clock.run(5000)
+  expect(await letters()).toEqual([])
 })
 
 test('the dead letter of a first call creates its actor when it is retried, with the first arguments', async () => {

@@ -17,8 +17,9 @@
 // - [call-has-one-owner] An entry is paused before its caller hears of the interruption. So the actor never finishes a call that
 //   the caller may have turned into a dead letter, whose retry would then do the work again.
 // - [missing-caller-hears-nothing] After a restart of the mesh, the registry lists dead callers as live for some seconds. A resumed
-//   call of such a caller that throws gets a dead letter. A call that would be paused waits until its caller is back or fenced,
-//   because only then is it clear who owns the call: the caller, or a dead letter.
+//   call of such a caller that throws gets a dead letter, which is withdrawn if the caller comes back for the error. A call that
+//   would be paused waits until its caller is back or fenced, because only then is it clear who owns the call: the caller, or a
+//   dead letter.
 // - [step-calls-finish] Later sends and calls from steps of the same caller wait for an unfinished call of a step, because they
 //   may be meant to undo it.
 // - [deletion-fails-entered-calls] A deletion stores an error for each half-done call, and the tombstone keeps that error. Otherwise
@@ -112,7 +113,7 @@ export class EnteredCalls {
     return this.#init.log.taskQueue.call(entryIdOf(frame))
   }
 
-  /** Withdraws the dead letter of a step's call that has failed unheard, because the step now gets the error. */
+  /** Withdraws the dead letter of a call that has failed unheard, because its caller now gets the error. */
   withdrawLetter(frame: CallFrame): void {
     this.#delegate.commit([this.#withdrawal(entryIdOf(frame))], '#dead letter')
   }
@@ -242,10 +243,9 @@ export class EnteredCalls {
   #isUnheard(call: ResumableCall): boolean {
     const { frame, cancellation } = call
     if (isSend(frame.id)) return false
-    if (!isInsistent(frame)) return this.#init.services.isGone(frame.id.caller)
-    return (
-      isResumedAlone(call) && (!cancellation.isCancelled || this.#init.services.clock.now() >= call.deadline)
-    )
+    if (this.#init.services.isGone(frame.id.caller)) return true
+    if (!isInsistent(frame) || !isResumedAlone(call)) return false
+    return !cancellation.isCancelled || this.#init.services.clock.now() >= call.deadline
   }
 
   /** The retry of a send or an alarm goes on from its last checkpoint, so that entry only loses its trail. */

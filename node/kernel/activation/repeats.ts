@@ -2,6 +2,7 @@
 // the repeats that need no run.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { isBoot } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { seedOf } from '../call/keys.ts'
 import { NestedCalls } from '../call/nested-calls.ts'
@@ -91,7 +92,9 @@ export function answersRepeat(parts: RepeatParts, call: ResumableCall, reply: Re
   }
   const error = storedError(log, call.frame)
   if (error !== undefined) {
-    if (call.frame.ofStep) entered().withdrawLetter(call.frame)
+    // The run may have left a dead letter: as a step's call, or as the app's [missing-caller-hears-nothing].
+    const { ofStep, id, key } = call.frame
+    if (ofStep || (isBoot(id.caller) && key === undefined)) entered().withdrawLetter(call.frame)
     return answerWith(error)
   }
   // A resumed call has to be finished even if its caller has moved on, which has expired its ID [enqueued-call-finishes].
