@@ -1,12 +1,15 @@
 // When a peer says that another one may be ended, and when it wants requests.
 
 import { expect, test } from 'vitest'
-import type { PeerId } from '../mesh/ids.ts'
+import type { LogKey, PeerId } from '../mesh/ids.ts'
+import type { JournalEntry } from '../mesh/registry/types.ts'
 import type { ReplicaStatus, UnreadyType } from '../node/modules/queries/index.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'
 import { risksOf } from '../node/ops/observe/risks.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
-import { meshOf } from './actor-stage.ts'
+import type { ActorMesh } from './actor-mesh.ts'
+import { code, meshOf } from './actor-stage.ts'
+import { Ledger } from './ledger.ts'
 
 /** With an actor on the first peer, which says that the mesh is ready. */
 async function readyMesh(
@@ -83,21 +86,40 @@ test.each(['a journal', 'the registry'])(
   },
 )
 
+/** Actors are soon passivated, and journals soon full. */
+const SMALL = { idleMs: 400, settings: { shards: 1, journalMaxBytes: 32 * 1024 } }
+
+/** Writes until a cold segment has `whole` complete replicas, and returns that segment. */
+async function coldSegmentIn(at: ActorMesh, whole: number): Promise<JournalEntry> {
+  for (let n = 0; n < 80; n++) {
+    await at.call(at.ids[0]!, `n${n}`, 'add', `${n}`.padEnd(600, '.'))
+    await at.mesh.clock.run(50)
+  }
+  const find = () =>
+    at
+      .registry()
+      .journals.values()
+      .find(({ coldSegment }) => coldSegment?.whole.length === whole)
+  await at.mesh.until(`a cold segment has ${whole} complete replicas`, () => find() !== undefined)
+  return find()!
+}
+
+/** Damages the first block of a replica, and waits until its peer has noticed. */
+async function rot(at: ActorMesh, id: PeerId, log: LogKey): Promise<void> {
+  const { store, driver } = at.mesh.peers.get(id)!
+  at.mesh.disks.get(id)!.rot(log, 0)
+  await at.mesh.await(code(store.read(log, 0, 1)))
+  await at.mesh.until('the damage is found', () => driver.damagedCopies().length > 0)
+}
+
 test('[risk-stops-no-serving]: nobody waits for cold segments that a full disk cannot take', async () => {
-  const small = { idleMs: 400, settings: { shards: 1, journalMaxBytes: 32 * 1024 } }
-  const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3, 5, small)
+  const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3, 5, SMALL)
   const slow = at.mesh.peers.get(ids[2])!.driver
   at.mesh.network.fate = (_from, to, message) => {
     const isOfJournal = message.kind === 'append' && message.class !== 'registry'
     return to === slow.self && (isOfJournal || message.kind === 'fetched') ? 'lost' : 0
   }
-  for (let n = 0; n < 80; n++) {
-    await at.call(ids[0], `n${n}`, 'add', `${n}`.padEnd(600, '.'))
-    await at.mesh.clock.run(50)
-  }
-  await at.mesh.until('a cold segment lacks a replica', () =>
-    [...at.registry().journals.values()].some(({ coldSegment }) => coldSegment?.whole.length === 2),
-  )
+  await coldSegmentIn(at, 2)
   slow.diskChanged('full')
   await at.mesh.clock.run(1500)
   at.mesh.network.fate = undefined
@@ -106,6 +128,68 @@ test('[risk-stops-no-serving]: nobody waits for cold segments that a full disk c
   expect(await whyNotReady()).toMatch(/peer-02 has lagging replicas. Make room on the disk of peer-02/)
   slow.diskChanged(undefined)
   await ready()
+})
+
+test('[risk-stops-no-serving]: nobody waits for the replacement of a lost replica on a full disk', async () => {
+  const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(4, 3, SMALL)
+  const replicas = (await coldSegmentIn(at, 3)).replicas.map(({ peer }) => peer)
+  const spare = at.mesh.peers.get(at.others(...replicas)[0]!)!.driver
+  const [asked, lost] = replicas.filter((id) => id !== ids[0]) as [PeerId, PeerId]
+  spare.diskChanged('full')
+  at.mesh.kill(lost)
+  await at.mesh.clock.run(120_000)
+  expect(await whyNotServing(asked)).toBeUndefined()
+  expect(await whyNotReady(asked)).toMatch(`Make room on the disk of ${spare.self}`)
+  spare.diskChanged(undefined)
+  await ready(asked)
+})
+
+test('[risk-stops-no-serving]: nobody waits for cold segments to reach a third zone whose disk is full', async () => {
+  const describe = (id: PeerId) => ({ labels: { zone: 'aabc'[Number(id.at(-1))]! } })
+  const { at } = await readyMesh(3, 3, { ...SMALL, describe })
+  await coldSegmentIn(at, 3)
+  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fetched' ? 'lost' : 0)
+  await at.mesh.start(nameOf(3))
+  const { driver, clock } = at.mesh.peers.get(nameOf(3))!
+  const added = new Readiness(driver, clock, () => false)
+  driver.diskChanged('full')
+  await at.mesh.clock.run(1500)
+  at.mesh.network.fate = undefined
+  await at.mesh.clock.run(120_000)
+  expect(await at.mesh.await(added.whyNotServing())).toBeUndefined()
+  expect(risksOf(driver).at(-1)?.text).toMatch(/zone a. Make room on the disk of peer-03/)
+  driver.diskChanged(undefined)
+  await at.mesh.until('the replicas are spread', () => risksOf(driver).length === 0)
+})
+
+test('[risk-stops-no-serving]: a peer waits for the repair of a cold segment, unless the damaged disk is full', async () => {
+  const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3, 5, SMALL)
+  const { key } = await coldSegmentIn(at, 3)
+  const damaged = at.mesh.peers.get(ids[2])!.driver
+  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fetched' ? 'lost' : 0)
+  await rot(at, ids[2], key)
+  expect(await whyNotServing(ids[1])).toMatch(/peer-02 has damaged replicas/)
+  damaged.diskChanged('full')
+  await at.mesh.clock.run(1500)
+  at.mesh.network.fate = undefined
+  await at.mesh.clock.run(30_000)
+  expect(await whyNotServing(ids[1])).toBeUndefined()
+  expect(await whyNotReady()).toMatch(/peer-02 has damaged replicas. Make room on the disk of peer-02/)
+  damaged.diskChanged(undefined)
+  await ready()
+})
+
+test('[risk-stops-no-serving]: nobody waits for the repair of a log that has no other replica', async () => {
+  class Solo extends Ledger {
+    static readonly actorName = 'Ledger'
+    static override readonly options = { ...Ledger.options, replicas: 1 }
+  }
+  const { at, ids, whyNotReady, whyNotServing } = await readyMesh(3, 5, { ...SMALL, types: [Solo] })
+  const { key, replicas } = await coldSegmentIn(at, 1)
+  await rot(at, replicas[0]!.peer, key)
+  await at.mesh.clock.run(30_000)
+  for (const id of [ids[1], ids[2]]) expect(await whyNotServing(id)).toBeUndefined()
+  expect(await whyNotReady(ids[1])).toMatch(/Ledger actors: .* has damaged replicas/)
 })
 
 test('[risk-stops-no-serving]: two peers of three are not ready, but go on serving, or begin to', async () => {

@@ -48,7 +48,8 @@ const LAG_MS = 200
 interface BootReplicas {
   readonly boot: BootId
   readonly lengths: readonly (readonly [LogKey, number])[]
-  /** Those that are ready, or being built. */
+  readonly damaged: readonly LogKey[]
+  /** The index replicas that are ready, or being built. */
   readonly indexes: readonly (readonly [title: string, isReady: boolean])[]
   /** Why its release is not ready. Only for the processes of its own machine, because asking begins the trials. */
   readonly untried?: string | undefined
@@ -60,6 +61,7 @@ export const COPIES = requestType(
   object<BootReplicas>({
     boot: text(),
     lengths: list(tuple(text(), count)),
+    damaged: list(text()),
     indexes: list(tuple(text(), flag)),
     untried: optional(text()),
   }),
@@ -70,6 +72,7 @@ type ReplicaSurvey = ReadonlyMap<
   BootId | undefined,
   {
     readonly lengths: ReadonlyMap<LogKey, number>
+    readonly damaged: ReadonlySet<LogKey>
     readonly indexes: ReadonlyMap<string, boolean>
     readonly untried: string | undefined
   }
@@ -104,6 +107,7 @@ export class Readiness {
         const journal = driver.registry?.journals.get(log)
         return journal === undefined || !isOnDisks(journal)
       }),
+      damaged: driver.damagedCopies().map(({ log }) => log),
       indexes: indexes().flatMap(({ title, ready, isBuilding }) =>
         ready || isBuilding ? [[title, ready] as const] : [],
       ),
@@ -229,8 +233,9 @@ export class Readiness {
       if (isUnheard(peer, boot)) return []
       const answer = await this.#driver.ask(peer, COPIES, undefined, leftMs).catch(() => undefined)
       if (answer?.boot !== boot) return []
-      const { lengths, indexes, untried } = answer
-      return [[boot, { lengths: new Map(lengths), indexes: new Map(indexes), untried }] as const]
+      const { lengths, damaged, indexes, untried } = answer
+      const replicas = { lengths: new Map(lengths), damaged: new Set(damaged), indexes: new Map(indexes) }
+      return [[boot, { ...replicas, untried }] as const]
     })
     return new Map((await Promise.all(answers)).flat())
   }
@@ -272,14 +277,22 @@ export class Readiness {
     })
     const lengthAt = (survey: ReplicaSurvey, peer: PeerId, log: LogKey): number =>
       survey.get(peers.get(peer)?.boot)?.lengths.get(log) ?? -1
-    const ofCopies = obstaclesOf(this.#driver, (peer, { key, replicas }) => {
-      const journal = journals.get(key)
-      if (journal && isOnDisks(journal)) return !last.has(peers.get(peer)?.boot)
-      const acknowledged =
-        journal && journal.status.kind !== 'open'
-          ? journal.status.length
-          : Math.max(0, majorityLength(replicas.map((replica) => lengthAt(first, replica.peer, key))))
-      return lengthAt(last, peer, key) < acknowledged // [count-complete-replicas]
+    const ofCopies = obstaclesOf(this.#driver, {
+      lacks(peer, { key, replicas }) {
+        const journal = journals.get(key)
+        if (journal && isOnDisks(journal)) return !last.has(peers.get(peer)?.boot)
+        const acknowledged =
+          journal && journal.status.kind !== 'open'
+            ? journal.status.length
+            : Math.max(0, majorityLength(replicas.map((replica) => lengthAt(first, replica.peer, key))))
+        return lengthAt(last, peer, key) < acknowledged // [count-complete-replicas]
+      },
+      // Judged per log. Otherwise, beside damage that cannot be repaired, all logs of the peer would look as if they were under
+      // repair for ever [risk-stops-no-serving].
+      isDamaged(peer, logs) {
+        const damaged = last.get(peers.get(peer)?.boot)?.damaged
+        return damaged && logs.some((log) => damaged.has(log))
+      },
     })
     // It would get the shards of the next peer that stops, whose calls would wait for the inventory.
     const isTakingInventory = !this.#hasServed && this.#driver.background.backlog.inventory > 0

@@ -26,7 +26,7 @@ import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import { isOnDisks, wholeReplicas } from '../../../mesh/registry/cold-segments.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
-import type { JournalEntry, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
+import type { ColdSegment, JournalEntry, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
@@ -49,11 +49,16 @@ interface RiskInputs {
   readonly running: ReadonlyMap<PeerId, PeerOnMachine>
   readonly reach: Reach
   readonly nameOf: (peer: string) => string
-  readonly lacks?: Lacks
+  readonly surveyed?: SurveyedReplicas
 }
 
-/** Whether a replica lacks a part of a log, for a caller who knows that better than the gossip. */
-type Lacks = (peer: PeerId, log: Pick<Log, 'key' | 'replicas'>) => boolean
+/** What the replicas have just said themselves. The gossip is older, and does not say which log is damaged. */
+interface SurveyedReplicas {
+  /** Whether the peer's replica lacks a part of the log. */
+  lacks(peer: PeerId, log: Pick<Log, 'key' | 'replicas'>): boolean
+  /** Whether the peer's replica of any of the logs is damaged. Undefined if the peer has not answered. */
+  isDamaged(peer: PeerId, logs: readonly LogKey[]): boolean | undefined
+}
 
 /** A reason not to end another peer. */
 export interface StopObstacle {
@@ -84,6 +89,7 @@ interface Log {
   readonly what: readonly string[]
   /** The mesh replaces its lost replicas: it is open, or a cold segment. */
   readonly isRenewed: boolean
+  readonly coldSegment?: ColdSegment | undefined
   /** For a cold segment: the replicas that have all of it. */
   readonly whole?: readonly Replica[]
   /** The one of two replicas that can do without the other. */
@@ -184,9 +190,9 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
 }
 
 /** What makes it unsafe to stop another peer: unintended risks, and re-replication in progress. */
-export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly StopObstacle[] {
+export function obstaclesOf(mesh: MeshHandle, surveyed: SurveyedReplicas): readonly StopObstacle[] {
   const found = look(mesh)!
-  const seen = { ...found.seen, lacks }
+  const seen = { ...found.seen, surveyed }
   // A recovery has to seal the journals without actors, too.
   const logs = found.logs.map((log) => (log.what.length > 0 ? log : { ...log, what: ['a recovery'] }))
   // The next peers to stop may be a whole zone, so wait for the spreading. If none is possible, one peer can still stop safely.
@@ -298,12 +304,11 @@ function ofLog(log: Log, seen: RiskInputs): readonly RiskFinding[] {
 }
 
 /** The logs that break [no-zone-has-majority], although their classes allow peers in three zones. */
-function ofZones(
-  logs: readonly Log[],
-  { registry, here, reach, nameOf }: RiskInputs,
-): readonly RiskFinding[] {
+function ofZones(logs: readonly Log[], seen: RiskInputs): readonly RiskFinding[] {
+  const { registry, here, reach, nameOf } = seen
   const peers = [...registry.peers.values()]
-  return logs.flatMap(({ what, replicas, class: spec, isRenewed }) => {
+  return logs.flatMap((log) => {
+    const { what, replicas, class: spec, isRenewed } = log
     const zone = majorityZone(replicas, peers)
     if (zone === undefined || what.length === 0) return []
     const known = peers.filter((peer) => !peer.removed && mayKeep(peer, spec))
@@ -314,11 +319,27 @@ function ofZones(
     const away = known.filter((peer) => !able.includes(peer) && peer.labels[ZONE] !== zone)
     const start =
       away.length > 0 ? `Start ${listed(away.map(({ peer }) => nameOf(peer)))} again, or add` : 'Add'
-    const remedy = isPossible ? 'The mesh is moving replicas' : `${start} a peer in another zone`
+    const room = adviceOnRoom(log, seen)
+    const remedy = isPossible ? (room ?? 'The mesh is moving replicas') : `${start} a peer in another zone`
     const why = `the majority of their replicas is in zone ${zone}. ${remedy}`
-    const isPassing = isPossible && isRenewed && !reach.isAnybodyApart
+    const isPassing = isPossible && isRenewed && !reach.isAnybodyApart && room === undefined
     return { peers: [], zone, mayLoseData: false, what, why, intended: false, isPassing }
   })
+}
+
+/**
+ * What to do if only full disks keep the mesh from repairing the log. A peer with a full disk fetches no cold segment
+ * (mesh/cold-segments.ts). While another peer still fetches one, there is no advice: that copy is worth waiting for.
+ */
+function adviceOnRoom(log: Log, seen: RiskInputs): string | undefined {
+  const { wanted = [], whole = [] } = log.coldSegment ?? {}
+  const fetching = wanted.flatMap((replica) => {
+    const member = seen.here.get(replica.peer)
+    if (member?.description.store !== replica.store) return []
+    return !whole.includes(replica.store) || flawOf(replica, log, seen) === 'damaged' ? member : []
+  })
+  if (fetching.length === 0 || !fetching.every(hasFullDisk)) return undefined
+  return `Make room on the disk of ${listed(fetching.map(({ peer }) => seen.nameOf(peer)))}`
 }
 
 type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
@@ -326,17 +347,17 @@ type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
 /** Why a replica's copy does not count. */
 function flawOf(
   { peer, store }: Replica,
-  { key, writer, replicas, whole }: Log,
-  { registry, here, running, lacks }: RiskInputs,
+  { key, all, writer, replicas, whole }: Log,
+  { registry, here, running, surveyed }: RiskInputs,
 ): Flaw | undefined {
   const member = here.get(peer)
   const entry = registry.peers.get(peer)
   if (entry?.leaving && registry.boots.get(entry.boot)?.planned) return 'left'
   if (member === undefined) return 'lost'
   if (member.description.store !== store) return 'new disk'
-  if (member.description.damaged) return 'damaged'
+  if (surveyed?.isDamaged(peer, all) ?? member.description.damaged) return 'damaged'
   const isIt = (replica: Replica): boolean => replica.store === store
-  if (replicas.some(isIt) && lacks?.(peer, { key, replicas })) return 'behind'
+  if (replicas.some(isIt) && surveyed?.lacks(peer, { key, replicas })) return 'behind'
   if (whole) return replicas.some(isIt) && !whole.some(isIt) ? 'behind' : undefined
   return running.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
     ? 'behind'
@@ -387,14 +408,11 @@ function whyTooFew(
     (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.replicas.length)
   // A second server gets a copy of each journal, and may be there to replace the first.
   const awaitsSecond = registry.copies === 1 && log.what[0] !== REGISTRY && sound.length < able
-  // A peer with a full disk fetches no cold segment (mesh/cold-segments.ts), so its replica lags until a person makes room.
-  const full = log.whole
-    ? log.replicas.filter(({ peer }) => flaws.get(peer) === 'behind' && hasFullDisk(here.get(peer)!))
-    : []
+  const room = adviceOnRoom(log, seen)
   const said = (remedy: string, otherwise = '') => ({
     why: `${[...flawed, ...apart].join('; ') || otherwise}. ${remedy}`,
     intended: false,
-    isPassing: isCopied && (!isShort || awaitsSecond) && apart.length === 0 && full.length === 0,
+    isPassing: isCopied && (!isShort || awaitsSecond) && apart.length === 0 && room === undefined,
   })
   const away = having('lost', 'left')
   const another = isPicky ? 'a peer that their options allow as a replica' : 'a peer'
@@ -412,8 +430,8 @@ function whyTooFew(
   if (isShort && !(awaitsSecond && isCopied))
     return said(`Add ${another}`, 'fewer than three peers can keep replicas')
   if (apart.length > 0) return said('"mesh doctor" says why')
+  if (room !== undefined) return said(room, 'there are too few replicas')
   if (having('damaged').length > 0) return said('"mesh status" there says more')
-  if (full.length > 0) return said(`Make room on the disk of ${listed(full.map(({ peer }) => nameOf(peer)))}`)
   if (having('behind').length > 0) return said('If this persists, run "mesh doctor" there')
   return said('The mesh is creating new replicas', 'there are too few replicas')
 }

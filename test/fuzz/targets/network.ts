@@ -488,8 +488,9 @@ export const network: Targets = {
   'page-part': passedOn([{ piece: Uint8Array.of(1), size: 1, keepMs: 1 }], (body) =>
     tryRead(PAGE_PART.answer, body),
   ),
-  copies: passedOn([{ boot: 'peer/1', lengths: [['log', 3]], indexes: [['A.indexes.b', true]] }], (body) =>
-    tryRead(COPIES.answer, body),
+  copies: passedOn(
+    [{ boot: 'peer/1', lengths: [['log', 3]], damaged: ['log'], indexes: [['A.indexes.b', true]] }],
+    (body) => tryRead(COPIES.answer, body),
   ),
   metrics: passedOn([metrics], (body) => tryRead(METRICS.answer, body)),
   commands: target({
