@@ -92,7 +92,7 @@ export function answersRepeat(parts: RepeatParts, call: ResumableCall, reply: Re
   }
   const error = storedError(log, call.frame)
   if (error !== undefined) {
-    // The run may have left a dead letter: as a step's call, or as the app's [missing-caller-hears-nothing].
+    // The call may have a dead letter, if it failed while its step or its process was away [missing-caller-hears-nothing].
     const { ofStep, id, key } = call.frame
     if (ofStep || (isBoot(id.caller) && key === undefined)) entered().withdrawLetter(call.frame)
     return answerWith(error)

@@ -287,8 +287,8 @@ export class Readiness {
             : Math.max(0, majorityLength(replicas.map((replica) => lengthAt(first, replica.peer, key))))
         return lengthAt(last, peer, key) < acknowledged // [count-complete-replicas]
       },
-      // Judged per log. Otherwise, beside damage that cannot be repaired, all logs of the peer would look as if they were under
-      // repair for ever [risk-stops-no-serving].
+      // Damage counts per log, and not per peer. Otherwise one log that cannot be repaired would make all logs of its peer look
+      // as if they were under repair, for ever [risk-stops-no-serving].
       isDamaged(peer, logs) {
         const damaged = last.get(peers.get(peer)?.boot)?.damaged
         return damaged && logs.some((log) => damaged.has(log))
