@@ -20,6 +20,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
           node-version: 24
@@ -42,6 +43,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
           node-version: 24

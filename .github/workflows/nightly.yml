@@ -17,6 +17,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
           node-version: 24
@@ -30,6 +31,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
           node-version: 24

@@ -1,0 +1,47 @@
+// Earlier releases, taken from git and installed with their own lockfiles. They run from their sources.
+
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import commits from './commits.json' with { type: 'json' }
+
+export type Release = keyof typeof commits
+
+/** The newest release, beside which the present code must run. */
+export const LAST_RELEASE = Object.keys(commits).at(-1) as Release
+
+/** The folder of the present code, laid out like that of a release. */
+export const PRESENT = join(import.meta.dirname, '../..')
+
+/** Not below node_modules, where Node.js refuses to run TypeScript. */
+const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'actor-mesh/releases')
+
+const run = promisify(execFile)
+
+/** The folder of a release, with its dependencies. Rejects if git lacks the commit, as in a shallow clone. */
+export async function installed(release: Release): Promise<string> {
+  const commit = commits[release]
+  const folder = join(CACHE, commit)
+  if (existsSync(folder)) return folder
+  await mkdir(CACHE, { recursive: true })
+  const begun = await mkdtemp(`${folder}.`)
+  try {
+    const tar = join(begun, 'release.tar')
+    await run('git', ['archive', '--output', tar, commit], { cwd: PRESENT }).catch((cause: unknown) => {
+      throw new Error(`git lacks ${commit}, the commit of ${release}. Run "git fetch --unshallow"`, { cause })
+    })
+    await run('tar', ['-xf', tar], { cwd: begun })
+    await rm(tar)
+    // 0.1 bundled its libraries, so they are among its devDependencies.
+    const dev = release === '0.1' ? '--include=dev' : '--omit=dev'
+    await run('npm', ['ci', dev, '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: begun })
+    // Another file of tests may have installed the same release meanwhile.
+    await rename(begun, folder).catch((error: unknown) => existsSync(folder) || Promise.reject(error))
+    return folder
+  } finally {
+    await rm(begun, { recursive: true, force: true })
+  }
+}
