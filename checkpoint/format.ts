@@ -1,13 +1,45 @@
-// One number stands for the form of all that is stored: data directories, archives and backup files, with the blocks in
-// their logs. A release reads only its own format, and translates nothing (ADR 0026).
+// The mark by which a data directory, a backup file or an archive says who may read it. It begins with one digit, the format,
+// which is all that the releases up to 0.6 look at. From mesh version 2 on, the digit stays 7, and the version follows.
+//
+//     format    1     2          3     4     6     7
+//     release   0.1   0.2, 0.3   0.4   0.5   0.6   later ones, with their mesh version
 //
 // - [other-format-stays-untouched] The format is checked before anything is written, repaired or decrypted. Otherwise the
 //   data of another release would pass for damaged, and be set aside or written over.
 
-/** Raise it with each change that makes one release misread what another has stored. It is stored as one digit. */
-export const FORMAT = 6
+import { FIRST_VERSION, NEWEST_VERSION } from '../mesh/versions.ts'
 
 export const FORMAT_OF_0_4 = 3
+export const FORMAT_OF_0_6 = 6
+export const FORMAT_WITH_VERSION = 7
+
+const VERSION_BYTES = 2
+
+export const formatOf = (meshVersion: number): number =>
+  meshVersion === FIRST_VERSION ? FORMAT_OF_0_6 : FORMAT_WITH_VERSION
+
+/** What follows the digit in a backup file and in an archive's object. */
+export function versionBytesOf(meshVersion: number): Buffer {
+  const bytes = Buffer.alloc(meshVersion === FIRST_VERSION ? 0 : VERSION_BYTES)
+  if (bytes.length > 0) bytes.writeUInt16BE(meshVersion)
+  return bytes
+}
+
+export interface FormatMark {
+  readonly format: number
+  /** The oldest mesh version at which the data may be used. */
+  readonly meshVersion: number
+}
+
+/** Reads the bytes of {@link versionBytesOf}, if `format` has any. `rest` is what follows them. */
+export function readMark(format: number, bytes: Uint8Array): FormatMark & { readonly rest: Uint8Array } {
+  if (format !== FORMAT_WITH_VERSION) return { format, meshVersion: FIRST_VERSION, rest: bytes }
+  const [high = 0, low = 0] = bytes
+  return { format, meshVersion: high * 256 + low, rest: bytes.subarray(VERSION_BYTES) }
+}
+
+export const isReadable = ({ format, meshVersion }: FormatMark): boolean =>
+  meshVersion >= FIRST_VERSION && meshVersion <= NEWEST_VERSION && format === formatOf(meshVersion)
 
 /** Another release has written the data. The message is a clause about it, and `advice` a sentence without its full stop. */
 export class OtherFormat extends Error {
@@ -16,13 +48,13 @@ export class OtherFormat extends Error {
 
   constructor(what: 'directory' | 'archive' | 'backup', format: number) {
     super(`it was written by ${writerOf(format)}, whose format this release cannot read`)
-    this.advice = format > FORMAT ? 'Use that release' : wayOver(what)
+    this.advice = format > FORMAT_OF_0_6 ? 'Use that release' : wayOver(what)
   }
 }
 
 function writerOf(format: number): string {
   if (format === FORMAT_OF_0_4) return 'actor-mesh 0.4'
-  return `${format > FORMAT ? 'a newer' : 'an older'} release of actor-mesh`
+  return `${format > FORMAT_OF_0_6 ? 'a newer' : 'an older'} release of actor-mesh`
 }
 
 function wayOver(what: 'directory' | 'archive' | 'backup'): string {

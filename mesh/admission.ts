@@ -15,8 +15,10 @@ import type { StoreHardState } from './log-types.ts'
 import type { PeerDescription } from './membership/types.ts'
 import type { MeshParts } from './parts.ts'
 import type { PeerEntry } from './registry/types.ts'
+import type { VersionMark } from './version-mark.ts'
 
 export interface AdmissionParts extends MeshParts {
+  readonly mark: Pick<VersionMark, 'isOnDisk'>
   readonly capabilities: Capabilities
   /** Called if this boot was recovered before it was admitted. */
   readonly fenced: () => void
@@ -82,6 +84,7 @@ export class Admission {
     const { env, membership, follower, issuer, capabilities, fenced } = this.#parts
     const state = follower.state
     if (!state || this.#asking || this.#onDisk !== env.boot) return
+    if (!this.#parts.mark.isOnDisk) return // [mark-before-admission]
     const described = membership.self.description
     const known = state.peers.get(env.self)
     if (this.#wasAdmitted && known && known.store !== env.store && !known.outdated)

@@ -59,6 +59,7 @@ import { believed, believedFacts } from './senders.ts'
 import type { MeshSettings } from './settings.ts'
 import { TickSchedule } from './ticks.ts'
 import { retireUnneededLogs } from './unneeded-logs.ts'
+import { VersionMark } from './version-mark.ts'
 
 export interface CoreInit {
   readonly self: PeerId
@@ -87,6 +88,8 @@ export interface CoreInit {
   readonly door: Door
   /** For tests: see registry/validate.ts. */
   readonly validatesRegistry?: boolean | undefined
+  /** For tests: this peer stands for a release that knows only the mesh versions up to this one. */
+  readonly newestVersion?: number | undefined
 }
 
 export class MeshCore {
@@ -102,6 +105,7 @@ export class MeshCore {
   readonly #leaving: Leaving
   readonly #addresses: Addresses
   readonly #admission: Admission
+  readonly #mark: VersionMark
   readonly #divergence: Divergence
   readonly #clocks: Clocks
   readonly #ticks: TickSchedule
@@ -182,9 +186,11 @@ export class MeshCore {
     })
     this.#attachedLinks = new AttachedLinks(parts, (...link) => this.#attachedLinkChanged(...link))
     this.#divergence = new Divergence(parts, () => this.#leadership.hearsHead)
+    this.#mark = new VersionMark(parts, hardState)
     this.#admission = new Admission(
       {
         ...parts,
+        mark: this.#mark,
         capabilities: init.capabilities,
         fenced: () => this.#fence(),
         trusted: () => this.#describe(),
@@ -214,6 +220,10 @@ export class MeshCore {
   }
   get ancestors(): readonly Ancestor[] {
     return this.#parts.pointers.ancestors.slice(0, this.pointer?.lineage.depth ?? 0)
+  }
+  /** See version-mark.ts. */
+  get markedVersion(): number {
+    return this.#mark.version
   }
   get isHead(): boolean {
     return this.#leadership.isHead
@@ -324,6 +334,7 @@ export class MeshCore {
     this.#drainLocal()
     this.#leadership.work()
     this.#drainLocal()
+    this.#mark.follow()
     this.#attachedLinks.follow()
     this.#parts.follower.passOn()
     const effects = env.takeEffects()
@@ -668,6 +679,7 @@ export class MeshCore {
     // [commit-before-departure].
     const hasToSaySo = !this.#leaving.isGone && this.#parts.follower.state?.peers.has(env.self)
     if (!this.#leaving.active || hasToSaySo) this.#admission.tick()
+    this.#mark.tick()
     this.#leaving.tick()
     if (!isAttached(env.self)) this.#addresses.tick()
     this.#tellWhoIsBehind()

@@ -95,6 +95,8 @@ export type Effect =
   | { readonly type: 'want'; readonly peers: ReadonlyMap<PeerId, readonly string[]> }
   /** The committed registry has changed in more than its poison checks. */
   | { readonly type: 'registry' }
+  /** Closes the links to releases that do not know this mesh version [close-links-with-mark]. */
+  | { readonly type: 'marked'; readonly version: number }
   | { readonly type: 'commandDone'; readonly token: number; readonly result: CommandResult }
   | { readonly type: 'rescued'; readonly token: number; readonly result: RescueResult }
   | {

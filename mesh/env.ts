@@ -15,6 +15,7 @@ import { HOSTS, isAmong } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
 import type { MeshSettings } from './settings.ts'
 import { Transfers } from './transfers.ts'
+import { NEWEST_VERSION } from './versions.ts'
 
 /** Making or verifying this many proofs blocks the event loop for some milliseconds, however small the blocks are. */
 const MOST_PROOFS = 256
@@ -47,6 +48,8 @@ export class Env {
   /** The operator says that this disk is a copy, and that its original will never run again. */
   readonly moved: boolean
   readonly self: PeerId
+  /** The newest mesh version that this peer works at. */
+  readonly newestVersion: number
   readonly settings: MeshSettings
   readonly codec: Codec
   readonly random: Random
@@ -72,6 +75,7 @@ export class Env {
     store: StoreId
     copied?: Copied | undefined
     moved?: boolean | undefined
+    newestVersion?: number | undefined
     settings: MeshSettings
     codec: Codec
     random: Random
@@ -84,6 +88,7 @@ export class Env {
     this.store = init.store
     this.copied = init.copied
     this.moved = init.moved === true
+    this.newestVersion = init.newestVersion ?? NEWEST_VERSION
     this.settings = init.settings
     this.codec = init.codec
     this.random = init.random

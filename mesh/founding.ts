@@ -33,6 +33,8 @@ export function foundMesh(
     const blocks = snapshotBlocks(
       {
         ...emptyRegistry(key, env.settings.shards),
+        version: env.newestVersion,
+        nextVersion: env.newestVersion,
         replicas,
         succeeds,
         erasure: noErasure(Math.floor(env.wall)),

@@ -106,6 +106,8 @@ export interface FoundingVote {
 
 /** A store's hard state. Changed atomically and always synced. */
 export interface StoreHardState {
+  /** The store's mark (version-mark.ts). Left out while it is 1, so that 0.6 finds its own bytes. */
+  readonly meshVersion?: number
   readonly storeId: StoreId
   /** Boot nonces under which this store may have been admitted: the last known one, and those tried since. */
   readonly boots: readonly BootId[]
@@ -136,6 +138,7 @@ export type Copied = 'whole' | 'torn'
 
 /** A change of {@link StoreHardState}: given fields replace the stored ones, per log and per peer; `null` removes a log. */
 export interface HardStatePatch {
+  readonly meshVersion?: number
   /** This store continues as another one, and no longer answers as the old one. */
   readonly storeId?: StoreId
   readonly copied?: Copied | null

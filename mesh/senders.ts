@@ -84,8 +84,9 @@ function isForged(parts: MeshParts, message: MeshMessage): boolean {
 
 function isAboveHosts(message: MeshMessage): boolean {
   if (message.kind !== 'cmd') return false
-  const { kind } = message.issued.command
-  return kind === 'nominate' || GRANTS.command[kind] === ADMINS
+  const { command } = message.issued
+  if (command.kind === 'noop') return command.finalize !== undefined
+  return command.kind === 'nominate' || GRANTS.command[command.kind] === ADMINS
 }
 
 function isOwnBusiness(parts: MeshParts, from: PeerId, message: MeshMessage): boolean {

@@ -1,13 +1,14 @@
 // A backup file is an archive in one piece: the same objects, one after the other, and a table of them.
 //
-//     magic · objects · table (CBOR: name and size of each) · its length (4 bytes, big endian) · its hash (16 bytes)
+//     magic · mesh version (format.ts) · objects · table (CBOR: name and size of each) · its length (4 bytes, big endian) · its hash (16 bytes)
 //
 // The hash at the end shows that the file is complete. All else is vouched for by its manifest, as in any archive.
 
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { FORMAT, OtherFormat } from '../format.ts'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
+import { formatOf, isReadable, OtherFormat, readMark, versionBytesOf } from '../format.ts'
 import { decode, encode } from '../records/codec.ts'
 import { count, list, text, tryRead, tuple } from '../shapes.ts'
 import { openFile, renameWhenFree, syncDirectory } from '../store/files.ts'
@@ -23,7 +24,9 @@ import { HASH_BYTES, hashOf } from './parts.ts'
 
 /** A backup file of any format begins with it. */
 export const BACKUP_MARK = 'ACTOR-MESH BACKUP '
-const MAGIC = Buffer.from(`${BACKUP_MARK}${FORMAT}\n`)
+const MAGIC_BYTES = `${BACKUP_MARK}0\n`.length
+/** Enough for the magic and the mesh version. */
+const START_BYTES = 64
 const END_BYTES = 4 + HASH_BYTES
 
 type BackupLine = readonly [name: string, bytes: number]
@@ -38,7 +41,7 @@ export class BackupFile implements ObjectStore {
   readonly address: string
   readonly #handle: FileHandle
   readonly #places = new Map<string, ByteRange>()
-  #size = MAGIC.length
+  #size = 0
 
   private constructor(address: string, handle: FileHandle) {
     this.address = address
@@ -49,13 +52,20 @@ export class BackupFile implements ObjectStore {
    * Has `fill` put the objects, one at a time. The file gets its name only when it is complete and synced. Resolves with its
    * size in bytes. If several backups are written to the same name at the same time, the last complete one stays.
    */
-  static async write(name: string, fill: (objects: ObjectStore) => Promise<unknown>): Promise<number> {
+  static async write(
+    name: string,
+    fill: (objects: ObjectStore) => Promise<unknown>,
+    meshVersion = FIRST_VERSION,
+  ): Promise<number> {
     const file = await replaceable(name)
     const begun = `${file}.${randomBytes(4).toString('hex')}.part`
     const handle = await openFile(begun, 'wx+', 0o600)
     try {
       const backup = new BackupFile(name, handle)
-      await handle.writeFile(MAGIC)
+      const magic = Buffer.from(`${BACKUP_MARK}${formatOf(meshVersion)}\n`)
+      const start = Buffer.concat([magic, versionBytesOf(meshVersion)])
+      backup.#size = start.length
+      await handle.writeFile(start)
       await fill(backup)
       const lines = encode([...backup.#places].map(([each, [, length]]): BackupLine => [each, length]))
       const end = Buffer.concat([lines, Buffer.alloc(4), hashOf(lines)])
@@ -87,14 +97,18 @@ export class BackupFile implements ObjectStore {
 
   async #readTable(): Promise<void> {
     const { size } = await this.#handle.stat()
-    const magic = (await this.#read(0, MAGIC.length)).toString('latin1')
+    const start = await this.#read(0, START_BYTES)
+    const magic = start.toString('latin1', 0, MAGIC_BYTES)
     const format = new RegExp(`^${BACKUP_MARK}(\\d)\n$`).exec(magic)?.[1]
     if (format === undefined) throw new NoBackup('it is not a backup')
-    if (Number(format) !== FORMAT) throw new OtherFormat('backup', Number(format))
     const damaged = new NoBackup('it is damaged, or its end is missing')
+    if (size < MAGIC_BYTES + END_BYTES) throw damaged
+    const mark = readMark(Number(format), start.subarray(MAGIC_BYTES))
+    if (!isReadable(mark)) throw new OtherFormat('backup', mark.format)
+    this.#size = start.length - mark.rest.length
     const end = await this.#read(size - END_BYTES, END_BYTES)
     const from = size - END_BYTES - end.readUInt32BE(0)
-    if (from < MAGIC.length || end.readUInt32BE(0) > MOST_READ_BYTES) throw damaged
+    if (from < this.#size || end.readUInt32BE(0) > MOST_READ_BYTES) throw damaged
     const lines = await this.#read(from, end.readUInt32BE(0))
     if (!end.subarray(4).equals(hashOf(lines)) || !new MemoryAllowance().spend(lines)) throw damaged
     for (const [name, length] of tryRead(() => table(decode(lines)), lines) ?? []) this.#add(name, length)

@@ -10,6 +10,7 @@
 //   archiver, one therefore fails, and has to read what the other has written.
 
 import type { ClockStep } from '../../mesh/registry/types.ts'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { bytes, count, flag, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
 import { MemoryAllowance } from './allowance.ts'
@@ -139,6 +140,8 @@ export class Catalog {
   readonly problems: BadObject[] = []
   /** The highest number in use. */
   newest = 0
+  /** The highest mark among the manifests that were read. A writer raises it for the next ones. */
+  meshVersion = FIRST_VERSION
   /** Undefined if the next manifest has to be one. */
   #base: number | undefined
   #hash: Uint8Array = new Uint8Array()
@@ -183,6 +186,7 @@ export class Catalog {
         return void this.problems.push(this.store.bad(nameOf(base + at), why))
       }
       this.#apply(read.value, read.hash)
+      this.meshVersion = Math.max(this.meshVersion, read.meshVersion)
     }
   }
 
@@ -247,7 +251,7 @@ export class Catalog {
       logs,
       removed,
     }
-    const hash = await this.store.putValue(nameOf(n), value)
+    const hash = await this.store.putValue(nameOf(n), value, this.meshVersion)
     if (hash === undefined) return false
     this.#apply(value, hash)
     this.newest = n

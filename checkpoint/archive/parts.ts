@@ -15,7 +15,8 @@
 import { createHash } from 'node:crypto'
 // Not by their names: a Node.js without zstd would fail here, before it is told that it is too old.
 import zlib from 'node:zlib'
-import { FORMAT, FORMAT_OF_0_4, OtherFormat } from '../format.ts'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
+import { FORMAT_OF_0_4, formatOf, isReadable, OtherFormat, readMark, versionBytesOf } from '../format.ts'
 import { freeOutput } from '../free-buffer.ts'
 import { decode, encode } from '../records/codec.ts'
 import { bytes, count, type ShapeReader, tuple, where } from '../shapes.ts'
@@ -241,11 +242,16 @@ export class PartStore {
   }
 
   /**
-   * Writes an object to which nothing points, such as a manifest. It begins with its own hash and the format, and a key
-   * binds it to its name. Resolves with that hash, or with undefined if the name is taken.
+   * Writes an object to which nothing points, such as a manifest. It begins with its own hash and the mark of
+   * `meshVersion`, and a key binds it to its name. Resolves with that hash, or with undefined if the name is taken.
    */
-  async putValue(object: string, value: unknown): Promise<Uint8Array | undefined> {
-    const stored = Buffer.concat([Uint8Array.of(FORMAT), this.wrap(value, 0, this.path + object)])
+  async putValue(
+    object: string,
+    value: unknown,
+    meshVersion = FIRST_VERSION,
+  ): Promise<Uint8Array | undefined> {
+    const mark = [Uint8Array.of(formatOf(meshVersion)), versionBytesOf(meshVersion)]
+    const stored = Buffer.concat([...mark, this.wrap(value, 0, this.path + object)])
     if (HASH_BYTES + stored.length > MOST_READ_BYTES)
       throw new RangeError(
         `the object ${object} would be too large to be read again. Choose a shorter retention`,
@@ -260,10 +266,11 @@ export class PartStore {
     if (fetched === undefined) throw this.bad(object, 'is missing')
     const hash = hashOf(fetched.subarray(HASH_BYTES))
     if (Buffer.compare(hash, fetched.subarray(0, HASH_BYTES)) !== 0) throw this.bad(object, 'is damaged')
-    const format = fetched[HASH_BYTES] ?? 0
-    if (format !== FORMAT) throw new ObjectOfOtherFormat(this.path + object, format) // [other-format-stays-untouched]
-    const packed = this.#decrypted(object, fetched.subarray(HASH_BYTES + 1), this.path + object)
-    return { value: this.#unpack(object, packed, reader, FREE_VALUE_BYTES, allowance), hash }
+    const mark = readMark(fetched[HASH_BYTES] ?? 0, fetched.subarray(HASH_BYTES + 1))
+    if (!isReadable(mark)) throw new ObjectOfOtherFormat(this.path + object, mark.format) // [other-format-stays-untouched]
+    const packed = this.#decrypted(object, mark.rest, this.path + object)
+    const value = this.#unpack(object, packed, reader, FREE_VALUE_BYTES, allowance)
+    return { value, hash, meshVersion: mark.meshVersion }
   }
 
   async #fetchWhole(name: string): Promise<Uint8Array | undefined> {

@@ -120,9 +120,9 @@ export class Timelines {
   }
 
   /** Begins the timeline after these, which are all. Undefined if another peer or mesh was faster. */
-  async begin(all: readonly Timeline[], value: Marker): Promise<Timeline | undefined> {
+  async begin(all: readonly Timeline[], value: Marker, meshVersion?: number): Promise<Timeline | undefined> {
     const number = (all.at(-1)?.number ?? 0) + 1
-    return (await this.#markers.putValue(markerOf(number), value)) && { ...value, number }
+    return (await this.#markers.putValue(markerOf(number), value, meshVersion)) && { ...value, number }
   }
 
   /** Its manifests go first, so that what is left is never taken for an archive. Its marker goes last, so that this is repeated. */

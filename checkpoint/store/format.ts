@@ -1,30 +1,37 @@
-// The format of a store is the digit in the magic of its hard state. This file loads nothing native, so each command can ask.
+// The format of a store is the digit in the magic of its hard state, and the mesh version is in the snapshot behind that magic.
+// This file loads nothing native, so each command can ask.
 
-import { open } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { FORMAT, OtherFormat } from '../format.ts'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
+import { FORMAT_WITH_VERSION, type FormatMark, isReadable, OtherFormat } from '../format.ts'
 import { entryAt, HEADER_BYTES } from './entries.ts'
+import { decodeHardStateEntry } from './hard-state.ts'
 
-export const HARD_STATE_MAGIC = Buffer.from(`AMF${FORMAT}`)
+export const hardStateMagicOf = (format: number): Buffer => Buffer.from(`AMF${format}`)
 
 export const hardStateFilesIn = (store: string): readonly string[] =>
   ['hard-state', 'hard-state.copy'].map((name) => join(store, name))
 
-/** Undefined if the store is of this format, missing, or too damaged to tell. It only reads [other-format-stays-untouched]. */
+/** Undefined if the store is readable, missing, or too damaged to tell. It only reads [other-format-stays-untouched]. */
 export async function otherFormatOf(store: string): Promise<OtherFormat | undefined> {
+  // Both files are asked, because a crash while the mark rises leaves the new one in only one of them.
   for (const path of hardStateFilesIn(store)) {
-    const header = await headerOf(path).catch(() => Buffer.alloc(HEADER_BYTES))
-    const magic = header.subarray(0, 4)
-    // The header's checksum tells another digit from a damaged one.
-    if (!/^AMF\d$/.test(magic.toString()) || entryAt(header, magic, 0) === 'bad') continue
-    const format = Number(magic.toString().at(-1))
-    return format === FORMAT ? undefined : new OtherFormat('directory', format)
+    const mark = markIn(await readFile(path).catch(() => Buffer.alloc(0)))
+    if (mark !== undefined && !isReadable(mark)) return new OtherFormat('directory', mark.format)
   }
   return undefined
 }
 
-async function headerOf(path: string): Promise<Buffer> {
-  const file = await open(path, 'r')
-  const reading = file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, 0)
-  return (await reading.finally(() => file.close())).buffer
+/** The mark of a file of hard state. Undefined if its first entry is too damaged to tell. */
+function markIn(file: Buffer): FormatMark | undefined {
+  const magic = file.subarray(0, 4)
+  if (file.length < HEADER_BYTES || !/^AMF\d$/.test(magic.toString())) return undefined
+  // The header's checksum tells another digit from a damaged one.
+  if (entryAt(file.subarray(0, HEADER_BYTES), magic, 0) === 'bad') return undefined
+  const format = Number(magic.toString().at(-1))
+  if (format !== FORMAT_WITH_VERSION) return { format, meshVersion: FIRST_VERSION }
+  const first = entryAt(file, magic, 0)
+  const entry = typeof first === 'object' ? decodeHardStateEntry(first.payload) : undefined
+  return entry?.kind === 'snapshot' ? { format, meshVersion: entry.hardState.meshVersion ?? 0 } : undefined
 }

@@ -7,13 +7,15 @@
 // - [newer-file-wins] The newer file counts. If anything shows that there was a still newer version, the store is
 //   damaged. Going on would silently forget promises.
 // - [sync-before-replace] A new file replaces the old one only after it was synced. Otherwise a crash leaves neither.
+// - [mark-in-first-entry] A new mesh version replaces the files, because other releases look for it only in the first entry.
 
 import type { FileHandle } from 'node:fs/promises'
+import { FORMAT_OF_0_6, FORMAT_WITH_VERSION, formatOf } from '../format.ts'
 import type { HardStatePatch, StoreHardState } from '../mesh-types.ts'
 import { entriesBehind, entryAt, entryHeader } from './entries.ts'
 import { StoreDamagedError } from './errors.ts'
 import { readIfThere, replaceFile, writeAll } from './files.ts'
-import { HARD_STATE_MAGIC as MAGIC } from './format.ts'
+import { hardStateMagicOf } from './format.ts'
 import {
   decodeHardStateEntry,
   encodeHardStateEntry,
@@ -25,6 +27,8 @@ import { untilRoom } from './room.ts'
 /** A rewrite costs as much as its snapshot. With this factor, rewrites cost a quarter as much as the patches. */
 const REWRITE_FACTOR = 4
 const REWRITE_MIN_BYTES = 4 * 1024 * 1024
+
+const MAGICS = [FORMAT_OF_0_6, FORMAT_WITH_VERSION].map(hardStateMagicOf)
 
 export interface VersionedHardState {
   readonly hardState: StoreHardState
@@ -66,8 +70,9 @@ export class HardStateJournal {
   async append(patches: readonly HardStatePatch[]): Promise<void> {
     for (const patch of patches) this.table.apply(patch)
     this.#version += 1
+    if (patches.some(({ meshVersion }) => meshVersion !== undefined)) return this.#rewrite() // [mark-in-first-entry]
     if (this.#size > Math.max(REWRITE_MIN_BYTES, REWRITE_FACTOR * this.#snapshotSize)) return this.#rewrite()
-    const bytes = frame(this.#version, { kind: 'patches', patches })
+    const bytes = this.#frame({ kind: 'patches', patches })
     await Promise.all(
       this.#files.map(async (file) => {
         await untilRoom(() => writeAll(file, bytes, this.#size))
@@ -81,8 +86,14 @@ export class HardStateJournal {
     for (const file of this.#files) await file.close()
   }
 
+  #frame(entry: HardStateEntry): Buffer {
+    const payload = encodeHardStateEntry(entry)
+    const magic = hardStateMagicOf(formatOf(this.table.meshVersion))
+    return Buffer.concat([entryHeader(magic, this.#version, [payload]), payload])
+  }
+
   async #rewrite(): Promise<void> {
-    const bytes = frame(this.#version, { kind: 'snapshot', hardState: this.table.snapshot() })
+    const bytes = this.#frame({ kind: 'snapshot', hardState: this.table.snapshot() })
     await this.close()
     const results = await Promise.allSettled(this.#paths.map((path) => replaceFile(path, bytes)))
     this.#files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
@@ -111,18 +122,14 @@ export async function readHardState(paths: readonly string[], acknowledged: numb
   return { hardState, version, damaged: files.filter((file) => file.version < least).map(({ path }) => path) }
 }
 
-function frame(version: number, entry: HardStateEntry): Buffer {
-  const payload = encodeHardStateEntry(entry)
-  return Buffer.concat([entryHeader(MAGIC, version, [payload]), payload])
-}
-
 /** The hard state up to the first bad entry, with version -1 if there is none. `seen` is the highest version behind it. */
 function readOne(bytes: Buffer): { hardState: StoreHardState | undefined; version: number; seen: number } {
   let table: HardStateTable | undefined
   let version = -1
   let offset = 0
-  for (;;) {
-    const found = entryAt(bytes, MAGIC, offset)
+  const magic = MAGICS.find((each) => each.equals(bytes.subarray(0, each.length)))
+  while (magic !== undefined) {
+    const found = entryAt(bytes, magic, offset)
     if (typeof found === 'string') break
     const entry = decodeHardStateEntry(found.payload)
     if (table === undefined && entry?.kind === 'snapshot') table = new HardStateTable(entry.hardState)
@@ -132,7 +139,8 @@ function readOne(bytes: Buffer): { hardState: StoreHardState | undefined; versio
     offset = found.end
   }
   let seen = version
-  for (const { number } of entriesBehind(bytes, MAGIC, offset)) seen = Math.max(seen, number)
+  for (const each of MAGICS)
+    for (const { number } of entriesBehind(bytes, each, offset)) seen = Math.max(seen, number)
   return { hardState: table?.snapshot(), version, seen }
 }
 

@@ -1,5 +1,6 @@
 // The hard state of an open store. Patches are merged into it, and its snapshots go to the journal.
 
+import { FIRST_VERSION } from '../../mesh/versions.ts'
 import { readPlain } from '../cbor-reader.ts'
 import { writePlain } from '../cbor-writer.ts'
 import type { HardStatePatch, LogHardState, LogKey, StoreHardState } from '../mesh-types.ts'
@@ -7,6 +8,7 @@ import type { HardStatePatch, LogHardState, LogKey, StoreHardState } from '../me
 export class HardStateTable {
   readonly #logs: Map<string, LogHardState>
   readonly #peers: Map<string, readonly string[]>
+  #meshVersion: number
   #boots: StoreHardState['boots']
   #stopped: StoreHardState['stopped']
   #vote: StoreHardState['vote']
@@ -17,6 +19,7 @@ export class HardStateTable {
   #copied: StoreHardState['copied']
 
   constructor(hardState: StoreHardState) {
+    this.#meshVersion = hardState.meshVersion ?? FIRST_VERSION
     this.#storeId = hardState.storeId
     this.#copied = hardState.copied
     this.#boots = hardState.boots
@@ -30,6 +33,7 @@ export class HardStateTable {
   }
 
   apply(patch: HardStatePatch): void {
+    if (patch.meshVersion !== undefined) this.#meshVersion = patch.meshVersion
     if (patch.storeId !== undefined) this.#storeId = patch.storeId
     if (patch.copied !== undefined) this.#copied = patch.copied ?? undefined
     if (patch.boots !== undefined) this.#boots = patch.boots
@@ -45,6 +49,9 @@ export class HardStateTable {
     for (const [peer, addresses] of Object.entries(patch.peers ?? {})) this.#peers.set(peer, addresses)
   }
 
+  get meshVersion(): number {
+    return this.#meshVersion
+  }
   get copied(): StoreHardState['copied'] {
     return this.#copied
   }
@@ -64,6 +71,7 @@ export class HardStateTable {
 
   snapshot(): StoreHardState {
     return {
+      ...(this.#meshVersion === FIRST_VERSION ? {} : { meshVersion: this.#meshVersion }),
       storeId: this.#storeId,
       boots: this.#boots,
       ...(this.#stopped === undefined ? {} : { stopped: this.#stopped }),

@@ -23,6 +23,7 @@ import { raiseCopies } from './copies.ts'
 import { leaving, left, remove, stopping } from './departures.ts'
 import { ended } from './ended-senders.ts'
 import { compacted, copied, erasable, erase, inspected, lend, purged } from './erasure.ts'
+import { applyVersionStep, riseIfMarked } from './finalization.ts'
 import { forget, noteWritten } from './forgotten.ts'
 import { awaitsOlderClass, downgrade, passed, resumeDowngrades } from './migrations.ts'
 import { moveIn, needsOwner } from './owners.ts'
@@ -72,6 +73,7 @@ export function applyIssued(
   if (before) return before
   if (n < issued.lowWaterMark) return reject('expired', `command ${n} was answered long ago`)
   const result = refusalOf(table, peerOfBoot(boot), command) ?? applyCommand(table, boot, command)
+  riseIfMarked(table)
   issued.lowWaterMark = Math.max(issued.lowWaterMark, lowWaterMark)
   for (const old of issued.results.keys()) if (old < issued.lowWaterMark) issued.results.delete(old)
   issued.results.set(n, result)
@@ -96,6 +98,8 @@ function forgetStrangers({ issued, boots }: RegistryTable): void {
 function applyCommand(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
   switch (command.kind) {
     case 'noop':
+      applyVersionStep(table, issuer, command)
+      return done // [noop-always-succeeds]
     case 'audit':
       return done
     case 'admit':

@@ -24,6 +24,7 @@ import type { RegistryMessage } from '../messages.ts'
 import { hasSecret } from './access.ts'
 import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
+import { isVersionStep } from './finalization.ts'
 import { isQuarantined } from './poison-checks.ts'
 import { copyRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
@@ -42,7 +43,8 @@ function isUnnoticed({ shards }: RegistryState, command: Command): boolean {
   if (command.kind === 'counted') return command.shards.every(({ shard }) => shards.get(shard)?.census?.count)
   if (command.kind === 'tried')
     return !command.works.some(({ actor }) => shards.of(actor)?.poisonChecks?.some(isQuarantined))
-  return ['trying', 'ended', 'audit', 'noop'].includes(command.kind)
+  if (command.kind === 'noop') return !isVersionStep(command)
+  return ['trying', 'ended', 'audit'].includes(command.kind)
 }
 
 const DEEDS: ReadonlySet<Command['kind']> = new Set(['acceptLoss', 'audit', 'remove'])

@@ -10,6 +10,8 @@
 //   hostile.
 // - [admitted-before-commands] A boot needs admission for commands that a caller may not give. The head is exempt: its
 //   admission may depend on its commands.
+// - [head-logs-known-versions] The head logs no step towards a mesh version that it does not know. Otherwise one wrong
+//   number stops every peer for good [stop-above-own-version].
 
 import type { Env } from '../env.ts'
 import { GRANTS } from '../grants.ts'
@@ -47,13 +49,15 @@ function isOwn(state: RegistryState, peer: PeerId, command: Command): boolean {
 
 /** The head does not log what it refuses. `later`: it says nothing, so the issuer asks again. */
 export function refusalAtHead(
-  { self, door }: Pick<Env, 'self' | 'door'>,
+  { self, door, newestVersion }: Pick<Env, 'self' | 'door' | 'newestVersion'>,
   state: RegistryState,
   { boot, command }: IssuedCommand,
 ): CommandResult | 'later' | undefined {
   const peer = peerOfBoot(boot)
   if (command.kind === 'redeem')
     return door.isProof(command.proof, command.key, command.peer) ? undefined : refused('the proof is wrong') // [head-checks-join-proof]
+  if (command.kind === 'noop' && Math.max(command.finalize ?? 0, command.marked ?? 0) > newestVersion)
+    return refused('the head runs a release that does not know that mesh version') // [head-logs-known-versions]
   if (peer === self) return undefined
   const needed = GRANTS.command[command.kind]
   if (needed === 'head' && roleIn(state, peer) !== 'admin') return refused('only the head decides that') // [head-only-commands]

@@ -5,6 +5,7 @@ import type { KnownType } from '../capabilities.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
+import { FIRST_VERSION, knownVersion } from '../versions.ts'
 import { JournalTable, type PackedJournals, packJournals, unpackJournals } from './journal-table.ts'
 import { type PackedLists, packLists, unpackLists } from './segment-lists.ts'
 import { ShardTable } from './shard-table.ts'
@@ -26,6 +27,8 @@ export interface Issued {
 }
 
 export interface RegistryTable extends RegistryState {
+  version: number
+  nextVersion: number
   meshId: LogKey
   stamp: number
   clockSteps: readonly ClockStep[]
@@ -68,6 +71,8 @@ export const noErasure = (at: number): Erasure => ({
 
 export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shards): RegistryTable {
   return {
+    version: FIRST_VERSION,
+    nextVersion: FIRST_VERSION,
     meshId,
     stamp: 0,
     clockSteps: [],
@@ -94,6 +99,7 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
 export function encodeRegistry(table: RegistryTable): unknown {
   const [journals, shards] = [[...table.journals.values()], [...table.shards.values()]]
   return {
+    ...(table.nextVersion > FIRST_VERSION && { version: table.version, nextVersion: table.nextVersion }),
     meshId: table.meshId,
     ...(table.stamp > 0 && { stamp: table.stamp }),
     ...(table.clockSteps.length > 0 && { clockSteps: table.clockSteps }),
@@ -140,6 +146,8 @@ export function copyRegistry({ journals, shards, ...rest }: RegistryTable): Regi
 }
 
 type Encoded = {
+  version?: number
+  nextVersion?: number
   meshId: LogKey
   stamp?: number
   clockSteps?: ClockStep[]
@@ -174,6 +182,7 @@ type Encoded = {
  */
 export function decodeRegistry(value: unknown, former?: RegistryTable): RegistryTable {
   const encoded = value as Encoded
+  const nextVersion = knownVersion(encoded.nextVersion ?? FIRST_VERSION) // First, because the rest may have a newer layout.
   const journals = unpackJournals(encoded.journals)
   const known = encoded.shards.map(({ key }) => former?.shards.get(key)?.segments)
   const shards = unpackLists(encoded.segments, journals, known).map((segments, n) => ({
@@ -181,6 +190,8 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     segments,
   }))
   return {
+    version: encoded.version ?? FIRST_VERSION,
+    nextVersion,
     meshId: encoded.meshId,
     stamp: encoded.stamp ?? 0,
     clockSteps: encoded.clockSteps ?? [],

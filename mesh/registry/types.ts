@@ -36,7 +36,14 @@ export interface PeerEntry {
    * disk is a copy.
    */
   readonly outdated?: true
+  /** The newest mesh version of this boot's release (finalization.ts). Left out: the registry's `version`. */
+  readonly knows?: number
+  /** The mesh version that its directory is marked with. Left out: the registry's `version`. */
+  readonly marked?: number
 }
+
+/** What a peer says about itself when it asks for admission. */
+export type OfferedEntry = Omit<PeerEntry, 'leaving' | 'removed' | 'outdated' | 'knows' | 'marked'>
 
 export interface BootEntry {
   readonly boot: BootId
@@ -337,6 +344,10 @@ export interface MeshAccess {
 export type ClockStep = readonly [from: number, aheadMs: number]
 
 export interface RegistryState {
+  /** The mesh version in force [write-by-mesh-version]. */
+  readonly version: number
+  /** Higher than `version` while an upgrade is being finalized, and equal otherwise. */
+  readonly nextVersion: number
   readonly meshId: LogKey
   /** The highest stamp of all commands so far. */
   readonly stamp: number
@@ -381,11 +392,14 @@ export interface RegistryState {
 }
 
 export type Command =
-  /** Changes nothing. Its result shows that everything committed before it is applied here, and that the head works. */
-  | { readonly kind: 'noop' }
+  /**
+   * Its result shows that everything committed before it is applied here, and that the head works. Only its optional fields
+   * change anything (finalization.ts).
+   */
+  | { readonly kind: 'noop'; readonly knows?: number; readonly finalize?: number; readonly marked?: number }
   | {
       readonly kind: 'admit'
-      readonly entry: Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>
+      readonly entry: OfferedEntry
       /** Boots under which this store may have been admitted before. One of them must be the registry's, or the store is foreign. */
       readonly previous: readonly BootId[]
       /** The last boot of this store that was stopped on purpose. */

@@ -40,6 +40,7 @@ import { classKey } from '../../mesh/registry/class.ts'
 import { isAlone } from '../../mesh/registry/recover.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
 import type { WarningCode } from '../../mesh/warning-codes.ts'
 import { MeshError } from '../api/errors.ts'
 import { outside } from '../api/running-call.ts'
@@ -70,7 +71,16 @@ import { runInStore } from './store-effects.ts'
 export interface DriverOptions
   extends Pick<
     CoreInit,
-    'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'prepares' | 'moved' | 'survivors'
+    | 'self'
+    | 'codec'
+    | 'random'
+    | 'settings'
+    | 'found'
+    | 'expect'
+    | 'prepares'
+    | 'moved'
+    | 'survivors'
+    | 'newestVersion'
   > {
   readonly store: LogStore
   readonly retention: RetentionOptions
@@ -196,6 +206,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       settings,
       door: this.#door,
       validatesRegistry: this.#options.validatesRegistry,
+      newestVersion: this.#options.newestVersion,
       codec: this.#options.codec,
       random,
       stamp: () => this.stamps.read(),
@@ -306,6 +317,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   get registry(): RegistryState | undefined {
     return this.#core?.registry
+  }
+  get markedVersion(): number {
+    return this.#core?.markedVersion ?? this.#options.store.hardState.meshVersion ?? FIRST_VERSION
   }
   get admitted(): boolean {
     return this.#core?.admitted === true
@@ -644,6 +658,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         for (const listener of this.#registryListeners) listener(registry)
         return
       }
+      case 'marked':
+        return this.#network?.closeOlderThan?.(effect.version)
       case 'rescued':
         return this.#rescues.resolve(effect.token, effect.result)
       case 'commandDone':

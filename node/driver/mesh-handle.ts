@@ -88,6 +88,8 @@ export interface MeshHandle extends Stoppable {
    * each change.
    */
   readonly registry: RegistryState | undefined
+  /** Older releases must not read what this peer stores, although the registry's `version` may still be lower (mesh/version-mark.ts). */
+  readonly markedVersion: number
   /** The newest log of the registry that this peer knows, with its replicas. */
   readonly pointer: Pointer | undefined
   /** All its ancestors, oldest first. */

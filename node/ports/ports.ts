@@ -65,6 +65,8 @@ export interface Network {
   want(peers: ReadonlyMap<PeerId, readonly string[]>): void
   /** The link to that boot carries nothing, although the connection looks open. Closes it and connects again. */
   relink(peer: PeerId, boot: BootId): void
+  /** Closes the links to releases that do not know this mesh version. A network with only one release has no need of it. */
+  closeOlderThan?(version: number): void
   /** Whether the process of that peer, or an earlier one of this peer, still listens at its addresses. Never rejects. */
   probe(addresses: readonly string[], peer: PeerId): Promise<ProbeResult>
   /** Bytes that are queued for a peer or in flight, without a few small frames. For back-pressure. */

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { FORMAT } from '../../checkpoint/format.ts'
+import { FORMAT_WITH_VERSION } from '../../checkpoint/format.ts'
 import { lockDirectory } from '../../checkpoint/store/directory.ts'
 import { entryHeader } from '../../checkpoint/store/entries.ts'
 import { cli, tempDir } from '../../cli/test-support/run-cli.ts'
@@ -67,7 +67,7 @@ test.each(['at rest', 'held by a peer', 'with one copy of its hard state'])(
 
 test.each([
   [2, /an older release.*"mesh export"/],
-  [FORMAT + 1, /a newer release.*Use that release/],
+  [FORMAT_WITH_VERSION + 1, /a newer release.*Use that release/],
 ])('a data directory of format %i', async (format, text) => {
   const dataDir = unpacked('data')
   writeFileSync(join(dataDir, 'store/hard-state'), entryHeader(Buffer.from(`AMF${format}`), 0, []))

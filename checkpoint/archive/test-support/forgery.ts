@@ -1,7 +1,7 @@
 // What somebody can write into an archive that has no key: any content, with all the right hashes.
 
 import { zstdCompressSync } from 'node:zlib'
-import { FORMAT } from '../../format.ts'
+import { FORMAT_OF_0_6 } from '../../format.ts'
 import { hashOf, PartStore } from '../parts.ts'
 
 /** A part that unpacks to `content`. */
@@ -10,7 +10,7 @@ export const plainPart = (content: Uint8Array): Buffer =>
 
 /** A marker or a manifest with that part. */
 export function objectWith(part: Uint8Array): Buffer {
-  const stored = Buffer.concat([Uint8Array.of(FORMAT), part])
+  const stored = Buffer.concat([Uint8Array.of(FORMAT_OF_0_6), part])
   return Buffer.concat([hashOf(stored), stored])
 }
 

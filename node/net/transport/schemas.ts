@@ -53,7 +53,7 @@ import type {
   Deletion,
   IssuedCommand,
   JournalEnd,
-  PeerEntry,
+  OfferedEntry,
   ShardEpoch,
   ShardTally,
 } from '../../../mesh/registry/types.ts'
@@ -179,9 +179,9 @@ const shards = list(object<ShardEpoch>(shardEpoch), MANY)
 
 /** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
 export const commands: Variants<Command, 'kind'> = {
-  noop: {},
+  noop: { knows: optional(count), finalize: optional(count), marked: optional(count) },
   admit: {
-    entry: object<Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>>({
+    entry: object<OfferedEntry>({
       peer,
       name,
       store,

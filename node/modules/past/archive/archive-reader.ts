@@ -15,12 +15,13 @@ import {
 } from '../../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
-import { BadObject, PartStore } from '../../../../checkpoint/archive/parts.ts'
+import { BadObject, ObjectOfOtherFormat, PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { pathOf, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
 import { type Timeline, Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { OtherFormat } from '../../../../checkpoint/format.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
+import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
 import { stampAt, timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../../api/archive.ts'
@@ -200,6 +201,7 @@ export class ArchiveReader {
   async moment(at = Number.POSITIVE_INFINITY): Promise<FoundMoment> {
     const { summary, problems } = this.catalog
     const { oldest, newest, gaps } = reachOf(this.catalog)
+    if (problems[0] instanceof ObjectOfOtherFormat && at > (newest ?? 0)) throw problems[0].other
     if (summary === undefined || oldest === undefined || newest === undefined)
       throw problems[0] ?? new Unrestorable('it has no restore point: its first upload never finished')
     if (problems.length > 0 && at > newest)
@@ -223,6 +225,7 @@ export class ArchiveReader {
     if (moment.stamp < from)
       throw new Unrestorable('it has no consistent cut at that time', 'Choose a later one')
     for (const journal of moment.registry.journals.values()) this.log(journal.key, lengthOf(journal))
+    riseAtOnce(moment.registry, this.catalog.meshVersion)
     return { ...moment, lacks: this.catalog.summary!.lacks?.map((type) => ({ type })) ?? moment.lacks }
   }
 

@@ -197,7 +197,11 @@ export class TimelineWriter {
     const begin = async (): Promise<TimelineWriter> => {
       // Only the holder of the lease may begin a timeline [own-timeline-only].
       if (!(await init.renewLease())) throw new ForeignArchive('another mesh')
-      const begun = await timelines.begin(all, { meshId, at: Math.round(clock.wall()) })
+      const begun = await timelines.begin(
+        all,
+        { meshId, at: Math.round(clock.wall()) },
+        init.mesh.markedVersion,
+      )
       if (begun === undefined) throw new Overtaken()
       return new TimelineWriter(
         init,
@@ -593,6 +597,7 @@ export class TimelineWriter {
       ]
       this.#uncommittedBytes = 0
       this.#checkBoot()
+      catalog.meshVersion = Math.max(catalog.meshVersion, this.#init.mesh.markedVersion)
       if (!(await catalog.commit(summary, changed, removed))) throw new Overtaken()
       for (const log of changed) if (this.#uncommitted.get(log.key) === log) this.#uncommitted.delete(log.key)
       for (const key of removed) this.#removed.delete(key)

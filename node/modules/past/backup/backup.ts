@@ -4,12 +4,14 @@
 import { BackupFile } from '../../../../checkpoint/archive/backup-file.ts'
 import { type ArchivedLog, Catalog } from '../../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
+import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
 import { PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload } from '../../../../checkpoint/archive/stored-log.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { anything, flag, object, text } from '../../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { snapshotBlocks } from '../../../../mesh/registry/blocks.ts'
+import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
 import { livingIn } from '../../../../mesh/registry/shard-table.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { BackupOptions, BackupOutcome } from '../../../api/admin.ts'
@@ -99,6 +101,7 @@ export class Backups {
     async function* filtered(journal: JournalEntry): BlockStream {
       for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
     }
+    riseAtOnce(moment.registry, this.#init.mesh.markedVersion)
     return writeMoment(file, moment, filtered, key)
   }
 
@@ -131,7 +134,7 @@ export function writeMoment(
   blocksIn: (journal: JournalEntry) => BlockStream,
   key: Cipher | undefined,
 ): Promise<number> {
-  return BackupFile.write(file, async (objects) => {
+  const fill = async (objects: ObjectStore): Promise<void> => {
     const store = new PartStore(objects, '', key)
     const logs: ArchivedLog[] = []
     for (const journal of table.journals.values()) {
@@ -147,11 +150,11 @@ export function writeMoment(
     logs.push({ ...(await upload.flush()), class: 'registry', ordinal: 1, begunAt: table.stamp })
     const spans = [{ from: stamp, to: { stamp, ordinal: 1, blocks } }]
     const position = { mark: meshId, depth: 0, generation: 0, blocks }
-    await new Catalog(store).commit(
-      { meshId, clockSteps, spans, position, lacks: lacks.map(({ type }) => type) },
-      logs,
-    )
-  })
+    const catalog = new Catalog(store)
+    catalog.meshVersion = table.version
+    await catalog.commit({ meshId, clockSteps, spans, position, lacks: lacks.map(({ type }) => type) }, logs)
+  }
+  return BackupFile.write(file, fill, table.version)
 }
 
 const LEASE_MS = 30_000

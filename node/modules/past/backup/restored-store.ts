@@ -84,7 +84,11 @@ export async function foundRestoredMesh(
     addresses: {},
   }
   const all = [hardState(key, 'registry', term), ...logs]
-  await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
+  await store.persist({
+    meshVersion: table.version,
+    pointer,
+    logs: Object.fromEntries(all.map((each) => [each.key, each])),
+  })
   return {
     peerId: self,
     meshId: key,

@@ -1,0 +1,44 @@
+// The mesh version says which formats, messages and rules are in force (ADR 0026). The registry has it, an operator raises
+// it (registry/finalization.ts), and each peer marks its directory and its links with it (version-mark.ts).
+//
+//     version   release
+//     1         0.6
+//     2         0.7
+//
+// - [write-by-mesh-version] A peer sends, stores and computes what the release of the registry's `version` would. Otherwise
+//   a peer of that release misreads a record, or computes other owners from the same log.
+// - [read-every-version] A peer reads all forms up to NEWEST_VERSION without asking the registry, because the writer may have
+//   heard of a rise first.
+// - [stop-above-own-version] A peer stops when the mesh begins to rise above NEWEST_VERSION.
+
+/** 0.6 stores and sends no mesh version, so a missing one means this. */
+export const FIRST_VERSION = 1
+
+/** New meshes begin at this version. CONTRIBUTING.md says which changes need a further one. */
+export const NEWEST_VERSION = 2
+
+/** The registry is at a mesh version that this release does not know. */
+export class NewerVersion extends Error {
+  override readonly name = 'NewerVersion'
+
+  constructor(version: number) {
+    super(
+      `the mesh is at version ${version}, and this release of actor-mesh knows only the versions up to ${NEWEST_VERSION}. Install the release that the other peers run`,
+    )
+  }
+}
+
+/** Returns `version`, or throws {@link NewerVersion} [stop-above-own-version]. */
+export function knownVersion(version: number): number {
+  if (version > NEWEST_VERSION) throw new NewerVersion(version)
+  return version
+}
+
+/** The mesh versions at which one end of a link can work. */
+export interface VersionRange {
+  readonly oldest: number
+  readonly newest: number
+}
+
+export const haveCommonVersion = (one: VersionRange, other: VersionRange): boolean =>
+  one.oldest <= other.newest && other.oldest <= one.newest
