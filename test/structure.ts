@@ -35,7 +35,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     registry: ['membership', 'logs', 'placement'],
     head: ['registry'],
   },
-  checkpoint: { store: [], records: ['store'], archive: ['records'] },
+  checkpoint: { 'old-formats': [], store: ['old-formats'], records: ['store'], archive: ['records'] },
   node: {
     limits: [],
     ports: ['limits'],

@@ -10,6 +10,7 @@
 //   it cannot lock others out, and each further greedy owner gets less.
 
 import { invariant, must } from '../../mesh/invariant.ts'
+import { keysAfter05 } from '../old-formats/0.5-records.ts'
 import { bytes, count, flag, list, number, object, text, tuple } from '../shapes.ts'
 import { erased } from './erased.ts'
 import { kept } from './kept.ts'
@@ -98,7 +99,7 @@ export function* slicesOf(data: KeyTableData, sliceBytes: number): Generator<Key
   }
 }
 
-export const keyTableData = list(
+const keyTableData = list(
   tuple<KeyTableData[number]>(
     text(),
     number,
@@ -106,6 +107,10 @@ export const keyTableData = list(
     list(tuple(number, text(), bytes, flag, number, count)),
   ),
 )
+
+/** Reads the key table of a snapshot whose state has that `version`. Throws if it has a wrong shape. */
+export const keysIn = (stored: unknown, version: number): KeyTableData =>
+  keyTableData(keysAfter05(stored, version))
 
 export class KeyTable {
   readonly #lines = new Map<string, KeyTableLine>()

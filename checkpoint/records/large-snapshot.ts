@@ -4,14 +4,15 @@
 // The first frame has everything except the state and the key table. The pieces of the state follow (pieces.ts), and then
 // the entries of that table.
 
+import { framesOf05, isLargeOf05, type LargeBody } from '../old-formats/0.5-records.ts'
 import { tuple } from '../shapes.ts'
 import { decode, encode } from './codec.ts'
-import { type KeyTableData, keyTableData, slicesOf } from './key-table.ts'
+import { type KeyTableData, keysIn, slicesOf } from './key-table.ts'
 import { readValue } from './large-value.ts'
 import { encodePieces, PIECE_BYTES } from './pieces.ts'
 import { BESIDES, type Besides, PART_BYTES, type SnapshotBody, snapshotOf } from './records.ts'
 import type { MakeRef } from './reference.ts'
-import { type Bytes, FORMATS, joined, type Rope, RopeReader, RopeWriter } from './rope.ts'
+import { type Bytes, FORMATS, joined, type Rope, RopeReader, RopeWriter, sliceOf } from './rope.ts'
 import type { Sliced } from './slices.ts'
 
 const head = tuple<Besides>(...BESIDES)
@@ -41,13 +42,28 @@ export function* encodeLarge(
 
 /** Throws if `body` is not a result of {@link encodeLarge}. */
 export function* decodeLarge(body: Bytes, makeRef: MakeRef | undefined): Sliced<LargeSnapshot> {
-  const reader = new RopeReader(body)
+  const reader = new RopeReader(yield* inPresentFrames(body))
   const besides = head(decode(joined(reader.frame())))
-  const state = (yield* readValue(reader, makeRef)) as object
+  const snapshot = snapshotOf((yield* readValue(reader, makeRef)) as object, besides)
   const keys: KeyTableData[number][] = []
   while (reader.left > 0) {
     yield undefined
-    for (const line of keyTableData(decode(joined(reader.frame())))) keys.push(line)
+    for (const line of keysIn(decode(joined(reader.frame())), snapshot.version)) keys.push(line)
   }
-  return { ...snapshotOf(state, besides), ...(keys.length > 0 && { keys }) }
+  return { ...snapshot, ...(keys.length > 0 && { keys }) }
+}
+
+function* inPresentFrames(bytes: Bytes): Sliced<Bytes> {
+  const body: LargeBody = {
+    length: bytes.length,
+    read: (from, length) => sliceOf(bytes, from, length),
+    decode,
+  }
+  if (!isLargeOf05(body)) return bytes
+  const writer = new RopeWriter(FORMATS.snapshot, PART_BYTES)
+  for (const frame of framesOf05(body)) {
+    writer.sharedFrame(frame)
+    yield undefined
+  }
+  return writer.finish()
 }

@@ -10,6 +10,7 @@
 import { must } from '../../mesh/invariant.ts'
 import type { ActorKey, CallerId, ShardTally } from '../mesh-types.ts'
 import {
+  anything,
   bytes,
   count,
   flag,
@@ -35,7 +36,7 @@ import {
   type SettledCall,
 } from './call-table.ts'
 import { decode, encode } from './codec.ts'
-import { type KeyTableData, keyTableData, type SettledKey } from './key-table.ts'
+import { type KeyTableData, keysIn, type SettledKey } from './key-table.ts'
 import { type Bytes, FORMATS, formatOf, isRope, joined, RopeReader, RopeWriter } from './rope.ts'
 import { type TaskQueueChange, type TaskQueueData, taskQueueChange, taskQueueData } from './task-queue.ts'
 
@@ -256,25 +257,26 @@ export function encodeSnapshot(snapshot: SnapshotBody): Uint8Array {
   return encode([state, calls, ...rest], state.length)
 }
 
-/** What a snapshot has besides its state. */
+/** What a snapshot has besides its state. {@link snapshotOf} reads the task queue and the keys, which may have older forms. */
 export type Besides = [
   calls: CallTableData,
-  taskQueue?: TaskQueueData | null,
+  taskQueue?: unknown,
   unrecorded?: CallTableData | null,
   version?: number | null,
   fields?: readonly string[] | null,
-  keys?: KeyTableData | null,
+  keys?: unknown,
   init?: Uint8Array | null,
 ]
 export const BESIDES = [
   callTableData,
-  maybe(taskQueueData),
+  anything,
   maybe(callTableData),
   maybe(number),
   maybe(list(text())),
-  maybe(keyTableData),
+  anything,
   maybe(bytes),
 ]
+const maybeTaskQueue = maybe(taskQueueData)
 const snapshotFields = tuple<[Uint8Array, ...Besides]>(bytes, ...BESIDES)
 
 /** Throws if `bytes` are not a snapshot's body. */
@@ -290,11 +292,11 @@ export function snapshotOf<State>(
   return {
     state,
     calls,
-    taskQueue: taskQueue ?? undefined,
+    taskQueue: maybeTaskQueue(taskQueue) ?? undefined,
     unrecorded: unrecorded ?? undefined,
     version: version ?? 0,
     fields: fields ?? undefined,
-    keys: keys ?? undefined,
+    keys: keys === undefined || keys === null ? undefined : keysIn(keys, version ?? 0),
     init: init ?? undefined,
   }
 }
@@ -355,17 +357,18 @@ function keyLineOf(key: SettledKey, call: SettledCall | undefined): KeyLine {
 type DeltaLine = [
   patches: Uint8Array,
   calls: SettledCallLine[],
-  taskQueue?: readonly TaskQueueChange[],
+  taskQueue?: unknown,
   key?: KeyLine | null,
   restated?: readonly Restated[],
   unrecorded?: CallTableData | null,
   isHandOver?: boolean,
   fields?: readonly string[] | null,
 ]
+const taskQueueChanges = list(taskQueueChange)
 const deltaFields = tuple<DeltaLine>(
   bytes,
   list(tuple(text(), number, text(), number, number, bytes, maybe(firstSend), optional(numberRange))),
-  optional(list(taskQueueChange)),
+  anything,
   maybe(tuple(text(), number, number, text(), number, nullable(bytes), flag)),
   optional(list(tuple(count, bytes))),
   maybe(callTableData),
@@ -384,9 +387,10 @@ export function decodeDelta(body: Bytes): DeltaBody {
 }
 
 function decodeSmallDelta(body: Uint8Array): DeltaBody {
-  const [patches, lines, taskQueue = [], keyLine, restated, unrecorded, isHandOver, fields] = deltaFields(
+  const [patches, lines, changes = [], keyLine, restated, unrecorded, isHandOver, fields] = deltaFields(
     decode(body),
   )
+  const taskQueue = taskQueueChanges(changes)
   const calls = lines.map(([caller, n, path, own, all, result, retryOf, confirmed]) => ({
     caller,
     n,

@@ -40,6 +40,18 @@ export function joined(bytes: Bytes): Uint8Array {
   return (bytes.segments.length === 1 && bytes.segments[0]) || Buffer.concat(bytes.segments)
 }
 
+/** The bytes from the position `from` on, `length` at most. Copies them only if they lie in several segments. */
+export function sliceOf(bytes: Bytes, from: number, length: number): Uint8Array {
+  const slices: Uint8Array[] = []
+  let at = 0
+  for (const segment of segmentsOf(bytes)) {
+    if (at >= from + length) break
+    if (at + segment.length > from) slices.push(segment.subarray(Math.max(0, from - at), from + length - at))
+    at += segment.length
+  }
+  return joined(ropeOf(slices))
+}
+
 /** Keeps patches from changing the segments, until the returned function is called [lent-bytes-stay]. */
 export function lend({ segments }: Rope): () => void {
   const count = (step: number): void => {

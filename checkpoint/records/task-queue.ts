@@ -13,6 +13,7 @@
 //   one owner, such as a peer that leaves, is not stored.
 
 import type { ActorKey, CallerId } from '../mesh-types.ts'
+import { presentChange, taskQueueAfter04 } from '../old-formats/0.4-records.ts'
 import {
   anything,
   bytes,
@@ -55,8 +56,11 @@ export interface CallIssuer {
   readonly call?: string | undefined
   /** The idempotency key of the call that `call` names. */
   readonly key?: CallKey | undefined
-  /** The target has kept the trail or the last checkpoint of the call, and the retry must not run without those. */
-  readonly resumes?: true | undefined
+  /**
+   * The target has kept the trail or the last checkpoint of the call, and the retry must not run without those. Up to 0.5, this was
+   * the ID from which those of the call's nested calls followed.
+   */
+  readonly resumes?: true | CallId | undefined
   /** The first sender and its task number, if the call was a send of an actor. */
   readonly send?: FirstSend | undefined
 }
@@ -293,7 +297,7 @@ const origin = object<CallIssuer>({
   job: optional(tuple<NonNullable<CallIssuer['job']>>(name, name, name)),
   isRequested: optional(flag),
   key: optional(callKey),
-  resumes: trueIfSet,
+  resumes: optional((value) => value === true || callId(value)),
   send: optional(firstSend),
   workflow: optional(tuple<readonly [string, string]>(name, name)),
 })
@@ -393,8 +397,17 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: ShapeReader<TaskQueueCha
 /** A module adds no kind: it stores its changes under `section`. */
 const CHANGE_KINDS = Object.keys(CHANGES)
 const anyChange = tuple<TaskQueueChange>(oneOf(...CHANGE_KINDS))
-export const taskQueueChange: ShapeReader<TaskQueueChange> = (value) => CHANGES[anyChange(value)[0]](value)
-export const taskQueueData = tuple<TaskQueueData>(number, list(taskQueueChange))
+/** Like {@link taskQueueData}, this returns the present form of what an earlier release has stored. */
+export const taskQueueChange: ShapeReader<TaskQueueChange> = (stored) => {
+  const change = presentChange(stored)
+  return CHANGES[anyChange(change)[0]](change)
+}
+const lastAndChanges = tuple<readonly [number, unknown]>(number)
+const changeList = list(taskQueueChange)
+export const taskQueueData: ShapeReader<TaskQueueData> = (stored) => {
+  const [last, changes] = lastAndChanges(taskQueueAfter04(stored))
+  return [last, changeList(changes)]
+}
 
 /** The optional last item of an encoded entry, left out if no extra is set. */
 export const ending = <Extras extends object>(extras: Extras): [] | [Extras] =>
@@ -607,8 +620,12 @@ export class TaskQueue {
       }
       case 'gone':
         return this.#dropAlarm(change[1])
-      case 'entered':
-        return this.#putCall({ ...change[1], args: kept(change[1].args) })
+      case 'entered': {
+        // Only 0.5 has entered a call again, to resume it. The call's checkpoint stayed then.
+        const { progress, n, waiter } = this.call(change[1].id) ?? change[1]
+        const entry = { ...change[1], args: kept(change[1].args) }
+        return this.#putCall(progress ? { ...entry, progress, n, waiter } : entry)
+      }
       case 'updated': {
         const [, id, fields] = change
         const entry = this.call(id)

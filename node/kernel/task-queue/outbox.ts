@@ -269,7 +269,7 @@ export class Outbox {
       trace,
       failures, // [send-retry-keeps-number]
       seed,
-      resumes: failures ? undefined : origin?.resumes, // The first attempt may have ended the half-done call.
+      resumes: (!failures && origin?.resumes === true) || undefined, // The first attempt may have ended the half-done call.
       key: origin?.key,
       retryOf: origin?.send,
       after, // [send-names-predecessor]

@@ -98,7 +98,7 @@ export function stepWithOutdatedError(
   { version }: WorkflowStart,
   steps: Iterable<StepEntry>,
 ): StepEntry | undefined {
-  if (meansTheSame(reader, version)) return undefined
+  if (version === undefined || meansTheSame(reader, version)) return undefined
   return [...steps].find(
     ({ kind, end }) => kind !== 'race' && end?.how === 'failed' && hasOwnData(errorFrame(decode(end.value))),
   )

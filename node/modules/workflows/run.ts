@@ -265,7 +265,7 @@ export class WorkflowRun {
         this.#phase = 'held'
         return this.#freeInherited()
       }
-      const { version } = this.#head
+      const { version = info.version } = this.#head
       const outdated = stepWithOutdatedError(info, this.#head, this.#steps.values())
       this.#head = converted.head
       for (const step of converted.steps) this.#changedSteps.set(step.name, step)

@@ -38,8 +38,8 @@ export interface WorkflowStart {
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
-  /** The version of the class for which `args` and the results of all steps are encoded. */
-  readonly version: number
+  /** The version of the class for which `args` and the results of all steps are encoded. 0.4 has stored none: then any will do. */
+  readonly version?: number | undefined
   readonly startedAt: number
   readonly trace?: Readonly<Record<string, string>> | undefined
   /** A restore has brought the workflow back, and its next steps may have run already. It fails instead of running them. */
@@ -106,7 +106,7 @@ const start = {
   key: name,
   method: name,
   args: bytes,
-  version: count,
+  version: optional(count),
   startedAt: number,
   trace: optional(record(name, name)),
   isRestored: optional(flag),
