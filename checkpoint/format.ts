@@ -10,8 +10,15 @@
 import { FIRST_VERSION, NEWEST_VERSION } from '../mesh/versions.ts'
 
 export const FORMAT_OF_0_4 = 3
+export const FORMAT_OF_0_5 = 4
 export const FORMAT_OF_0_6 = 6
 export const FORMAT_WITH_VERSION = 7
+
+/** Data from before 0.6 never opens at version 1, because 0.6 would misread its blocks. */
+export const VERSION_OF_OLD_FORMATS = 2
+
+/** Whether it is that of 0.4 or 0.5, whose directories, archives and backup files open with the help of old-formats/. */
+export const isOldFormat = (format: number): boolean => format === FORMAT_OF_0_4 || format === FORMAT_OF_0_5
 
 const VERSION_BYTES = 2
 
@@ -33,13 +40,15 @@ export interface FormatMark {
 
 /** Reads the bytes of {@link versionBytesOf}, if `format` has any. `rest` is what follows them. */
 export function readMark(format: number, bytes: Uint8Array): FormatMark & { readonly rest: Uint8Array } {
+  if (isOldFormat(format)) return { format, meshVersion: VERSION_OF_OLD_FORMATS, rest: bytes }
   if (format !== FORMAT_WITH_VERSION) return { format, meshVersion: FIRST_VERSION, rest: bytes }
   const [high = 0, low = 0] = bytes
   return { format, meshVersion: high * 256 + low, rest: bytes.subarray(VERSION_BYTES) }
 }
 
 export const isReadable = ({ format, meshVersion }: FormatMark): boolean =>
-  meshVersion >= FIRST_VERSION && meshVersion <= NEWEST_VERSION && format === formatOf(meshVersion)
+  isOldFormat(format) ||
+  (meshVersion >= FIRST_VERSION && meshVersion <= NEWEST_VERSION && format === formatOf(meshVersion))
 
 /** Another release has written the data. The message is a clause about it, and `advice` a sentence without its full stop. */
 export class OtherFormat extends Error {
@@ -47,13 +56,14 @@ export class OtherFormat extends Error {
   readonly advice: string
 
   constructor(what: 'directory' | 'archive' | 'backup', format: number) {
-    super(`it was written by ${writerOf(format)}, whose format this release cannot read`)
+    super(`it was written by ${releaseOf(format)}, whose format this release cannot read`)
     this.advice = format > FORMAT_OF_0_6 ? 'Use that release' : wayOver(what)
   }
 }
 
-function writerOf(format: number): string {
+export function releaseOf(format: number): string {
   if (format === FORMAT_OF_0_4) return 'actor-mesh 0.4'
+  if (format === FORMAT_OF_0_5) return 'actor-mesh 0.5'
   return `${format > FORMAT_OF_0_6 ? 'a newer' : 'an older'} release of actor-mesh`
 }
 

@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import type { NodeStatus } from '../node/api/admin.ts'
-import { refuseOtherFormat } from '../node/driver/other-format.ts'
+import { refuseOtherFormat, refuseOtherOrOldFormat } from '../node/driver/other-format.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
 import type { ControlError } from '../node/ops/control/wire.ts'
 import { inSentences, relaysInSentences } from '../node/ops/observe/link-sentences.ts'
@@ -100,6 +100,8 @@ async function checkDataDir(dataDir: string): Promise<readonly DoctorCheck[]> {
   } catch (error) {
     return [{ name: 'data directory', state: 'problem', text: (error as Error).message }]
   }
+  const old = await checkOldFormat(dataDir)
+  if (old !== undefined) return [old]
   let parent = dataDir
   while (!existsSync(parent)) parent = dirname(parent)
   let probe: string
@@ -149,6 +151,18 @@ async function checkSync(directory: string, dataDir: string): Promise<DoctorChec
         text: `a sync takes ${ms.toFixed(1)} ms: calls that change state will be slow here`,
       }
     : { name: 'disk', state: 'ok', text: `a sync takes ${ms.toFixed(1)} ms` }
+}
+
+/** Undefined unless the directory is of 0.4 or 0.5, and waits for its upgrade. */
+async function checkOldFormat(dataDir: string): Promise<DoctorCheck | undefined> {
+  const name = 'data directory'
+  const text = await refuseOtherOrOldFormat(dataDir).catch((error: Error) => error.message)
+  if (text === undefined) return undefined
+  const { refuseWithoutKeys } = await import('../node/peer/directory/upgrade.ts')
+  return refuseWithoutKeys(dataDir).then(
+    () => ({ name, state: 'warning', text }),
+    (error: Error) => ({ name, state: 'problem', text: error.message }),
+  )
 }
 
 /** Says nothing if all files are sound. */

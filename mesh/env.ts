@@ -12,6 +12,7 @@ import { LargeMessages } from './large-messages.ts'
 import type { Copied, HardStatePatch, LogHardState, RecordedLife } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
 import { HOSTS, isAmong } from './registry/roles.ts'
+import type { EncodedRegistry, OldRules } from './registry/state.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
 import type { MeshSettings } from './settings.ts'
 import { Transfers } from './transfers.ts'
@@ -24,6 +25,8 @@ const MOST_PROOFS = 256
 export interface Codec {
   encode(value: unknown): Uint8Array
   decode(bytes: Uint8Array): unknown
+  /** The rules for a log that begins with this snapshot, if an earlier release has written it. */
+  oldRulesOf?(snapshot: EncodedRegistry): OldRules | undefined
   /** Why a peer would refuse this issued command from the wire; undefined if it would not. */
   whyUnreadable(issued: unknown): string | undefined
   /** The distinct actors and epochs with records in these journal blocks. Only a rescue uses this. */

@@ -59,6 +59,8 @@ export const WARNINGS = {
   RELAY_LOST: 'peers [behind routers](../operating/networks.md) have lost their relay',
   RELEASE_FAILS:
     'a class, its migration or an index fails for more than a tenth of the stored states: stop the rollout',
+  REMOVED_FEATURE:
+    'the mesh has data of a feature that 0.4 or 0.5 had: consumers, or encrypted records. The warning says what to do',
   RESCUE: 'the registry was [rescued](../operating/rescue.md)',
   RETENTION_FAILED:
     'this peer cannot use `retained/` in its data directory, so [histories](../guide/history.md) may end early. Nothing else is affected',

@@ -35,7 +35,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     registry: ['membership', 'logs', 'placement'],
     head: ['registry'],
   },
-  checkpoint: { 'old-formats': [], store: ['old-formats'], records: ['store'], archive: ['records'] },
+  checkpoint: { store: [], 'old-formats': ['store'], records: ['old-formats'], archive: ['records'] },
   node: {
     limits: [],
     ports: ['limits'],

@@ -18,6 +18,7 @@ import zlib from 'node:zlib'
 import { FIRST_VERSION } from '../../mesh/versions.ts'
 import { FORMAT_OF_0_4, formatOf, isReadable, OtherFormat, readMark, versionBytesOf } from '../format.ts'
 import { freeOutput } from '../free-buffer.ts'
+import { plainArchivePart } from '../old-formats/0.4-encryption.ts'
 import { decode, encode } from '../records/codec.ts'
 import { bytes, count, type ShapeReader, tuple, where } from '../shapes.ts'
 import { codeOf } from '../store/errors.ts'
@@ -82,8 +83,14 @@ export class ObjectOfOtherFormat extends BadObject {
 
   constructor(object: string, format: number) {
     super(object, 'is of another release of actor-mesh')
-    // 0.4 was the first release with archives, and has 1 or 2 in that place.
-    this.other = new OtherFormat('archive', Math.max(format, FORMAT_OF_0_4))
+    this.other = new OtherFormat('archive', format)
+  }
+}
+
+/** A reader with a key has met an object that 0.4 has written without one. That is normal for a marker. */
+export class PlainObjectOf04 extends BadObject {
+  constructor(object: string) {
+    super(object, 'was written without a key', 'plain')
   }
 }
 
@@ -159,12 +166,16 @@ export class PartStore {
     }
     if (stored[0] !== ENCRYPTED) throw this.bad(object, 'is damaged')
     const id = hexOf(stored.subarray(1, 1 + KEY_ID_BYTES))
-    if (key?.keyId !== id) throw new BadObject(this.path + object, `needs its key (id ${id})`, 'needs')
+    const text = stored.subarray(1 + KEY_ID_BYTES)
     try {
-      return key.decrypt(label, stored.subarray(1 + KEY_ID_BYTES))
+      if (key?.keyId === id) return key.decrypt(label, text)
     } catch {
-      throw this.bad(object, 'was changed by somebody without its key')
+      // 0.4 may have encrypted it, with another label.
     }
+    const plain = key && plainArchivePart(key, id, label, text)
+    if (plain !== undefined) return plain
+    if (key?.keyId !== id) throw new BadObject(this.path + object, `needs its key (id ${id})`, 'needs')
+    throw this.bad(object, 'was changed by somebody without its key')
   }
 
   /**
@@ -266,11 +277,17 @@ export class PartStore {
     if (fetched === undefined) throw this.bad(object, 'is missing')
     const hash = hashOf(fetched.subarray(HASH_BYTES))
     if (Buffer.compare(hash, fetched.subarray(0, HASH_BYTES)) !== 0) throw this.bad(object, 'is damaged')
-    const mark = readMark(fetched[HASH_BYTES] ?? 0, fetched.subarray(HASH_BYTES + 1))
+    const [format = 0] = fetched.subarray(HASH_BYTES)
+    // 0.4 wrote no format, so the part follows the hash.
+    const mark =
+      format === PLAIN || format === ENCRYPTED
+        ? readMark(FORMAT_OF_0_4, fetched.subarray(HASH_BYTES))
+        : readMark(format, fetched.subarray(HASH_BYTES + 1))
     if (!isReadable(mark)) throw new ObjectOfOtherFormat(this.path + object, mark.format) // [other-format-stays-untouched]
+    if (format === PLAIN && this.key) throw new PlainObjectOf04(this.path + object) // [key-refuses-plain]
     const packed = this.#decrypted(object, mark.rest, this.path + object)
     const value = this.#unpack(object, packed, reader, FREE_VALUE_BYTES, allowance)
-    return { value, hash, meshVersion: mark.meshVersion }
+    return { value, hash, format: mark.format, meshVersion: mark.meshVersion }
   }
 
   async #fetchWhole(name: string): Promise<Uint8Array | undefined> {

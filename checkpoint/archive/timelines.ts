@@ -10,13 +10,14 @@
 //   lacks the key, or has another one, writes nothing to the address, not even a new timeline. If a marker
 //   is damaged, the manifests of its timeline show the key and the mesh.
 
+import { FORMAT_OF_0_4 } from '../format.ts'
 import { object, text } from '../shapes.ts'
 import { MemoryAllowance } from './allowance.ts'
-import { manifestsIn, newestSummaryIn } from './catalog.ts'
+import { type CatalogSummary, manifestsIn, newestSummaryIn } from './catalog.ts'
 import type { Cipher } from './cipher.ts'
 import { inParallel } from './in-parallel.ts'
 import type { ObjectStore } from './object-store.ts'
-import { BadObject, ObjectOfOtherFormat, PartStore } from './parts.ts'
+import { BadObject, ObjectOfOtherFormat, PartStore, PlainObjectOf04 } from './parts.ts'
 import { storedStamp } from './stored-log.ts'
 
 const READS_AT_ONCE = 32
@@ -65,8 +66,8 @@ export class Timelines {
     const numbers = await this.numbers()
     const allowance = new MemoryAllowance()
     const read = (number: number) =>
-      this.#markers.getValue(markerOf(number), marker, allowance).then(
-        ({ value }) => ({ ...value, number }),
+      this.#readMarker(number, allowance).then(
+        (value) => ({ ...value, number }),
         (error: unknown) => this.#withoutMarker(number, error),
       )
     // Otherwise the loss of a marker would hide its timeline.
@@ -81,6 +82,29 @@ export class Timelines {
     )
     for (let n = all.length - 2; n >= 0; n--) if (all[n]!.damage) all[n] = { ...all[n]!, at: all[n + 1]!.at }
     return all
+  }
+
+  /** Rejects with BadObject. */
+  async #readMarker(number: number, allowance?: MemoryAllowance): Promise<Marker> {
+    try {
+      const { value, format } = await this.#markers.getValue(markerOf(number), marker, allowance)
+      if (format === FORMAT_OF_0_4) await this.#summaryWithKey(number)
+      return value
+    } catch (error) {
+      if (!(error instanceof PlainObjectOf04)) throw error
+      const summary = await this.#summaryWithKey(number)
+      const plain = new PartStore(this.#objects, '', undefined)
+      const read = summary && (await plain.getValue(markerOf(number), marker, allowance))
+      if (read && read.value.meshId === summary.meshId) return read.value
+      throw plain.bad(markerOf(number), 'is not encrypted, and no manifest confirms it')
+    }
+  }
+
+  /** Rejects if the manifests have another key. 0.4 never encrypted a marker, so only they show it [one-key-per-address]. */
+  async #summaryWithKey(number: number): Promise<CatalogSummary | undefined> {
+    const summary = await newestSummaryIn(this.storeOf({ number }))
+    if (summary instanceof BadObject && summary.mismatch) throw summary
+    return summary instanceof BadObject ? undefined : summary
   }
 
   async #withoutMarker(number: number, damage: unknown): Promise<Timeline> {
@@ -107,7 +131,7 @@ export class Timelines {
   /** Whether the marker of that timeline is as it was. */
   async has(timeline: Timeline): Promise<boolean> {
     try {
-      const { value } = await this.#markers.getValue(markerOf(timeline.number), marker)
+      const value = await this.#readMarker(timeline.number)
       return idOf({ ...timeline, ...value }) === idOf(timeline)
     } catch (error) {
       if (error instanceof BadObject) return timeline.damage !== undefined

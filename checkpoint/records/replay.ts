@@ -2,6 +2,7 @@
 // state after the last of these records, value for value, because a live actor applies its own decoded patches too.
 
 import { must } from '../../mesh/invariant.ts'
+import { plainParts } from '../old-formats/0.4-encryption.ts'
 import { CallTable } from './call-table.ts'
 import { Chain } from './chain.ts'
 import { decodeUser, NO_PATCH } from './codec.ts'
@@ -280,8 +281,9 @@ function* wholeRecords(life: ActorEpoch, blocks: readonly Uint8Array[]): Sliced<
       previous = entry
       parts.push(block.subarray(entry.offset, entry.offset + entry.length))
       // The blocks may begin in the middle of a record that is older than the snapshot, and stays incomplete.
-      if (entry.part === entry.parts - 1 && parts.length === entry.parts)
-        whole.push({ entry, body: (parts.length === 1 && parts[0]) || ropeOf(parts) })
+      if (entry.part !== entry.parts - 1 || parts.length !== entry.parts) continue
+      const plain = plainParts(entry, parts)
+      whole.push({ entry, body: (plain.length === 1 && plain[0]) || ropeOf(plain) })
     }
   }
   return whole

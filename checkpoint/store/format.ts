@@ -4,7 +4,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FIRST_VERSION } from '../../mesh/versions.ts'
-import { FORMAT_WITH_VERSION, type FormatMark, isReadable, OtherFormat } from '../format.ts'
+import { FORMAT_WITH_VERSION, type FormatMark, isOldFormat, isReadable, OtherFormat } from '../format.ts'
 import { entryAt, HEADER_BYTES } from './entries.ts'
 import { decodeHardStateEntry } from './hard-state.ts'
 
@@ -15,12 +15,19 @@ export const hardStateFilesIn = (store: string): readonly string[] =>
 
 /** Undefined if the store is readable, missing, or too damaged to tell. It only reads [other-format-stays-untouched]. */
 export async function otherFormatOf(store: string): Promise<OtherFormat | undefined> {
-  // Both files are asked, because a crash while the mark rises leaves the new one in only one of them.
-  for (const path of hardStateFilesIn(store)) {
-    const mark = markIn(await readFile(path).catch(() => Buffer.alloc(0)))
-    if (mark !== undefined && !isReadable(mark)) return new OtherFormat('directory', mark.format)
-  }
-  return undefined
+  const other = (await marksIn(store)).find((mark) => !isReadable(mark))
+  return other && new OtherFormat('directory', other.format)
+}
+
+/** The format of a store of 0.4 or 0.5, until its upgrade has finished (old-formats/0.5-directory.ts). */
+export async function oldFormatOf(store: string): Promise<number | undefined> {
+  return (await marksIn(store)).map(({ format }) => format).find(isOldFormat)
+}
+
+/** Both files are asked, because a crash while the mark rises leaves the new one in only one of them. */
+async function marksIn(store: string): Promise<readonly FormatMark[]> {
+  const files = hardStateFilesIn(store).map((path) => readFile(path).catch(() => Buffer.alloc(0)))
+  return (await Promise.all(files)).flatMap((file) => markIn(file) ?? [])
 }
 
 /** The mark of a file of hard state. Undefined if its first entry is too damaged to tell. */

@@ -10,6 +10,7 @@
 // - [mark-in-first-entry] A new mesh version replaces the files, because other releases look for it only in the first entry.
 
 import type { FileHandle } from 'node:fs/promises'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
 import { FORMAT_OF_0_6, FORMAT_WITH_VERSION, formatOf } from '../format.ts'
 import type { HardStatePatch, StoreHardState } from '../mesh-types.ts'
 import { entriesBehind, entryAt, entryHeader } from './entries.ts'
@@ -27,8 +28,6 @@ import { untilRoom } from './room.ts'
 /** A rewrite costs as much as its snapshot. With this factor, rewrites cost a quarter as much as the patches. */
 const REWRITE_FACTOR = 4
 const REWRITE_MIN_BYTES = 4 * 1024 * 1024
-
-const MAGICS = [FORMAT_OF_0_6, FORMAT_WITH_VERSION].map(hardStateMagicOf)
 
 export interface VersionedHardState {
   readonly hardState: StoreHardState
@@ -72,7 +71,7 @@ export class HardStateJournal {
     this.#version += 1
     if (patches.some(({ meshVersion }) => meshVersion !== undefined)) return this.#rewrite() // [mark-in-first-entry]
     if (this.#size > Math.max(REWRITE_MIN_BYTES, REWRITE_FACTOR * this.#snapshotSize)) return this.#rewrite()
-    const bytes = this.#frame({ kind: 'patches', patches })
+    const bytes = frame(formatOf(this.table.meshVersion), this.#version, { kind: 'patches', patches })
     await Promise.all(
       this.#files.map(async (file) => {
         await untilRoom(() => writeAll(file, bytes, this.#size))
@@ -86,14 +85,8 @@ export class HardStateJournal {
     for (const file of this.#files) await file.close()
   }
 
-  #frame(entry: HardStateEntry): Buffer {
-    const payload = encodeHardStateEntry(entry)
-    const magic = hardStateMagicOf(formatOf(this.table.meshVersion))
-    return Buffer.concat([entryHeader(magic, this.#version, [payload]), payload])
-  }
-
   async #rewrite(): Promise<void> {
-    const bytes = this.#frame({ kind: 'snapshot', hardState: this.table.snapshot() })
+    const bytes = snapshotFileOf({ hardState: this.table.snapshot(), version: this.#version })
     await this.close()
     const results = await Promise.allSettled(this.#paths.map((path) => replaceFile(path, bytes)))
     this.#files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
@@ -111,9 +104,14 @@ export class HardStateJournal {
  * The newest hard state in these files. `acknowledged` is a version that all of them are known to have had. Throws
  * {@link StoreDamagedError} [newer-file-wins].
  */
-export async function readHardState(paths: readonly string[], acknowledged: number): Promise<FoundHardState> {
+export async function readHardState(
+  paths: readonly string[],
+  acknowledged: number,
+  formats: readonly number[] = [FORMAT_OF_0_6, FORMAT_WITH_VERSION],
+): Promise<FoundHardState> {
+  const magics = formats.map(hardStateMagicOf)
   const files = await Promise.all(
-    paths.map(async (path) => ({ path, ...readOne((await readIfThere(path)) ?? Buffer.alloc(0)) })),
+    paths.map(async (path) => ({ path, ...readOne((await readIfThere(path)) ?? Buffer.alloc(0), magics) })),
   )
   const { hardState, version } = files.reduce((one, other) => (other.version > one.version ? other : one))
   if (hardState === undefined || version < Math.max(acknowledged, ...files.map(({ seen }) => seen)))
@@ -122,12 +120,26 @@ export async function readHardState(paths: readonly string[], acknowledged: numb
   return { hardState, version, damaged: files.filter((file) => file.version < least).map(({ path }) => path) }
 }
 
+/** A file that has nothing but the snapshot. */
+export const snapshotFileOf = (
+  { hardState, version }: VersionedHardState,
+  format = formatOf(hardState.meshVersion ?? FIRST_VERSION),
+): Buffer => frame(format, version, { kind: 'snapshot', hardState })
+
+function frame(format: number, version: number, entry: HardStateEntry): Buffer {
+  const payload = encodeHardStateEntry(entry)
+  return Buffer.concat([entryHeader(hardStateMagicOf(format), version, [payload]), payload])
+}
+
 /** The hard state up to the first bad entry, with version -1 if there is none. `seen` is the highest version behind it. */
-function readOne(bytes: Buffer): { hardState: StoreHardState | undefined; version: number; seen: number } {
+function readOne(
+  bytes: Buffer,
+  magics: readonly Buffer[],
+): { hardState: StoreHardState | undefined; version: number; seen: number } {
   let table: HardStateTable | undefined
   let version = -1
   let offset = 0
-  const magic = MAGICS.find((each) => each.equals(bytes.subarray(0, each.length)))
+  const magic = magics.find((each) => each.equals(bytes.subarray(0, each.length)))
   while (magic !== undefined) {
     const found = entryAt(bytes, magic, offset)
     if (typeof found === 'string') break
@@ -139,7 +151,7 @@ function readOne(bytes: Buffer): { hardState: StoreHardState | undefined; versio
     offset = found.end
   }
   let seen = version
-  for (const each of MAGICS)
+  for (const each of magics)
     for (const { number } of entriesBehind(bytes, each, offset)) seen = Math.max(seen, number)
   return { hardState: table?.snapshot(), version, seen }
 }

@@ -72,7 +72,9 @@ export function applyIssued(
   const before = issued.results.get(n)
   if (before) return before
   if (n < issued.lowWaterMark) return reject('expired', `command ${n} was answered long ago`)
-  const result = refusalOf(table, peerOfBoot(boot), command) ?? applyCommand(table, boot, command)
+  const apply = (each: Command): CommandResult =>
+    refusalOf(table, peerOfBoot(boot), each) ?? applyCommand(table, boot, each)
+  const result = table.oldRules?.apply(table, command, apply) ?? apply(command)
   riseIfMarked(table)
   issued.lowWaterMark = Math.max(issued.lowWaterMark, lowWaterMark)
   for (const old of issued.results.keys()) if (old < issued.lowWaterMark) issued.results.delete(old)

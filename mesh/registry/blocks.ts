@@ -1,10 +1,10 @@
 // The content of the blocks of a registry log: first a snapshot in one or more parts, then batches of commands.
 
 import type { Codec } from '../env.ts'
-import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
+import { decodeRegistry, type EncodedRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { IssuedCommand } from './types.ts'
 
-type BlockCodec = Pick<Codec, 'encode' | 'decode'>
+type BlockCodec = Pick<Codec, 'encode' | 'decode' | 'oldRulesOf'>
 
 export type RegistryBlock =
   | { readonly kind: 'snapshot'; readonly part: number; readonly parts: number; readonly data: Uint8Array }
@@ -14,7 +14,8 @@ export type RegistryBlock =
 const SNAPSHOT_PART_BYTES = 4 * 1024 * 1024
 
 export function snapshotBlocks(table: RegistryTable, codec: BlockCodec): Uint8Array[] {
-  const whole = codec.encode(encodeRegistry(table))
+  const snapshot = encodeRegistry(table) as EncodedRegistry
+  const whole = codec.encode(table.oldRules?.present(snapshot) ?? snapshot)
   const parts = Math.max(1, Math.ceil(whole.byteLength / SNAPSHOT_PART_BYTES))
   return Array.from({ length: parts }, (_, part) => {
     const data = whole.slice(part * SNAPSHOT_PART_BYTES, (part + 1) * SNAPSHOT_PART_BYTES)
@@ -49,6 +50,9 @@ export class BlockReader {
       offset += part.byteLength
     }
     this.#parts = []
-    return { table: decodeRegistry(this.#codec.decode(whole), former) }
+    const snapshot = this.#codec.decode(whole) as EncodedRegistry
+    const table = decodeRegistry(snapshot, former)
+    const oldRules = this.#codec.oldRulesOf?.(snapshot)
+    return { table: oldRules ? { ...table, oldRules } : table }
   }
 }

@@ -28,7 +28,9 @@ export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): num
  */
 export function canMoveIn(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {
   if (!hasClassFor(state, boot, shard)) return false
-  return hasRoom(occupantOf(shard), ablePeer(state, boot)!.resources, state.shards.at(boot))
+  const peer = ablePeer(state, boot)!
+  if (state.oldRules?.mayOwn(state, peer, shard) === false) return false
+  return hasRoom(occupantOf(shard), peer.resources, state.shards.at(boot))
 }
 
 function hasClassFor(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {

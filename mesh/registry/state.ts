@@ -12,6 +12,7 @@ import { ShardTable } from './shard-table.ts'
 import type {
   BootEntry,
   ClockStep,
+  Command,
   CommandResult,
   Erasure,
   MeshAccess,
@@ -26,7 +27,21 @@ export interface Issued {
   results: Map<number, CommandResult>
 }
 
+/** Where the release that has written a log decided otherwise. The `Codec` provides them, from checkpoint/old-formats/. */
+export interface OldRules extends NonNullable<RegistryState['oldRules']> {
+  /** The IDs of the keys with which the records are encrypted. */
+  readonly keyIds: readonly string[]
+  apply(
+    table: RegistryTable,
+    command: Command,
+    applyPresent: (command: Command) => CommandResult,
+  ): CommandResult
+  /** The snapshot for the next log, which follows the present rules. */
+  present(snapshot: EncodedRegistry): EncodedRegistry
+}
+
 export interface RegistryTable extends RegistryState {
+  oldRules?: OldRules | undefined
   version: number
   nextVersion: number
   meshId: LogKey
@@ -107,6 +122,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
     ...(table.isPaused && { isPaused: true }),
     ...(table.isSuperseded && { isSuperseded: true }),
+    ...(table.oldKeys && { oldKeys: table.oldKeys }),
     ...(table.access !== NO_ACCESS && { access: table.access }),
     erasure: table.erasure,
     copies: table.copies,
@@ -140,12 +156,13 @@ export function encodeRegistry(table: RegistryTable): unknown {
 export function copyRegistry({ journals, shards, ...rest }: RegistryTable): RegistryTable {
   return {
     ...decodeRegistry(encodeRegistry({ ...emptyRegistry(rest.meshId), ...rest })),
+    ...(rest.oldRules && { oldRules: rest.oldRules }),
     journals: new JournalTable(journals.values()),
     shards: new ShardTable(shards.perType, shards.values(), shards.types),
   }
 }
 
-type Encoded = {
+export type EncodedRegistry = {
   version?: number
   nextVersion?: number
   meshId: LogKey
@@ -155,6 +172,7 @@ type Encoded = {
   restoredFrom?: LogKey
   isPaused?: true
   isSuperseded?: true
+  oldKeys?: RegistryState['oldKeys']
   erasure: Erasure
   access?: MeshAccess
   copies: number
@@ -181,7 +199,7 @@ type Encoded = {
  * `former`, the table that it replaces, only saves work.
  */
 export function decodeRegistry(value: unknown, former?: RegistryTable): RegistryTable {
-  const encoded = value as Encoded
+  const encoded = value as EncodedRegistry
   const nextVersion = knownVersion(encoded.nextVersion ?? FIRST_VERSION) // First, because the rest may have a newer layout.
   const journals = unpackJournals(encoded.journals)
   const known = encoded.shards.map(({ key }) => former?.shards.get(key)?.segments)
@@ -199,6 +217,7 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
     ...(encoded.isPaused && { isPaused: true }),
     ...(encoded.isSuperseded && { isSuperseded: true }),
+    ...(encoded.oldKeys && { oldKeys: encoded.oldKeys }),
     erasure: encoded.erasure,
     access: encoded.access ?? NO_ACCESS,
     copies: encoded.copies,

@@ -360,6 +360,12 @@ export interface RegistryState {
   readonly isPaused?: true
   /** Another mesh has taken over the archive of this one, which therefore takes no writes. */
   readonly isSuperseded?: true
+  /** Only if 0.4 has encrypted the mesh: the journals `below` that ordinal need the keys with these IDs. */
+  readonly oldKeys?: { readonly ids: readonly string[]; readonly below: number }
+  /** Only while the log of an earlier release is applied: `OldRules` in state.ts. */
+  readonly oldRules?:
+    | { mayOwn(state: RegistryState, peer: PeerEntry, shard: ShardEntry): boolean }
+    | undefined
   readonly erasure: Erasure
   readonly access: MeshAccess
   /** No new log has fewer replicas, unless its class says so: copies.ts. */

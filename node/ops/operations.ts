@@ -19,7 +19,7 @@ import type { RestoreActorsOptions } from '../api/restoring.ts'
 import { role } from '../driver/registry-shapes.ts'
 import { deleteType } from '../kernel/admin/lifecycle.ts'
 import { resumeMesh } from '../kernel/task-queue/pause.ts'
-import { refuseReserved } from '../kernel/type/reserved.ts'
+import { REMOVED_CONSUMERS_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
 import { checkedAddress } from '../modules/past/archive/archive-reader.ts'
 import type { TrustParts } from '../net/trust/commands.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
@@ -181,7 +181,12 @@ export const OF_ANY_PEER = {
   },
   'admin.actors.deleteAll': {
     kind: 'once',
-    run: (parts, type) => deleteType(parts.driver, parts.runtime.deadLetters, appTypeName(parts, type)),
+    run: (parts, type) =>
+      deleteType(
+        parts.driver,
+        parts.runtime.deadLetters,
+        type === REMOVED_CONSUMERS_TYPE ? type : appTypeName(parts, type),
+      ),
     route: ['POST /v1/delete-type', type],
   },
   'admin.actors.restore': {

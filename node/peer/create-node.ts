@@ -41,6 +41,7 @@ import { storeIn } from './directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
 import { sweepProcessFolders } from './directory/process-folders.ts'
 import { Reserve, retainedFor } from './directory/reserve.ts'
+import { upgradeDirectory } from './directory/upgrade.ts'
 import { Duties } from './duties.ts'
 import { firstMoment, foundOrRestore } from './founder.ts'
 import { openRuntime, type ProcessParts } from './hosting.ts'
@@ -66,6 +67,11 @@ export async function startPeer(
   const checked = readOptions(options)
   const { settings, memory, archive, release, logger, dataDir } = checked
   if (options.memoryBytes !== undefined) collectWithin(options.memoryBytes)
+  const { allow, deny, transports } = options
+  const upgradedFrom = await upgradeDirectory(dataDir, { allow, deny, transports }).catch((error: unknown) =>
+    Promise.reject(meshErrorOf(error)),
+  )
+  if (upgradedFrom) logger.info(`${dataDir} was upgraded from ${upgradedFrom}, which cannot use it any more`)
   const warnFile = (text: string) => logger.warn(text)
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
   let started = false

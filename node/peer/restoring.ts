@@ -17,7 +17,7 @@ import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/admin
 import type { ArchiveAddress, ArchiveVerified } from '../api/archive.ts'
 import { MeshError } from '../api/errors.ts'
 import { checkOptions, FLAG, FUNCTION } from '../api/option-names.ts'
-import { refuseOtherFormat } from '../driver/other-format.ts'
+import { refuseOtherOrOldFormat } from '../driver/other-format.ts'
 import {
   ArchiveReader,
   readSource,
@@ -91,7 +91,7 @@ const namesIn = async (path: string): Promise<readonly string[]> =>
 /** True if it is empty, and false if it has only what a refused start or an interrupted restore has left. */
 async function checkUnused(path: string): Promise<boolean> {
   await refuseOtherOwner(path, true)
-  await refuseOtherFormat(path)
+  await refuseOtherOrOldFormat(path)
   await mkdir(path, { recursive: true, mode: 0o700 })
   const [found] = await namesIn(path)
   if (found === undefined) return true

@@ -16,7 +16,7 @@ export function typesWithoutClass(
     if (livingIn(ofType) > 0) counts.set(type, livingIn(ofType))
   const others = [...peers.values()].filter(({ peer }) => peer !== self).flatMap(({ types }) => types)
   const known = new Set([...own, ...others])
-  const lost = [...counts].filter(([type]) => !known.has(type))
+  const lost = [...counts].filter(([type]) => !known.has(type) && !isReserved(type))
   const [first] = lost
   if (first === undefined) return undefined
   const said = lost.map(([type, count]) => `${type} (${count})`).join(', ')

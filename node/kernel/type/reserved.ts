@@ -18,6 +18,9 @@ export const OUTBOX_TYPE = builtIn('mesh:outbox')
 export const RECEIPTS_TYPE = builtIn('mesh:receipts')
 export const RECHECKS_TYPE = builtIn('mesh:rechecks')
 
+/** 0.4 and 0.5 kept the cursors of consumers in this type. No peer has its class, and an operator may delete it. */
+export const REMOVED_CONSUMERS_TYPE = `${PREFIX}consumers`
+
 /** Not a real actor: the `Origin` of a gateway's callbacks has this key, so that they can be blamed for a crash. */
 export const GATEWAY = actorKey(`${PREFIX}gateway`, 'all')
 

@@ -5,6 +5,7 @@ import { Buffer } from 'node:buffer'
 import { asBuffer, readPlain } from '../../../checkpoint/cbor-reader.ts'
 import { writePlain, writePlainInPieces } from '../../../checkpoint/cbor-writer.ts'
 import { willBeRead } from '../../../checkpoint/free-buffer.ts'
+import { oldRulesOf } from '../../../checkpoint/old-formats/0.4-registry.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { decode as decodeRecord, encode as encodeRecord } from '../../../checkpoint/records/codec.ts'
 import { livesIn } from '../../../checkpoint/records/journal-inventory.ts'
@@ -100,6 +101,7 @@ export const registryCodec: Codec = {
   encode: encodeRecord,
   decode: decodeRecord,
   livesIn,
+  oldRulesOf,
   whyUnreadable(issued) {
     let why: string | undefined
     tryRead(issuedCommand, issued, (reason) => {

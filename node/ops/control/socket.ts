@@ -4,7 +4,7 @@ import type { ClientRequest, RequestOptions } from 'node:http'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { MeshError } from '../../api/errors.ts'
-import { refuseOtherFormat } from '../../driver/other-format.ts'
+import { refuseOtherOrOldFormat } from '../../driver/other-format.ts'
 import { request } from '../../net/http/node-http.ts'
 import { connectTo, isForbidden } from './location.ts'
 import { ControlError, errorFromWire, UPGRADE_PROTOCOL, upgraded } from './wire.ts'
@@ -107,7 +107,7 @@ export class ControlSocket {
       : { 'content-length': Buffer.byteLength(sent) }
     const createConnection: RequestOptions['createConnection'] = (_, created) =>
       // A peer of another release may misread the request, and this one its answer.
-      void refuseOtherFormat(this.#directory)
+      void refuseOtherOrOldFormat(this.#directory)
         .then(() => connectTo(this.#directory, signal))
         .then((socket) => created(null, socket), created as (error: Error) => void)
     const outgoing = request({ createConnection, method, path, headers }, (response) => {

@@ -17,6 +17,7 @@ import { isReserved } from '../../kernel/type/reserved.ts'
 import { count, PAUSED } from './explain.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
 import { migrationWarnings } from './migration-warnings.ts'
+import { oldDataWarnings } from './old-data-warnings.ts'
 import { isUnfit, type PlacedActor, partsOf } from './placed-actor.ts'
 import { risksOf } from './risks.ts'
 import { visitorWarnings } from './visitors.ts'
@@ -93,6 +94,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     ...waitingActors(driver),
     ...migrationWarnings(registry),
     ...emptiedTypes(driver),
+    ...oldDataWarnings(registry),
     ...unintendedRisks(driver),
     ...visitorWarnings(driver),
   ].map((warning) => ({

@@ -7,8 +7,10 @@
 import { rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { mkdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { releaseOf } from '../../../checkpoint/format.ts'
 import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
 import { DirectoryInUseError, reasonOf } from '../../../checkpoint/store/errors.ts'
+import { oldFormatOf } from '../../../checkpoint/store/format.ts'
 import { isDiskFull, lacksDescriptor, untilRoom } from '../../../checkpoint/store/room.ts'
 import { MeshError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
@@ -49,8 +51,14 @@ export async function isLocked(path: string): Promise<boolean> {
   }
 }
 
+export const heldByOldRelease = (dataDir: string, format: number): MeshError =>
+  new MeshError(
+    'DATA_DIR_IN_USE',
+    `a process of ${releaseOf(format)} still uses ${dataDir}. Nothing was changed. That release cannot run beside this one: stop all its processes and peers, and then start this release`,
+  )
+
 export class HolderLock {
-  /** Why the last `take` has not tried the lock, if the directory is another user's. */
+  /** Why the last `take` has failed, if the directory is another user's, or a release before 0.6 holds it. */
   refusal: MeshError | undefined
   readonly #path: string
   #lock: Awaited<ReturnType<typeof lockDirectory>> | undefined
@@ -71,7 +79,12 @@ export class HolderLock {
       ifPossible(() => writeFileSync(holderFile(path), `${process.pid}\n`, { mode: 0o600 }))
       await makePrivate(path)
     } catch (cause) {
-      if (meaningOf(cause, path) instanceof DirectoryInUseError) return false
+      if (meaningOf(cause, path) instanceof DirectoryInUseError) {
+        // A holder of this release, which may be upgrading the directory just now, would have written `holder.info`.
+        const format = (await lastHolderOf(path)) ? undefined : await oldFormatOf(join(path, 'store'))
+        if (format !== undefined) this.refusal = heldByOldRelease(path, format)
+        return false
+      }
       throw new MeshError(
         'DATA_DIR_UNREADABLE',
         `cannot use the data directory ${path}: ${reasonOf(cause)}. Let this user write there, by chown or in Kubernetes by fsGroup, or choose another with --data-dir.`,

@@ -41,7 +41,7 @@ export interface PeerRecord {
   readonly neverKept?: boolean
 }
 
-const peerRecord = object<PeerRecord>({
+export const peerRecord = object<PeerRecord>({
   identity: text(),
   mesh: optional(object<OwnMesh>({ id: text(), addresses: list(text()) })),
   neverKept: optional(flag),

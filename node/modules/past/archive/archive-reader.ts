@@ -19,6 +19,8 @@ import { BadObject, ObjectOfOtherFormat, PartStore } from '../../../../checkpoin
 import { pathOf, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
 import { type Timeline, Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { OtherFormat } from '../../../../checkpoint/format.ts'
+import { GIVE_OLD_KEYS, whyKeysAreMissing } from '../../../../checkpoint/old-formats/0.4-encryption.ts'
+import { neededOldKeys } from '../../../../checkpoint/old-formats/0.4-registry.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
 import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
@@ -217,6 +219,9 @@ export class ArchiveReader {
         `Choose one from ${iso(oldest)} to ${iso(newest)}`,
       )
     const moment = await this.momentIn(span, Math.min(stamp, span.to!.stamp))
+    const why = whyKeysAreMissing(neededOldKeys(moment.registry))
+    if (why !== undefined)
+      throw new Unrestorable(`actor-mesh 0.4 has encrypted its records, and ${why}`, GIVE_OLD_KEYS)
     return { ...moment, gap: gaps.find(({ from, to }) => from < at && at < to) }
   }
 

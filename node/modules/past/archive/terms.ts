@@ -4,6 +4,7 @@
 import { MemoryAllowance, TOO_LARGE } from '../../../../checkpoint/archive/allowance.ts'
 import { StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject } from '../../../../checkpoint/archive/parts.ts'
+import { oldRulesOf } from '../../../../checkpoint/old-formats/0.4-registry.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { hasOmissions } from '../../../../checkpoint/records/omitted.ts'
 import { generationOf } from '../../../../mesh/generation.ts'
@@ -138,7 +139,7 @@ export class RegistryReplay {
   readonly #upTo: number
   /** The parts of the snapshot are kept until the last one has come. */
   readonly #forSnapshot = new MemoryAllowance()
-  readonly #reader = new BlockReader({ encode, decode: (bytes) => this.#decode(bytes) })
+  readonly #reader = new BlockReader({ encode, decode: (bytes) => this.#decode(bytes), oldRulesOf })
 
   constructor(upTo = Number.POSITIVE_INFINITY) {
     this.#upTo = upTo
