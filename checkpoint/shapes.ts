@@ -35,10 +35,13 @@ export class WrongShape extends Error {
   readonly #wanted: string
   /** The field with the mistake, such as `actors.3.epoch`; empty if it is the value itself. */
   path = ''
+  /** All values that the field may have, if there is such a list. With them, a test finds each kind that has no fixed bytes. */
+  readonly choices: readonly unknown[] | undefined
 
-  constructor(wanted: string) {
+  constructor(wanted: string, choices?: readonly unknown[]) {
     super(`it has to be ${wanted}`)
     this.#wanted = wanted
+    this.choices = choices
   }
 
   /** Called for each object and list around the mistake, from the inside out. */
@@ -58,9 +61,13 @@ const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
 
 /** Accepts the values that pass a test. `wanted` describes them, and follows "it has to be". */
 export const where =
-  <Value>(isRight: (value: unknown) => boolean, wanted: string): ShapeReader<Value> =>
+  <Value>(
+    isRight: (value: unknown) => boolean,
+    wanted: string,
+    choices?: readonly Value[],
+  ): ShapeReader<Value> =>
   (value) => {
-    if (!isRight(value)) throw new WrongShape(wanted)
+    if (!isRight(value)) throw new WrongShape(wanted, choices)
     return value as Value
   }
 
@@ -81,7 +88,11 @@ export const number = where<number>(Number.isFinite, 'a number')
 export const amount = (most = Number.MAX_VALUE): ShapeReader<number> =>
   where((value) => typeof value === 'number' && value >= 0 && value <= most, 'a number from 0')
 export const oneOf = <const Value extends string | boolean | null>(...values: Value[]): ShapeReader<Value> =>
-  where((value) => values.includes(value as Value), values.map((value) => JSON.stringify(value)).join(' or '))
+  where(
+    (value) => values.includes(value as Value),
+    values.map((value) => JSON.stringify(value)).join(' or '),
+    values,
+  )
 
 export const optional = <Value>(read: ShapeReader<Value>): Optional<Value> =>
   Object.assign((value: unknown) => (value === undefined ? undefined : read(value)), {
@@ -182,7 +193,7 @@ export function variants<Union, Tag extends keyof Union & string>(
   )
   return (value) => {
     const read = readers.get(isObject(value) ? value[tag] : undefined)
-    if (read === undefined) throw new WrongShape('known').within(tag)
+    if (read === undefined) throw new WrongShape('known', Object.keys(members)).within(tag)
     return read(value)
   }
 }

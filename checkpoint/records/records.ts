@@ -240,7 +240,7 @@ type HeaderLine = [
   isRewrite?: boolean | null,
   omittedBytes?: number | null,
 ]
-const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
+export const RECORD_KINDS: readonly RecordKind[] = ['snapshot', 'delta', 'handOver']
 
 /** Trailing fields without a value are left out: most actors have none of them. */
 export function encodeSnapshot(snapshot: SnapshotBody): Uint8Array {

@@ -49,7 +49,7 @@ function isUnnoticed({ shards }: RegistryState, command: Command): boolean {
 
 const DEEDS: ReadonlySet<Command['kind']> = new Set(['acceptLoss', 'audit', 'remove'])
 
-const commitText = (digest: string): string => `commits ${digest}`
+export const commitText = (digest: string): string => `commits ${digest}`
 
 export class Follower {
   readonly #env: Env

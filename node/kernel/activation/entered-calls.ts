@@ -302,11 +302,16 @@ export class EnteredCalls {
   }
 
   #letterName(entryId: string): string {
-    const { key, incarnation } = this.#init.entry
-    return hashOf(`${entryId} ${incarnation} ${key}`)
+    return letterNameOf(entryId, this.#init.entry)
   }
 
   #until(key: CallKey | undefined): number {
     return expiryOf(key, this.#init.services.taskQueue.clock.wall())
   }
 }
+
+/** The name by which a half-done call's dead letter is withdrawn, perhaps by a later owner. */
+export const letterNameOf = (
+  entryId: string,
+  { key, incarnation }: { key: string; incarnation: number },
+): string => hashOf(`${entryId} ${incarnation} ${key}`)

@@ -320,7 +320,7 @@ function toRetry(letters: readonly StoredLetter[], force: boolean): readonly Sto
 }
 
 /** A key that all runs of an alarm, job or workflow share. So an interval that fails each time has one letter, not thousands. */
-function alarmOf({
+export function alarmOf({
   origin: { alarm, job, workflow },
   target,
   incarnation,

@@ -98,8 +98,7 @@ export class StepAttempt {
     await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
-    // A cron job has the same seeds in every mesh. Without the mesh's ID, two meshes would send one key to an outside service.
-    const stepKey = hash('sha256', `${services.taskQueue.firstMeshId()} ${key} ${name}`).slice(0, 32)
+    const stepKey = keyOfStep(services.taskQueue.firstMeshId(), key, name)
     const args = encode([stepKey, attempt, this.id])
     const seed = (): Seed => seedOfName(key, step)
     const sender = actorCaller(entry.key, entry.incarnation)
@@ -254,6 +253,10 @@ export class StepAttempt {
     this.#timer?.cancel()
   }
 }
+
+/** A cron job has the same seeds in every mesh. Without the mesh's ID, two meshes would send one key to an outside service. */
+export const keyOfStep = (meshId: string, key: string, name: string): string =>
+  hash('sha256', `${meshId} ${key} ${name}`).slice(0, 32)
 
 /** The seed of a step or turn, made from its name and the workflow's `key`, so a restore keeps it [seed-outlasts-restore]. */
 export const seedOfName = (

@@ -41,7 +41,7 @@ export interface PipeListener {
  * how many bytes wait at its holder for the peer `to`, and `transfer` the lag of its holder's link to the machine `to`. The
  * others can cross machines.
  */
-const KINDS = ['message', 'frame', 'relayed frame', 'boot', 'queue', 'transfer'] as const
+export const KINDS = ['message', 'frame', 'relayed frame', 'boot', 'queue', 'transfer'] as const
 
 export interface Packet {
   readonly kind: (typeof KINDS)[number]

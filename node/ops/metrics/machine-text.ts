@@ -11,7 +11,7 @@ import { ANSWER_MS } from '../observe/metrics-schema.ts'
 import { answerOnMachine, peersHere } from '../observe/processes.ts'
 import { joinTexts } from './prometheus.ts'
 
-const EXPOSITION = requestType('exposition', anything, text())
+export const EXPOSITION = requestType('exposition', anything, text())
 
 const UP = 'actor_mesh_process_up'
 const upText = (value: number): string =>

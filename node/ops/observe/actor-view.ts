@@ -91,11 +91,15 @@ const readLook = object<HostLook>({
 })
 
 /** To an actor's host: what is it doing? */
-const LOOK = requestType('actor', key, readLook)
+export const LOOK = requestType('actor', key, readLook)
 /** Asks an actor's host to write deferred changes. No answer if the actor is not in memory. */
-const SAVE = requestType('save', key, optional(object<SaveProgress>({ durable: number, unsaved: number })))
+export const SAVE = requestType(
+  'save',
+  key,
+  optional(object<SaveProgress>({ durable: number, unsaved: number })),
+)
 /** To the head: what does the recovery of that boot wait for? */
-const RECOVERY = requestType(
+export const RECOVERY = requestType(
   'recovery',
   text<BootId>(),
   optional(object<WaitingRecovery>({ waitingFor: text(10_000), lacksReplicas: flag })),

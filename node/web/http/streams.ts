@@ -4,7 +4,7 @@
 // - [stream-has-one-user] A stream takes only the batches of the user who has opened it.
 
 import { randomUUID } from 'node:crypto'
-import { count, object, optional, text, where } from '../../../checkpoint/shapes.ts'
+import { count, object, oneOf, optional, text } from '../../../checkpoint/shapes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { missingRegistryReplicas } from '../../driver/presence.ts'
 import { RequestRefused } from './problems.ts'
@@ -33,7 +33,7 @@ export const BATCH = requestType(
     messages: text(),
     shortage: optional(object<Shortage>({ option: text(), detail: text() })),
   }),
-  where<BatchReceipt>((value) => RECEIPTS.some((receipt) => receipt === value), 'a receipt'),
+  oneOf(...RECEIPTS),
 )
 
 /** Longer than a stream lets a batch wait, and shorter than a client waits. */

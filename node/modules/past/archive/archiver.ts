@@ -74,7 +74,7 @@ const status = object<ArchiveStatus>({
   problem: optional(text()),
 })
 /** Tells a peer how far the archiver has got. The peer answers with its own `retentionMs`, or 0 if it has none. */
-const ARCHIVED = requestToEachHost('archived', status, count)
+export const ARCHIVED = requestToEachHost('archived', status, count)
 
 interface ArchiveRound {
   /** These logs are uploaded again. */
@@ -83,7 +83,7 @@ interface ArchiveRound {
   readonly retentionMs?: number
 }
 /** Asks the archiver for a round now. It answers when that round has ended. */
-const ARCHIVE_NOW = requestType(
+export const ARCHIVE_NOW = requestType(
   'archiveNow',
   object<ArchiveRound>({ repair: optional(list(text())), retentionMs: optional(count) }),
   status,

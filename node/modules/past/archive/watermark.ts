@@ -24,7 +24,7 @@ const ANSWER_MS = 1500
 /** Within this time, a block is acknowledged, or its journal is rolled or recovered. */
 export const ACKNOWLEDGED_MS = 10_000
 
-const WATERMARK = requestToEachHost(
+export const WATERMARK = requestToEachHost(
   'watermark',
   anything,
   object<Watermark>({
@@ -35,7 +35,7 @@ const WATERMARK = requestToEachHost(
   }),
 )
 /** To a replica of a journal: how many blocks does its store have? */
-const COPY_LENGTH = requestType('copyLength', text<LogKey>(), count)
+export const COPY_LENGTH = requestType('copyLength', text<LogKey>(), count)
 
 export interface MeshWatermark {
   /** Undefined if the writer of an open journal has not answered, and was not skipped. */

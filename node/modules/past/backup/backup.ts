@@ -161,7 +161,7 @@ const LEASE_MS = 30_000
 /** A peer that takes longer to answer is about to be recovered, so it is not worth waiting for. */
 const ANSWER_MS = 1500
 
-const KEEP_JOURNALS = requestType(
+export const KEEP_JOURNALS = requestType(
   'keepJournals',
   object<{ by: string; isOver: boolean }>({ by: text(), isOver: flag }),
   anything,

@@ -22,7 +22,7 @@ import type { PastParts } from '../parts.ts'
 const FLUSH_MS = 3000
 
 /** A host answers when all its changes so far are durable: those of `type`, or of all types. */
-const FLUSH = requestType(
+export const FLUSH = requestType(
   'flush',
   object<{ type?: string | undefined }>({ type: optional(text()) }),
   anything,

@@ -35,18 +35,18 @@ interface Scan {
   readonly from: number
   readonly to: number
 }
-const SCAN = requestType(
+export const SCAN = requestType(
   'scanLog',
   object<Scan>({ log: text(Number.POSITIVE_INFINITY, MARK_LENGTH), from: count, to: count }),
   list(bytes),
 )
 /** Asks for the retained journals with ordinals under `below`, the newest first. With a `key`, only for that journal. */
-const RETAINED = requestType(
+export const RETAINED = requestType(
   'retainedJournals',
   object<{ below: number; key: LogKey | null }>({ below: count, key: nullable(text()) }),
   list(retainedLog),
 )
-const OBJECT = requestType(
+export const OBJECT = requestType(
   'retainedObject',
   tuple<readonly [name: string, offset: number, length: number]>(text(), count, count),
   nullable(bytes),

@@ -1,0 +1,15 @@
+// What the modules store, send and derive, for the fixed bytes in test/releases/pins/.
+
+export { CONNECTION_SECTION } from '../modules/connections/connection-table.ts'
+export { idOfConnection, readStreamFrame } from '../modules/connections/stream-frames.ts'
+export { shardOf as kvShardOf } from '../modules/kv/limits.ts'
+export { cursorOf, eraOf, textOfCursor } from '../modules/queries/feed/cursor.ts'
+export { decodeStates, encodeStates } from '../modules/queries/feed/states-answer.ts'
+export { encodeEntries, shapeOf } from '../modules/queries/rows/index-entries.ts'
+export { rankedHosts } from '../modules/queries/rows/index-hosts.ts'
+export { partsIn, sortable } from '../modules/queries/rows/index-keys.ts'
+export { placementOf } from '../modules/queries/unique/arbiter.ts'
+export { digestOfValue } from '../modules/watches/values.ts'
+export { readWatchFrame } from '../modules/watches/watch-frames.ts'
+export { keyOfStep } from '../modules/workflows/attempt.ts'
+export { WORKFLOW_SECTION } from '../modules/workflows/workflow-table.ts'
