@@ -35,10 +35,10 @@ const readBy = <Value>(bytes: Buffer, read: (path: string) => Promise<Value>): P
   })
 
 const file = <Value>(
-  write: (path: string, value: Value) => Promise<unknown>,
+  write: (path: string, value: Value, version: number) => Promise<unknown>,
   read: (path: string) => Promise<unknown>,
 ): Format => ({
-  write: (value: Value) => writtenBy((path) => write(path, value)),
+  write: (value: Value, version) => writtenBy((path) => write(path, value, version)),
   read: (bytes: Buffer) => readBy(bytes, read),
 })
 
@@ -93,10 +93,11 @@ interface Archive {
 
 /** The objects of an archive with one timeline, by their names. */
 const archive = (key: Cipher | undefined): Format => ({
-  async write({ marker, summary, logs }: Archive) {
+  async write({ marker, summary, logs }: Archive, version) {
     const objects = new MemoryObjects()
     const timelines = new Timelines(objects, key)
-    const catalog = new Catalog(timelines.storeOf((await timelines.begin([], marker))!))
+    const catalog = new Catalog(timelines.storeOf((await timelines.begin([], marker, version))!))
+    catalog.meshVersion = version
     for (const { blocks, isEnded, ...log } of logs) {
       const upload = new LogUpload(catalog.store, emptyLog(log.key), log.class === 'journal')
       await upload.add(blocks)
@@ -171,8 +172,12 @@ export const FILES: Formats = {
   archive: archive(undefined),
   'encrypted archive': archive(new Cipher(SECRET, (bytes) => new Uint8Array(bytes).fill(7))),
   'backup file': file(
-    (path, value) =>
-      BackupFile.write(path, (objects) => new PartStore(objects, '', undefined).putValue('value', value)),
+    (path, value, version) =>
+      BackupFile.write(
+        path,
+        (objects) => new PartStore(objects, '', undefined).putValue('value', value, version),
+        version,
+      ),
     async (path) => {
       const backup = await BackupFile.open(path)
       const reading = new PartStore(backup, '', undefined).getValue('value', anything)
