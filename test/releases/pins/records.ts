@@ -20,7 +20,7 @@ import { applyIssued } from '../../../mesh/registry/apply.ts'
 import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { JournalTable } from '../../../mesh/registry/journal-table.ts'
 import { ShardTable } from '../../../mesh/registry/shard-table.ts'
-import { emptyRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
+import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { IssuedCommand, JournalEntry, ShardEntry } from '../../../mesh/registry/types.ts'
 import { registryCodec } from '../../../node/net/transport/codec.ts'
 import { issued } from '../../../node/net/transport/schemas.ts'
@@ -71,7 +71,12 @@ export const tableOf = ({ journals, shards, types, perType, ...rest }: PlainRegi
   shards: new ShardTable(perType, shards, types),
 })
 
-function plainOf({ journals, shards, ...rest }: RegistryTable): object {
+const snapshotOf = (plain: PlainRegistry): Uint8Array => snapshotBlocks(tableOf(plain), registryCodec)[0]!
+
+const tableIn = (snapshot: Uint8Array): RegistryTable =>
+  (new BlockReader(registryCodec).next(snapshot) as { table: RegistryTable }).table
+
+function plainOf({ journals, shards, oldRules: _notStored, ...rest }: RegistryTable): object {
   const empty = new Map(Object.entries(emptyRegistry('' as LogKey)))
   const changed = Object.entries(rest).filter(([name, value]) => !encodesAlike(value, empty.get(name)))
   const { types, perType } = shards
@@ -187,10 +192,10 @@ export const RECORD_FORMATS: Formats = {
     shape: issued,
   },
   'registry snapshot': {
-    write: (plain: PlainRegistry) => snapshotBlocks(tableOf(plain), registryCodec)[0],
-    read: (bytes: Buffer) =>
-      plainOf((new BlockReader(registryCodec).next(bytes) as { table: RegistryTable }).table),
-    kinds: inSource('mesh/registry/types.ts', /^ {2}readonly (\w+)\??:/gm, 'interface RegistryState '),
+    write: snapshotOf,
+    read: (bytes: Buffer) => plainOf(tableIn(bytes)),
+    kinds: inSource('mesh/registry/state.ts', /^ {2}(\w+)\??:/gm, 'type EncodedRegistry ='),
+    kindsIn: (plain: PlainRegistry) => Object.keys(encodeRegistry(tableOf(plain)) as object),
   },
   'registry block': {
     write: (block) => registryCodec.encode(block),
@@ -200,7 +205,7 @@ export const RECORD_FORMATS: Formats = {
   /** What `apply` makes of a registry and commands. All peers of a mesh have to compute the same. */
   apply: {
     write([plain, ...commands]: [PlainRegistry, ...IssuedCommand[]]) {
-      const table = tableOf(plain)
+      const table = tableIn(snapshotOf(plain))
       for (const command of commands) applyIssued(table, command)
       return plainOf(table)
     },
