@@ -34,6 +34,7 @@ const COMMANDS = {
   'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
   kv: async () => (await import('./kv.ts')).kvCommand,
   archive: async () => (await import('./archive.ts')).archiveCommand,
+  upgrade: async () => (await import('./upgrade.ts')).upgradeCommand,
 } satisfies Record<string, () => Promise<CommandSpec>>
 
 /** Loads the command of this name. Any other word needs all of them: for the help, or to suggest a name. */

@@ -8,6 +8,7 @@ import type { CommandSpec } from './helpers/command.ts'
 import { migrationText } from './helpers/migration-text.ts'
 import { copyProgress, count, duration, facts, megabytes, usage, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
+import { upgradeFacts } from './helpers/upgrade-text.ts'
 
 export const statusCommand: CommandSpec = {
   usage: 'status',
@@ -67,6 +68,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       (each, n) => [n === 0 ? 'holder' : 'attached', processText(each)] as const,
     ),
     ...(status.rollOut ? ([['rollout', status.rollOut]] as const) : []),
+    ...(status.upgrade ? upgradeFacts(status.upgrade) : []),
     ...(status.migrations ?? []).map((each) => ['migration', migrationText(each)] as const),
     ...Array.from(
       Map.groupBy(status.indexes ?? [], ({ title, text }) => `${title} ${text}`).values(),

@@ -339,7 +339,6 @@ export class MeshCore {
     this.#parts.follower.passOn()
     const effects = env.takeEffects()
     const inMs = this.#ticks.after(input, effects, now)
-    // The timer comes first, so that ticks go on even if a listener of another effect throws.
     if (inMs !== undefined) effects.unshift({ type: 'setTimer', inMs })
     return effects
   }

@@ -17,6 +17,12 @@ export const FIRST_VERSION = 1
 /** New meshes begin at this version. CONTRIBUTING.md says which changes need a further one. */
 export const NEWEST_VERSION = 2
 
+/** By mesh version, the features that need it, in a few words each. The status lists those that wait for finalization. */
+const FEATURES: Readonly<Record<number, readonly string[]>> = { 2: [] }
+
+export const featuresAbove = (version: number): readonly string[] =>
+  Object.entries(FEATURES).flatMap(([needed, features]) => (Number(needed) > version ? features : []))
+
 /** The registry is at a mesh version that this release does not know. */
 export class NewerVersion extends Error {
   override readonly name = 'NewerVersion'
@@ -34,11 +40,32 @@ export function knownVersion(version: number): number {
   return version
 }
 
-/** The mesh versions at which one end of a link can work. */
-export interface VersionRange {
-  readonly oldest: number
-  readonly newest: number
+/** The oldest and the newest number of a protocol that a greeting offers. Releases up to 0.6 offer only `version`. */
+export interface VersionOffer {
+  readonly version: number
+  readonly newest?: number | undefined
 }
 
-export const haveCommonVersion = (one: VersionRange, other: VersionRange): boolean =>
-  one.oldest <= other.newest && other.oldest <= one.newest
+/** A protocol whose number was `first` in 0.6, and rises with each mesh version. */
+export class VersionedProtocol {
+  readonly #offset: number
+
+  constructor(first: number) {
+    this.#offset = first - FIRST_VERSION
+  }
+
+  /** 0.6 insists on its own number in `version`, and ignores `newest`. */
+  offer(oldestVersion: number): VersionOffer {
+    return { version: oldestVersion + this.#offset, newest: NEWEST_VERSION + this.#offset }
+  }
+
+  /** The newest mesh version that the other side knows. */
+  newestIn({ version, newest = version }: VersionOffer): number {
+    return newest - this.#offset
+  }
+
+  /** Whether the other side shares a mesh version with a peer whose mark is `marked`. */
+  accepts(marked: number, offer: VersionOffer): boolean {
+    return offer.version - this.#offset <= NEWEST_VERSION && this.newestIn(offer) >= marked
+  }
+}

@@ -35,7 +35,8 @@ export const WARNINGS = {
   FORKED: 'a peer was refused because it follows another history of this mesh',
   GARBAGE: 'a peer sent bytes that cannot be decoded, and its stream was closed',
   HEAD_CHANGES: 'the head was lost three times within two minutes. The hand-overs of a rollout do not count',
-  INCOMPATIBLE_VERSION: 'a peer was refused because its release of actor-mesh speaks another protocol',
+  INCOMPATIBLE_VERSION:
+    'a peer was refused because the two releases of actor-mesh have no common mesh version',
   INVITE_EXPIRED: 'a peer was refused because its invite has expired',
   INVITE_USED: 'a peer was refused because its invite is used up',
   INVITE_WITHDRAWN: 'a peer was refused because its invite was withdrawn',

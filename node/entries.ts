@@ -1,5 +1,6 @@
 // Where the package finds its own files. A clone runs its sources, and an installed package their build in dist/.
 
+import { readFileSync } from 'node:fs'
 import { IN_A_BUNDLE } from './peer/platform/system.ts'
 
 /** What an app imports as `actor-mesh/<name>`. */
@@ -47,6 +48,14 @@ const IS_BUILT = !HERE.endsWith('.ts')
 
 /** The folder with package.json. */
 export const PACKAGE_ROOT = new URL(IS_BUILT ? '../..' : '..', HERE)
+
+let release: string | undefined
+
+/** The version in package.json. It is read once, because a deployment may replace the files of a running process. */
+export function ownRelease(): string {
+  release ??= JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8')).version as string
+  return release
+}
 
 /** The URL of an entry: by default in the build if the build is running, else in the sources. */
 export const entryUrl = (entry: PackageEntry, isBuilt = IS_BUILT): string =>

@@ -2,6 +2,7 @@
 
 import { runConnections } from './connections/run.ts'
 import { runIndexes } from './indexes/run.ts'
+import { runMeshVersions } from './mesh-versions/run.ts'
 import { runReleases } from './releases/run.ts'
 import { runNumbered } from './sequences/run.ts'
 import { runSlowLinks } from './slow-links/run.ts'
@@ -24,6 +25,7 @@ export const MODES = {
   transactions: runTransactions,
   connections: runConnections,
   'slow-links': runSlowLinks,
+  'mesh-versions': runMeshVersions,
 }
 
 export type Mode = keyof typeof MODES

@@ -148,6 +148,9 @@ export class MemoryDisk {
   get durablePointer(): StoreHardState['pointer'] {
     return this.#hardState?.pointer
   }
+  get durableMeshVersion(): number | undefined {
+    return this.#hardState?.meshVersion
+  }
   get durableJournalLowWaterMark(): StoreHardState['journalLowWaterMark'] {
     return this.#hardState?.journalLowWaterMark
   }

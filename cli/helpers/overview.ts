@@ -20,7 +20,7 @@ Protect its data
 Subjects and their commands, as in "mesh members" and "mesh members invite"
 `
 
-const SUBJECTS = ['actors', 'members', 'workflows', 'jobs', 'dead-letters', 'kv', 'archive']
+const SUBJECTS = ['actors', 'members', 'workflows', 'jobs', 'dead-letters', 'kv', 'archive', 'upgrade']
 
 export function overview(specs: readonly CommandSpec[]): string {
   const subjects = specs.filter((spec) => SUBJECTS.includes(nameOf(spec)))

@@ -1,8 +1,7 @@
 // Reads a command line with commander, which also prints the help and says what is wrong.
 
-import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
-import { PACKAGE_ROOT } from '../../node/entries.ts'
+import { ownRelease } from '../../node/entries.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './command.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
 import type { CliServices, Io } from './io.ts'
@@ -49,7 +48,7 @@ function givenBefore({ parent }: Command): Partial<CommonOptions> {
 
 function newProgram(io: Io): Command {
   return new Command('mesh')
-    .version(version(), '--version')
+    .version(ownRelease(), '--version')
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({
@@ -93,5 +92,3 @@ export function addOptions(command: Command, spec: CommandSpec, dataDir: string)
   spec.options?.(command)
   if (spec.destroys) command.option('-y, --yes', 'do not ask before data is destroyed', false)
 }
-
-const version = (): string => JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8')).version

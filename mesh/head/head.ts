@@ -315,6 +315,7 @@ export class Head {
         blocks,
         ...signature,
         commit: term.applied,
+        ...this.#follower.checksumAt(term.applied),
         round: term.round,
       })
   }

@@ -1,5 +1,6 @@
 // The only way to change the registry: `applyCommand` applies one committed command to the table and returns the
-// result. It is deterministic and never throws, so every peer that applies the same log has the same table.
+// result. It is deterministic, so every peer that applies the same log has the same table. That includes peers of older
+// releases: any change of what it computes, also a fix, has to ask `table.version` [write-by-mesh-version].
 //
 // - [seal-or-hand-over] An assignment ends only by `recover` (its boot's journals are sealed) or `handedOver` (its hand-over is
 //   acknowledged). Otherwise the shard has two owners, and calls answered at one owner are missing at the other.
@@ -16,6 +17,7 @@
 //   version before any record has it.
 
 import { type BootId, isAttached, peerOfBoot, type StoreId } from '../ids.ts'
+import { InvariantError } from '../invariant.ts'
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
 import { sameClass } from './class.ts'
 import { markCold, rekeep, stored, surveyed } from './cold-segments.ts'
@@ -204,6 +206,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       if (command.isSuperseded) table.isSuperseded = true
       else delete table.isSuperseded
       return done
+    default:
+      throw new InvariantError('a log has only commands of its mesh version [write-by-mesh-version]')
   }
 }
 

@@ -14,10 +14,13 @@
 // - [blocks-from-writer] Blocks count only from the log's writer, or with its signature. A peer that was away takes an
 //   expelled host for a member, and would pass its blocks on, or begin a term with them. An attached process also takes them
 //   from its holder, which passes on only what it has applied.
+// - [same-owners-as-head] A peer stops if it computes other owners or epochs than the head from the same blocks, as after a
+//   change of `apply` without a mesh version. Otherwise a shard has two owners, and answered writes are lost.
 
 import type { Env } from '../env.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
 import { machineOf, peerOfBoot } from '../ids.ts'
+import { invariant } from '../invariant.ts'
 import { areLarge } from '../large-messages.ts'
 import type { Pointer } from '../log-types.ts'
 import type { RegistryMessage } from '../messages.ts'
@@ -200,10 +203,23 @@ export class Follower {
     this.#knownCommit = Math.max(this.#knownCommit, message.commit)
     if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // [round-proves-head]
     const applied = fresh.flatMap((block) => this.apply(block))
+    if (isTrusted) this.#compare(message)
     if (fresh.length > 0) this.#signatures.set(this.applied, signature)
     const missing = this.#blocks.length < this.#knownCommit
     if (missing && (this.#blocks.length > length || this.#overdue)) this.#askFrom(from) // [one-follow-request]
     return applied
+  }
+
+  #compare({ commit, checksum }: RegistryMessage & { kind: 'records' }): void {
+    const own = this.checksumAt(commit)?.checksum
+    const isSame = own === undefined || checksum === undefined || own === checksum
+    invariant(isSame, 'this peer computes the same owners as the head [same-owners-as-head]')
+  }
+
+  /** Undefined unless the table is that of exactly `length` blocks of the current log. */
+  checksumAt(length: number): { readonly checksum: number } | undefined {
+    const isThere = length === this.applied && this.#snapshotBytes > 0
+    return isThere && this.#table ? { checksum: this.#table.shards.checksum } : undefined
   }
 
   #areSignedBy(writer: PeerId, next: readonly Uint8Array[], signature: string): boolean {
@@ -253,15 +269,20 @@ export class Follower {
   /** Emits audit events, such as for changed members or an accepted loss, from this boot's admission on. */
   #applyIssued(table: RegistryTable, issued: IssuedCommand): CommandResult {
     const { boot, command } = issued
-    const { access, isPaused } = table
+    const { access, isPaused, nextVersion } = table
     const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
     // An owner drops only an empty shard, but dropping an unassigned one discards its actors.
     const isDiscard = command.kind === 'occupy' && table.shards.get(command.shard)?.owner === null
     const result = this.#applyTo(table, issued)
     // All peers compute the same table, so one check is enough.
     if (this.#validates && this.writer === this.#env.boot) validateRegistry(table)
+    const isFinalized = 'finalize' in command && table.nextVersion !== nextVersion
     const isDeed =
-      isDiscard || DEEDS.has(command.kind) || table.access !== access || table.isPaused !== isPaused
+      isDiscard ||
+      isFinalized ||
+      DEEDS.has(command.kind) ||
+      table.access !== access ||
+      table.isPaused !== isPaused
     if (isNews && result.ok && isDeed) this.#env.event({ kind: 'deed', by: peerOfBoot(boot), command })
     return result
   }
@@ -323,6 +344,7 @@ export class Follower {
       blocks,
       ...(blocks.length > 0 && this.signatureAt(message.from + blocks.length)),
       commit: this.#blocks.length,
+      ...this.checksumAt(this.applied),
       ...(this.#round >= 0 && { round: this.#round }),
     })
   }
@@ -343,6 +365,7 @@ export class Follower {
         from,
         blocks,
         commit: length,
+        ...this.checksumAt(length),
         ...(round >= 0 && { round }),
       })
     }

@@ -39,6 +39,9 @@ const isUnusual = ({ status, owner, version = 0, notices, poisonChecks }: ShardE
   notices !== undefined ||
   !!poisonChecks?.some(({ lost }) => lost > 0)
 
+/** A shard's part in {@link ShardTable.checksum}. Peers of different releases compare that, so it never changes. */
+const checksumOf = ({ key, epoch, owner }: ShardEntry): number => hash53(`${key} ${epoch} ${owner}`) % 2 ** 32
+
 export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   readonly #boots = new Map<BootId, Occupancy>()
   readonly #alike = new Map<BootId, Map<string, AlikeActors>>()
@@ -47,6 +50,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   readonly #keys = new Map<string, ActorKey[]>()
   /** By type, the number of segments in each journal. Made on first use, which a candidate's copy may never see. */
   #listed: Map<string, Map<LogKey, number>> | undefined
+  #checksum = 0
   readonly perType: number
   readonly types: Map<string, KnownType>
 
@@ -59,6 +63,11 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     this.perType = perType
     this.types = new Map(types)
     for (const entry of entries) this.set(entry.key, entry)
+  }
+
+  /** Of the owners and epochs of all shards, in any order. */
+  get checksum(): number {
+    return this.#checksum >>> 0
   }
 
   keyOf(actor: ActorKey): ActorKey {
@@ -132,6 +141,8 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
       if (before) this.#count(before, -1)
       this.#count(entry, 1)
     }
+    if (before?.owner !== entry.owner || before.epoch !== entry.epoch)
+      this.#checksum ^= (before ? checksumOf(before) : 0) ^ checksumOf(entry)
     this.#list(key, before?.segments ?? [], entry.segments)
     if (isUnusual(entry)) this.#unusual.set(key, entry)
     else this.#unusual.delete(key)
@@ -141,6 +152,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
   override delete(key: ActorKey): boolean {
     const before = this.get(key)
     if (before) this.#count(before, -1)
+    if (before) this.#checksum ^= checksumOf(before)
     this.#list(key, before?.segments ?? [], [])
     this.#unusual.delete(key)
     return super.delete(key)
@@ -151,6 +163,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     this.#alike.clear()
     this.#unusual.clear()
     this.#listed = undefined
+    this.#checksum = 0
     super.clear()
   }
 

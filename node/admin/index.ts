@@ -98,6 +98,7 @@ export type {
   SendBetween,
 } from '../api/restoring.ts'
 export type { ActorStatus, CopyStatus, GroupStatus, IndexNotice, Risk } from '../api/status.ts'
+export type { FinalizeOutcome, UpgradeObstacle, UpgradeStatus } from '../api/upgrade.ts'
 export type {
   OpenWorkflow,
   StepStatus,

@@ -24,6 +24,7 @@ import type { PeerMetrics } from './metrics.ts'
 import type { MigrateOptions } from './migrations.ts'
 import type { RestoreActorsOptions, RestoredActors } from './restoring.ts'
 import type { ActorStatus, CopyStatus, GroupStatus, IndexNotice, PeerRef, Risk } from './status.ts'
+import type { FinalizeOutcome, UpgradeStatus } from './upgrade.ts'
 import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
 
 /** What an operator does with a mesh, grouped as the commands are: `node.admin.members.invite()` is `mesh members invite`. */
@@ -217,6 +218,15 @@ export interface Admin {
      */
     setRetention(days: number): Promise<void>
   }
+  readonly upgrade: {
+    /**
+     * Raises the mesh version to the newest that this release knows. Older releases then refuse the peers, their data directories,
+     * and all further backups and archives. Resolves when the version is in force, also if it was already. Needs the role
+     * `admin`. Rejects, and changes nothing, with INCOMPATIBLE_VERSION while a peer runs an older release, and with
+     * MESH_UNAVAILABLE while one is absent. `admin.status().upgrade` says which.
+     */
+    finalize(): Promise<FinalizeOutcome>
+  }
   readonly rescue: {
     /**
      * Continues without a lost majority of the registry. Run it on one peer only. Commits that no reachable peer has are
@@ -290,6 +300,8 @@ export interface NodeStatus {
   readonly archive?: ArchiveStatus
   /** While live processes with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
   readonly rollOut?: string
+  /** The peers' releases of actor-mesh, and the mesh version. Left out until the peer knows the registry, and by a holder of 0.6. */
+  readonly upgrade?: UpgradeStatus
   /** The migrations that wait, run or have failed, and downgrades until their rollback is over. Left out if there is none. */
   readonly migrations?: readonly MigrationStatus[]
   /** Of the index replicas on this peer; left out if all is well. `admin.metrics()` has those of all peers. */

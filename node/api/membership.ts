@@ -65,6 +65,7 @@ export interface Audit {
     | 'restart'
     | 'accept-loss'
     | 'resume'
+    | 'finalize'
   readonly by: PeerRef
   /** A sentence, such as `laptop expelled shop-3`. */
   readonly text: string

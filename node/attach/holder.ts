@@ -21,6 +21,7 @@ import { within } from '../ports/timing.ts'
 import { Channel, type IncomingRequest } from './channel.ts'
 import {
   ASK_NEXT_HOLDER,
+  ATTACH_PROTOCOL,
   type Hello,
   type HolderOperation,
   type HolderView,
@@ -28,7 +29,6 @@ import {
   type Notices,
   type ProcessState,
   type Refusal,
-  VERSION,
 } from './protocol.ts'
 import { KnownReleases, lineOf, outranks, type SuccessionCandidate } from './succession.ts'
 
@@ -114,6 +114,10 @@ export class DirectoryHolder {
       if (isControlled) throw err
       logger.info({ err }, `no other process can attach, because ${dataDir} takes no socket`)
     }
+    peer.router.detachOlderThan = (version) => {
+      for (const [channel, other] of this.#others())
+        if (ATTACH_PROTOCOL.newestIn(other) < version) channel.close() // [close-links-with-mark]
+    }
     this.#started.resolve(peer)
     this.#sweepLater(0)
     if (options.dashboard === true) {
@@ -184,11 +188,11 @@ export class DirectoryHolder {
   }
 
   async #welcome(channel: Channel, hello: Hello): Promise<HolderWelcome | Refusal | undefined> {
-    const { version, candidate, hasArchiveKey, meshId, nonce } = hello
+    const { candidate, hasArchiveKey, meshId, nonce } = hello
     const { hello: own, options } = this.#init
     const peer = await this.#started.promise
-    const { self, pointer } = peer[MESH]
-    if (version !== VERSION) return 'version'
+    const { self, pointer, markedVersion } = peer[MESH]
+    if (!ATTACH_PROTOCOL.accepts(markedVersion, hello)) return 'version'
     // Either process may come to write the backups of the other [no-plain-copy-by-accident].
     if (hasArchiveKey !== own.hasArchiveKey) return 'key'
     if (meshId !== undefined && meshId !== (pointer?.meshId ?? meshId)) return 'mesh'

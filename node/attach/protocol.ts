@@ -1,15 +1,15 @@
 // What the holder of a data directory and its attached processes ask each other, beside the packets of the mesh (ADR 0078).
 
+import { VersionedProtocol, type VersionOffer } from '../../mesh/versions.ts'
 import type { NodeStatus } from '../api/admin.ts'
 import type { OperationName } from '../ops/operations.ts'
 import type { MachineIdentity } from '../peer/attached-node.ts'
 import type { SuccessionCandidate } from './succession.ts'
 
-/** Rises with each change here that an earlier release of actor-mesh would misread. */
-export const VERSION = 6
+/** A change here that an earlier release would misread needs a mesh version (ADR 0026). */
+export const ATTACH_PROTOCOL = new VersionedProtocol(6)
 
-export interface Hello {
-  readonly version: number
+export interface Hello extends VersionOffer {
   /** The end of the process's peer ID. */
   readonly nonce: string
   readonly candidate: SuccessionCandidate

@@ -21,6 +21,7 @@ import { type Duplex, duplexPair } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { StoreGoneError } from '../../checkpoint/store/errors.ts'
 import { machineOf } from '../../mesh/ids.ts'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
 import { CLOSE } from '../api/close.ts'
 import { MeshError } from '../api/errors.ts'
 import type { LeaveOutcome, NodeOptions } from '../api/node.ts'
@@ -64,6 +65,7 @@ import type { CurrentPeer } from './current-peer.ts'
 import { DirectoryHolder } from './holder.ts'
 import { HolderWatch } from './holder-watch.ts'
 import {
+  ATTACH_PROTOCOL,
   type Hello,
   type HolderView,
   type HolderWelcome,
@@ -71,7 +73,6 @@ import {
   type ProcessState,
   type Refusal,
   type Standing,
-  VERSION,
 } from './protocol.ts'
 import { BEAT_MS } from './silence.ts'
 import { candidateOf } from './succession.ts'
@@ -149,7 +150,7 @@ export class Tenancy {
     this.#options = options
     this.#init = init
     this.#hello = {
-      version: VERSION,
+      ...ATTACH_PROTOCOL.offer(FIRST_VERSION),
       nonce: newNonce(),
       candidate: candidateOf(options, this.checked.release, classes),
       hasArchiveKey: this.checked.archive?.cipher !== undefined,
@@ -324,7 +325,7 @@ export class Tenancy {
     const welcome = await answer.catch(() => undefined)
     if (welcome === undefined) return channel.close()
     try {
-      if (typeof welcome === 'string') throw REFUSALS[welcome](dataDir)
+      if (typeof welcome === 'string') throw (REFUSALS[welcome] ?? REFUSALS.version)(dataDir) // A newer holder may have further reasons.
       if (this.attached && machineOf(this.attached[MESH].self) !== welcome.machine.peer)
         throw REFUSALS.replaced(dataDir)
       if (!isOwn) {
@@ -540,7 +541,7 @@ const REFUSALS: Readonly<Record<Refusal | 'replaced', (dataDir: string) => Error
   version: (dataDir) =>
     new MeshError(
       'DATA_DIR_IN_USE',
-      `the process that holds ${dataDir} has a release of actor-mesh to which this one cannot attach. Stop it first`,
+      `the process that holds ${dataDir} has a release of actor-mesh to which this one cannot attach. Install the newer of the two releases for both, and stop the older process`,
     ),
   key: (dataDir) =>
     new MeshError(

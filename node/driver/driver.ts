@@ -1,5 +1,8 @@
 // The driver of the protocol: passes every input to the core's `step`, and carries out the effects on a store and a
 // network. The same loop runs on hypercore and libp2p, and in the simulator. It decides nothing.
+//
+// - [failed-step-stops-peer] Any error in a step, or in carrying out its effects, stops the peer. Otherwise it would go on with
+//   a half-applied block or with lost effects, and could become the head with that table.
 
 import { isError } from '../../checkpoint/realms.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
@@ -23,7 +26,6 @@ import {
   type StoreId,
 } from '../../mesh/ids.ts'
 import type { MeshInput } from '../../mesh/input.ts'
-import { InvariantError } from '../../mesh/invariant.ts'
 import type {
   Ancestor,
   DamagedCopy,
@@ -40,7 +42,7 @@ import { classKey } from '../../mesh/registry/class.ts'
 import { isAlone } from '../../mesh/registry/recover.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
-import { FIRST_VERSION } from '../../mesh/versions.ts'
+import { FIRST_VERSION, NewerVersion } from '../../mesh/versions.ts'
 import type { WarningCode } from '../../mesh/warning-codes.ts'
 import { MeshError } from '../api/errors.ts'
 import { outside } from '../api/running-call.ts'
@@ -104,6 +106,11 @@ const DEFAULT_COMMAND_TIMEOUT_MS = 30_000
 const ANNOUNCE_STOP_MS = 1000
 
 type Journal = OpenJournal & { rolled: boolean }
+
+function fatalErrorOf(thrown: unknown): Error {
+  if (thrown instanceof NewerVersion) return new MeshError('INCOMPATIBLE_VERSION', thrown.message)
+  return isError(thrown) ? thrown : new Error(String(thrown))
+}
 
 export class MeshDriver implements MeshHandle, NetworkListener {
   readonly self: PeerId
@@ -621,8 +628,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         for (const effect of effects) this.#perform(effect)
       }
     } catch (error) {
-      if (!(error instanceof InvariantError)) throw error
-      this.fail(error)
+      this.fail(fatalErrorOf(error)) // [failed-step-stops-peer]
     } finally {
       this.#stepping = false
     }
@@ -714,7 +720,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       effect,
       this.registry,
       (input) => this.#input(input),
-      (error) => this.fail(isError(error) ? error : new Error(String(error))),
+      (error) => this.fail(fatalErrorOf(error)),
     )
   }
 

@@ -25,6 +25,7 @@ import type { TrustParts } from '../net/trust/commands.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
 import { changeRole, expelPeer, removePeer, rotateSecret } from '../net/trust/members.ts'
 import { field, fields, filled, positive } from './control/wire.ts'
+import { finalizeUpgrade } from './finalize-upgrade.ts'
 import { recoverBoot, rescueMesh } from './giving-up.ts'
 import { actorPage } from './observe/actor-pages.ts'
 import type { ActorView } from './observe/actor-view.ts'
@@ -238,6 +239,8 @@ export const OF_ANY_PEER = {
     route: ['POST /v1/jobs/run', name],
   },
   'admin.resume': { kind: 'repeatable', run: ({ driver }) => resumeMesh(driver), route: ['POST /v1/resume'] },
+  // Not at the holder, whose release may be too old to know the operation.
+  'admin.upgrade.finalize': { kind: 'local', run: finalizeUpgrade, route: ['POST /v1/upgrade/finalize'] },
 } as const satisfies Partial<OperationTable<AnyPeerParts>>
 
 /** A test mesh rejects these. */

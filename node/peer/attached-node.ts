@@ -163,7 +163,7 @@ export async function startAttachedPeer(
       events,
       pipes,
       hosts,
-      network: { missing: () => new Map() },
+      network: { missing: () => new Map(), connected: () => [] },
       ...observers,
       closeDisk: async () => {
         await closeTables().catch(() => {})

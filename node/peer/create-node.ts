@@ -204,6 +204,7 @@ export async function startPeer(
         {
           identity,
           boot: () => driver.boot,
+          markedVersion: () => driver.markedVersion,
           listen,
           announce: options.announce ?? [],
           allow: options.allow,

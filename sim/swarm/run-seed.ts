@@ -20,7 +20,7 @@ export interface RunOptions extends Shown {
 }
 
 /** Limits of the liveness phase in virtual milliseconds: several times the time limit of the slowest step. */
-const RECOVERED_MS = 120_000
+export const RECOVERED_MS = 120_000
 const ANSWERED_MS = 60_000
 /** An alarm whose method fails is retried for a minute and a half. */
 const TASK_QUEUES_MS = 120_000
@@ -34,16 +34,24 @@ export function runSeed(seed: number, options: RunOptions = {}): Promise<SeedRes
   return judge(seed, world, () => play(world), options)
 }
 
-async function play(world: World): Promise<void> {
+/** What an operator does beside the faults: a `step` after each, and `finish` in the healed mesh, while clients still work. */
+export interface Operator {
+  step(): void
+  finish(): Promise<void>
+}
+
+export async function play(world: World, operator?: Operator): Promise<void> {
   const { mesh, profile, work } = world
   await world.start()
   await mesh.clock.run(world.between(0, 2500))
   for (let step = 0; step < profile.steps; step++) {
     await inject(world, drawn(world, profile.faults))
+    operator?.step()
     await mesh.clock.run(profile.gapMs * 2 * world.random())
   }
   if (world.random() < 0.5) await serveWithoutOne(world)
   await world.recover(RECOVERED_MS)
+  await operator?.finish()
   if (profile.isPair) await world.loseSecond(RECOVERED_MS)
   work.running = false
   if (world.kv) world.kv.running = false

@@ -18,6 +18,9 @@ import { type Bottleneck, SlowEnd, type SlowFrame } from './slow-stream.ts'
 export interface SimEndpoint {
   readonly peer: PeerId
   readonly boot: () => BootId
+  /** Left out by a peer that accepts every release (mesh/version-mark.ts). */
+  readonly newestVersion?: number
+  readonly markedVersion?: () => number
   readonly listener: NetworkListener
   /** Runs the function at once, or when the peer continues after a freeze. */
   readonly schedule: (run: () => void) => void
@@ -66,6 +69,9 @@ export type CutKind = 'noticed' | 'unnoticed'
 
 /** TCP repeats a packet after this pause, which then doubles each time. */
 const FIRST_RESEND_MS = 200
+
+const refuses = ({ markedVersion }: SimEndpoint, { newestVersion = Infinity }: SimEndpoint): boolean =>
+  newestVersion < (markedVersion?.() ?? 0)
 
 export class SimNetwork {
   readonly #clock: VirtualClock
@@ -159,6 +165,10 @@ export class SimNetwork {
         if (this.#boots.get(`${peer}<${to}`) !== boot) return
         this.#close(peer, to)
         this.#connect(peer, to)
+      },
+      closeOlderThan: () => {
+        for (const other of this.#endpoints.values())
+          if (refuses(endpoint, other)) this.#close(peer, other.peer)
       },
       queued: (to) => (this.#streams.has(pair(peer, to)) ? (this.#link(peer, to).end?.queued ?? 0) : 0),
       probe: (_addresses, of) =>
@@ -298,7 +308,7 @@ export class SimNetwork {
   #connect(a: PeerId, b: PeerId): void {
     const one = this.#endpoints.get(a)
     const two = this.#endpoints.get(b)
-    if (!one || !two || a === b) return
+    if (!one || !two || a === b || refuses(one, two) || refuses(two, one)) return
     const { name, pair: key } = this.#link(a, b)
     if (this.#streams.has(key) || this.#cut.has(name) || this.#cut.has(this.#link(b, a).name)) return
     this.#streams.set(key, this.#nextStream++)

@@ -165,7 +165,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       driver,
       runtime,
       events,
-      network: { missing: () => new Map() },
+      network: { missing: () => new Map(), connected: () => [] },
       warnings: {
         get full() {
           return [

@@ -41,6 +41,8 @@ export class HolderNetwork implements Network, NetworkListener {
   readonly self: PeerId
   /** The links to other machines, whose listener is this object. Set it before the driver starts. */
   links!: Network
+  /** Ends the pipes of processes whose release does not know the mesh version. The directory's holder sets it. */
+  detachOlderThan: ((version: number) => void) | undefined
   readonly #driver: MeshDriver
   readonly #processes = new Map<PeerId, AttachedEnd>()
 
@@ -147,6 +149,10 @@ export class HolderNetwork implements Network, NetworkListener {
   }
   relink(peer: PeerId, boot: BootId): void {
     this.links.relink(peer, boot)
+  }
+  closeOlderThan(version: number): void {
+    this.links.closeOlderThan?.(version)
+    this.detachOlderThan?.(version)
   }
   probe(addresses: readonly string[], peer: PeerId): Promise<ProbeResult> {
     return this.links.probe(addresses, peer)

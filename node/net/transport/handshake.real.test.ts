@@ -3,6 +3,7 @@
 import { pipe } from 'it-pipe'
 import { describe, expect, it } from 'vitest'
 import { bootId, compareIds, type PeerId, peerId } from '../../../mesh/ids.ts'
+import { NEWEST_VERSION, type VersionOffer } from '../../../mesh/versions.ts'
 import {
   decodeHandshake,
   encodeHandshake,
@@ -10,7 +11,7 @@ import {
   type HandshakeMessage,
   type HandshakeSide,
   type HandshakeVerdict,
-  PROTOCOL_VERSION,
+  PEER_PROTOCOL,
 } from './handshake.ts'
 import { trustIn } from './test-support/peers.ts'
 
@@ -27,6 +28,7 @@ const side = (
     self,
     remote,
     trust: trustIn(secret),
+    markedVersion: 1,
     introduce: () => ({
       boot: bootId(self, 'f'.repeat(32)),
       name: `name of ${self}`,
@@ -86,8 +88,16 @@ describe.each([
 ])('handshake, the %s', (_name, dialler, listener) => {
   it('opens, and each side knows the other', async () => {
     const [a, b] = await meet(side(dialler, listener), side(listener, dialler, { meshId: 'm' }))
-    expect(a).toEqual({ kind: 'open', remote: side(listener, dialler, { meshId: 'm' }).introduce() })
-    expect(b).toEqual({ kind: 'open', remote: side(dialler, listener).introduce() })
+    expect(a).toEqual({
+      kind: 'open',
+      remote: side(listener, dialler, { meshId: 'm' }).introduce(),
+      newestVersion: NEWEST_VERSION,
+    })
+    expect(b).toEqual({
+      kind: 'open',
+      remote: side(dialler, listener).introduce(),
+      newestVersion: NEWEST_VERSION,
+    })
   })
 
   it('tells both when the secrets differ: [refusal-has-reason]', async () => {
@@ -119,10 +129,32 @@ describe.each([
     ])
   })
 
-  it('tells both when the versions differ', async () => {
-    const verdicts = await meet(side(dialler, listener), side(listener, dialler), (message) =>
-      message.kind === 'hello' ? { ...message, version: PROTOCOL_VERSION - 1 } : message,
+  const greeted = (offer: VersionOffer, markedVersion: number) =>
+    meet(side(dialler, listener), side(listener, dialler, { markedVersion }), (message) =>
+      message.kind === 'hello' ? { kind: 'hello', ...offer } : message,
     )
+
+  it.each([
+    ['0.6 before finalization', { version: 7 }, 1, 1],
+    ['a peer that is not marked yet', { version: 7, newest: 8 }, 2, 2],
+    ['a newer release that still works at this version', { version: 8, newest: 99 }, 2, 93],
+  ])('opens for %s', async (_, offer, markedVersion, newestVersion) => {
+    expect((await greeted(offer, markedVersion))[1]).toMatchObject({ kind: 'open', newestVersion })
+  })
+
+  it('names a refusal that only a newer release knows', async () => {
+    const [, verdict] = await meet(side(dialler, listener), side(listener, dialler), (message) =>
+      message.kind === 'proof' ? { kind: 'reject', code: 'FROM_THE_FUTURE' } : message,
+    )
+    expect(verdict).toEqual({ kind: 'failed', detail: expect.stringContaining('FROM_THE_FUTURE') })
+  })
+
+  it.each([
+    ['0.5', { version: 6 }, 1],
+    ['0.6 after finalization', { version: 7 }, 2],
+    ['a release that was finalized beyond this one', PEER_PROTOCOL.offer(NEWEST_VERSION + 1), 1],
+  ])('tells both that there is no common version with %s', async (_, offer, markedVersion) => {
+    const verdicts = await greeted(offer, markedVersion)
     expect(verdicts).toEqual([
       { kind: 'refused', code: 'INCOMPATIBLE_VERSION', by: 'them' },
       { kind: 'refused', code: 'INCOMPATIBLE_VERSION', by: 'us' },
@@ -136,7 +168,7 @@ describe.each([
     const [there, back] = [wire(), wire()]
     const listening = new Handshake(side(listener, dialler))
     async function* mirror(): AsyncGenerator<HandshakeMessage> {
-      yield { kind: 'hello', version: PROTOCOL_VERSION }
+      yield { kind: 'hello', ...PEER_PROTOCOL.offer(1) }
       const challenge = (await back.source().next()).value as HandshakeMessage & { kind: 'challenge' }
       yield {
         kind: 'proof',

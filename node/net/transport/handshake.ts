@@ -2,8 +2,8 @@
 // peer with the lower ID decides whether this stream becomes the link. Both scripts are pure: messages in, messages
 // out.
 //
-//   dialler  → hello      version
-//   listener → challenge  version, credentials
+//   dialler  → hello      versions
+//   listener → challenge  versions, credentials
 //   dialler  → proof      credentials, introduction
 //   listener → welcome    introduction
 //   lower ID → open       this stream is the link now (or `reject DUPLICATE`: another one is)
@@ -18,27 +18,17 @@
 // - [both-sides-authorize] Each side decides by itself whether the other one belongs: node/net/trust/authorizer.ts has
 //   the rules. Otherwise an impostor at a member's address gets a link.
 
-import {
-  integer,
-  list,
-  object,
-  oneOf,
-  optional,
-  text,
-  tryRead,
-  variants,
-} from '../../../checkpoint/shapes.ts'
+import { integer, list, object, optional, text, tryRead, variants } from '../../../checkpoint/shapes.ts'
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { MAX_SECRETS } from '../../../mesh/registry/access.ts'
+import { VersionedProtocol, type VersionOffer } from '../../../mesh/versions.ts'
+import { matching } from '../../driver/registry-shapes.ts'
 import { type RefusalCode, refusalText } from './errors.ts'
 import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROOFS, MAX_TEXT } from './limits.ts'
 import type { Approach, PeerCredentials, Trust } from './trust.ts'
 
-/**
- * Raise it with each change that peers of two releases would disagree about: in messages, in commands, or in how the registry
- * applies those (ADR 0026). Peers of two versions refuse each other. `hello` and `reject` never change their shape.
- */
-export const PROTOCOL_VERSION = 7
+/** Peers without a common mesh version refuse each other (ADR 0026). `hello` and `reject` gain only optional fields. */
+export const PEER_PROTOCOL = new VersionedProtocol(7)
 
 /** A peer's description of itself, for a trusted side. */
 export interface Introduction {
@@ -47,17 +37,19 @@ export interface Introduction {
   readonly meshId?: string
   readonly name: string
   readonly addresses: readonly string[]
+  /** The release of actor-mesh, for people. 0.6 leaves it out. */
+  readonly release?: string
 }
 
 type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED' | 'NO_HEAD'
 
 export type HandshakeMessage =
-  | { readonly kind: 'hello'; readonly version: number }
-  | { readonly kind: 'challenge'; readonly version: number; readonly credentials: PeerCredentials }
+  | ({ readonly kind: 'hello' } & VersionOffer)
+  | ({ readonly kind: 'challenge'; readonly credentials: PeerCredentials } & VersionOffer)
   | { readonly kind: 'proof'; readonly credentials: PeerCredentials; readonly self: Introduction }
   | { readonly kind: 'welcome'; readonly self: Introduction }
   | { readonly kind: 'open' }
-  | { readonly kind: 'reject'; readonly code: RejectCode }
+  | { readonly kind: 'reject'; readonly code: string }
 
 const version = integer(Number.MIN_SAFE_INTEGER)
 const self = object<Introduction>({
@@ -65,20 +57,21 @@ const self = object<Introduction>({
   meshId: optional(text(MAX_TEXT)),
   name: text(MAX_TEXT),
   addresses: list(text(MAX_TEXT), MAX_ADDRESSES),
+  release: optional(matching(/^[\w.+-]{1,64}$/, 'a version')),
 })
 const credentials = object<PeerCredentials>({
   proofs: list(text(128), MAX_PROOFS),
   marks: list(text(128), MAX_SECRETS + MAX_PROOFS),
   invite: optional(text(MAX_INVITE_ID, 1)),
 })
-const refusals = Object.keys(refusalText) as RefusalCode[]
 const message = variants<HandshakeMessage, 'kind'>('kind', {
-  hello: { version },
-  challenge: { version, credentials },
+  hello: { version, newest: optional(version) },
+  challenge: { version, newest: optional(version), credentials },
   proof: { credentials, self },
   welcome: { self },
   open: {},
-  reject: { code: oneOf(...refusals, 'DUPLICATE', 'MALFORMED', 'NO_HEAD') },
+  // A newer release may have further reasons.
+  reject: { code: matching(/^[A-Z_]{1,64}$/, 'a code') },
 })
 
 export const encodeHandshake = (value: HandshakeMessage): Uint8Array => Buffer.from(JSON.stringify(value))
@@ -98,13 +91,16 @@ export interface HandshakeSide {
   readonly trust: Trust
   /** This peer dials a configured address. */
   readonly isGiven?: boolean
+  /** See mesh/version-mark.ts. */
+  readonly markedVersion: number
   introduce(): Introduction
   /** Called only on the lower ID, once it trusts the other side: should this stream be the link? */
   decide(remote: Introduction): Promise<boolean>
 }
 
 export type HandshakeVerdict =
-  | { readonly kind: 'open'; readonly remote: Introduction }
+  /** `newestVersion`: the newest mesh version that the other side knows. */
+  | { readonly kind: 'open'; readonly remote: Introduction; readonly newestVersion: number }
   | { readonly kind: 'duplicate' }
   /** `by`: the side that refused. */
   | { readonly kind: 'refused'; readonly code: RefusalCode; readonly by: 'us' | 'them' }
@@ -134,6 +130,7 @@ const NO_HEAD: HandshakeVerdict = {
 /** One run of the handshake. `verdict` is set when the script has ended. */
 export class Handshake {
   readonly #side: HandshakeSide
+  #newestVersion = 0
   #verdict: HandshakeVerdict = { kind: 'failed', detail: 'the peer closed the stream during the handshake' }
 
   constructor(side: HandshakeSide) {
@@ -154,9 +151,9 @@ export class Handshake {
 
   async *#dial(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
     const { self, remote, trust, isGiven } = this.#side
-    yield { kind: 'hello', version: PROTOCOL_VERSION }
+    yield { kind: 'hello', ...PEER_PROTOCOL.offer(this.#side.markedVersion) }
     const challenge = await next('challenge')
-    if (challenge.version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
+    this.#checkVersions(challenge)
     await this.#examine(challenge.credentials, '', isGiven ? 'given' : 'found')
     yield { kind: 'proof', credentials: trust.credentialsFor(self, remote), self: this.#introduce() }
     return this.#checked((await next('welcome')).self)
@@ -164,8 +161,9 @@ export class Handshake {
 
   async *#listen(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
     const { self, remote, trust } = this.#side
-    if ((await next('hello')).version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
-    yield { kind: 'challenge', version: PROTOCOL_VERSION, credentials: trust.credentialsFor(self, remote) }
+    this.#checkVersions(await next('hello'))
+    const versions = PEER_PROTOCOL.offer(this.#side.markedVersion)
+    yield { kind: 'challenge', ...versions, credentials: trust.credentialsFor(self, remote) }
     const answer = await next('proof')
     await this.#examine(answer.credentials, answer.self.name, 'incoming')
     const introduction = this.#checked(answer.self)
@@ -184,12 +182,17 @@ export class Handshake {
       else if (!(await this.#side.decide(remote)))
         throw new Stop({ kind: 'duplicate' }, 'DUPLICATE') // [lower-id-picks-stream]
       else yield { kind: 'open' }
-      this.#verdict = { kind: 'open', remote }
+      this.#verdict = { kind: 'open', remote, newestVersion: this.#newestVersion }
     } catch (error) {
       if (!(error instanceof Stop)) throw error
       this.#verdict = error.verdict
       if (error.reply !== undefined) yield { kind: 'reject', code: error.reply } // [refusal-has-reason]
     }
+  }
+
+  #checkVersions(offer: VersionOffer): void {
+    if (!PEER_PROTOCOL.accepts(this.#side.markedVersion, offer)) throw refuse('INCOMPATIBLE_VERSION')
+    this.#newestVersion = PEER_PROTOCOL.newestIn(offer)
   }
 
   #introduce(): Introduction {
@@ -237,9 +240,15 @@ const reader = (incoming: Incoming): Next => {
   }
 }
 
-const rejected = (code: RejectCode): HandshakeVerdict => {
+const isRefusal = (code: string): code is RefusalCode => Object.hasOwn(refusalText, code)
+
+const rejected = (code: string): HandshakeVerdict => {
   if (code === 'DUPLICATE') return { kind: 'duplicate' }
   if (code === 'NO_HEAD') return NO_HEAD
   if (code === 'MALFORMED') return { kind: 'failed', detail: 'the peer could not read our handshake' }
-  return { kind: 'refused', code, by: 'them' }
+  if (isRefusal(code)) return { kind: 'refused', code, by: 'them' }
+  return {
+    kind: 'failed',
+    detail: `the peer refused with ${code}, which only a newer release knows. Its log says more`,
+  }
 }

@@ -19,6 +19,8 @@ import { type BootId, type PeerId, peerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
+import { FIRST_VERSION } from '../../../mesh/versions.ts'
+import { ownRelease } from '../../entries.ts'
 import type { Flow, Network, NetworkListener, ServiceFrame } from '../../ports/ports.ts'
 import { AddressFilter, type AddressLists, isPrivate } from './address-lists.ts'
 import {
@@ -77,6 +79,8 @@ export interface NetworkOptions extends AddressLists {
   readonly identity: PeerPrivateKey
   /** This peer's current boot. Call `reboot()` after a change. */
   boot(): BootId
+  /** The oldest mesh version at which this peer works. Call `closeOlderThan()` after a change. Default: the first. */
+  markedVersion?(): number
   /** `host:port` or multiaddr. Default: {@link DEFAULT_LISTEN}, which is this machine only. */
   readonly listen?: readonly string[]
   /**
@@ -99,6 +103,12 @@ export interface NetworkOptions extends AddressLists {
   /** The name that people see. */
   readonly name: string
   readonly logger?: Record<'debug' | 'warn' | 'error', (fields: object, text: string) => void>
+}
+
+export interface LinkedPeer extends Pick<Link, 'peer' | 'boot' | 'newestVersion'> {
+  readonly name: string
+  /** Its release of actor-mesh; undefined for 0.6. */
+  readonly release: string | undefined
 }
 
 /** The files that import libp2p and its services. No other file imports them for more than types. */
@@ -199,11 +209,13 @@ export class LibP2pNetwork implements Network {
       self: this.self,
       trust: options.trust,
       boot: () => options.boot(),
+      markedVersion: () => options.markedVersion?.() ?? FIRST_VERSION,
       introduce: () => {
         const meshId = options.meshId()
         return {
           name: options.name,
           addresses: this.addresses(),
+          release: ownRelease(),
           ...(meshId === undefined ? {} : { meshId }),
         }
       },
@@ -351,8 +363,14 @@ export class LibP2pNetwork implements Network {
   }
 
   /** Peers with an open link. */
-  connected(): readonly { readonly peer: PeerId; readonly boot: BootId; readonly name: string }[] {
-    return this.#links.all().map((link) => ({ peer: link.peer, boot: link.boot, name: link.remote.name }))
+  connected(): readonly LinkedPeer[] {
+    return this.#links.all().map(({ peer, boot, remote: { name, release }, newestVersion }) => ({
+      peer,
+      boot,
+      name,
+      release,
+      newestVersion,
+    }))
   }
 
   /** Wanted peers without a link, with the result of the last dial; undefined before the first one has ended. */
@@ -432,6 +450,11 @@ export class LibP2pNetwork implements Network {
   relink(peer: PeerId, boot: BootId): void {
     const link = this.#links.get(peer)
     if (link?.boot === boot) link.close({ kind: 'local', detail: 'the link carried nothing any more' })
+  }
+
+  closeOlderThan(version: number): void {
+    const end: StreamEnd = { kind: 'local', detail: `its release does not know the mesh version ${version}` }
+    for (const link of this.#links.all()) if (link.newestVersion < version) link.close(end)
   }
 
   /** The mesh has a new secret, from whose public key the name for mDNS follows. */

@@ -54,6 +54,7 @@ import type {
   IssuedCommand,
   JournalEnd,
   OfferedEntry,
+  RejectReason,
   ShardEpoch,
   ShardTally,
 } from '../../../mesh/registry/types.ts'
@@ -346,29 +347,8 @@ export const issued = object<IssuedCommand>({
 const done = object<CommandResult & { ok: true }>({ ok: oneOf(true) })
 const notDone = object<CommandResult & { ok: false }>({
   ok: oneOf(false),
-  why: oneOf(
-    'expired',
-    'boot-dead',
-    'store-foreign',
-    'class-conflict',
-    'unknown-type',
-    'stale-epoch',
-    'unknown-actor',
-    'unknown-journal',
-    'unknown-boot',
-    'recoverable',
-    'journal-in-use',
-    'journals-changed',
-    'not-owner',
-    'not-leaving',
-    'no-replicas',
-    'not-storable',
-    'expelled',
-    'not-allowed',
-    'unknown-invite',
-    'invite-used',
-    'invite-expired',
-  ),
+  // A newer release may have further reasons. To an issuer that does not know one, the command has simply failed.
+  why: text<RejectReason>(64),
   detail: longText,
 })
 const result: ShapeReader<CommandResult> = (value) =>
@@ -434,7 +414,15 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   busy: { log, store, ballot },
   confirm: { log, store, round: count },
   confirmed: { log, store, round: count, copied: yes },
-  records: { log, from: count, blocks, signature, commit: count, round: optional(count) },
+  records: {
+    log,
+    from: count,
+    blocks,
+    signature,
+    commit: count,
+    round: optional(count),
+    checksum: optional(count),
+  },
   follow: { log, from: count },
   campaigning: { log, ballot },
   offer: { log },

@@ -55,6 +55,7 @@ const enter = async (): Promise<FramedStream> => {
     self,
     remote: member.id,
     trust: trustIn(secretOf('a')),
+    markedVersion: 1,
     introduce: () => introduction,
     decide: async () => true,
   }

@@ -1,4 +1,4 @@
-// Turns committed commands into audit events: changes of membership, actors that were ended, and the end of a pause.
+// Turns committed commands into audit events: changes of membership, actors that were ended, the end of a pause, and a finalized upgrade.
 
 import type { MeshEvent } from '../../../mesh/effect.ts'
 import { isHashed, peerOfBoot } from '../../../mesh/ids.ts'
@@ -59,6 +59,8 @@ export function auditsOf(
       )
     case 'resume':
       return said('resume', 'resumed the mesh')
+    case 'noop':
+      return said('finalize', `finalized the upgrade to mesh version ${command.finalize}`)
     default:
       return []
   }

@@ -45,6 +45,7 @@ import { livePeers, type PeerOnMachine, peersByProcess, peersOn } from './proces
 import { relayedLinks } from './relayed-links.ts'
 import { rollOutOf } from './releases.ts'
 import { risksOf, unsoundCopiesOf } from './risks.ts'
+import { upgradeStatus } from './upgrade-status.ts'
 import type { Warnings } from './warnings.ts'
 
 export interface StatusParts {
@@ -52,7 +53,7 @@ export interface StatusParts {
   /** On the driver's clock. */
   readonly startedAt: number
   readonly driver: MeshDriver
-  readonly network: Pick<LibP2pNetwork, 'missing'>
+  readonly network: Pick<LibP2pNetwork, 'missing' | 'connected'>
   readonly runtime: Runtime
   readonly warnings: Pick<Warnings, 'full'>
   /** Only a holder knows them: itself, and then the others in the order of succession. */
@@ -86,6 +87,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
   const { rss, heapUsed } = memoryInUse()
   const shards = [...(registry?.shards.values() ?? [])].filter(isCounted)
   const rollOut = rollOutOf(releasesOf(driver))
+  const upgrade = upgradeStatus(parts)
   const isHere = (boot: BootId): boolean => machineOf(peerOfBoot(boot)) === machineOf(driver.self)
   const isCurrent = (boot: BootId): boolean => registry?.boots.get(boot)?.status === 'live'
   const archive = runtime.past.archiver.shown
@@ -120,6 +122,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     paused: registry?.isPaused === true,
     ...(archive && { archive }),
     ...(rollOut !== undefined && { rollOut }),
+    ...(upgrade && { upgrade }),
     ...(migrations.length > 0 && { migrations }),
     ...indexNotices(runtime.queries.replicas.statuses, { peerId: driver.self, name }),
     ...(driver.retained.status && { retained: driver.retained.status }),

@@ -31,7 +31,7 @@ import {
   MAX_QUEUED_SERVICE_BYTES,
 } from '../limits.ts'
 import type { FramedStream, StreamEnd } from './framed-stream.ts'
-import { readSignal, Signal, writeSignal } from './signals.ts'
+import { isNewerSignal, readSignal, Signal, writeSignal } from './signals.ts'
 
 export interface LinkEvents {
   message(link: Link, message: MeshMessage): void
@@ -48,6 +48,8 @@ const PONG = writeSignal(Signal.pong)
 export class Link {
   readonly peer: PeerId
   readonly remote: Introduction
+  /** The newest mesh version that the peer's release knows. */
+  readonly newestVersion: number
   /** This peer's boot at the time when the link was opened. */
   readonly localBoot: BootId
   readonly connection: Connection
@@ -62,6 +64,7 @@ export class Link {
   constructor(init: {
     readonly peer: PeerId
     readonly remote: Introduction
+    readonly newestVersion: number
     readonly localBoot: BootId
     readonly connection: Connection
     readonly stream: FramedStream
@@ -69,6 +72,7 @@ export class Link {
   }) {
     this.peer = init.peer
     this.remote = init.remote
+    this.newestVersion = init.newestVersion
     this.localBoot = init.localBoot
     this.connection = init.connection
     this.relay = relayOf(init.connection.remoteAddr)
@@ -182,8 +186,9 @@ export class Link {
   }
 
   #signal(from: FramedStream, payload: Uint8Array): void {
+    if (isNewerSignal(payload)) return
     const signal = readSignal(payload)
-    if (signal === undefined) return this.#garbage('an unknown control frame')
+    if (signal === undefined) return this.#garbage('a malformed control frame')
     const { kind, value } = signal
     if (kind === Signal.ping) from.send(Lane.control, PONG)
     else if (kind === Signal.expect) this.expected = value

@@ -49,6 +49,7 @@ export interface MeetingInit {
   readonly self: PeerId
   readonly trust: Trust
   boot(): BootId
+  markedVersion(): number
   introduce(): Omit<Introduction, 'boot'>
   readonly events: LinkEvents
   refused(peer: PeerId, code: RefusalCode, text: string): void
@@ -228,6 +229,7 @@ export class Meeting {
       remote: peer,
       trust: this.#init.trust,
       isGiven,
+      markedVersion: this.#init.markedVersion(),
       // [reveal-nothing-before-proof]: asked only once the other side has shown that it belongs.
       introduce: () => {
         trust(connection)
@@ -241,11 +243,13 @@ export class Meeting {
     const verdict = await shake(framed, role, side, timeoutMs)
     this.#shaking.delete(framed)
     const current = !this.#stopped && this.#init.boot() === localBoot
-    if (verdict.kind === 'open' && current) {
+    // The mark may have risen during the handshake [close-links-with-mark].
+    if (verdict.kind === 'open' && current && verdict.newestVersion >= this.#init.markedVersion()) {
       links.activate(
         new Link({
           peer,
           remote: verdict.remote,
+          newestVersion: verdict.newestVersion,
           localBoot,
           connection,
           stream: framed,

@@ -25,6 +25,11 @@ export function writeSignal(kind: Signal, value = 0): Uint8Array {
   return bytes
 }
 
+const LAST_KIND = Math.max(...Object.values(Signal))
+
+/** A kind that only a newer release knows, and that a link ignores. 0.6 closes the link, so new kinds need mesh version 2. */
+export const isNewerSignal = ([kind = 0]: Uint8Array): boolean => kind > LAST_KIND
+
 /** Undefined for bytes that are no signal. */
 export function readSignal(bytes: Uint8Array): { readonly kind: Signal; readonly value: number } | undefined {
   const kind = Object.values(Signal).find((each) => each === bytes[0])

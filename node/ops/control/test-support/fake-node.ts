@@ -213,6 +213,12 @@ export class FakeNode implements MeshNode {
     status: (): NodeStatus => this.currentStatus,
     reports: (): never[] => [],
     metrics: async (): Promise<readonly PeerMetrics[]> => this.currentMetrics,
+    upgrade: {
+      finalize: async () => {
+        this.asked.push('finalize')
+        return { meshVersion: 2, isRaised: true }
+      },
+    },
     resume: async (): Promise<void> => void this.asked.push('resume'),
     backup: async (file: string) => {
       this.asked.push(`backup ${file}`)

@@ -14,7 +14,7 @@ import {
   warningsOf,
 } from './mesh.js'
 import { Migrations } from './migrations.js'
-import { PeerCard } from './peers.js'
+import { PeerCard, Upgrade } from './peers.js'
 import { bytes, duration, plural, rate, sentence, time } from './words.js'
 
 const SHOWN = 10
@@ -105,6 +105,7 @@ function Verdict({ mesh, showsLetters }) {
     </div>
     ${warnings.map((text) => html`<p key=${text} class="warning"><${Linked} text=${text} mesh=${mesh} /></p>`)}
     ${notes.map(({ text }) => html`<p key=${text} class="soft">${sentence(text)}</p>`)}
+    <${Upgrade} upgrade=${mesh.status.upgrade} />
   </section>`
 }
 

@@ -2,7 +2,7 @@
 
 import { badge, facts, html } from './html.js'
 import { actorsIn, isOfApp, isThere } from './mesh.js'
-import { bytes, duration, plural } from './words.js'
+import { bytes, duration, plural, sentence } from './words.js'
 
 const TONES = { alive: 'good', suspect: 'warn', busy: 'warn', dead: 'bad', left: 'soft' }
 
@@ -15,9 +15,19 @@ const metricsOf = ({ metrics }, { peerId }) => metrics.find(({ peer }) => peer.p
 
 export const Peers = ({ mesh }) => html`<h1>${plural(mesh.members.length, 'peer')}</h1>
   ${mesh.status.rollOut && html`<p>${badge('active', `rollout: ${mesh.status.rollOut}`)}</p>`}
+  <${Upgrade} upgrade=${mesh.status.upgrade} />
   <div class="columns">
     ${mesh.members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} isWhole />`)}
   </div>`
+
+/** Shown only while the mesh version is below the newest of this release. */
+export const Upgrade = ({ upgrade }) =>
+  upgrade &&
+  upgrade.phase !== 'current' &&
+  html`<p class="soft">
+    ${badge('active', `mesh version ${upgrade.meshVersion}`)} ${sentence(upgrade.text)}
+    ${upgrade.heldBack.length > 0 && ` Held back until then: ${upgrade.heldBack.join('; ')}.`}
+  </p>`
 
 export function PeerCard({ mesh, member, isWhole }) {
   const { peerId, name, liveness, head, expelled, sinceMs, actors, role, relay, labels, addresses } = member
@@ -42,6 +52,7 @@ export function PeerCard({ mesh, member, isWhole }) {
     ['Disk used', disk && bytes(Object.values(disk.used).reduce((sum, each) => sum + each, 0))],
     ['Disk free', disk && bytes(disk.free)],
     ['Role', role],
+    ['actor-mesh', mesh.status.upgrade?.releases.find(({ peer }) => peer.peerId === peerId)?.release],
     [
       'Event loop lag',
       ifMeasured(duration(Math.max(0, ...measured.map(({ eventLoop }) => eventLoop.p99Ms)))),
