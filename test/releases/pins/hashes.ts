@@ -9,10 +9,11 @@ import { hash53, rendezvousScore } from '../../../mesh/placement/hash.ts'
 import { digestOfSender } from '../../../mesh/registry/ended-senders.ts'
 import { commitText } from '../../../mesh/registry/follower.ts'
 import { downgradeGoal } from '../../../mesh/registry/migrations.ts'
-import { shardNumberOf } from '../../../mesh/registry/shard-table.ts'
+import { ShardTable, shardNumberOf } from '../../../mesh/registry/shard-table.ts'
 import * as auth from '../../../node/adapters/better-auth/actors.ts'
 import * as graphs from '../../../node/adapters/langgraph/actors.ts'
 import { ChunkSet } from '../../../node/adapters/langgraph/chunks.ts'
+import { ATTACH_PROTOCOL } from '../../../node/attach/protocol.ts'
 import { letterNameOf } from '../../../node/kernel/activation/entered-calls.ts'
 import { errorKeyOf } from '../../../node/kernel/activation/keyed-calls.ts'
 import { seedOfRun } from '../../../node/kernel/activation/own-runs.ts'
@@ -25,6 +26,7 @@ import { outboxFor, type Target } from '../../../node/kernel/call/target.ts'
 import { nameOfAttempt } from '../../../node/kernel/messages/transaction-frames.ts'
 import { seedOfAlarm } from '../../../node/kernel/task-queue/alarms.ts'
 import * as reserved from '../../../node/kernel/type/reserved.ts'
+import { PEER_PROTOCOL } from '../../../node/net/transport/handshake.ts'
 import { markOf, SigningKey, serviceTagOf } from '../../../node/net/transport/secret.ts'
 import { attachedDoor } from '../../../node/net/trust/authorizer.ts'
 import * as modules from '../../../node/test-support/formats-of-modules.ts'
@@ -52,6 +54,21 @@ const door: Door = { ...attachedDoor('' as PeerId, () => undefined), sign: (text
 export const HASHES: Formats = {
   hash53: result(hash53),
   'shard of an actor': result(shardNumberOf),
+  'checksum of owners': result((...shards: [string, number, string | null][]) => {
+    const entries = shards.map(([key, epoch, owner]) => ({
+      key,
+      epoch,
+      owner,
+      segments: [],
+      options: {},
+      status: {},
+    }))
+    return new ShardTable(1, entries as never).checksum
+  }),
+  'protocol number': result(
+    (name: 'peer' | 'attach', marked: number) =>
+      ({ peer: PEER_PROTOCOL, attach: ATTACH_PROTOCOL })[name].offer(marked).version,
+  ),
   'shard of a key': result(modules.kvShardOf),
   'outbox of an actor': result((target: Target) => outboxFor(target).key),
   'rendezvous score': result((key: string, candidate: string) => rendezvousScore(key, candidate).toFixed(9)),
