@@ -42,6 +42,7 @@ export class Admission {
   #boots: readonly BootId[]
   /** The last boot that stopped on purpose. The registry may not know yet [only-crashes-count]. */
   readonly #stopped: BootId | undefined
+  readonly #upgradedFrom: StoreHardState['upgradedFrom']
   #onDisk: BootId | undefined
   #asking = false
   #admittedAs: string | undefined
@@ -53,7 +54,11 @@ export class Admission {
   /** This disk may be the copy of one that is in use. */
   #isDoubtful: boolean
 
-  constructor(parts: AdmissionParts, { boots, stopped }: Pick<StoreHardState, 'boots' | 'stopped'>) {
+  constructor(
+    parts: AdmissionParts,
+    { boots, stopped, upgradedFrom }: Pick<StoreHardState, 'boots' | 'stopped' | 'upgradedFrom'>,
+  ) {
+    this.#upgradedFrom = upgradedFrom
     this.#stopped = stopped
     this.#parts = parts
     this.#boots = boots
@@ -119,8 +124,9 @@ export class Admission {
     const { boot } = env
     // A copy that was made while its peer ran proves no boot, because it lacks later promises.
     const previous = env.copied === 'torn' ? [] : this.#boots
+    const upgraded = this.#upgradedFrom && { upgradedFrom: this.#upgradedFrom }
     issuer.issue(
-      { kind: 'admit', entry, previous, ...(this.#stopped && { stopped: this.#stopped }) },
+      { kind: 'admit', entry, previous, ...(this.#stopped && { stopped: this.#stopped }), ...upgraded },
       (result) => {
         if (env.boot !== boot) return
         this.#asking = false

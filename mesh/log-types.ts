@@ -2,6 +2,7 @@
 // disk about it.
 
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from './ids.ts'
+import type { OldRelease } from './registry/old-work.ts'
 
 /** A store chosen to hold a copy of a log. The peer says where to find it; only the store counts. */
 export interface Replica {
@@ -108,6 +109,8 @@ export interface FoundingVote {
 export interface StoreHardState {
   /** The store's mark (version-mark.ts). Left out while it is 1, so that 0.6 finds its own bytes. */
   readonly meshVersion?: number
+  /** The release before 0.6 that has written this store. Each admission says so [old-work-noted-first]. */
+  readonly upgradedFrom?: OldRelease
   readonly storeId: StoreId
   /** Boot nonces under which this store may have been admitted: the last known one, and those tried since. */
   readonly boots: readonly BootId[]

@@ -197,6 +197,12 @@ export class CallTable {
     return caller === undefined ? this.#bytes : (this.#callers.get(caller)?.bytes ?? 0)
   }
 
+  /** The paths of the stored results that have the caller and the number of this ID. */
+  pathsOf({ caller, n }: CallId): readonly string[] {
+    const entries = [...(this.#callers.get(caller)?.entries.values() ?? [])]
+    return entries.flatMap((entry) => (entry.n === n ? entry.path : []))
+  }
+
   lookup(id: CallId): Lookup {
     const caller = this.#callers.get(id.caller)
     if (caller === undefined) return { kind: 'new' }

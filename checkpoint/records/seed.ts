@@ -7,7 +7,10 @@
 // - [seed-outlasts-restore] A seed is stored with its work, or follows from the seed of the work that has caused it. It
 //   never depends on the owner that runs the work.
 
-import { count, object, optional, text } from '../shapes.ts'
+import { OLD_RELEASES } from '../../mesh/registry/old-work.ts'
+import type { CallerId } from '../mesh-types.ts'
+import type { OldRoot } from '../old-formats/old-work.ts'
+import { count, object, oneOf, optional, text } from '../shapes.ts'
 
 export interface Seed {
   /** A hash. Empty in a call of an app: most such calls never need a seed, and the others derive it from their call ID. */
@@ -18,6 +21,8 @@ export interface Seed {
   readonly throws?: number | undefined
   /** For a call with an idempotency key: a hash that all its repeats share. */
   readonly key?: string | undefined
+  /** Only in work that 0.5 or 0.4 has begun, until it throws or takes a checkpoint [old-work-keeps-its-ids]. */
+  readonly old?: OldRoot | undefined
 }
 
 /** In characters. A seed is stored, so the reader of calls must not accept a longer ID than the reader of records does. */
@@ -28,6 +33,12 @@ export const seed = object<Seed>({
   at: count,
   throws: optional(count),
   key: optional(text(MAX_SEED_ID)),
+  old: optional(
+    object<OldRoot>({ release: oneOf(...OLD_RELEASES), caller: text<CallerId>(), n: count, path: text() }),
+  ),
 })
 
-export const afterThrow = (before: Seed): Seed => ({ ...before, throws: (before.throws ?? 0) + 1 })
+export const afterThrow = ({ old: _, ...before }: Seed): Seed => ({
+  ...before,
+  throws: (before.throws ?? 0) + 1,
+})

@@ -8,6 +8,7 @@ import type { HardStatePatch, LogHardState, LogKey, StoreHardState } from '../me
 export class HardStateTable {
   readonly #logs: Map<string, LogHardState>
   readonly #peers: Map<string, readonly string[]>
+  readonly #upgradedFrom: StoreHardState['upgradedFrom']
   #meshVersion: number
   #boots: StoreHardState['boots']
   #stopped: StoreHardState['stopped']
@@ -20,6 +21,7 @@ export class HardStateTable {
 
   constructor(hardState: StoreHardState) {
     this.#meshVersion = hardState.meshVersion ?? FIRST_VERSION
+    this.#upgradedFrom = hardState.upgradedFrom
     this.#storeId = hardState.storeId
     this.#copied = hardState.copied
     this.#boots = hardState.boots
@@ -72,6 +74,7 @@ export class HardStateTable {
   snapshot(): StoreHardState {
     return {
       ...(this.#meshVersion === FIRST_VERSION ? {} : { meshVersion: this.#meshVersion }),
+      ...(this.#upgradedFrom === undefined ? {} : { upgradedFrom: this.#upgradedFrom }),
       storeId: this.#storeId,
       boots: this.#boots,
       ...(this.#stopped === undefined ? {} : { stopped: this.#stopped }),

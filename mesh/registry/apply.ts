@@ -28,6 +28,7 @@ import { compacted, copied, erasable, erase, inspected, lend, purged } from './e
 import { applyVersionStep, riseIfMarked } from './finalization.ts'
 import { forget, noteWritten } from './forgotten.ts'
 import { awaitsOlderClass, downgrade, passed, resumeDowngrades } from './migrations.ts'
+import { noteOldWork } from './old-work.ts'
 import { moveIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
 import { tried, trying } from './poison-checks.ts'
@@ -213,7 +214,7 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
 
 function admit(
   table: RegistryTable,
-  { entry: offered, previous, stopped }: Command & { kind: 'admit' },
+  { entry: offered, previous, stopped, upgradedFrom }: Command & { kind: 'admit' },
 ): CommandResult {
   const role = roleIn(table, offered.peer)
   if (role === undefined) return reject('not-allowed', 'that peer is not a member')
@@ -236,6 +237,7 @@ function admit(
     if (old?.status === 'live') table.boots.set(known.boot, { ...old, status: 'superseded' })
   }
   if (stopped !== undefined) stopping(table, stopped)
+  if (upgradedFrom && isAmong(role, HOSTS)) noteOldWork(table, upgradedFrom) // [old-work-noted-first]
   arrive(table, entry, role)
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })

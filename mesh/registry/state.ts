@@ -7,6 +7,7 @@ import type { Replica } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
 import { FIRST_VERSION, knownVersion } from '../versions.ts'
 import { JournalTable, type PackedJournals, packJournals, unpackJournals } from './journal-table.ts'
+import type { OldWork } from './old-work.ts'
 import { type PackedLists, packLists, unpackLists } from './segment-lists.ts'
 import { ShardTable } from './shard-table.ts'
 import type {
@@ -49,6 +50,7 @@ export interface RegistryTable extends RegistryState {
   clockSteps: readonly ClockStep[]
   succeeds?: string | undefined
   restoredFrom?: LogKey
+  oldWork?: OldWork
   isPaused?: true
   isSuperseded?: true
   erasure: Erasure
@@ -120,6 +122,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.clockSteps.length > 0 && { clockSteps: table.clockSteps }),
     ...(table.succeeds && { succeeds: table.succeeds }),
     ...(table.restoredFrom && { restoredFrom: table.restoredFrom }),
+    ...(table.oldWork && { oldWork: table.oldWork }),
     ...(table.isPaused && { isPaused: true }),
     ...(table.isSuperseded && { isSuperseded: true }),
     ...(table.oldKeys && { oldKeys: table.oldKeys }),
@@ -170,6 +173,7 @@ export type EncodedRegistry = {
   clockSteps?: ClockStep[]
   succeeds?: string
   restoredFrom?: LogKey
+  oldWork?: OldWork
   isPaused?: true
   isSuperseded?: true
   oldKeys?: RegistryState['oldKeys']
@@ -215,6 +219,7 @@ export function decodeRegistry(value: unknown, former?: RegistryTable): Registry
     clockSteps: encoded.clockSteps ?? [],
     ...(encoded.succeeds && { succeeds: encoded.succeeds }),
     ...(encoded.restoredFrom && { restoredFrom: encoded.restoredFrom }),
+    ...(encoded.oldWork && { oldWork: encoded.oldWork }),
     ...(encoded.isPaused && { isPaused: true }),
     ...(encoded.isSuperseded && { isSuperseded: true }),
     ...(encoded.oldKeys && { oldKeys: encoded.oldKeys }),

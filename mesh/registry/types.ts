@@ -6,6 +6,7 @@ import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
 import type { Occupancy } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
+import type { OldRelease, OldWork } from './old-work.ts'
 import type { Role } from './roles.ts'
 
 export interface PeerEntry {
@@ -356,6 +357,8 @@ export interface RegistryState {
   readonly succeeds?: string | undefined
   /** If the mesh comes from a backup: its ID before the first restore, from which idempotency keys still follow. */
   readonly restoredFrom?: LogKey
+  /** Set if the mesh comes from 0.4 or 0.5. */
+  readonly oldWork?: OldWork
   /** From a restore until the command `resume`. Meanwhile the mesh begins no work of the app by itself. */
   readonly isPaused?: true
   /** Another mesh has taken over the archive of this one, which therefore takes no writes. */
@@ -410,6 +413,8 @@ export type Command =
       readonly previous: readonly BootId[]
       /** The last boot of this store that was stopped on purpose. */
       readonly stopped?: BootId
+      /** See `StoreHardState.upgradedFrom`. */
+      readonly upgradedFrom?: OldRelease
     }
   /** The boot is being stopped on purpose, without a hand-over. */
   | { readonly kind: 'stopping'; readonly boot: BootId; readonly finished?: true }

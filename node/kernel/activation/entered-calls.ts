@@ -25,6 +25,7 @@
 // - [deletion-fails-entered-calls] A deletion stores an error for each half-done call, and the tombstone keeps that error. Otherwise
 //   a retry would begin anew at the next incarnation, which has no trail, and would repeat the call's writes to other actors.
 
+import { entryTextOf, isOldPath, letterTextOf } from '../../../checkpoint/old-formats/old-work.ts'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { SettledCall } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
@@ -36,7 +37,7 @@ import type {
   CallWaiter,
   TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
-import { type ActorKey, actorOfCaller } from '../../../mesh/ids.ts'
+import { type ActorKey, actorCaller, actorOfCaller } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { hashOf, seedAt, seedOf } from '../call/keys.ts'
 import type { RepeatRule } from '../call/repeat-rules.ts'
@@ -110,7 +111,9 @@ export class EnteredCalls {
   }
 
   entryOf(frame: CallFrame): CallEntry | undefined {
-    return this.#init.log.taskQueue.call(entryIdOf(frame))
+    const { taskQueue } = this.#init.log
+    const entry = taskQueue.call(entryIdOf(frame))
+    return entry ?? (isOldPath(frame.id.path) ? taskQueue.call(hashOf(entryTextOf(frame.id))) : undefined)
   }
 
   /** Withdraws the dead letter of a call that has failed unheard, because its caller now gets the error. */
@@ -126,11 +129,15 @@ export class EnteredCalls {
     const fields: CallUpdate = {
       isPaused: false,
       waiter: this.#waiterOf(call),
+      ...(entry.args.length === 0 && { args: call.frame.args, version: this.#init.info.workVersion }),
       // After a throw there is no trail, and the frame's seed gives the retry new calls.
       ...(n === 0 && { seed: seedOf(call.frame) }),
       ...(progress?.isReplaced && { progress: { ...progress, isReplaced: undefined } }),
     }
-    const changes: Changes = [['updated', id, fields], ...(hasLetter ? [this.#withdrawal(id)] : [])]
+    const changes: Changes = [
+      ['updated', id, fields],
+      ...(hasLetter ? [this.#withdrawal(id), ...this.#oldWithdrawal(entry)] : []),
+    ]
     this.#delegate.commit(changes, `#resumed ${call.frame.method}`)
   }
 
@@ -299,6 +306,14 @@ export class EnteredCalls {
   /** Has no effect if the call has no dead letter. */
   #withdrawal(entryId: string): TaskQueueChange {
     return withdrawLetter(this.#taskQueue.takeNumber(), this.#letterName(entryId))
+  }
+
+  /** Up to 0.5, the dead letter of a call had another name. */
+  #oldWithdrawal({ id, n }: CallEntry): Changes {
+    const { entry, services } = this.#init
+    if (services.taskQueue.oldReleaseOf(n) === undefined) return []
+    const name = hashOf(letterTextOf(id, actorCaller(entry.key, entry.incarnation)))
+    return [withdrawLetter(this.#taskQueue.takeNumber(), name)]
   }
 
   #letterName(entryId: string): string {

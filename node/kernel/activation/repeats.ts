@@ -6,9 +6,10 @@ import { isBoot } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { seedOf } from '../call/keys.ts'
 import { NestedCalls } from '../call/nested-calls.ts'
+import { earlierOldWrite } from '../call/old-work.ts'
 import type { CallKind, RunOutcome } from '../call/repeat-rules.ts'
 import { whyNotRetried } from '../call/trail.ts'
-import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
+import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { FINISH_MS } from '../task-queue/finisher.ts'
 import { type AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
@@ -101,7 +102,7 @@ export function answersRepeat(parts: RepeatParts, call: ResumableCall, reply: Re
   if (call.frame.id.path !== '' && !isResumedAlone(call)) {
     // The first call may be a transaction whose participants lack their parts [decision-stays-until-applied].
     if (log.taskQueue.hasCommits && answeredCalls.answer(call.frame, reply)) return true
-    const known = rememberedAnswer(log, call.frame)?.answer
+    const known = rememberedAnswer(log, call.frame)?.answer ?? answerToOldWork(log, call.frame)
     if (known !== undefined) return answerWith(known)
     call.frame = withFirstKey(log, call.frame)
   }
@@ -110,6 +111,14 @@ export function answersRepeat(parts: RepeatParts, call: ResumableCall, reply: Re
   if (answerByKey(parts, gate, frame, frame.key, reply)) return true // [keyed-write-once]
   const refused = entered().entryOf(frame) ? undefined : ifNoRoom(parts, frame, frame.key)
   return refused !== undefined && answerWith(refused)
+}
+
+/** The answer for a write of old work whose first run has made it in another order, or has made another write in its place. */
+function answerToOldWork(log: ActorLog, frame: CallFrame): Answer | undefined {
+  const id = earlierOldWrite(log, frame)
+  if (id === undefined) return undefined
+  if (id instanceof Error) return errorAnswer(id)
+  return storedError(log, { ...frame, id }) ?? rememberedAnswer(log, { ...frame, id })?.answer
 }
 
 /** A rerun may give a keyed call other arguments. Its half-done first call is filed under the digest of the first ones. */

@@ -1,6 +1,7 @@
 // One run of a method that may write: from its first line until it returns, throws or takes a checkpoint. The run has a draft of
 // the task queue, and keeps its trail in the entry of its call (entered-calls.ts).
 
+import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
@@ -10,6 +11,7 @@ import type { Clock } from '../../ports/ports.ts'
 import type { CallIdentity } from '../call/call-numbers.ts'
 import { seedOf } from '../call/keys.ts'
 import { NestedCalls } from '../call/nested-calls.ts'
+import { seedAtRoot } from '../call/old-work.ts'
 import type { TrailStore } from '../call/trail.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { senderOf } from './callers.ts'
@@ -47,7 +49,7 @@ export class WriteRun implements TrailStore {
     this.#parts = parts
     this.#call = call
     this.#n = entry?.n ?? 0
-    this.#seed = entry && seedOfEntry(entry)
+    this.#seed = entry && seedAtRoot(parts.services.taskQueue, seedOfEntry(entry), this.#idAt(''))
     this.base = log.sequence
     this.draft = taskQueue.draftOfRun(call.source === 'alarm' ? call.alarm : undefined, entry?.progress)
     this.lines = this.#n === 0 ? NO_LINES : log.taskQueue.trail(this.#n)
@@ -55,6 +57,7 @@ export class WriteRun implements TrailStore {
       seed: () => (this.#seed ??= seedOf(frame)),
       sender: senderOf(frame),
       ofStep: entry?.ofStep ?? frame.ofStep,
+      outer: frame,
       store: this,
       isLast: () => kindOfCall(parts, call) === 'plain',
     })
@@ -97,9 +100,12 @@ export class WriteRun implements TrailStore {
 
   identify(path: string, target: ActorKey): CallIdentity | undefined {
     if (!this.isRunning) return undefined // Its number closes with the call's record, and no rerun follows.
-    const { entry, taskQueue } = this.#parts
-    const n = this.#n
-    const id = { caller: actorCaller(entry.key, entry.incarnation), n, path }
-    return { id, lowWaterMarks: () => taskQueue.marksOfNested(n, target) }
+    const id = this.#idAt(path)
+    return { id, lowWaterMarks: () => this.#parts.taskQueue.marksOfNested(id.n, target) }
+  }
+
+  #idAt(path: string): CallId {
+    const { key, incarnation } = this.#parts.entry
+    return { caller: actorCaller(key, incarnation), n: this.#n, path }
   }
 }

@@ -263,7 +263,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       : { method, args, version }
     ownTasks().add({
       origin: snapshot(origin),
-      seed: seed && { ...seed },
+      seed: seed && snapshot(seed),
       target,
       incarnation: incarnation ?? 0,
       ...call,

@@ -433,7 +433,8 @@ export class CallClient {
     const send = (call: OutgoingCallInit, place?: TrailPlace): Promise<TrailAnswer> =>
       this.#sendNested(scope, call, place, isRefused)
     let answer: TrailAnswer
-    if (target.isOfNode) {
+    // Up to 0.5, a call through the node was a nested call like any other [old-work-keeps-its-ids].
+    if (target.isOfNode && !calls?.isOld) {
       if (!isBookkeeping(target.type))
         await scope.besideTrail(`${target.key}.${method}`, mayWrite(target, method))
       answer = await send(init)
@@ -458,7 +459,7 @@ export class CallClient {
   ): Promise<TrailAnswer> {
     const { target, method, signal, key, seed } = init
     const isWrite = at !== undefined && mayWrite(target, method)
-    const executed = isWrite && at.isRepeat ? 'unknown' : 'no'
+    const executed = isWrite && (at.isRepeat || seed?.old) ? 'unknown' : 'no'
     const failure = (error: unknown, answer?: ErrorAnswer): TrailAnswer => {
       scope.calls?.failed(error, answer)
       return { error: about(target.key, error), hasEffect: isWrite && mayHaveEffect(error, answer, key) }
@@ -471,12 +472,8 @@ export class CallClient {
     } catch (error) {
       return { error, hasEffect: executed === 'unknown' && effectWith(key) }
     }
-    // Only a write needs the same ID in each run. The seed is a part of it, so that no other call can get its result.
-    const stored =
-      isWrite && scope.calls?.init.store?.identify(`${at.place}.${seed?.id.slice(0, 8)}`, target.key)
-    const call = stored
-      ? { ...init, identity: { ...stored, isNew: !at.isRepeat }, isOrphan: scope.isOver }
-      : init
+    const identity = isWrite && seed && scope.calls?.identify(at, seed, target.key) // Only a write needs the same ID in each run.
+    const call = identity ? { ...init, identity, isOrphan: scope.isOver } : init
     return new Promise((resolve) => {
       const returned: Resolve = ({ result, isUnchanged }) =>
         resolve({ result, hasEffect: isWrite && !isUnchanged && effectWith(key) })

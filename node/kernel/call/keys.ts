@@ -34,7 +34,11 @@ export function seedOf({
 }
 
 /** After a checkpoint, new random IDs and seeds follow from `id`, while the work's idempotency key stays. */
-export const seedAt = (seed: Seed, id: string): Seed => ({ ...seed, id, key: seed.key ?? seed.id })
+export const seedAt = ({ old: _, ...seed }: Seed, id: string): Seed => ({
+  ...seed,
+  id,
+  key: seed.key ?? seed.id,
+})
 
 export const afterCheckpoint = (seed: Seed): Seed => seedAt(seed, hashOf(`checkpoint ${seed.id}`))
 

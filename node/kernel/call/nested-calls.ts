@@ -12,10 +12,19 @@ import { CodedError } from '../../api/errors.ts'
 import type { CallFrame, ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { isBookkeeping } from '../type/reserved.ts'
+import type { CallIdentity } from './call-numbers.ts'
 import { hashOf } from './keys.ts'
+import { type OuterCall, doubtIn, oldIdentity, oldSeedOf } from './old-work.ts'
 import type { RunOutcome } from './repeat-rules.ts'
 import type { Target } from './target.ts'
-import { fingerprint, hashed, type Trail, type TrailRequest, type TrailStore } from './trail.ts'
+import {
+  fingerprint,
+  hashed,
+  type Trail,
+  type TrailPlace,
+  type TrailRequest,
+  type TrailStore,
+} from './trail.ts'
 import { NO_PART, TrailParts } from './trail-parts.ts'
 
 /** An aborted run has this long to clean up. Then its actor goes on without it. */
@@ -36,6 +45,8 @@ export interface NestedCallsInit {
   readonly sender?: CallerId | undefined
   /** The run is a step of a workflow, or stems from one. */
   readonly ofStep?: true | undefined
+  /** The running call. Undefined in a step. */
+  readonly outer?: OuterCall | undefined
   /** Undefined in a read, which keeps no trail. */
   readonly store?: TrailStore | undefined
   /** Asked when an aborted run wants to clean up. True if no retry follows. */
@@ -82,6 +93,11 @@ export class NestedCalls {
     return this.#counts !== undefined
   }
 
+  /** The run belongs to work that 0.5 or 0.4 has begun (old-work.ts). */
+  get isOld(): boolean {
+    return this.init.seed().old !== undefined
+  }
+
   /** The trail of the running code. Undefined in a read. */
   get trail(): Trail | undefined {
     this.#trails ??= this.init.store && new TrailParts(this.init.store)
@@ -99,7 +115,8 @@ export class NestedCalls {
 
   /** For a run that has thrown: whether the next run may begin without its trail [void-trail-is-dropped]. */
   get isVoid(): boolean {
-    return this.#last === 'outage' && !this.#wasRefused && this.#trails?.isVoid === true
+    const isVoid = this.#last === 'outage' && !this.#wasRefused && this.#trails?.isVoid === true
+    return isVoid && !this.isOld // [old-results-stay]
   }
 
   /** Defined once it is clear that the run cannot follow its trail. The run ends with this error, even if its code catches it. */
@@ -122,7 +139,8 @@ export class NestedCalls {
   }
 
   /** Notes the run's next call, and returns its seed. The seed does not depend on the order of other calls [seed-outlasts-restore]. */
-  begin({ target, method }: NestedCall, { title, args, kind }: TrailRequest): Seed {
+  begin(call: NestedCall, { title, args, kind }: TrailRequest): Seed {
+    const { target, method } = call
     if (kind !== 'read') this.#last = undefined
     // A read can neither take a lock nor free one.
     if (kind !== 'read' && !this.hasCleanedUp) {
@@ -130,13 +148,25 @@ export class NestedCalls {
       this.#written.set(target.key, (this.#written.get(target.key) ?? new Set()).add(method))
     }
     this.#counts ??= new Occurrences()
+    const counts = this.#counts
+    const own = this.init.seed()
+    if (own.old) return oldSeedOf(own, own.old, (text) => counts.next(text), call) // [old-work-keeps-its-ids]
     const what = `${this.partOf?.() ?? NO_PART}${title} ${Buffer.from(args).toString('base64')}`
-    const { id, at, throws = 0 } = this.init.seed()
-    return { id: hashOf(`${id} ${throws} ${this.#counts.next(what)} ${what}`), at }
+    const { id, at, throws = 0 } = own
+    return { id: hashOf(`${id} ${throws} ${counts.next(what)} ${what}`), at }
+  }
+
+  /** The identity of a write, which is the same in each run. Its seed is a part of the ID, so that no other call can get its result. */
+  identify({ place, isRepeat }: TrailPlace, seed: Seed, target: ActorKey): CallIdentity | undefined {
+    if (seed.old) return oldIdentity(seed.old, this.init.outer)
+    const stored = this.init.store?.identify(`${place}.${seed.id.slice(0, 8)}`, target)
+    return stored && { ...stored, isNew: !isRepeat }
   }
 
   /** Notes how a nested call has failed, which {@link outcomeOf} needs. */
   failed(error: unknown, answer: ErrorAnswer | undefined): void {
+    const doubt = answer && this.isOld ? doubtIn(answer.error) : undefined
+    if (doubt) this.trail?.failWith(doubt) // [old-write-is-not-replaced]
     if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // The called method has thrown.
     if (answer?.isRefusal && TRANSIENT.get(answer.error.code) !== 'outage') this.#wasRefused = true
     if (answer?.isPostponed) this.#last = 'outage'

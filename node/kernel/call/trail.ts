@@ -221,6 +221,11 @@ export class Trail {
     })
   }
 
+  /** Ends the run with `error`, even if its code catches that. No further request leaves. */
+  failWith(error: MeshError): void {
+    this.#mismatch ??= error
+  }
+
   /** Notes that the run has an input that cannot be stored. That matters only if a write follows [unstored-input-forbids-rerun]. */
   forbidRerun(why: string): void {
     if (this.#isUnrepeatable) return

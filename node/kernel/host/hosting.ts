@@ -18,6 +18,7 @@ import type { ConstructInitialState } from '../execute/shapes.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
 import { JournalWriter } from '../storage/write/journal-writer.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
+import { generationOfTasks, oldReleaseOf } from '../task-queue/open-numbers.ts'
 import { isPausedFor } from '../task-queue/pause.ts'
 import type { TaskQueueServices } from '../task-queue/services.ts'
 import { Sleepers } from '../task-queue/sleepers.ts'
@@ -156,7 +157,8 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
   const { mesh, clock, logger, events } = init
   return {
     ...init,
-    generation: () => mesh.registry?.lostOrdinals.length ?? 0,
+    generation: () => (mesh.registry ? generationOfTasks(mesh.registry) : 0),
+    oldReleaseOf: (n) => oldReleaseOf(mesh.registry, n),
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     sleepers: new Sleepers(clock, (actor) => wakeUps.set(actor, 0)),
     hasCrashed: (actor) => mesh.registry?.shards.of(actor)?.crashes !== undefined,

@@ -23,12 +23,13 @@ import {
   type TaskQueue,
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import { MeshError } from '../../api/errors.ts'
 import { hashOf } from '../call/keys.ts'
+import { type OldNumbers, seedAtRoot } from '../call/old-work.ts'
 import { postponedFor } from '../call/retries.ts'
-import { type Answer, type ErrorAnswer, errorAnswer } from '../messages/frames.ts'
+import { type Answer, attemptOf, type ErrorAnswer, errorAnswer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import { UNFIT_WORK } from '../type/stored-work.ts'
@@ -200,7 +201,7 @@ export class Alarms {
     const { actor, incarnation, log } = this.#init
     if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
     const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
-    const own = seedOfAlarm(actor, alarm)
+    const own = seedOfRun(this.#init.services, this.#init, alarm)
     const origin = { from: actor, alarm: id, ...(answer.isHalfDone && { resumes: true as const }) }
     const seed = answer.isInterrupted || isQuarantined(error) ? own : afterThrow(own)
     return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
@@ -225,24 +226,34 @@ export function seedOfAlarm(actor: ActorKey, { id, at, plannedAt = at, seedId, t
   }
 }
 
+type AlarmOwner = Pick<AlarmsInit, 'actor' | 'incarnation'>
+
+/** The seed of an alarm that has begun, which may have been under 0.5 or 0.4. */
+export function seedOfRun(numbers: OldNumbers, { actor, incarnation }: AlarmOwner, alarm: AlarmEntry): Seed {
+  const id = { caller: actorCaller(actor, incarnation), n: alarm.n, path: '' }
+  return seedAtRoot(numbers, seedOfAlarm(actor, alarm), attemptOf({ id, failures: alarm.throws }))
+}
+
 /**
  * The dead letter for an alarm that is cancelled or replaced while it waits for a retry. Undefined unless its run has written to
- * other actors. Without the letter, that work would stay half done, and nobody would know.
+ * other actors, which old work may have without a trail. Without the letter, that work would stay half done, and nobody would know.
  */
 export function halfDoneWork(
   taskQueue: TaskQueue,
-  { actor, incarnation }: Pick<AlarmsInit, 'actor' | 'incarnation'>,
+  owner: AlarmOwner & OldNumbers,
   alarm: AlarmEntry,
 ): FailedWork | undefined {
+  const { actor, incarnation } = owner
   const { id, n, method, args, version, failures } = alarm
   if (n === 0) return undefined
-  const seed = seedOfAlarm(actor, alarm)
-  if (!taskQueue.call(seed.id)?.n) return undefined
+  const seed = seedOfRun(owner, owner, alarm)
+  const hasTrail = Boolean(taskQueue.call(seed.id)?.n)
+  if (!hasTrail && seed.old === undefined) return undefined
   const error = new MeshError(
     'AMBIGUOUS_RERUN',
     'this alarm was interrupted after it had called other actors, and was then cancelled or replaced. Check those actors, because a new alarm makes its calls anew. Then retry the dead letter, which finishes the interrupted run, or drop it',
   )
-  const origin = { from: actor, alarm: id, resumes: true } as const
+  const origin = { from: actor, alarm: id, ...(hasTrail && { resumes: true as const }) }
   const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
   return { origin, seed, ...call, attempts: Math.max(failures, 1), ...causeOf(error) }
 }

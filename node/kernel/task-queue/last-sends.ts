@@ -31,7 +31,7 @@ export async function deliverLastSends(
   // A later owner has to know the same sends under the same numbers [send-after-commit], [send-open-until-removed].
   await log.whenDurable(log.sequence)
   signal.throwIfAborted()
-  const open = new OpenNumbers(taskQueue, services.generation, epoch)
+  const open = new OpenNumbers(taskQueue, services, epoch)
   const emptied = Promise.withResolvers<void>()
   const commit = async (changes: readonly TaskQueueChange[]): Promise<void> => {
     await log.commitTaskQueue(changes)

@@ -7,18 +7,20 @@ const none = new Uint8Array()
 const a = parseActorKey('T/a')
 const b = parseActorKey('T/b')
 
+const inGeneration = (generation: number) => ({ generation: () => generation, oldReleaseOf: () => undefined })
+
 describe('numbers of an actor’s own calls', () => {
   test('[task-numbers-increase]: an owner that lacks records of the last one does not reuse its numbers', () => {
     const before = new TaskQueue()
-    const numbers = new OpenNumbers(before, () => 0, 1)
+    const numbers = new OpenNumbers(before, inGeneration(0), 1)
     const kept = numbers.take()
     before.apply(['send', kept, a, 1, 'm', none, none])
     const known = before.toData()
     const lost = [numbers.take(), numbers.take()]
-    const next = new OpenNumbers(TaskQueue.from(known), () => 0, 2).take()
+    const next = new OpenNumbers(TaskQueue.from(known), inGeneration(0), 2).take()
     expect(next).toBeGreaterThan(Math.max(kept, ...lost))
     // A rescue of the registry may have reset the epoch.
-    expect(new OpenNumbers(TaskQueue.from(known), () => 1, 1).take()).toBeGreaterThan(next)
+    expect(new OpenNumbers(TaskQueue.from(known), inGeneration(1), 1).take()).toBeGreaterThan(next)
   })
 
   test('[task-numbers-increase]: the numbers of an owner lie above those of every owner and every generation before it', () => {
@@ -29,7 +31,7 @@ describe('numbers of an actor’s own calls', () => {
 
   test('the lowest open number, in total and for one target; above all given numbers if none is open', () => {
     const taskQueue = new TaskQueue()
-    const numbers = new OpenNumbers(taskQueue, () => 0, 0)
+    const numbers = new OpenNumbers(taskQueue, inGeneration(0), 0)
     expect(numbers.lowest()).toBe(1)
     const [one, two, three, alarm] = Array.from({ length: 4 }, () => numbers.take())
     numbers.openSend(one!, a)

@@ -5,18 +5,31 @@ import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.t
 import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
+import type { OldRelease } from '../../../mesh/registry/old-work.ts'
+import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { Ascending, type AscendingNode } from '../call/call-numbers.ts'
+import type { TaskQueueServices } from './services.ts'
 
 /** More sends and alarms than one owner has time for. An overflow would only reach into the next epoch's numbers. */
 const NUMBERS_PER_EPOCH = 2 ** 25
 /** More changes of owner than an actor will see, but few enough that 64 rescues of the registry fit into a safe integer. */
 const EPOCHS_PER_GENERATION = 2 ** 22
 
-/**
- * An owner's numbers all lie above this [task-numbers-increase]. `generation` counts the registry's rescues, which reuse epochs.
- */
+/** An owner's numbers all lie above this [task-numbers-increase]. */
 export const numbersFrom = (generation: number, epoch: number): number =>
   (generation * EPOCHS_PER_GENERATION + epoch) * NUMBERS_PER_EPOCH
+
+/** A generation begins with each rescue of the registry, which reuses epochs, and with the upgrade from 0.4 or 0.5. */
+export const generationOfTasks = ({ lostOrdinals, oldWork }: RegistryState): number =>
+  lostOrdinals.length + (oldWork === undefined ? 0 : 1)
+
+/** The release before 0.6 that has given the task number `n`. Undefined if a later one has, and for 0, which is no number. */
+export function oldReleaseOf(registry: RegistryState | undefined, n: number): OldRelease | undefined {
+  const old = registry?.oldWork
+  return old && n > 0 && n < numbersFrom(old.generation + 1, 0) ? old.release : undefined
+}
+
+type NumberServices = Pick<TaskQueueServices, 'generation' | 'oldReleaseOf'>
 
 interface OpenSend {
   readonly target: ActorKey
@@ -28,7 +41,8 @@ interface OpenSend {
 
 export class OpenNumbers {
   readonly #taskQueue: TaskQueue
-  readonly #floor: () => number
+  readonly #services: NumberServices
+  readonly #epoch: number
   #next = 0
   /**
    * The numbers of the open sends, in the order of their opening, which is ascending. An alarm's dead letter may come out of
@@ -39,10 +53,11 @@ export class OpenNumbers {
   readonly #sends = new Map<number, OpenSend>()
   #runs: Set<number> | undefined
 
-  /** `generation` and `epoch` belong to the owner [task-numbers-increase]. */
-  constructor(taskQueue: TaskQueue, generation: () => number, epoch: number) {
+  /** `epoch` is that of the owner [task-numbers-increase]. */
+  constructor(taskQueue: TaskQueue, services: NumberServices, epoch: number) {
     this.#taskQueue = taskQueue
-    this.#floor = () => numbersFrom(generation(), epoch)
+    this.#services = services
+    this.#epoch = epoch
     for (const { n, target } of [...taskQueue.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
     for (const { n } of taskQueue.alarms()) this.openRun(n)
     for (const { n } of taskQueue.calls()) this.openRun(n)
@@ -51,7 +66,8 @@ export class OpenNumbers {
 
   /** Returns a new number, higher than all before [task-numbers-increase]. Some numbers are never used. */
   take(): number {
-    this.#next = Math.max(this.#next, this.#taskQueue.last, this.#floor()) + 1
+    const floor = numbersFrom(this.#services.generation(), this.#epoch)
+    this.#next = Math.max(this.#next, this.#taskQueue.last, floor) + 1
     return this.#next
   }
 
@@ -97,7 +113,10 @@ export class OpenNumbers {
    * every target would keep the results of all later calls for that long.
    */
   marksOfNested(n: number, target: ActorKey): CallLowWaterMarks {
-    const to = Math.min(n, this.lowestTo(target)) // The stored error of a send is confirmed by these marks too.
+    // The nested writes of an old send have that send's number, at whatever target [old-results-stay].
+    const { lowest = 0 } = this.#all
+    const ofSends = this.#services.oldReleaseOf(lowest) ? lowest : this.lowestTo(target)
+    const to = Math.min(n, ofSends) // The stored error of a send is confirmed by these marks too.
     let all = to
     let from = 0
     for (const open of this.#runs ?? []) {

@@ -30,8 +30,10 @@ import { must } from '../../../mesh/invariant.ts'
 import { hasCode } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import type { DeliveryOutcome } from '../call/client.ts'
+import { seedAtRoot } from '../call/old-work.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
+import { attemptOf } from '../messages/frames.ts'
 import { isAppOutbox } from '../type/reserved.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import {
@@ -126,7 +128,8 @@ export class Outbox {
   }
 
   /** Takes an entry whose record is acknowledged [send-after-commit]. */
-  add(entry: SendEntry): void {
+  add(stored: SendEntry): void {
+    const entry = withOldRoot(this.#init, stored)
     const line = lineOf(this.#init.actor, entry)
     const queue = this.#queues.get(line)
     if (queue === undefined) void this.#serve(line, entry)
@@ -287,6 +290,15 @@ export class Outbox {
     const changes = [...this.settled(), ...more]
     if (changes.length > 0) await this.#init.commit(changes)
   }
+}
+
+/** Only changes a send of 0.5 or 0.4, or the retry of a dead letter that one of them has left half done [old-work-keeps-its-ids]. */
+function withOldRoot({ services, caller }: OutboxInit, entry: SendEntry): SendEntry {
+  const { n, seed, origin } = entry
+  const resumed = typeof origin?.resumes === 'object' ? origin.resumes : undefined
+  if (seed === undefined || services.oldReleaseOf(resumed?.n ?? n) === undefined) return entry
+  const root = resumed ?? attemptOf({ id: { caller, n, path: '' }, failures: seed.throws })
+  return { ...entry, seed: seedAtRoot(services, seed, root) }
 }
 
 /** The change that replaces the entry by its dead letter [failed-send-is-dead-letter]. */

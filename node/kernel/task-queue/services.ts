@@ -8,6 +8,7 @@ import type { Clock } from '../../ports/ports.ts'
 import type { AlarmFailed, SendFailed } from '../../ports/runtime-events.ts'
 import type { OutgoingCallInit } from '../call/call-init.ts'
 import type { DeliveryOutcome } from '../call/client.ts'
+import type { OldNumbers } from '../call/old-work.ts'
 import type { Target } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -41,11 +42,11 @@ export interface ProvidedWorkflows {
   listing(taskQueue: TaskQueue): WorkflowsView['list']
 }
 
-export interface TaskQueueServices {
+export interface TaskQueueServices extends OldNumbers {
   readonly clock: Clock
   /** Makes references in arguments and errors usable. */
   readonly makeRef: MakeRef
-  /** The number of rescues of the registry. A rescue may reuse epochs, so task numbers depend on it [task-numbers-increase]. */
+  /** The generation of new task numbers (open-numbers.ts). */
   readonly generation: () => number
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */

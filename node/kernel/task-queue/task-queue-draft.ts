@@ -30,6 +30,7 @@ import { MAX_AHEAD_MS } from '../../ports/timing.ts'
 import { type TraceHeaders, traceForLater } from '../../ports/tracing.ts'
 import { hashOf } from '../call/keys.ts'
 import { Occurrences } from '../call/nested-calls.ts'
+import type { OldNumbers } from '../call/old-work.ts'
 import type { TaskQueueLists } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import { argumentsFor, hasArguments } from '../type/stored-work.ts'
@@ -47,7 +48,9 @@ type AlarmCall = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** An alarm as the code asks for it. `isDelay`: the code gave a delay, not a fixed time. */
 type RequestedAlarm = AlarmCall & { readonly isDelay: boolean }
 
-export interface TaskQueueDraftInit extends Pick<SectionDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
+export interface TaskQueueDraftInit
+  extends OldNumbers,
+    Pick<SectionDraftInit, 'taskQueue' | 'info' | 'take' | 'wall'> {
   readonly workflows: ProvidedWorkflows
   readonly actor: ActorKey
   readonly incarnation: number

@@ -21,7 +21,7 @@ import type { JournalSide } from '../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../type/actor-entry.ts'
 import { isAppOutbox, isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { Alarms, afterRun, seedOfAlarm } from './alarms.ts'
+import { Alarms, afterRun, seedOfRun } from './alarms.ts'
 import { DEAD_LETTERS, JOBS } from './failed-work.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
@@ -262,7 +262,7 @@ export class TaskQueueRunner {
 
   /** Not cached, because building it is cheap, and a host has many idle actors. */
   get #forDraft(): TaskQueueDraftInit {
-    const { clock, makeRef, workflows, meshId } = this.#services
+    const { clock, makeRef, workflows, meshId, oldReleaseOf } = this.#services
     const { key, incarnation } = this.#init.entry
     return {
       taskQueue: this.#init.log.taskQueue,
@@ -273,6 +273,7 @@ export class TaskQueueRunner {
       workflows,
       actor: key,
       incarnation,
+      oldReleaseOf,
       nameOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
   }
@@ -432,7 +433,7 @@ export class TaskQueueRunner {
 
   get #neededNumbers(): OpenNumbers {
     const { log, entry } = this.#init
-    this.#numbers ??= new OpenNumbers(log.taskQueue, this.#services.generation, entry.epoch)
+    this.#numbers ??= new OpenNumbers(log.taskQueue, this.#services, entry.epoch)
     return this.#numbers
   }
 
@@ -482,7 +483,7 @@ export class TaskQueueRunner {
       actor,
       incarnation,
       epoch,
-      seed: seedOfAlarm(actor, alarm),
+      seed: seedOfRun(this.#services, { actor, incarnation }, alarm),
       method,
       args,
       version,

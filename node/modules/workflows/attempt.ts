@@ -11,6 +11,7 @@ import { emittingBehind } from '../../kernel/activation/output-gate.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
+import { seedAtRoot } from '../../kernel/call/old-work.ts'
 import { type RepeatRule, type RunOutcome, ruleFor } from '../../kernel/call/repeat-rules.ts'
 import type { TrailStore } from '../../kernel/call/trail.ts'
 import type { Waits } from '../../kernel/call/waits.ts'
@@ -100,8 +101,9 @@ export class StepAttempt {
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
     const stepKey = keyOfStep(services.taskQueue.firstMeshId(), key, name)
     const args = encode([stepKey, attempt, this.id])
-    const seed = (): Seed => seedOfName(key, step)
     const sender = actorCaller(entry.key, entry.incarnation)
+    const seed = (): Seed =>
+      seedAtRoot(services.taskQueue, seedOfName(key, step), { caller: sender, n: step.n, path: '' })
     const waits = services.waits(entry.key)
     const store = this.#trailOf(step, sender, waits)
     const calls = new NestedCalls({

@@ -45,6 +45,7 @@ import {
   type RelayedPeer,
 } from '../../../mesh/membership/types.ts'
 import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../../mesh/messages.ts'
+import { OLD_RELEASES } from '../../../mesh/registry/old-work.ts'
 import type {
   ActorWork,
   AuditedCall,
@@ -213,6 +214,7 @@ export const commands: Variants<Command, 'kind'> = {
     }),
     previous: list(boot, 10_000),
     stopped: optional(boot),
+    upgradedFrom: optional(oneOf(...OLD_RELEASES)),
   },
   stopping: { boot, finished: optional(oneOf(true)) },
   leaving: { peer, boot },
