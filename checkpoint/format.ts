@@ -7,6 +7,7 @@
 // - [other-format-stays-untouched] The format is checked before anything is written, repaired or decrypted. Otherwise the
 //   data of another release would pass for damaged, and be set aside or written over.
 
+import type { OldRelease } from '../mesh/registry/old-work.ts'
 import { FIRST_VERSION, NEWEST_VERSION } from '../mesh/versions.ts'
 
 export const FORMAT_OF_0_4 = 3
@@ -19,6 +20,10 @@ export const VERSION_OF_OLD_FORMATS = 2
 
 /** Whether it is that of 0.4 or 0.5, whose directories, archives and backup files open with the help of old-formats/. */
 export const isOldFormat = (format: number): boolean => format === FORMAT_OF_0_4 || format === FORMAT_OF_0_5
+
+/** Undefined unless `format` is old. */
+export const oldReleaseOf = (format: number): OldRelease | undefined =>
+  format === FORMAT_OF_0_4 ? '0.4' : format === FORMAT_OF_0_5 ? '0.5' : undefined
 
 const VERSION_BYTES = 2
 

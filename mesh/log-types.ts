@@ -110,7 +110,7 @@ export interface StoreHardState {
   /** The store's mark (version-mark.ts). Left out while it is 1, so that 0.6 finds its own bytes. */
   readonly meshVersion?: number
   /** The release before 0.6 that has written this store. Each admission says so [old-work-noted-first]. */
-  readonly upgradedFrom?: OldRelease
+  readonly upgradedFrom?: OldRelease | undefined
   readonly storeId: StoreId
   /** Boot nonces under which this store may have been admitted: the last known one, and those tried since. */
   readonly boots: readonly BootId[]

@@ -9,8 +9,10 @@
 // - [one-manifest-per-number] A manifest is written only if its number is free. Of two peers that both take themselves for the
 //   archiver, one therefore fails, and has to read what the other has written.
 
+import type { OldRelease } from '../../mesh/registry/old-work.ts'
 import type { ClockStep } from '../../mesh/registry/types.ts'
 import { FIRST_VERSION } from '../../mesh/versions.ts'
+import { oldReleaseOf } from '../format.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { bytes, count, flag, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
 import { MemoryAllowance } from './allowance.ts'
@@ -142,6 +144,8 @@ export class Catalog {
   newest = 0
   /** The highest mark among the manifests that were read. A writer raises it for the next ones. */
   meshVersion = FIRST_VERSION
+  /** Set if 0.4 or 0.5 has written one of those manifests. */
+  oldRelease: OldRelease | undefined
   /** Undefined if the next manifest has to be one. */
   #base: number | undefined
   #hash: Uint8Array = new Uint8Array()
@@ -187,6 +191,7 @@ export class Catalog {
       }
       this.#apply(read.value, read.hash)
       this.meshVersion = Math.max(this.meshVersion, read.meshVersion)
+      this.oldRelease ??= oldReleaseOf(read.format)
     }
   }
 

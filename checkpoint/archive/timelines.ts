@@ -10,7 +10,8 @@
 //   lacks the key, or has another one, writes nothing to the address, not even a new timeline. If a marker
 //   is damaged, the manifests of its timeline show the key and the mesh.
 
-import { FORMAT_OF_0_4 } from '../format.ts'
+import type { OldRelease } from '../../mesh/registry/old-work.ts'
+import { FORMAT_OF_0_4, oldReleaseOf } from '../format.ts'
 import { object, text } from '../shapes.ts'
 import { MemoryAllowance } from './allowance.ts'
 import { type CatalogSummary, manifestsIn, newestSummaryIn } from './catalog.ts'
@@ -31,6 +32,8 @@ const marker = object<Marker>({ meshId: text(), at: storedStamp })
 
 export interface Timeline extends Marker {
   readonly number: number
+  /** Set if 0.4 or 0.5 has begun it. Its earlier moments are of that release even when a later one has replaced all manifests. */
+  readonly oldRelease?: OldRelease
   /** Set if its marker is of no use. Then `meshId` is that of its manifests, or empty, and `at` is that of the next timeline, or infinite. */
   readonly damage?: BadObject
 }
@@ -85,11 +88,12 @@ export class Timelines {
   }
 
   /** Rejects with BadObject. */
-  async #readMarker(number: number, allowance?: MemoryAllowance): Promise<Marker> {
+  async #readMarker(number: number, allowance?: MemoryAllowance): Promise<Omit<Timeline, 'number'>> {
     try {
       const { value, format } = await this.#markers.getValue(markerOf(number), marker, allowance)
       if (format === FORMAT_OF_0_4) await this.#summaryWithKey(number)
-      return value
+      const oldRelease = oldReleaseOf(format)
+      return { ...value, ...(oldRelease && { oldRelease }) }
     } catch (error) {
       if (!(error instanceof PlainObjectOf04)) throw error
       const summary = await this.#summaryWithKey(number)

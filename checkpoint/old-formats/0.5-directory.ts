@@ -13,7 +13,7 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { FORMAT_OF_0_4, FORMAT_WITH_VERSION, VERSION_OF_OLD_FORMATS } from '../format.ts'
+import { FORMAT_OF_0_4, FORMAT_WITH_VERSION, oldReleaseOf, VERSION_OF_OLD_FORMATS } from '../format.ts'
 import { codeOf } from '../store/errors.ts'
 import { readIfThere, renameWhenFree, replaceFile, syncDirectory } from '../store/files.ts'
 import { hardStateFilesIn } from '../store/format.ts'
@@ -41,7 +41,8 @@ export async function upgradeFiles(dataDir: string, format: number): Promise<voi
   const [first, copy] = hardStateFilesIn(store) as [string, string]
   const { hardStateVersion } = await readPromised(join(store, 'lengths'))
   const old = await readHardState([first, copy], hardStateVersion, [format, FORMAT_WITH_VERSION])
-  const upgraded = { ...old, hardState: { ...old.hardState, meshVersion: VERSION_OF_OLD_FORMATS } }
+  const marks = { meshVersion: VERSION_OF_OLD_FORMATS, upgradedFrom: oldReleaseOf(format) }
+  const upgraded = { ...old, hardState: { ...old.hardState, ...marks } }
 
   if (format === FORMAT_OF_0_4) await lockOut04(dataDir)
   await replace(copy, snapshotFileOf(old, format)) // The copy may have been missing or damaged [upgrade-can-be-repeated].

@@ -33,7 +33,7 @@ import { moveIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
 import { tried, trying } from './poison-checks.ts'
 import { giveUp, settleRecovery } from './recover.ts'
-import { withinRole } from './roles.ts'
+import { HOSTS, isAmong, withinRole } from './roles.ts'
 import { sharing } from './segment-lists.ts'
 import {
   busy,

@@ -24,6 +24,7 @@ import { neededOldKeys } from '../../../../checkpoint/old-formats/0.4-registry.t
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
 import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
+import { noteOldWork } from '../../../../mesh/registry/old-work.ts'
 import { stampAt, timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../../api/archive.ts'
@@ -230,6 +231,8 @@ export class ArchiveReader {
     if (moment.stamp < from)
       throw new Unrestorable('it has no consistent cut at that time', 'Choose a later one')
     for (const journal of moment.registry.journals.values()) this.log(journal.key, lengthOf(journal))
+    const oldRelease = this.catalog.oldRelease ?? this.timeline?.oldRelease
+    if (oldRelease) noteOldWork(moment.registry, oldRelease) // [old-work-noted-first]
     riseAtOnce(moment.registry, this.catalog.meshVersion)
     return { ...moment, lacks: this.catalog.summary!.lacks?.map((type) => ({ type })) ?? moment.lacks }
   }
