@@ -251,10 +251,16 @@ test('it declares the packages that it imports, and no others', () => {
     .map(([, name]) => name!)
   const { dependencies, peerDependencies } = manifestOf(installed)
   // Of two we use only types; libp2p's also decides the version that its parts share.
-  // hypercore-storage is listed only to pin it.
-  expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec', 'hypercore-storage'])).toEqual(
-    new Set(Object.keys({ ...dependencies, ...peerDependencies })),
-  )
+  // hypercore-storage and @libp2p/utils are listed only to pin them.
+  expect(
+    new Set([
+      ...imported,
+      '@libp2p/interface',
+      '@standard-schema/spec',
+      'hypercore-storage',
+      '@libp2p/utils',
+    ]),
+  ).toEqual(new Set(Object.keys({ ...dependencies, ...peerDependencies })))
 })
 
 test('without the AWS SDK, a bucket is refused with the command to install it, before anything is written', async () => {

@@ -23,6 +23,8 @@ export function meshErrorOf(error: unknown): unknown {
       return new MeshError('DATA_DIR_OTHER_MESH', error.message, options)
     case 'FILE_UNREADABLE':
       return new MeshError('DATA_DIR_UNREADABLE', error.message, options)
+    case 'CHANGED_LIBP2P':
+      return new MeshError('UNSUPPORTED_PLATFORM', error.message, options)
     case 'BAD_ADDRESS':
     case 'BAD_INVITE':
     case 'BAD_SECRET':

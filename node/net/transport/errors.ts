@@ -9,6 +9,7 @@ export type TransportErrorCode =
   | 'BAD_INVITE'
   | 'BAD_SECRET'
   | 'FILE_UNREADABLE'
+  | 'CHANGED_LIBP2P'
   | RefusalCode
   | 'NOT_A_MESH_PEER'
   | 'UNREACHABLE'

@@ -16,6 +16,7 @@
 import { type GossipSub, type GossipSubComponents, gossipsub, type Message } from '@libp2p/gossipsub'
 import type { Connection, Stream, StreamHandler, Topology } from '@libp2p/interface'
 import { CONNECTION_GRACE_MS, GOSSIP_PATIENT_TICKS, GOSSIP_RETRY_TICKS, MAX_GOSSIP_BYTES } from './limits.ts'
+import { privateMembers } from './private-members.ts'
 
 export interface GossipInit {
   /** `from`: the publisher, proven by its signature. */
@@ -73,6 +74,7 @@ export class Gossip {
       // repairs a forgotten peer.
       if (open !== undefined && error.name.startsWith('Invalid')) this.#disconnect(open.connection)
     }
+    privateMembers(this.#pubsub, '@libp2p/gossipsub', { handlePeerReadStreamError: 'function' })
     return Object.assign(this.#pubsub, { handlePeerReadStreamError })
   }
 

@@ -7,7 +7,7 @@ import {
 } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { createLibp2p } from 'libp2p'
+import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { isError } from '../../../checkpoint/realms.ts'
 import { AddressFilter } from './address-lists.ts'
 import { inWords, relayOf } from './addresses.ts'
@@ -19,9 +19,11 @@ import type { Circuits } from './links/circuits.ts'
 import type { Dial } from './links/dialling.ts'
 import { inOnePiece } from './links/fewer-writes.ts'
 import type { SocketGate } from './links/gate.ts'
-import { type Guards, guarded } from './links/guarded.ts'
+import { type Guards, guarded, packageOf } from './links/guarded.ts'
 import { calmYamux } from './links/muxer.ts'
 import { cheaperNoise } from './links/noise.ts'
+import { privateMembers } from './private-members.ts'
+import { rehearse } from './rehearsal.ts'
 
 /** libp2p's own limits cannot tell members from unauthenticated peers. The gate does that before (links/gate.ts). */
 const MANY_CONNECTIONS = {
@@ -74,7 +76,21 @@ interface Transports {
   dial: Dial
 }
 
-/** Throws PORT_IN_USE or BAD_ADDRESS if it cannot listen. */
+/** Where a rehearsal listens. */
+const LOOPBACK = { '@libp2p/tcp': '/ip4/127.0.0.1/tcp/0', '@libp2p/websockets': '/ip4/127.0.0.1/tcp/0/ws' }
+
+/** What each connection passes through. */
+const layersOf = (factories: readonly TransportFactory[], guards: Guards) =>
+  ({
+    transports: factories.map(
+      (create) => (components) => guarded(create(components as never) as Transport, guards),
+    ),
+    connectionEncrypters: [(components) => inOnePiece(cheaperNoise(components))],
+    streamMuxers: [calmYamux],
+    connectionMonitor: { enabled: false },
+  }) satisfies Libp2pOptions
+
+/** Throws PORT_IN_USE or BAD_ADDRESS if it cannot listen, and CHANGED_LIBP2P. */
 export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
   const discovery = init.mdns && (await mdnsDiscovery(init.mdns))
   let transports: Transports | undefined // made by createLibp2p
@@ -92,17 +108,19 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
   // In a worker of node:cluster, the port would otherwise belong to the primary, and say nothing about this process.
   const listenOpts = { exclusive: true } as object
   const factories = [tcp({ dialOpts: { lookup: filter.lookUp } as object, listenOpts }), ...added]
+  const rehearsals: (() => Promise<void>)[] = []
+  const notingPackage = (create: TransportFactory) => (components: never) => {
+    const transport = checked(create(components))
+    const known = packageOf(transport)
+    if (known) rehearsals.push(() => rehearse(LOOPBACK[known], (own) => layersOf([create], own)))
+    return transport
+  }
   const node = await createLibp2p({
     start: false,
     privateKey: init.identity,
     addresses: { listen: init.listen.map((address) => address.toString()) },
-    transports: factories.map(
-      (create) => (components) => guarded(checked(create(components as never)), guards),
-    ),
-    connectionEncrypters: [(components) => inOnePiece(cheaperNoise(components))],
-    streamMuxers: [calmYamux],
+    ...layersOf(factories.map(notingPackage), guards),
     ...(discovery === undefined ? {} : { peerDiscovery: [discovery.create] }),
-    connectionMonitor: { enabled: false },
     connectionManager: {
       ...MANY_CONNECTIONS,
       reconnectRetries: 0,
@@ -114,12 +132,16 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
       identify: () => ({ [serviceCapabilities]: ['@libp2p/identify'] }),
       gossip: init.gossip.service,
       ...(circuits && { relay: circuits.relay, circuits: circuits.ends }),
-      transports: ({ transportManager }: { transportManager: Transports }) => {
-        transports = transportManager
+      transports: ({ transportManager }: { transportManager: object }) => {
+        transports = privateMembers<Transports>(transportManager, 'libp2p', {
+          dialTransportForMultiaddr: 'function',
+          dial: 'function',
+        })
         return {}
       },
     },
   })
+  for (const run of rehearsals) await run() // [changed-libp2p-fails-start]
   try {
     await node.start()
   } catch (error) {
@@ -188,17 +210,23 @@ const listenError = (error: unknown, listen: readonly Multiaddr[]): unknown => {
   return error
 }
 
+type MdnsService = Pick<Startable, 'start' | 'stop'> & { serviceTag: string }
+
 /** Loaded on demand, because most peers do not use mDNS. Reports every answer; libp2p would report only the first one. */
 const mdnsDiscovery = async (init: NonNullable<NodeInit['mdns']>) => {
   const { mdns } = await import('@libp2p/mdns')
   const create = mdns({ serviceTag: init.serviceTag })
-  let service: (Startable & { serviceTag: string }) | undefined
+  let service: MdnsService | undefined
   let renaming = Promise.resolve()
   return {
     create: (components: Parameters<typeof create>[0]) => {
       const discovery = create(components)
       discovery.addEventListener('peer', (event) => init.found(event.detail))
-      service = discovery as typeof discovery & typeof service // The name is not part of its interface.
+      service = privateMembers<MdnsService>(discovery, '@libp2p/mdns', {
+        serviceTag: 'string',
+        start: 'function',
+        stop: 'function',
+      })
       return discovery
     },
     rename: (serviceTag: string): Promise<void> => {

@@ -65,6 +65,7 @@ import { PeerPorts } from './links/peer-ports.ts'
 import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
 import { RelaySearch } from './links/relay-search.ts'
+import { hasPinnedLibp2p } from './private-members.ts'
 import { serviceTagOf } from './secret.ts'
 import { type RollCall, Seeds, type SeedsInit } from './seeds.ts'
 import type { Trust } from './trust.ts'
@@ -166,7 +167,8 @@ export class LibP2pNetwork implements Network {
     const canWait = options.mdns !== true && (options.transports ?? []).every(({ load }) => load)
     const greeted = (): void => void network.#started()
     try {
-      if (options.isAlone === true && canWait)
+      // [changed-libp2p-fails-start]
+      if (options.isAlone === true && canWait && hasPinnedLibp2p())
         network.#held = await holdPorts(listen, (server) => network.#gate.hold(server, greeted))
       if (network.#held === undefined) await network.#started()
     } catch (error) {

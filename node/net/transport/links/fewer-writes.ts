@@ -10,6 +10,7 @@
 import type { ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface'
 import { freeBuffer, hasOwnBuffer } from '../../../../checkpoint/free-buffer.ts'
 import { Fifo } from '../../../scheduling/fifo.ts'
+import { privateMembers } from '../private-members.ts'
 import type { RawConnection } from './strangers.ts'
 
 /** Makes an encrypter pass on each encrypted frame in one piece [one-write-per-frame]. */
@@ -45,7 +46,7 @@ function joining(stream: MessageStream): MessageStream {
   return stream
 }
 
-/** Fields of a yamux 8 stream. They are not part of its interface, so their presence is checked. */
+/** Fields of a yamux 8 stream. */
 interface Windowed {
   readonly state: number
   readonly recvWindow: number
@@ -56,22 +57,17 @@ interface Windowed {
 /** `StreamState.Established`: in this state, an update only reports the window. */
 const ESTABLISHED = 3
 
-/**
- * Renews the window of a stream when half of it is used [renew-window-at-half]. Returns false for a stream of another
- * muxer, which stays as it is.
- */
-export function renewWindowLate(stream: Stream): boolean {
-  if (!isWindowed(stream)) return false
+/** Renews the window of a stream when half of it is used [renew-window-at-half]. */
+export function renewWindowLate(given: Stream): void {
+  const stream = privateMembers<Windowed>(given, '@libp2p/yamux', {
+    state: 'number',
+    recvWindow: 'number',
+    recvWindowCapacity: 'number',
+    sendWindowUpdate: 'function',
+  })
   const { sendWindowUpdate } = stream
   stream.sendWindowUpdate = () => {
     const { state, recvWindow, recvWindowCapacity } = stream
     if (state !== ESTABLISHED || recvWindowCapacity < recvWindow / 2) sendWindowUpdate.call(stream)
   }
-  return true
-}
-
-function isWindowed(stream: object): stream is Windowed {
-  const { state, recvWindow, recvWindowCapacity, sendWindowUpdate } = stream as Partial<Windowed>
-  const numbers = [state, recvWindow, recvWindowCapacity]
-  return numbers.every((each) => typeof each === 'number') && typeof sendWindowUpdate === 'function'
 }

@@ -9,6 +9,9 @@ class FakeStream extends EventTarget {
   readonly status = 'open'
   readonly writeBufferLength = 0
   readonly writes: number[][] = []
+  readonly state = 3
+  readonly recvWindow = 0
+  readonly recvWindowCapacity = 0
   isFull = false
   #frames: number[] = []
   readonly #reader = new ChunkReader((_lane, payload) => void this.#frames.push(payload[0]!))
@@ -21,6 +24,7 @@ class FakeStream extends EventTarget {
     this.#frames = []
     return !this.isFull
   }
+  sendWindowUpdate(): void {}
   abort(): void {}
 }
 

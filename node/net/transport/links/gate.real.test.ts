@@ -43,7 +43,7 @@ function start(lists: AddressLists = {}) {
 }
 
 function prove(socket: PassThrough): void {
-  const connection = { timeline: {}, onData: () => {} }
+  const connection = { timeline: {}, muxer: {}, onData: () => {} }
   distrust(connection as unknown as MultiaddrConnection, socket as unknown as Socket)
   trust(connection as unknown as Connection)
 }

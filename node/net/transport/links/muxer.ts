@@ -10,11 +10,12 @@
 import type { StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { UNAUTHENTICATED_STREAMS } from '../limits.ts'
+import { privateMembers } from '../private-members.ts'
 import { trustedMuxers } from './strangers.ts'
 
-/** All frames of yamux 8 leave through this method. It is not part of the interface, so its presence is checked. */
+/** All frames of yamux 8 leave through this method. */
 interface YamuxSender {
-  send?: (frame: unknown) => boolean
+  send: (frame: unknown) => boolean
 }
 
 export function calmYamux(): StreamMuxerFactory {
@@ -22,10 +23,9 @@ export function calmYamux(): StreamMuxerFactory {
   const { createStreamMuxer } = factory
   factory.createStreamMuxer = (connection) => {
     const muxer = createStreamMuxer.call(factory, connection)
-    limitStreams(muxer as object)
-    const sending = muxer as YamuxSender
+    limitStreams(privateMembers<YamuxStreamOpener>(muxer, '@libp2p/yamux', { incomingStream: 'function' }))
+    const sending = privateMembers<YamuxSender>(muxer, '@libp2p/utils', { send: 'function' })
     const { send } = sending
-    if (send === undefined) return muxer
     sending.send = (frame) => {
       try {
         return send.call(muxer, frame)
@@ -39,14 +39,13 @@ export function calmYamux(): StreamMuxerFactory {
   return factory
 }
 
-/** The method of yamux 8 that opens a stream for the other side. If it throws, the connection ends. It is private, too. */
+/** The method of yamux 8 that opens a stream for the other side. If it throws, the connection ends. */
 interface YamuxStreamOpener {
-  incomingStream?: (id: number) => void
+  incomingStream: (id: number) => void
 }
 
 function limitStreams(muxer: YamuxStreamOpener): void {
   const { incomingStream } = muxer
-  if (incomingStream === undefined) return
   let opened = 0
   muxer.incomingStream = (id) => {
     if (++opened > UNAUTHENTICATED_STREAMS && !trustedMuxers.has(muxer)) throw new Error('too many streams')

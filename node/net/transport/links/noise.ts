@@ -18,6 +18,7 @@ import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/nois
 import { defaultCrypto } from '@libp2p/noise/crypto'
 import sodium from 'sodium-native'
 import { freeBuffer, wasRead } from '../../../../checkpoint/free-buffer.ts'
+import { privateMembers } from '../private-members.ts'
 
 const TAG_BYTES = 16
 const KEY_BYTES = 32
@@ -106,17 +107,14 @@ export function cheaperNoise(components: NoiseComponents): ConnectionEncrypter {
   return encrypter
 }
 
-/**
- * A field of a connection in noise 17. It is not part of its interface. Without it, a packet only costs more
- * [reader-stops-without-throw].
- */
-interface Decoding {
-  readonly decoder?: { lengthDecoder?: (held: Parts) => number }
-}
-
+/** [reader-stops-without-throw] */
 function cheaper<Secured extends { readonly connection: MessageStream }>(secured: Secured): Secured {
-  const { decoder } = secured.connection as Decoding
-  if (decoder?.lengthDecoder !== undefined) decoder.lengthDecoder = lengthOf
+  const { decoder } = privateMembers<{ decoder: object }>(secured.connection, '@libp2p/noise', {
+    decoder: 'object',
+  })
+  privateMembers<{ lengthDecoder: typeof lengthOf }>(decoder, '@libp2p/utils', {
+    lengthDecoder: 'function',
+  }).lengthDecoder = lengthOf
   return secured
 }
 

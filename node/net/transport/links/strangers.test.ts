@@ -13,6 +13,7 @@ function start() {
   const connection = {
     timeline: { open: 0 },
     status: 'open',
+    muxer: {},
     onData: (data: Uint8Array) => void taken.push(data),
     abort: (error: Error) => void ends.push(error),
   }

@@ -10,10 +10,11 @@ import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
 import { PACKET_COST, UNAUTHENTICATED_BYTES, UNAUTHENTICATED_TURN_BYTES } from '../limits.ts'
+import { privateMembers } from '../private-members.ts'
 
 const SLICE_BYTES = UNAUTHENTICATED_TURN_BYTES / 4
 
-/** A connection of one of libp2p's transports. These members are not part of its interface. */
+/** A connection of one of libp2p's transports. These members are private, and guarded.ts checks the optional ones. */
 export interface RawConnection extends MultiaddrConnection {
   /** Only TCP has it. */
   readonly socket?: Socket
@@ -46,15 +47,16 @@ export const costOf = (packet: Uint8Array): number => Math.max(PACKET_COST, pack
 
 /** The connection's peer has proven the secret. */
 export function trust(connection: Connection): void {
-  const { muxer } = connection as { readonly muxer?: object } // a private field
-  if (muxer !== undefined) trustedMuxers.add(muxer)
+  trustedMuxers.add(privateMembers<{ muxer: object }>(connection, 'libp2p', { muxer: 'object' }).muxer)
   limited.get(connection.timeline)?.()
 }
 
 /** Called for each connection before anything is read from it. */
 export function distrust(given: MultiaddrConnection, socket?: Socket): MultiaddrConnection {
   const connection = given as RawConnection
-  const { onData } = connection
+  const { onData } = privateMembers<Pick<RawConnection, 'onData'>>(given, '@libp2p/utils', {
+    onData: 'function',
+  })
   const read = (slice: Uint8Array): void => {
     if (connection.status === 'open') onData.call(connection, slice)
   }
