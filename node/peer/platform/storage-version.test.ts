@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { PACKAGE_ROOT } from '../../entries.ts'
@@ -10,7 +10,14 @@ test('the installed version is the pinned one', () => {
   expect(() => checkStorageVersion(PACKAGE_ROOT)).not.toThrow()
 })
 
-test.each(['hypercore', 'corestore/hypercore'])('another version inside %s is refused', (importer) => {
+const PACKAGES = ['corestore', 'hypercore', 'hypercore-storage', 'rocksdb-native']
+
+test.each([
+  'hypercore/hypercore-storage',
+  'corestore/hypercore/hypercore-storage',
+  'corestore/hypercore',
+  'hypercore-storage/rocksdb-native',
+])('another version at %s is refused', (other) => {
   const root = mkdtempSync(join(tmpdir(), 'storage-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const install = (path: string, version: string): void => {
@@ -21,11 +28,12 @@ test.each(['hypercore', 'corestore/hypercore'])('another version inside %s is re
   }
   writeFileSync(
     join(root, 'package.json'),
-    JSON.stringify({ dependencies: { 'hypercore-storage': '1.0.0' } }),
+    JSON.stringify({ dependencies: Object.fromEntries(PACKAGES.map((name) => [name, '1.0.0'])) }),
   )
-  for (const path of ['hypercore', 'corestore', 'hypercore-storage', importer]) install(path, '1.0.0')
-  install(`${importer}/hypercore-storage`, '1.1.0')
+  for (const path of [...PACKAGES, dirname(other)]) install(path, '1.0.0')
+  install(other, '1.1.0')
+  const name = basename(other)
   expect(() => checkStorageVersion(pathToFileURL(`${root}/`))).toThrow(
-    /1.1.0 is installed.*"hypercore-storage": "1.0.0"/,
+    new RegExp(`^${name} 1.1.0 is installed.*{ "${name}": "1.0.0" }`),
   )
 })
