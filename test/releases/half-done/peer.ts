@@ -1,0 +1,59 @@
+// One peer with the app of app.ts, in a process of its own. peer-process.ts is its parent's side.
+//
+//     peer.ts <its Setup, as JSON>
+
+import { appendFileSync } from 'node:fs'
+import { flushCompileCache } from 'node:module'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { pino } from 'pino'
+import type * as Library from '../../../node/index.ts'
+import { actorsFor, type Code, type Outside, type Point } from './app.ts'
+
+export interface Setup {
+  readonly code: Code
+  /** The folder of that code. */
+  readonly folder: string
+  readonly dataDir: string
+  /** Gets a line of JSON for each payment. */
+  readonly payments: string
+  /** By the name of a piece of work, where it stands still. */
+  readonly stops: Readonly<Record<string, Point>>
+}
+
+const { code, folder, dataDir, payments, stops } = JSON.parse(process.argv[2]!) as Setup
+const library = (await import(pathToFileURL(join(folder, 'node/index.ts')).href)) as typeof Library
+
+const outside: Outside = {
+  async reach(name, point) {
+    if (stops[name] !== point) return
+    process.send!({ stopped: name })
+    await new Promise(() => {})
+  },
+  pay: (purpose, key) => appendFileSync(payments, `${JSON.stringify([purpose, key])}\n`),
+}
+const started = Promise.withResolvers<void>()
+const gated: Outside = {
+  ...outside,
+  reach: (name, point) => started.promise.then(() => outside.reach(name, point)),
+}
+const node: Library.MeshNode = await library.createNode({
+  dataDir,
+  actors: actorsFor(library, code, gated, () => node),
+  logger: pino({ level: 'warn' }),
+})
+started.resolve()
+flushCompileCache() // Node.js does this only when a process ends by itself.
+
+// `path` names a method of the node, such as `admin.backup`.
+process.on('message', async ({ id, path, args }: { id: number; path: string; args: unknown[] }) => {
+  try {
+    const names = path.split('.')
+    const owner: object = names.slice(0, -1).reduce((each, name) => Reflect.get(each, name), node)
+    process.send!({ id, result: await Reflect.apply(Reflect.get(owner, names.at(-1)!), owner, args) })
+  } catch (error) {
+    process.send!({ id, error: (error as Error).stack })
+  }
+})
+process.on('disconnect', () => process.exit())
+process.send!({ id: 0 })
