@@ -47,6 +47,28 @@ test('a simulated mesh validates its registry after a command', async () => {
   await expectStop('a shard that moves has an owner')
 })
 
+test('[failed-step-stops-peer] any other error in a step stops the peer, too', async () => {
+  const { host, expectStop } = await stage()
+  vi.spyOn((host.driver.registry as RegistryTable).issued, 'set').mockImplementation(() => {
+    throw new TypeError('in the midst of a block')
+  })
+  host.driver.command({ kind: 'noop' }).catch(() => {})
+  await expectStop('in the midst of a block')
+})
+
+test('[same-owners-as-head] a peer stops if it computes another epoch than the head', async () => {
+  const at = await meshOf(3)
+  const other = at.mesh.peers.get(at.others(at.head)[0]!)!
+  await at.place('a', other.id, 'first')
+  const fail = vi.spyOn(other.driver, 'fail').mockImplementation(() => at.mesh.kill(other.id))
+  const shard = at.entry('a', other.id)!
+  const { shards } = other.driver.registry as RegistryTable
+  shards.set(shard.key, { ...shard, epoch: shard.epoch + 1 })
+  await at.mesh.until('the peer stops', () => fail.mock.calls.length > 0, 2000)
+  expect(fail.mock.calls[0]![0].message).toContain('the same owners as the head')
+  expect(await at.tokens(at.head, 'a')).toEqual(['first'])
+})
+
 test('it breaks no rule that a peer stops while an answer without an object waits for its replicas', async () => {
   const { at, host } = await stage()
   at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'confirmed' ? 'lost' : 0)

@@ -23,7 +23,10 @@ export function snapshotBlocks(table: RegistryTable, codec: BlockCodec): Uint8Ar
   })
 }
 
-/** Reads the blocks of one registry log in order. Throws on bytes that no writer of this protocol produced. */
+/** A table when the snapshot is complete, commands of a batch, or nothing while parts are missing. */
+export type BlockContent = { table: RegistryTable } | { commands: readonly IssuedCommand[] } | undefined
+
+/** Reads the blocks of one registry log in order. Throws on bytes that no writer of this protocol produced, and then is unchanged. */
 export class BlockReader {
   readonly #codec: BlockCodec
   #parts: Uint8Array[] = []
@@ -32,27 +35,26 @@ export class BlockReader {
     this.#codec = codec
   }
 
-  /** A table when the snapshot is complete, commands of a batch, or nothing while parts are missing. */
-  next(
-    bytes: Uint8Array,
-    former?: RegistryTable,
-  ): { table: RegistryTable } | { commands: readonly IssuedCommand[] } | undefined {
+  next(bytes: Uint8Array, former?: RegistryTable): BlockContent {
     const block = this.#codec.decode(bytes) as RegistryBlock
     if (block.kind === 'commands') return { commands: block.commands }
     if (!ArrayBuffer.isView(block.data)) throw new Error('a part of a snapshot without bytes')
-    this.#parts.push(block.data)
-    if (this.#parts.length < block.parts) return undefined
-    const size = this.#parts.reduce((sum, part) => sum + part.byteLength, 0)
+    const parts = [...this.#parts, block.data]
+    if (parts.length < block.parts) {
+      this.#parts = parts
+      return undefined
+    }
+    const size = parts.reduce((sum, part) => sum + part.byteLength, 0)
     const whole = new Uint8Array(size)
     let offset = 0
-    for (const part of this.#parts) {
+    for (const part of parts) {
       whole.set(part, offset)
       offset += part.byteLength
     }
-    this.#parts = []
     const snapshot = this.#codec.decode(whole) as EncodedRegistry
     const table = decodeRegistry(snapshot, former)
     const oldRules = this.#codec.oldRulesOf?.(snapshot)
+    this.#parts = []
     return { table: oldRules ? { ...table, oldRules } : table }
   }
 }

@@ -16,6 +16,8 @@
 //   from its holder, which passes on only what it has applied.
 // - [same-owners-as-head] A peer stops if it computes other owners or epochs than the head from the same blocks, as after a
 //   change of `apply` without a mesh version. Otherwise a shard has two owners, and answered writes are lost.
+// - [read-before-apply] A received block is dropped unless all of it can be read. An error while it is applied would stop
+//   this peer [failed-step-stops-peer], which no message may achieve.
 
 import type { Env } from '../env.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
@@ -24,9 +26,10 @@ import { invariant } from '../invariant.ts'
 import { areLarge } from '../large-messages.ts'
 import type { Pointer } from '../log-types.ts'
 import type { RegistryMessage } from '../messages.ts'
+import { NewerVersion } from '../versions.ts'
 import { hasSecret } from './access.ts'
 import { applyIssued } from './apply.ts'
-import { BlockReader } from './blocks.ts'
+import { type BlockContent, BlockReader } from './blocks.ts'
 import { isVersionStep } from './finalization.ts'
 import { isQuarantined } from './poison-checks.ts'
 import { copyRegistry, type RegistryTable } from './state.ts'
@@ -82,6 +85,8 @@ export class Follower {
   /** When the head last confirmed its majority. `progressAt` also moves at a start, a stall or a new term. */
   #heardAt = Number.NEGATIVE_INFINITY
   #round = -1
+  /** The last log with an unreadable block. That block is asked for again and again, but is worth only one warning. */
+  #warnedOf: LogKey | undefined
   /** The last host to connect while no head was heard, and when. Older links may be half-open. */
   #met: { readonly peer: PeerId; readonly at: number } | undefined
 
@@ -202,12 +207,37 @@ export class Follower {
     if (hasOvertaken && this.#knownCommit <= length && length < message.commit) this.#await(from)
     this.#knownCommit = Math.max(this.#knownCommit, message.commit)
     if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // [round-proves-head]
-    const applied = fresh.flatMap((block) => this.apply(block))
+    const applied: AppliedCommand[] = []
+    for (const block of fresh) {
+      const read = this.#readReceived(from, block)
+      if (read === 'unreadable') return applied
+      for (const each of this.#applyRead(block, read)) applied.push(each)
+    }
     if (isTrusted) this.#compare(message)
     if (fresh.length > 0) this.#signatures.set(this.applied, signature)
     const missing = this.#blocks.length < this.#knownCommit
     if (missing && (this.#blocks.length > length || this.#overdue)) this.#askFrom(from) // [one-follow-request]
     return applied
+  }
+
+  /** [read-before-apply] */
+  #readReceived(from: PeerId, block: Uint8Array): BlockContent | 'unreadable' {
+    let why: string | undefined
+    try {
+      const read = this.#reader.next(block, this.#table)
+      if (read && 'commands' in read)
+        for (const issued of read.commands) why ??= this.#env.codec.whyUnreadable(issued)
+      if (why === undefined) return read
+    } catch (error) {
+      if (error instanceof NewerVersion) throw error
+      why = String(error)
+    }
+    if (this.#warnedOf !== this.log) {
+      const text = `${from} sent a block of the registry that this release cannot read (${why}). It was dropped`
+      this.#env.event({ kind: 'warning', code: 'BAD_MESSAGE', text })
+    }
+    this.#warnedOf = this.log
+    return 'unreadable'
   }
 
   #compare({ commit, checksum }: RegistryMessage & { kind: 'records' }): void {
@@ -239,7 +269,10 @@ export class Follower {
 
   /** Applies the next committed block. */
   apply(block: Uint8Array): AppliedCommand[] {
-    const read = this.#reader.next(block, this.#table)
+    return this.#applyRead(block, this.#reader.next(block, this.#table))
+  }
+
+  #applyRead(block: Uint8Array, read: BlockContent): AppliedCommand[] {
     this.#blocks.push(new Uint8Array(block)) // A copy: it stays, and may be a small part of a frame.
     this.#digests.push(this.#env.door.digest(this.#digests.at(-1)!, block))
     this.#bytes += block.byteLength
