@@ -6,7 +6,7 @@ import { ResumingConnection } from './actor-connection.ts'
 import { either } from './connection.ts'
 import { badInput, encoded } from './error.ts'
 import { CLIENT_OPTIONS, checkOptions, merged } from './options.ts'
-import { overSocket } from './over-socket.ts'
+import { overSocket, overSocketAlone } from './over-socket.ts'
 import { overStream } from './over-stream.ts'
 import { ClientSession } from './session.ts'
 import type { Client, ClientCallOptions, ClientOptions } from './types.ts'
@@ -31,7 +31,7 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
         ? either(overSocket, overStream)
         : transport === 'http'
           ? overStream
-          : overSocket,
+          : overSocketAlone(),
     token: async () => (typeof token === 'function' ? await token() : token) ?? undefined,
   })
   const watches = new ClientWatches(session)

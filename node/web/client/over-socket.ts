@@ -1,10 +1,12 @@
 // A connection that is one WebSocket.
 
-import { encodeMessage, SUBPROTOCOL } from '../http/protocol.ts'
+import { encodeMessage, PROTOCOLS } from '../http/protocol.ts'
 import type { Connect } from './connection.ts'
+import type { ClientError } from './error.ts'
+import { refusalOfOffer } from './over-stream.ts'
 
 export const overSocket: Connect = ({ url, onMessage, onLost }) => {
-  const socket = new WebSocket(url.replace(/^http/, 'ws'), SUBPROTOCOL)
+  const socket = new WebSocket(url.replace(/^http/, 'ws'), [...PROTOCOLS])
   socket.onerror = socket.onclose = () => onLost(new Error(`no WebSocket to ${url}`))
   socket.onmessage = ({ data }) => onMessage(data)
   return {
@@ -17,5 +19,28 @@ export const overSocket: Connect = ({ url, onMessage, onLost }) => {
       socket.onopen = socket.onmessage = socket.onerror = socket.onclose = null
       socket.close()
     },
+  }
+}
+
+/**
+ * For a client without the event stream, whose answer would say why a WebSocket was refused: browsers hide that. So after a socket
+ * that has brought nothing, this asks the gateway about the protocols, and gives a refusal as the cause of the next such socket.
+ */
+export function overSocketAlone(): Connect {
+  const refusals = new Map<string, ClientError | undefined>()
+  return ({ url, onMessage, onLost }) => {
+    let hasHeard = false
+    return overSocket({
+      url,
+      onMessage(text) {
+        hasHeard = true
+        refusals.delete(url)
+        onMessage(text)
+      },
+      onLost(cause) {
+        if (!hasHeard) void refusalOfOffer(url).then((refusal) => refusals.set(url, refusal))
+        onLost(refusals.get(url) ?? cause)
+      },
+    })
   }
 }

@@ -1,7 +1,16 @@
 // A connection without a WebSocket: one event stream down, and one POST at a time up, with all that has waited for it.
 
 import { createParser } from 'eventsource-parser'
-import { BEAT_MS, encodeMessage, piecesOf, SEPARATOR, STREAM_HEADER, STREAM_PATH } from '../http/protocol.ts'
+import {
+  BEAT_MS,
+  encodeMessage,
+  PROTOCOLS,
+  PROTOCOLS_PARAMETER,
+  piecesOf,
+  SEPARATOR,
+  STREAM_HEADER,
+  STREAM_PATH,
+} from '../http/protocol.ts'
 import type { Connect } from './connection.ts'
 import { ClientError } from './error.ts'
 
@@ -34,8 +43,13 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
   const lose = (cause: unknown): void => {
     if (!signal.aborted) onLost(cause)
   }
-  const post = (body: string, headers: Record<string, string>, signal: AbortSignal): Promise<Response> =>
-    fetch(url + STREAM_PATH, {
+  const post = (
+    to: string,
+    body: string,
+    headers: Record<string, string>,
+    signal: AbortSignal,
+  ): Promise<Response> =>
+    fetch(to, {
       method: 'POST',
       headers: { ...headers, ...(token && { authorization: `Bearer ${token}` }) },
       credentials: 'include', // as a WebSocket does
@@ -44,7 +58,7 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
     })
 
   async function listen(hello: string): Promise<never> {
-    const response = await post(hello, { accept: 'text/event-stream' }, signal)
+    const response = await post(offerTo(url), hello, { accept: 'text/event-stream' }, signal)
     if (!hasType(response, 'text/event-stream')) throw await errorOf(response)
     const parser = createParser({
       onEvent({ event, data }) {
@@ -101,7 +115,7 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
       isPongDue = false
       const late = AbortSignal.timeout(Math.ceil(POST_MS + CHARACTER_MS * batch.length))
       try {
-        const response = await post(batch, headers, AbortSignal.any([signal, late]))
+        const response = await post(url + STREAM_PATH, batch, headers, AbortSignal.any([signal, late]))
         if (response.status === 204) return
         throw await errorOf(response)
       } catch (error) {
@@ -122,6 +136,16 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
     },
     close: () => closing.abort(),
   }
+}
+
+const offerTo = (url: string): string => `${url}${STREAM_PATH}?${PROTOCOLS_PARAMETER}=${PROTOCOLS.join()}`
+
+/** The gateway's UNKNOWN_PROTOCOL, if it gives that answer to this client's offer. Never rejects. */
+export async function refusalOfOffer(url: string): Promise<ClientError | undefined> {
+  const error = await fetch(offerTo(url), { credentials: 'include', signal: AbortSignal.timeout(POST_MS) })
+    .then(errorOf)
+    .catch(() => undefined)
+  return error?.code === 'UNKNOWN_PROTOCOL' ? error : undefined
 }
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))

@@ -10,10 +10,10 @@ import { inTurns } from '../../net/http/http-turns.ts'
 import { BYTES_OF } from './budget.ts'
 import { ServedClient } from './connection.ts'
 import type { GatewayGuard } from './guard.ts'
+import { chooseProtocol } from './negotiation.ts'
 import { MAX_TIMER_MS } from './options.ts'
 import { checkOrigin } from './origin.ts'
 import { RequestRefused, wrongMethod } from './problems.ts'
-import { SUBPROTOCOL } from './protocol.ts'
 import { admitRawClient, serveRawClient } from './raw-client.ts'
 import { answer, type HttpReply, problemReply, type ReadBody } from './requests.ts'
 import type { Seat } from './seats.ts'
@@ -31,8 +31,8 @@ const wantUpgrades = (): void => {}
 /** Loaded for the first WebSocket. */
 let ws: typeof import('ws') | undefined
 
-/** A raw client gets the first subprotocol that it offers, because a browser gives up without one. */
-async function socketServerOf(guard: GatewayGuard, isRaw: boolean): Promise<WebSocketServer> {
+/** A raw client has no `protocol`, and gets the first subprotocol that it offers, because a browser gives up without one. */
+async function socketServerOf(guard: GatewayGuard, protocol: string | undefined): Promise<WebSocketServer> {
   ws ??= await import('ws')
   const { maxMessageBytes } = guard.settings.limits
   return new ws.WebSocketServer({
@@ -45,7 +45,7 @@ async function socketServerOf(guard: GatewayGuard, isRaw: boolean): Promise<WebS
     // Tiny pieces take far more time and memory than their bytes.
     maxFragments: 16 + Math.ceil(maxMessageBytes / 1000),
     maxBufferedChunks: 16 + Math.ceil(maxMessageBytes / 64), // the smallest chunks of the Autobahn suite
-    ...(!isRaw && { handleProtocols: () => SUBPROTOCOL }),
+    ...(protocol && { handleProtocols: () => protocol }),
   })
 }
 
@@ -175,23 +175,21 @@ async function upgrade(
     if (!guard.owns(pathOf(incoming)) || request.headers.get('upgrade')?.toLowerCase() !== 'websocket')
       throw new RequestRefused('NOT_FOUND', 'No upgrade is possible here. Use plain HTTP/1.1.')
     const isRaw = pathOf(incoming).replace(/\/$/, '') !== settings.path
-    const offered = request.headers.get('sec-websocket-protocol')?.split(',')
-    if (!isRaw && !offered?.some((name) => name.trim() === SUBPROTOCOL))
-      throw new RequestRefused('BAD_REQUEST', `Offer the subprotocol ${SUBPROTOCOL}.`)
+    const protocol = isRaw ? undefined : chooseProtocol(request.headers.get('sec-websocket-protocol') ?? '')
     seats.checkOpen()
     const taken = seats.take(incoming.socket.remoteAddress)
     seat = taken
     const free = (): void => seats.free(taken)
     raw.once('close', free) // ws may refuse the handshake
     if (!isRaw) seats.awaitHello(taken)
-    const socketServer = await socketServerOf(guard, isRaw)
+    const socketServer = await socketServerOf(guard, protocol)
     const admitted = isRaw ? await admitRawClient(guard, taken, request, visit) : undefined
     seats.checkOpen()
     if (taken.evicted) throw taken.evicted
     socketServer.handleUpgrade(incoming, raw, head, (socket) => {
       raw.off('close', free)
       if (admitted) serveRawClient(guard, taken, admitted, visit, socket, raw)
-      else new ServedClient(guard, taken, () => requestOf(incoming), socket, raw)
+      else new ServedClient(guard, taken, () => requestOf(incoming), socket, raw, protocol!)
     })
   } catch (error) {
     const { status, headers, body } = visit.failed(error, problemReply)

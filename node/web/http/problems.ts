@@ -15,6 +15,7 @@ import type { Problem } from './protocol.ts'
 const STATUSES = {
   BAD_REQUEST: 400,
   INVALID_ARGUMENTS: 400,
+  UNKNOWN_PROTOCOL: 400,
   UNAUTHENTICATED: 401,
   FORBIDDEN: 403,
   FOREIGN_ORIGIN: 403,

@@ -14,6 +14,7 @@ import {
 import { encodeValue } from './encode.ts'
 import { eventStream } from './event-stream.ts'
 import { type GatewayGuard, type Keys, onlyReads } from './guard.ts'
+import { chooseProtocol } from './negotiation.ts'
 import type { GatewayLimits } from './options.ts'
 import { checkOrigin } from './origin.ts'
 import { RequestRefused, wrongMethod } from './problems.ts'
@@ -21,10 +22,12 @@ import {
   ENCODING_HEADER,
   encodeBody,
   isElsewhere,
+  PROTOCOLS_PARAMETER,
   type Problem,
   SESSION_HEADER,
   STREAM_HEADER,
   STREAM_PATH,
+  SUBPROTOCOL,
 } from './protocol.ts'
 import type { Seat, Seats } from './seats.ts'
 import { Streams } from './streams.ts'
@@ -96,7 +99,12 @@ async function serve(
   const { headers, method } = request
   const { limits, path } = guard.settings
   const url = new URL(request.url)
-  if (method === 'POST' && url.pathname === path + STREAM_PATH) return serveStream(guard, request, read, seat)
+  if (url.pathname === path + STREAM_PATH) {
+    const protocol = chooseProtocol(url.searchParams.get(PROTOCOLS_PARAMETER) ?? SUBPROTOCOL)
+    if (method === 'POST') return serveStream(guard, request, read, seat, protocol)
+    // A client whose WebSocket has failed asks so whether its offer was the reason.
+    if (method === 'GET') return { status: 204, headers: headersFor('text/plain'), body: null }
+  }
   if (method === 'GET' && url.pathname === `${path}/openapi.json`)
     return serveDescription(guard, request, seat)
   const asked = decodePath(guard.owns(url.pathname) ? url.pathname.slice(path.length) : '')
@@ -157,6 +165,7 @@ async function serveStream(
   request: Request,
   read: ReadBody,
   seat: Seat,
+  protocol: string,
 ): Promise<HttpReply> {
   const { url, headers } = request
   const { limits } = guard.settings
@@ -176,7 +185,14 @@ async function serveStream(
   const hello = await bodyOf(headers, read, { ...limits, maxMessageBytes: MAX_LINE }, guard.seats, seat)
   guard.seats.checkOpen()
   const socket = streams.open((): string | undefined => connection.userId, limits.maxMessageBytes)
-  const connection = new ServedClient(guard, seat, () => new Request(url, { headers }), socket, socket.raw)
+  const connection = new ServedClient(
+    guard,
+    seat,
+    () => new Request(url, { headers }),
+    socket,
+    socket.raw,
+    protocol,
+  )
   await socket.receive(0, hello)
   return eventsReply(socket.events)
 }

@@ -128,7 +128,8 @@ export const HASHES: Formats = {
     (count: number) => new ChunkSet().split('json', Buffer.from([...Array(count).keys()].join())).hashes,
   ),
   'reserved name': texts(reserved),
-  'name in the browser protocol': texts({ ...web, SUBPROTOCOL: undefined }),
+  'name in the browser protocol': texts(web),
+  'browser protocol': { write: (name: string) => web.PROTOCOLS.includes(name), kinds: web.PROTOCOLS },
   'built-in type': { write: (type: string) => type in GRANTS.builtIn, kinds: Object.keys(GRANTS.builtIn) },
   /** The protocols of libp2p's streams, and the topic of gossip, by the file that has them. */
   'name in libp2p': result((file: string) =>
