@@ -62,15 +62,21 @@ export class OtherFormat extends Error {
 
   constructor(what: 'directory' | 'archive' | 'backup', format: number) {
     super(`it was written by ${releaseOf(format)}, whose format this release cannot read`)
-    this.advice = format > FORMAT_OF_0_6 ? 'Use that release' : wayOver(what)
+    this.advice =
+      format > FORMAT_OF_0_6 ? 'Use that release' : format < FORMAT_OF_0_4 ? BY_BACKUP : wayOver(what)
   }
 }
 
 export function releaseOf(format: number): string {
+  if (format < FORMAT_OF_0_4) return format === 1 ? 'actor-mesh 0.1' : 'actor-mesh 0.2 or 0.3'
   if (format === FORMAT_OF_0_4) return 'actor-mesh 0.4'
   if (format === FORMAT_OF_0_5) return 'actor-mesh 0.5'
   return `${format > FORMAT_OF_0_6 ? 'a newer' : 'an older'} release of actor-mesh`
 }
+
+/** For a directory of 0.3 or earlier. Those releases had no archives, and their backups open (old-formats/backups/). */
+const BY_BACKUP =
+  'To bring the actors over, start the peers with that release, let the app make no more calls, and run "mesh backup <file>" of that release, again if it says that calls did not end. Stop the peers at once. Then run "mesh restore <file> --data-dir <new directory>" of this release'
 
 function wayOver(what: 'directory' | 'archive' | 'backup'): string {
   const first = what === 'directory' ? 'start the peer' : 'restore it and start a peer'

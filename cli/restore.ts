@@ -93,6 +93,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
     `${dataDir} is a new mesh with ${count(restored.actors, 'actor')}, as of ${iso(restored.at)}.\n`,
     earlierText(restored, options.at),
     lacksLine(restored.lacks),
+    ...(restored.warnings ?? []).map((warning) => wrap(`Warning: ${warning}.`)),
     `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}${key}` : ''}\n`,
     'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
     'It is paused: no alarm, job or workflow runs until "mesh resume".\n',

@@ -38,7 +38,13 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     registry: ['membership', 'logs', 'placement'],
     head: ['registry'],
   },
-  checkpoint: { store: [], 'old-formats': ['store'], records: ['old-formats'], archive: ['records'] },
+  checkpoint: {
+    store: [],
+    'old-formats': ['store'],
+    records: ['old-formats'],
+    'old-backups': ['records'],
+    archive: ['records'],
+  },
   node: {
     limits: [],
     ports: ['limits'],
@@ -322,9 +328,13 @@ function reachable(rooms: Readonly<Record<string, readonly string[]>>, room: str
   return found
 }
 
+/** The records call the readers of old formats, but the converter of old backups writes records. So it is a room of its own. */
+const foldersOf = (path: string): readonly string[] =>
+  path.replace('checkpoint/old-formats/backups/', 'checkpoint/old-backups/').split('/').slice(0, -1)
+
 /** The first folders in which the two paths differ. None if one path's folder contains the other's. */
 function parting(a: string, b: string): readonly [string, string] | readonly [undefined, undefined] {
-  const [from, to] = [a.split('/').slice(0, -1), b.split('/').slice(0, -1)]
+  const [from, to] = [foldersOf(a), foldersOf(b)]
   const at = from.findIndex((name, index) => name !== to[index])
   if (at < 0 || at >= to.length) return [undefined, undefined]
   return [from.slice(0, at + 1).join('/'), to.slice(0, at + 1).join('/')]

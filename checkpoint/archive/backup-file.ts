@@ -84,8 +84,8 @@ export class BackupFile implements ObjectStore {
   }
 
   /** For reading. Rejects with NoBackup, OtherFormat, or with the error of the file system. */
-  static async open(file: string): Promise<BackupFile> {
-    const backup = new BackupFile(file, await open(file, 'r'))
+  static async open(file: string, address = file): Promise<BackupFile> {
+    const backup = new BackupFile(address, await open(file, 'r'))
     try {
       await backup.#readTable()
       return backup

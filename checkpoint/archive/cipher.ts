@@ -58,6 +58,11 @@ export class Cipher {
     return Buffer.concat([gcm.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES)), gcm.final()])
   }
 
+  /** The tag of a frame in a backup of 0.2 or 0.3, which also covers the tag `before` it. */
+  backupTag(before: Uint8Array, frame: Uint8Array): Uint8Array {
+    return this.#derive('backup', Buffer.concat([before, frame]))
+  }
+
   /** As a KeyObject: Node.js also accepts bytes, but is four times slower with them. */
   #keyOf(nonce: Uint8Array): KeyObject {
     return createSecretKey(this.#derive('text', nonce.subarray(0, HALF_BYTES)))

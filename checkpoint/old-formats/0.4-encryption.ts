@@ -39,7 +39,7 @@ interface RecordPlace {
 let known: { readonly file: string; readonly keys: readonly Key[] } | undefined
 
 /** Throws if the file cannot be used. */
-function oldKeys(): readonly Key[] {
+export function oldKeys(): readonly Key[] {
   const file = process.env[OLD_KEY_FILE]
   if (!file) return []
   try {
@@ -81,7 +81,11 @@ export function whyKeysAreMissing(ids: readonly string[]): string | undefined {
 /** A sentence without its full stop, for each message about a missing key. */
 export const GIVE_OLD_KEYS = `Set ${OLD_KEY_FILE} on each peer to a file with the keys of 0.4, one on each line. This release writes new records unencrypted, so put the data directories on encrypted volumes, and give the key as that of the archive, too (archive.key, --archive-key-file)`
 
-function opened(keys: readonly Key[], place: readonly unknown[], text: Uint8Array): Uint8Array | undefined {
+export function opened(
+  keys: readonly Key[],
+  place: readonly unknown[],
+  text: Uint8Array,
+): Uint8Array | undefined {
   for (const key of keys)
     try {
       return key.decrypt(JSON.stringify(place), text.subarray(1))

@@ -25,6 +25,9 @@ export interface Seed {
   readonly old?: OldRoot | undefined
 }
 
+/** Begins a seed's `key` that is the idempotency key itself, which the work has had under 0.3 or earlier. No hash has it. */
+export const KEPT_KEY = '='
+
 /** In characters. A seed is stored, so the reader of calls must not accept a longer ID than the reader of records does. */
 export const MAX_SEED_ID = 64
 

@@ -26,7 +26,10 @@ export async function oldFormatOf(store: string): Promise<number | undefined> {
 
 /** Both files are asked, because a crash while the mark rises leaves the new one in only one of them. */
 async function marksIn(store: string): Promise<readonly FormatMark[]> {
-  const files = hardStateFilesIn(store).map((path) => readFile(path).catch(() => Buffer.alloc(0)))
+  const before03 = ['facts', 'facts.copy'].map((name) => join(store, name))
+  const files = [...hardStateFilesIn(store), ...before03].map((path) =>
+    readFile(path).catch(() => Buffer.alloc(0)),
+  )
   return (await Promise.all(files)).flatMap((file) => markIn(file) ?? [])
 }
 

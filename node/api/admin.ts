@@ -456,6 +456,8 @@ export interface RestoreOutcome {
   readonly gap?: ArchiveGap
   /** Set if the restore point is incomplete, because some journals were out of reach at its time. */
   readonly lacks?: readonly Lack[]
+  /** Set if a backup of 0.3 or earlier has used features that are gone. Each warning says what to do. */
+  readonly warnings?: readonly string[]
 }
 
 /** Options of `verifyArchive`. */

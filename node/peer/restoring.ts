@@ -66,9 +66,10 @@ export async function restoreMesh(
   }
   try {
     await tidyAfterRestore(path, store)
-    const restored = await readSource(source, 'restored', (objects, key) =>
-      asRestore(path, () => beginMesh(path, store, objects, { ...options, key, at })),
-    )
+    const restored = await readSource(source, 'restored', async (objects, key, warnings) => ({
+      ...(await asRestore(path, () => beginMesh(path, store, objects, { ...options, key, at }))),
+      ...(warnings.length > 0 && { warnings }),
+    }))
     await store.close()
     await makePrivate(path)
     return restored

@@ -66,7 +66,7 @@ test.each(['at rest', 'held by a peer', 'with one copy of its hard state'])(
 )
 
 test.each([
-  [2, /an older release.*"mesh export"/],
+  [2, /0\.2 or 0\.3.*"mesh backup.*"mesh restore/],
   [FORMAT_WITH_VERSION + 1, /a newer release.*Use that release/],
 ])('a data directory of format %i', async (format, text) => {
   const dataDir = unpacked('data')

@@ -8,7 +8,7 @@ import { types } from 'node:util'
 import { checkUser } from '../../../checkpoint/records/codec.ts'
 import { encodeValue } from '../../../checkpoint/records/large-value.ts'
 import type { Bytes } from '../../../checkpoint/records/rope.ts'
-import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { KEPT_KEY, type Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
@@ -135,6 +135,7 @@ export function idOf(context: ActorContext, meshId: string, wanted: IdName): str
   const { id, key, throws = 0 } = seedIn(scope, wanted)
   scope.drawn ??= 0
   const attempt = wanted === 'callId' ? throws : 0
+  if (key?.startsWith(KEPT_KEY) && wanted !== 'randomUUID' && attempt === 0) return key.slice(1) // [old-work-keeps-its-key]
   const name = wanted === 'randomUUID' ? `random ${id} ${scope.drawn++}` : `${key ?? id} ${attempt}`
   return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
 }

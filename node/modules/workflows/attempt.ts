@@ -99,7 +99,7 @@ export class StepAttempt {
     await log.whenDurable(log.sequence) // [attempt-after-commit]: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
-    const stepKey = keyOfStep(services.taskQueue.firstMeshId(), key, name)
+    const stepKey = keyOfStep(head.hasKeysOf03 ? undefined : services.taskQueue.firstMeshId(), key, name)
     const args = encode([stepKey, attempt, this.id])
     const sender = actorCaller(entry.key, entry.incarnation)
     const seed = (): Seed =>
@@ -257,8 +257,8 @@ export class StepAttempt {
 }
 
 /** A cron job has the same seeds in every mesh. Without the mesh's ID, two meshes would send one key to an outside service. */
-export const keyOfStep = (meshId: string, key: string, name: string): string =>
-  hash('sha256', `${meshId} ${key} ${name}`).slice(0, 32)
+export const keyOfStep = (meshId: string | undefined, key: string, name: string): string =>
+  hash('sha256', meshId === undefined ? `${key} ${name}` : `${meshId} ${key} ${name}`).slice(0, 32)
 
 /** The seed of a step or turn, made from its name and the workflow's `key`, so a restore keeps it [seed-outlasts-restore]. */
 export const seedOfName = (

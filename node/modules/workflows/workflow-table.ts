@@ -44,6 +44,8 @@ export interface WorkflowStart {
   readonly trace?: Readonly<Record<string, string>> | undefined
   /** A restore has brought the workflow back, and its next steps may have run already. It fails instead of running them. */
   readonly isRestored?: boolean | undefined
+  /** It was started under 0.3 or earlier, where the keys of steps did not depend on the mesh [old-work-keeps-its-key]. */
+  readonly hasKeysOf03?: boolean | undefined
 }
 
 export interface WorkflowHead extends WorkflowStart {
@@ -110,6 +112,7 @@ const start = {
   startedAt: number,
   trace: optional(record(name, name)),
   isRestored: optional(flag),
+  hasKeysOf03: optional(flag),
 }
 const workflowHead = object<WorkflowHead>({
   ...start,

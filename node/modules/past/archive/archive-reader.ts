@@ -21,6 +21,7 @@ import { type Timeline, Timelines } from '../../../../checkpoint/archive/timelin
 import { OtherFormat } from '../../../../checkpoint/format.ts'
 import { GIVE_OLD_KEYS, whyKeysAreMissing } from '../../../../checkpoint/old-formats/0.4-encryption.ts'
 import { neededOldKeys } from '../../../../checkpoint/old-formats/0.4-registry.ts'
+import { UnreadableOldBackup } from '../../../../checkpoint/old-formats/backups/0.3-backup-file.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
 import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
@@ -34,6 +35,7 @@ import { checkInstalled, S3_CLIENT } from '../../../api/optional-packages.ts'
 import { checkNotInSeconds } from '../../../api/times.ts'
 import { keyIn } from './archive-key.ts'
 import { lengthOf, type Moment, MomentGone, momentAt, type PastLogSource } from './moment.ts'
+import { type OpenedSource, openOldBackup } from './old-backup.ts'
 
 /** The range of a Date. */
 const MOST_TIME = 8.64e15
@@ -61,7 +63,8 @@ export function userErrorOf(address: string, done: string, cause: unknown): unkn
 }
 
 function adviceFor(error: unknown): string | undefined {
-  if (error instanceof Unrestorable || error instanceof OtherFormat) return error.advice
+  if (error instanceof Unrestorable || error instanceof OtherFormat || error instanceof UnreadableOldBackup)
+    return error.advice
   if (error instanceof NoBackup) return 'Use another backup'
   if (!(error instanceof BadObject || error instanceof MomentGone)) return undefined
   if (error instanceof BadObject && error.mismatch === 'needs') return 'Give that key (key, --key-file)'
@@ -71,15 +74,16 @@ function adviceFor(error: unknown): string | undefined {
 }
 
 /** Opens a backup file, a directory or a bucket. Rejects with an error for {@link userErrorOf}, or with BAD_INPUT. */
-async function openSource(source: string | ArchiveAddress): Promise<ObjectStore> {
+async function openSource(source: string | ArchiveAddress, key: Cipher | undefined): Promise<OpenedSource> {
   const address = typeof source === 'string' ? { url: source } : { ...source }
   const place = checkedAddress(address)
-  if (!(await stat(place).catch(() => undefined))?.isFile()) return openObjects(address)
-  return BackupFile.open(place).catch((error: unknown) =>
-    Promise.reject(
-      error instanceof NoBackup || error instanceof OtherFormat ? error : new NoBackup(reasonOf(error)),
-    ),
-  )
+  if (!(await stat(place).catch(() => undefined))?.isFile())
+    return { objects: await openObjects(address), warnings: [] }
+  try {
+    return (await openOldBackup(place, key)) ?? { objects: await BackupFile.open(place), warnings: [] }
+  } catch (error) {
+    throw adviceFor(error) === undefined ? new NoBackup(reasonOf(error)) : error
+  }
 }
 
 /** The address in its normal form. Throws BAD_INPUT, also for a bucket if the AWS SDK is not installed. */
@@ -97,15 +101,15 @@ export function checkedAddress(address: ArchiveAddress): string {
 export async function readSource<Result>(
   source: string | ArchiveAddress,
   done: string,
-  read: (objects: ObjectStore, key: Cipher | undefined) => Promise<Result>,
+  read: (objects: ObjectStore, key: Cipher | undefined, warnings: readonly string[]) => Promise<Result>,
 ): Promise<Result> {
   const given = typeof source === 'string' ? { url: source } : { ...source }
   const address = checkedAddress(given)
   checkNames(given, SOURCE_OPTIONS, 'source')
   const key = keyIn(given, 'source')
   try {
-    const objects = await openSource(source)
-    return await read(objects, key).finally(() => objects.close())
+    const { objects, warnings } = await openSource(source, key)
+    return await read(objects, key, warnings).finally(() => objects.close())
   } catch (error) {
     throw userErrorOf(address, done, error)
   }

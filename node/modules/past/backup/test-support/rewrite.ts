@@ -3,8 +3,8 @@
 import type { RegistryTable } from '../../../../../mesh/registry/state.ts'
 import type { ArchiveAddress } from '../../../../api/archive.ts'
 import { readSource } from '../../archive/archive-reader.ts'
+import { writeMoment } from '../../archive/moment-file.ts'
 import { momentIn } from '../backed-up-actors.ts'
-import { writeMoment } from '../backup.ts'
 
 /** Copies a plain backup with a changed registry. */
 export const rewriteBackup = (from: string, to: string, change: (table: RegistryTable) => void) =>
