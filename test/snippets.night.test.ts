@@ -1,11 +1,7 @@
 // Runs the code in the documents, and checks the claims in its comments. snippets.ts explains how blocks are marked.
 
-import { execFile } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
+import { failureOfNode, failureOfProgram, SnippetFolder } from './snippet-folder.ts'
 import { snippetsOf } from './snippets.ts'
 
 /** In these documents, every block of TypeScript must belong to a program. */
@@ -51,35 +47,8 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
   { path: 'docs/operating/upgrades.md', complete: true },
 ]
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url))
-// Neither linted nor published, and not below node_modules, where Node does not run TypeScript.
-mkdirSync(join(ROOT, 'dist'), { recursive: true })
-const FOLDER = mkdtempSync(join(ROOT, 'dist/snippets-'))
-afterAll(() => rmSync(FOLDER, { recursive: true, force: true }))
-
-const documents = DOCUMENTS.map(({ path, complete }) => {
-  const folder = (program: string): string =>
-    `dist/${basename(FOLDER)}/${path.replace(/\.md$/, '')}/${program}`
-  const snippets = snippetsOf(readFileSync(join(ROOT, path), 'utf8'), path, folder)
-  const programs = snippets.programs.map(({ name, files }) => {
-    mkdirSync(join(ROOT, folder(name)), { recursive: true })
-    for (const [file, text] of files) writeFileSync(join(ROOT, folder(name), file), text)
-    return { path, name, main: join(ROOT, folder(name), 'main.ts') }
-  })
-  return { path, complete, programs, loose: snippets.loose }
-})
-
-/** Some programs import examples, which would get the classes of another copy from dist/. */
-const EXAMPLES_USE_SOURCES = `process.getBuiltinModule('module').registerHooks({
-  resolve: (name, context, next) => next(name === 'actor-mesh' ? '${new URL('../node/index.ts', import.meta.url)}' : name, context),
-})`
-
-const run = (argv: readonly string[], cwd: string): Promise<string> =>
-  new Promise((resolve) => {
-    execFile(process.execPath, argv, { cwd, timeout: 50_000 }, (error, out, err) =>
-      resolve(error === null ? '' : `${out}${err}` || error.message),
-    )
-  })
+const folder = new SnippetFolder()
+const documents = DOCUMENTS.map((document) => ({ ...document, ...folder.add(document.path) }))
 
 test.each(documents.filter(({ complete }) => complete))(
   '$path has no code that does not run',
@@ -89,22 +58,11 @@ test.each(documents.filter(({ complete }) => complete))(
 )
 
 test('the code in the documents has the right types', async () => {
-  const options = { noUnusedLocals: false, noUnusedParameters: false, types: ['node'] }
-  const config = {
-    extends: '../../tsconfig.json',
-    compilerOptions: options,
-    include: ['**/*.ts', '../../checkpoint/**/*.d.ts', '../../node/**/*.d.ts'],
-  }
-  writeFileSync(join(FOLDER, 'tsconfig.json'), JSON.stringify(config))
-  expect(await run([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', FOLDER], ROOT)).toBe('')
+  expect(await folder.typeErrors()).toBe('')
 })
 
-test.each(documents.flatMap(({ programs }) => programs))('$path: $name', async ({ main }) => {
-  const cwd = mkdtempSync(join(tmpdir(), 'snippet-'))
-  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }))
-  // The program ends after its last line, whatever it has left open.
-  const program = `${EXAMPLES_USE_SOURCES}; await import(process.argv[1]); process.exit(0)`
-  expect(await run(['--input-type=module', '-e', program, main], cwd)).toBe('')
+test.each(documents.flatMap(({ programs }) => programs))('$path: $name', async (program) => {
+  expect(await failureOfProgram(program)).toBe('')
 })
 
 test('a document at the root finds its imports and claims too', () => {
@@ -146,5 +104,5 @@ test.each([
 ])('a wrong claim fails: %s', async (code, message) => {
   const module = new URL('./claims.ts', import.meta.url).href
   const program = `const claims = await import('${module}'); ${code}`
-  expect(await run(['--input-type=module', '-e', program], ROOT)).toContain(message)
+  expect(await failureOfNode(['--input-type=module', '-e', program])).toContain(message)
 })
