@@ -5,8 +5,8 @@
 // - [changed-libp2p-fails-start] Most members belong to a connection, so each start of libp2p makes one first (rehearsal.ts).
 //   A peer that is alone puts that start off only if it has the pinned versions.
 
-import { readFileSync } from 'node:fs'
-import { findPackageJSON } from 'node:module'
+import { readFileSync, realpathSync } from 'node:fs'
+import module from 'node:module'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { TransportError } from './errors.ts'
 
@@ -67,9 +67,9 @@ export function hasPinnedLibp2p(root = PACKAGE_ROOT): boolean {
   try {
     const { dependencies } = manifestAt(own)
     return PACKAGES.every((name) => {
-      const path = findPackageJSON(name, own)!
+      const path = realpathSync(module.findPackageJSON(name, own)!) // pnpm puts its dependencies beside the real folder.
       const manifest = manifestAt(path)
-      const utils = UTILS in manifest.dependencies && manifestAt(findPackageJSON(UTILS, path)!)
+      const utils = UTILS in manifest.dependencies && manifestAt(module.findPackageJSON(UTILS, path)!)
       return manifest.version === dependencies[name] && (!utils || utils.version === dependencies[UTILS])
     })
   } catch {
