@@ -81,6 +81,17 @@ test('a sign-out ends a session with many tokens, and leaves them without it', a
   expect(await adapter.findMany({ model: 'token', where })).toHaveLength(MANY)
 })
 
+test('a deletion that 0.4 has left to a send is finished', async () => {
+  const { mesh, add, ada } = await start()
+  await add(2, 'token', () => ({ userId: ada.id }))
+  const records: [string, string][] = []
+  for await (const { name, state } of mesh.node.changes(AuthRecord, { follow: false }))
+    if (state?.model === 'token') records.push([name, state.incarnation])
+  await mesh.node.actor(AuthRecord, 'sweep-1').send.sweep('AuthRecord', records, [])
+  await mesh.settle()
+  expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
+})
+
 test('all other sessions are revoked, also beyond the first hundred', async () => {
   const { mesh, auth, add, ada } = await start()
   await add(110, 'session', (n) => ({ userId: ada.id, token: `${n}`, expiresAt: inDays(1) }))

@@ -31,6 +31,15 @@ const unanswered =
     void peer.call('Root', name, method, [], options).catch(() => {})
 const KEYED = { idempotencyKey: 'key' }
 
+/** Resolves with the ID of the dead letter, once the old release has it. */
+const oldLetterOf = (peer: PeerProcess, name: string): Promise<number> =>
+  eventually(async () => {
+    const letter = (await peer.ask<DeadLetter[]>('node.deadLetters')).find((each) => each.name === name)
+    expect(letter).toBeDefined()
+    return letter!.id
+  })
+
+/** Each of these stands still at each point. */
 const KINDS: Readonly<Record<string, Begin>> = {
   send: send('run'),
   'send after a throw': send('throwOnce'),
@@ -41,12 +50,7 @@ const KINDS: Readonly<Record<string, Begin>> = {
   step: (peer, name) => peer.call('Root', name, 'startWorkflow'),
   async 'retry of a dead letter'(peer, name) {
     await send('fail')(peer, name)
-    const id = await eventually(async () => {
-      const letter = (await peer.node<DeadLetter[]>('deadLetters')).find((each) => each.name === name)
-      expect(letter).toBeDefined()
-      return letter!.id
-    })
-    await peer.node('retryDeadLetters', [id])
+    await peer.ask('node.retryDeadLetters', [await oldLetterOf(peer, name)])
   },
 }
 /** 0.4 stored no call with its checkpoint. */
@@ -58,27 +62,43 @@ const COMPUTATIONS: Readonly<Record<string, Begin>> = {
 }
 const ALL_WRITES = ['first', 'in the middle', 'in the middle', 'last, and the first was number 1']
 
+interface Piece {
+  readonly name: string
+  readonly point: Point
+  readonly begin: Begin
+}
+
+const SPECIAL_PIECES: readonly Piece[] = [
+  { name: 'reordered', point: 'between', begin: send('reordered') },
+  { name: 'changed', point: 'between', begin: send('changed') },
+  { name: 'through the node', point: 'between', begin: send('throughNode') },
+  { name: 'shared target', point: 'between', begin: send('run') },
+  { name: 'transaction', point: 'deep', begin: send('transact') },
+  { name: 'cancelled alarm', point: 'between', begin: alarm('run') },
+  {
+    name: 'queue',
+    point: 'between',
+    async begin(peer, name) {
+      for (const entry of QUEUED) await send('queued', entry)(peer, name)
+    },
+  },
+]
+const FURTHER_CHECKPOINT: Piece = { name: 'further checkpoint', point: 'deep', begin: send('computeTwice') }
+
+const stopsOf = (pieces: readonly Omit<Piece, 'begin'>[]): Record<string, Point> =>
+  Object.fromEntries(pieces.map(({ name, point }) => [name, point]))
+
+const standsStill = (peer: PeerProcess, stops: object): Promise<void> =>
+  eventually(() => expect(Object.keys(stops).filter((name) => !peer.stopped.has(name))).toEqual([]))
+
 describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => {
+  const is05 = release === '0.5'
   const folder = mkdtempSync(join(tmpdir(), 'half-done-'))
   const backup = join(folder, 'backup')
   const peers: PeerProcess[] = []
-  const kinds = Object.entries({ ...KINDS, ...(release === '0.5' && COMPUTATIONS) })
-  const pieces = kinds.flatMap(([kind, begin]) =>
-    POINTS.map((point) => ({ name: `${kind}, ${point}`, point, begin })),
+  const pieces = Object.entries({ ...KINDS, ...(is05 && COMPUTATIONS) }).flatMap(([kind, begin]) =>
+    POINTS.map((point): Piece => ({ name: `${kind}, ${point}`, point, begin })),
   )
-  const oddPieces = [
-    ...['reordered', 'changed', 'throughNode'].map((name) => ({
-      name,
-      point: 'between' as const,
-      begin: send(name),
-    })),
-    { name: 'shared target', point: 'between' as const, begin: send('run') },
-    ...(release === '0.5'
-      ? [{ name: 'further checkpoint', point: 'deep' as const, begin: send('computeTwice') }]
-      : []),
-  ]
-  const stopsOf = (list: readonly { name: string; point: Point }[]) =>
-    Object.fromEntries(list.map(({ name, point }) => [name, point]))
 
   async function start(
     code: Code,
@@ -90,7 +110,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     const peer = new PeerProcess({
       code,
       folder: codeFolder,
-      dataDir,
+      options: { dataDir },
       payments: `${dataDir}.payments`,
       stops,
     })
@@ -99,18 +119,28 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     return peer
   }
 
-  const standsStill = (peer: PeerProcess, stops: object): Promise<void> =>
-    eventually(() => expect([...peer.stopped].sort()).toEqual(Object.keys(stops).sort()))
+  /** 0.4 brought no workflow back with its actor. */
+  async function restoreWorkflow(peer: PeerProcess): Promise<void> {
+    const source = join(folder, 'earlier backup')
+    await peer.call('Root', 'restored', 'startWorkflow')
+    await peer.ask('node.backup', source)
+    await peer.ask('node.deleteActor', 'Root', 'restored')
+    await peer.ask('node.restoreActors', 'Root', { name: 'restored', source })
+  }
 
   beforeAll(async () => {
-    const stops = { ...stopsOf([...pieces, ...oddPieces]), queue: 'between', transaction: 'deep' } as const
-    const peer = await start(release, 'killed', stops)
-    await Promise.all([...pieces, ...oddPieces].map(({ name, begin }) => begin(peer, name)))
-    for (const entry of QUEUED) await send('queued', entry)(peer, 'queue')
+    const all = [...pieces, ...SPECIAL_PIECES, ...(is05 ? [FURTHER_CHECKPOINT] : [])]
+    const others = { 'interrupted send': 'deep', 'interrupted call': 'deep', restored: 'before' } as const
+    const peer = await start(release, 'killed', { ...stopsOf(all), ...others })
+    if (is05) await restoreWorkflow(peer)
+    await peer.ask('keyedTransaction')
     await peer.call('Root', 'answered', 'run', [], KEYED)
-    await send('transact')(peer, 'transaction')
-    await standsStill(peer, stops)
-    await peer.node('backup', backup)
+    await send('impatient')(peer, 'interrupted send')
+    await expect(peer.call('Root', 'interrupted call', 'impatient', [], KEYED)).rejects.toThrow()
+    await oldLetterOf(peer, 'interrupted send')
+    await Promise.all(all.map(({ name, begin }) => begin(peer, name)))
+    await standsStill(peer, stopsOf(all))
+    await peer.ask('node.backup', backup)
     await peer.kill()
     copyFileSync(join(folder, 'killed.payments'), join(folder, 'restored.payments'))
   }, 600_000) // The first run installs the release.
@@ -127,42 +157,52 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
       writes: await peer.call('Log', name, 'all'),
       ends: await peer.call('Root', name, 'all'),
     })
-    const ends = (name: string, writes: readonly string[], ends = ['ended']) =>
+    const has = (name: string, writes: readonly string[], ends = ['ended']) =>
       eventually(async () => expect(await stateOf(name)).toEqual({ name, writes, ends }))
-    const letters = () => peer.node<DeadLetter[]>('admin.deadLetters.list')
 
     // This call has stored nothing, so it is up to its caller.
-    await ends('keyed call, before', [], [])
+    await has('keyed call, before', [], [])
     await peer.call('Root', 'keyed call, before', 'run', [], KEYED)
-    for (const name of [...pieces.map((each) => each.name), 'transaction']) await ends(name, ALL_WRITES)
-    await ends('queue', QUEUED, [])
-    await ends('reordered', ['a', 'b'])
-    await ends('throughNode', ['through the node'])
-    if (release === '0.5')
-      await ends(
-        'further checkpoint',
-        [...ALL_WRITES, ...ALL_WRITES.with(3, 'last, and the first was number 5')],
-        ['ended', 'ended'],
-      )
 
-    // [old-write-is-not-replaced]
-    const cause = expect.stringContaining(`actor-mesh ${release} has left this work half done`)
-    await eventually(async () =>
-      expect(await letters()).toMatchObject([{ name: 'changed', code: 'AMBIGUOUS_RERUN', cause }]),
+    for (const name of [...pieces.map((each) => each.name), 'transaction']) await has(name, ALL_WRITES)
+    await has('queue', QUEUED, [])
+    await has('reordered', ['a', 'b'])
+    await has('through the node', ['through the node'])
+    const twice = [...ALL_WRITES, ...ALL_WRITES.with(3, 'last, and the first was number 5')]
+    if (is05) await has('further checkpoint', twice, ['ended', 'ended'])
+
+    const letters = await eventually(async () => {
+      const list = await peer.ask<DeadLetter[]>('node.admin.deadLetters.list')
+      expect(Object.fromEntries(list.map(({ name, cause }) => [name, cause]))).toEqual({
+        changed: expect.stringContaining(`actor-mesh ${release} has left this work half done`), // [old-write-is-not-replaced]
+        'cancelled alarm': expect.stringContaining('was then cancelled'),
+        'interrupted send': expect.any(String),
+        ...(is05 && { restored: expect.stringContaining('a restore has brought this workflow back') }),
+      })
+      return list.filter(({ name }) => name !== 'changed')
+    })
+    await has('changed', [`written by ${release}`], [])
+    await peer.ask(
+      'node.admin.deadLetters.retry',
+      letters.map(({ id }) => id),
     )
-    await ends('changed', [`written by ${release}`], [])
+    for (const { name } of letters) await has(name, ALL_WRITES)
 
+    expect(await peer.call('Root', 'interrupted call', 'impatient', [], KEYED)).toBe('interrupted call')
+    await has('interrupted call', ALL_WRITES)
     for (const name of ['answered', ...POINTS.map((point) => `keyed call, ${point}`)]) {
       expect(await peer.call('Root', name, 'run', [], KEYED)).toBe(name)
-      await ends(name, ALL_WRITES)
+      await has(name, ALL_WRITES)
     }
+    expect(await peer.ask('keyedTransaction')).toBe(1)
+    await has('keyed transaction', ['once'], [])
 
     const payments = readFileSync(join(folder, `${directory}.payments`), 'utf8')
       .trim()
       .split('\n')
     const keysByPurpose = Map.groupBy(new Set(payments), (line) => (JSON.parse(line) as string[])[0])
     const paidTwice = [...keysByPurpose].flatMap(([purpose, keys]) => (keys.length > 1 ? purpose : []))
-    expect(paidTwice).toEqual(release === '0.5' ? ['further checkpoint, nested'] : []) // It makes two calls that pay.
+    expect(paidTwice).toEqual(is05 ? ['further checkpoint, nested'] : []) // It makes two calls that pay.
     expect(keysByPurpose.size).toBeGreaterThan(2 * pieces.length)
   }
 
@@ -190,7 +230,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
   test('ends once after a restore of the backup from that moment', async () => {
     await restoreMesh(backup, join(folder, 'restored'))
     const peer = await start('present', 'restored')
-    await peer.node('admin.resume')
+    await peer.ask('node.admin.resume')
     await endsOnce(peer, 'restored')
     await peer.kill()
   })

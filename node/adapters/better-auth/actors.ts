@@ -198,6 +198,19 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
     return isExpected ? expected.incarnation : undefined
   }
 
+  /** @internal Finishes a deletion that the adapter of 0.4 has left to sends of this method. Today an `AuthSweep` does that. */
+  async sweep(
+    type: string,
+    records: readonly (readonly [name: string, incarnation: string])[],
+    where: Where,
+  ): Promise<void> {
+    const kind = type === AuthUser.actorName ? AuthUser : AuthRecord
+    await Promise.all(
+      records.map(([name, incarnation]) => this.context.actor(kind, name).discard({ incarnation, where })),
+    )
+    this.context.deleteSelf()
+  }
+
   /** @internal Follows `onDelete` for the parents with these incarnations. Gives its own if that deletes it. */
   release(parents: readonly string[]): string | undefined {
     this.#refuseIfReserved()

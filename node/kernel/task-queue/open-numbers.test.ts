@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
-import { parseActorKey } from '../../../mesh/ids.ts'
-import { numbersFrom, OpenNumbers } from './open-numbers.ts'
+import { type LogKey, parseActorKey } from '../../../mesh/ids.ts'
+import { noteOldWork } from '../../../mesh/registry/old-work.ts'
+import { emptyRegistry } from '../../../mesh/registry/state.ts'
+import { generationOfTasks, numbersFrom, OpenNumbers, oldReleaseOf } from './open-numbers.ts'
 
 const none = new Uint8Array()
 const a = parseActorKey('T/a')
@@ -46,5 +48,32 @@ describe('numbers of an actor’s own calls', () => {
     expect([numbers.lowest(), numbers.lowestTo(a)]).toEqual([4, 5])
     numbers.close(alarm!)
     expect(numbers.lowest()).toBe(5)
+  })
+})
+
+describe('numbers in a mesh that comes from 0.5', () => {
+  const registry = emptyRegistry('' as LogKey)
+  noteOldWork(registry, '0.5')
+  const services = {
+    generation: () => generationOfTasks(registry),
+    oldReleaseOf: (n: number) => oldReleaseOf(registry, n),
+  }
+  const old = numbersFrom(0, 9) + 1
+
+  test('only those from before the upgrade are old, whatever the epoch of the new owner', () => {
+    const next = new OpenNumbers(new TaskQueue(), services, 1).take()
+    expect([0, old, next].map(services.oldReleaseOf)).toEqual([undefined, '0.5', undefined])
+  })
+
+  test('[old-results-stay]: an old send holds down the mark at every target', () => {
+    const numbers = new OpenNumbers(
+      TaskQueue.from([old, [['send', old, a, 0, 'm', none, none]]]),
+      services,
+      1,
+    )
+    const n = numbers.take()
+    expect(numbers.marksOfNested(n, b)).toEqual({ own: 0, all: old })
+    numbers.close(old)
+    expect(numbers.marksOfNested(n, b)).toEqual({ own: 0, all: n })
   })
 })

@@ -53,12 +53,21 @@ type Returned = { readonly value: unknown }
 
 /** What a receipt remembers of its transaction. An erasure leaves only `digest`. */
 interface KeptResult {
-  /** Of the name and the arguments of the transaction. */
-  readonly digest: string
+  /** Of the name and the arguments of the transaction. Undefined if 0.4 has made it, whose transactions had neither. */
+  readonly digest: string | undefined
   readonly returned?: Returned
   /** A function has no version. So these are the versions of the classes that it has called [results-keep-their-version]. */
   readonly versions?: ReadonlyMap<string, number>
 }
+
+interface ReceiptState {
+  kept?: KeptResult
+  /** Instead of `kept`, in a receipt of 0.4. */
+  returned?: Returned
+}
+
+const keptIn = ({ kept, returned }: ReceiptState = {}): KeptResult | undefined =>
+  kept ?? (returned && { digest: undefined, returned })
 
 type ClassOf = Coordinator['init']['classOf']
 type FunctionOutcome = Returned | { readonly error: unknown }
@@ -97,13 +106,13 @@ function keyOfTransaction(options: TransactionOptions): CallKey | undefined {
  * A function has no actor that could keep its idempotency key and deliver its sends. So a transaction that needs either
  * makes a `Receipt` its participant. The receipt's lock makes repeats with the same key wait for each other.
  */
-export class Receipt extends Actor<{ kept?: KeptResult }> {
+export class Receipt extends Actor<ReceiptState> {
   static readonly actorName = RECEIPTS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options = { idleMs: 5000 }
 
   open(): KeptResult | undefined {
-    return this.state.kept
+    return keptIn(this.state)
   }
 
   close(sends: readonly Send[], kept: KeptResult | undefined): void {
@@ -116,8 +125,8 @@ export class Receipt extends Actor<{ kept?: KeptResult }> {
 
   /** Forgets the result, but keeps the digest, so that a repeat does not run again [erasure-empties-receipts]. */
   erase(): void {
-    const { kept } = this.state
-    if (kept) this.state.kept = { digest: kept.digest }
+    const kept = keptIn(this.state)
+    if (kept) this.state = { kept: { digest: kept.digest } }
   }
 
   _expire(): void {
@@ -127,7 +136,7 @@ export class Receipt extends Actor<{ kept?: KeptResult }> {
 
 /** Whether an erasure has something to remove from that state of a receipt. */
 export const hasResult = (state: Receipt['state'] | undefined): boolean =>
-  isErased(erased(encode(state?.kept?.returned?.value)))
+  isErased(erased(encode(keptIn(state)?.returned?.value)))
 
 function versionsCalled(
   { participants }: CoordinatedTransaction['calls'],
@@ -139,7 +148,7 @@ function versionsCalled(
 }
 
 function repeated(first: KeptResult, key: CallKey, classOf: ClassOf): FunctionOutcome {
-  if (first.digest !== key.digest) return { error: keyReused() }
+  if ((first.digest ?? key.digest) !== key.digest) return { error: keyReused() }
   for (const [type, version] of first.versions ?? []) {
     const info = classOf(type)
     const error = info && ifResultOutdated(info, version)

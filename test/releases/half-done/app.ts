@@ -20,6 +20,7 @@ export interface Outside {
 
 /** Only the kill of its process ends a call. */
 export const PATIENT = { timeoutMs: 600_000 }
+export const SIDES = ['left', 'right']
 export const QUEUED = ['first', 'second', 'third']
 
 /** Has each kind of value that 0.4 has put into the ID of a call. */
@@ -39,8 +40,8 @@ export function actorsFor(
   const isOld = code !== 'present'
   const optionsOfLog: object = isOld ? { readOnly: ['all'] } : { methods: { all: { read: true } } }
   const optionsOfRoot: object = isOld
-    ? { readOnly: ['all'], transactions: ['transact'] }
-    : { methods: { all: { read: true }, transact: { transaction: true } } }
+    ? { readOnly: ['all'], transactions: ['transact', 'copyAtOnce'] }
+    : { methods: { all: { read: true }, transact: { transaction: true }, copyAtOnce: { transaction: true } } }
   /** How often each method has been tried in this process. */
   const tries = new Map<string, number>()
   const isFirstTry = (name: string): boolean => tries.set(name, (tries.get(name) ?? 0) + 1).get(name) === 1
@@ -68,6 +69,7 @@ export function actorsFor(
   }
 
   class Root extends Actor {
+    static readonly version = 3
     static readonly options = { ...optionsOfRoot, retry: { attempts: 2, delayMs: 10 } }
     override state = { ends: [] as string[], checkpoints: 0 }
 
@@ -93,6 +95,10 @@ export function actorsFor(
       await this.#calls(this.context.idempotencyKey, options)
       this.state.ends.push('ended')
       return this.context.name
+    }
+    /** In the old release, its call of `Middle` times out, which interrupts it. */
+    impatient(): Promise<string> {
+      return this.run(isOld ? { timeoutMs: 500 } : {})
     }
     async transact(): Promise<void> {
       await this.run()
@@ -120,17 +126,28 @@ export function actorsFor(
       await this.compute()
       return ++this.state.checkpoints === 2 ? this.checkpoint() : undefined
     }
-    setAlarm(method: 'run' | 'compute' | 'throwOnce', afterMs = 0): void {
-      this.schedule.after(afterMs, this[method])
+    setAlarm(method: 'run' | 'compute' | 'throwOnce'): void {
+      this.schedule.with({ id: 'alarm' }).after(0, this[method])
+    }
+    protected override onActivate(): void {
+      if (!isOld && this.context.name === 'cancelled alarm') this.schedule.cancel('alarm')
     }
     startWorkflow(): void {
-      this.workflows.start('flow', this._flow)
+      this.workflows.start('flow', this._flow, 'ended')
     }
-    async _flow(flow: Workflow): Promise<void> {
+    async _flow(flow: Workflow, end: string): Promise<void> {
       await flow.step('calls', ({ key }) => this.#calls(key))
-      await flow.turn('end', () => void this.state.ends.push('ended'))
+      await flow.turn('end', () => void this.state.ends.push(end))
     }
 
+    /** Adds the entry to its own state, and to two logs, which may be on other peers. */
+    async copy(entry: string): Promise<void> {
+      for (const side of SIDES) await this.context.actor(Log, `${this.context.name} ${side}`).add(entry)
+      this.state.ends.push(entry)
+    }
+    copyAtOnce(entry: string): Promise<void> {
+      return this.copy(entry)
+    }
     async queued(entry: string): Promise<void> {
       const { name } = this.context
       await this.context.actor(Log, name).add(entry)
@@ -163,6 +180,9 @@ export function actorsFor(
   class Sender extends Actor {
     async post(method: string, ...args: unknown[]): Promise<void> {
       await this.context.actor('Root', this.context.name).send[method]!(...args)
+    }
+    async postEach(method: string, entries: readonly string[]): Promise<void> {
+      for (const entry of entries) await this.post(method, entry)
     }
     async write(entry: string): Promise<void> {
       await this.context.actor(Log, this.context.name).add(entry)

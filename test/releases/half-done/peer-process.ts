@@ -42,8 +42,8 @@ export class PeerProcess {
     this.started = this.#answer()
   }
 
-  /** Calls the method of the node at `path`. */
-  node<Result>(path: string, ...args: unknown[]): Promise<Result> {
+  /** Calls the function at `path` below the `requests` of peer.ts. */
+  ask<Result>(path: string, ...args: unknown[]): Promise<Result> {
     this.#child.send({ id: this.#waiting.size, path, args })
     return this.#answer() as Promise<Result>
   }
@@ -55,7 +55,7 @@ export class PeerProcess {
     args: readonly unknown[] = [],
     options = {},
   ): Promise<Result> {
-    return this.node('call', type, name, method, args, { ...PATIENT, ...options })
+    return this.ask('node.call', type, name, method, args, { ...PATIENT, ...options })
   }
 
   async kill(): Promise<void> {

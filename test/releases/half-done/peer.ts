@@ -14,14 +14,14 @@ export interface Setup {
   readonly code: Code
   /** The folder of that code. */
   readonly folder: string
-  readonly dataDir: string
+  readonly options: Pick<Library.NodeOptions, 'dataDir' | 'invite' | 'keep'>
   /** Gets a line of JSON for each payment. */
   readonly payments: string
   /** By the name of a piece of work, where it stands still. */
   readonly stops: Readonly<Record<string, Point>>
 }
 
-const { code, folder, dataDir, payments, stops } = JSON.parse(process.argv[2]!) as Setup
+const { code, folder, options, payments, stops } = JSON.parse(process.argv[2]!) as Setup
 const library = (await import(pathToFileURL(join(folder, 'node/index.ts')).href)) as typeof Library
 
 const outside: Outside = {
@@ -38,18 +38,31 @@ const gated: Outside = {
   reach: (name, point) => started.promise.then(() => outside.reach(name, point)),
 }
 const node: Library.MeshNode = await library.createNode({
-  dataDir,
+  ...options,
   actors: actorsFor(library, code, gated, () => node),
   logger: pino({ level: 'warn' }),
 })
 started.resolve()
 flushCompileCache() // Node.js does this only when a process ends by itself.
 
-// `path` names a method of the node, such as `admin.backup`.
+const requests = {
+  node,
+  /** Returns the length of the log. Only 0.4 needs no `name` and `args`. */
+  keyedTransaction: (): Promise<unknown> =>
+    node.transaction(
+      async (tx) => (code === '0.4' ? node : tx).actor('Log', 'keyed transaction').add!('once'),
+      {
+        idempotencyKey: 'key',
+        ...(code !== '0.4' && { name: 'add', args: [] }),
+      } as Library.TransactionOptions,
+    ),
+}
+
+// `path` names a function below `requests`, such as `node.admin.backup`.
 process.on('message', async ({ id, path, args }: { id: number; path: string; args: unknown[] }) => {
   try {
     const names = path.split('.')
-    const owner: object = names.slice(0, -1).reduce((each, name) => Reflect.get(each, name), node)
+    const owner: object = names.slice(0, -1).reduce((each, name) => Reflect.get(each, name), requests)
     process.send!({ id, result: await Reflect.apply(Reflect.get(owner, names.at(-1)!), owner, args) })
   } catch (error) {
     process.send!({ id, error: (error as Error).stack })
