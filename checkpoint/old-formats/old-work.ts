@@ -11,7 +11,9 @@
 //
 // - [old-work-keeps-its-ids] The nested calls of old work get the IDs and seeds that its release gave them, at every depth, and in
 //   every rerun. So a target answers a repeat from its call table, and a call that was running pays under its first key. That ends
-//   with a throw or a checkpoint, after which the old release made new calls too.
+//   with the next checkpoint, after which the old release made new calls too.
+// - [old-work-never-begins-anew] A run that throws may not have come as far as the first run, so the mesh never retries it with new
+//   calls. If it has asked for no write, its retry keeps the IDs. Otherwise it gets no retry, like any work that has changed an actor.
 // - [old-write-is-not-replaced] A write is refused if the target has another one in its place, as after a change of the code or of
 //   an argument. Its work then becomes a dead letter.
 // - [old-results-stay] No low-water mark passes the number of an old send, and no trail of old work counts as void. Otherwise the

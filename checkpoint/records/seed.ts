@@ -21,7 +21,7 @@ export interface Seed {
   readonly throws?: number | undefined
   /** For a call with an idempotency key: a hash that all its repeats share. */
   readonly key?: string | undefined
-  /** Only in work that 0.5 or 0.4 has begun, until it throws or takes a checkpoint [old-work-keeps-its-ids]. */
+  /** Only in work that 0.5 or 0.4 has stored, and in its nested calls [old-work-keeps-its-ids]. */
   readonly old?: OldRoot | undefined
 }
 

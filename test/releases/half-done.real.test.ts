@@ -72,6 +72,7 @@ const SPECIAL_PIECES: readonly Piece[] = [
   { name: 'reordered', point: 'between', begin: send('reordered') },
   { name: 'changed', point: 'between', begin: send('changed') },
   { name: 'through the node', point: 'between', begin: send('throughNode') },
+  { name: 'throws in the middle', point: 'deep', begin: send('delegate') },
   { name: 'shared target', point: 'between', begin: send('run') },
   { name: 'transaction', point: 'deep', begin: send('transact') },
   { name: 'cancelled alarm', point: 'between', begin: alarm('run') },
@@ -83,6 +84,10 @@ const SPECIAL_PIECES: readonly Piece[] = [
     },
   },
 ]
+/** The rerun throws before it has come to its first write [old-work-never-begins-anew]. */
+const THROWING_PIECES = ['send', 'alarm', 'step'].map(
+  (kind): Piece => ({ name: `${kind} that throws at first`, point: 'deep', begin: KINDS[kind]! }),
+)
 const FURTHER_CHECKPOINT: Piece = { name: 'further checkpoint', point: 'deep', begin: send('computeTwice') }
 
 const stopsOf = (pieces: readonly Omit<Piece, 'begin'>[]): Record<string, Point> =>
@@ -129,7 +134,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
   }
 
   beforeAll(async () => {
-    const all = [...pieces, ...SPECIAL_PIECES, ...(is05 ? [FURTHER_CHECKPOINT] : [])]
+    const all = [...pieces, ...THROWING_PIECES, ...SPECIAL_PIECES, ...(is05 ? [FURTHER_CHECKPOINT] : [])]
     const others = { 'interrupted send': 'deep', 'interrupted call': 'deep', restored: 'before' } as const
     const peer = await start(release, 'killed', { ...stopsOf(all), ...others })
     if (is05) await restoreWorkflow(peer)
@@ -164,7 +169,8 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     await has('keyed call, before', [], [])
     await peer.call('Root', 'keyed call, before', 'run', [], KEYED)
 
-    for (const name of [...pieces.map((each) => each.name), 'transaction']) await has(name, ALL_WRITES)
+    for (const { name } of [...pieces, ...THROWING_PIECES]) await has(name, ALL_WRITES)
+    await has('transaction', ALL_WRITES)
     await has('queue', QUEUED, [])
     await has('reordered', ['a', 'b'])
     await has('through the node', ['through the node'])
@@ -175,12 +181,14 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
       const list = await peer.ask<DeadLetter[]>('node.admin.deadLetters.list')
       expect(Object.fromEntries(list.map(({ name, cause }) => [name, cause]))).toEqual({
         changed: expect.stringContaining(`actor-mesh ${release} has left this work half done`), // [old-write-is-not-replaced]
+        'throws in the middle': expect.stringContaining('so it is not retried'),
         'cancelled alarm': expect.stringContaining('was then cancelled'),
         'interrupted send': expect.any(String),
         ...(is05 && { restored: expect.stringContaining('a restore has brought this workflow back') }),
       })
-      return list.filter(({ name }) => name !== 'changed')
+      return list.filter(({ name }) => name !== 'changed' && name !== 'throws in the middle')
     })
+    await has('throws in the middle', ['in the middle'], [])
     await has('changed', [`written by ${release}`], [])
     await peer.ask(
       'node.admin.deadLetters.retry',
@@ -215,6 +223,12 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     onTestFailed(() => console.error(first.output))
     await standsStill(first, stops)
     await first.call('Sender', 'shared target', 'write', ['by its sender']) // [old-results-stay]
+    // A second kill could undo a failure, after which the work would succeed.
+    await eventually(async () =>
+      expect(
+        await first.ask('node.admin.deadLetters.list', { actor: 'Root/throws in the middle' }),
+      ).toHaveLength(1),
+    )
     await first.kill()
 
     const peer = await start('present', 'killed')

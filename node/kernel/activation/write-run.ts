@@ -57,6 +57,7 @@ export class WriteRun implements TrailStore {
       seed: () => (this.#seed ??= seedOf(frame)),
       sender: senderOf(frame),
       ofStep: entry?.ofStep ?? frame.ofStep,
+      isOld: (this.#seed ?? frame.seed).old !== undefined,
       outer: frame,
       store: this,
       isLast: () => kindOfCall(parts, call) === 'plain',

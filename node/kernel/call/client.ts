@@ -434,7 +434,7 @@ export class CallClient {
       this.#sendNested(scope, call, place, isRefused)
     let answer: TrailAnswer
     // Up to 0.5, a call through the node was a nested call like any other [old-work-keeps-its-ids].
-    if (target.isOfNode && !calls?.isOld) {
+    if (target.isOfNode && !calls?.init.isOld) {
       if (!isBookkeeping(target.type))
         await scope.besideTrail(`${target.key}.${method}`, mayWrite(target, method))
       answer = await send(init)

@@ -5,6 +5,7 @@
 //   results. It may then call further methods of the actors that it has written to. So `finally` frees a lock, while a loop
 //   stops, and no work begins at other actors.
 
+import { isOldPath } from '../../../checkpoint/old-formats/old-work.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
@@ -14,7 +15,7 @@ import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { isBookkeeping } from '../type/reserved.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { hashOf } from './keys.ts'
-import { type OuterCall, doubtIn, oldIdentity, oldSeedOf } from './old-work.ts'
+import { doubtIn, type OuterCall, oldIdentity, oldSeedOf } from './old-work.ts'
 import type { RunOutcome } from './repeat-rules.ts'
 import type { Target } from './target.ts'
 import {
@@ -45,6 +46,8 @@ export interface NestedCallsInit {
   readonly sender?: CallerId | undefined
   /** The run is a step of a workflow, or stems from one. */
   readonly ofStep?: true | undefined
+  /** The run may write, and its seed has an `old` root (old-work.ts). This spares other runs the hash of their seed. */
+  readonly isOld?: boolean | undefined
   /** The running call. Undefined in a step. */
   readonly outer?: OuterCall | undefined
   /** Undefined in a read, which keeps no trail. */
@@ -93,11 +96,6 @@ export class NestedCalls {
     return this.#counts !== undefined
   }
 
-  /** The run belongs to work that 0.5 or 0.4 has begun (old-work.ts). */
-  get isOld(): boolean {
-    return this.init.seed().old !== undefined
-  }
-
   /** The trail of the running code. Undefined in a read. */
   get trail(): Trail | undefined {
     this.#trails ??= this.init.store && new TrailParts(this.init.store)
@@ -106,7 +104,8 @@ export class NestedCalls {
 
   /** See `Trail.effects`. */
   get effects(): string | undefined {
-    return this.#trails?.effects
+    const written = this.#written && this.init.isOld ? [...this.#written.keys()].join(', ') : undefined
+    return this.#trails?.effects ?? written // [old-work-never-begins-anew]
   }
 
   get hasKeyedEffects(): boolean {
@@ -116,7 +115,7 @@ export class NestedCalls {
   /** For a run that has thrown: whether the next run may begin without its trail [void-trail-is-dropped]. */
   get isVoid(): boolean {
     const isVoid = this.#last === 'outage' && !this.#wasRefused && this.#trails?.isVoid === true
-    return isVoid && !this.isOld // [old-results-stay]
+    return isVoid && !this.init.isOld // [old-results-stay]
   }
 
   /** Defined once it is clear that the run cannot follow its trail. The run ends with this error, even if its code catches it. */
@@ -165,7 +164,7 @@ export class NestedCalls {
 
   /** Notes how a nested call has failed, which {@link outcomeOf} needs. */
   failed(error: unknown, answer: ErrorAnswer | undefined): void {
-    const doubt = answer && this.isOld ? doubtIn(answer.error) : undefined
+    const doubt = answer && this.init.isOld ? doubtIn(answer.error) : undefined
     if (doubt) this.trail?.failWith(doubt) // [old-write-is-not-replaced]
     if (answer !== undefined && !answer.isRefusal && !answer.isInterrupted) return // The called method has thrown.
     if (answer?.isRefusal && TRANSIENT.get(answer.error.code) !== 'outage') this.#wasRefused = true
@@ -181,6 +180,8 @@ export class NestedCalls {
     if (this.#trails?.mismatch) return 'ambiguous'
     if (this.#last === 'outage' || this.#last === 'unanswered')
       return isTransient(error) ? this.#last : 'gave up'
+    const old = this.init.isOld && !this.#written && this.init.seed().old
+    if (old && !isOldPath(old.path)) return 'gave up' // [old-work-never-begins-anew]. A nested call leaves that to its root.
     return this.#last ?? 'threw'
   }
 }

@@ -38,7 +38,7 @@ import {
   causeOf,
   deadLetter,
   type FailedWork,
-  isQuarantined,
+  keepsSeed,
   nextAttemptAt,
   retryInMs,
 } from './failed-work.ts'
@@ -203,7 +203,7 @@ export class Alarms {
     const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
     const own = seedOfRun(this.#init.services, this.#init, alarm)
     const origin = { from: actor, alarm: id, ...(answer.isHalfDone && { resumes: true as const }) }
-    const seed = answer.isInterrupted || isQuarantined(error) ? own : afterThrow(own)
+    const seed = answer.isInterrupted || keepsSeed(own, error) ? own : afterThrow(own)
     return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 

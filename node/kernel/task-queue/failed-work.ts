@@ -64,8 +64,14 @@ export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => (
   code: error instanceof CodedError ? error.code : undefined,
 })
 
-/** Quarantined work has not thrown, so its nested calls still stand, and a retry has to keep its seed. */
-export const isQuarantined = (error: unknown): boolean => causeOf(error).code === 'QUARANTINED'
+/**
+ * Whether a retry has to keep the seed of work that was not interrupted. Quarantined work has not thrown, so its nested calls still
+ * stand. So do those of old work, until a dead letter has told a person to check them [old-work-never-begins-anew].
+ */
+export function keepsSeed(seed: Seed | undefined, error: unknown): boolean {
+  const { code } = causeOf(error)
+  return code === 'QUARANTINED' || (seed?.old !== undefined && code !== 'AMBIGUOUS_RERUN')
+}
 
 /** The cause in the dead letter of work that a restore has brought back [restored-work-is-parked]. */
 export const broughtBack = (what: 'alarm' | 'workflow'): Error =>

@@ -42,8 +42,8 @@ import {
   deadLetter,
   type EndedRun,
   isForDeleted,
-  isQuarantined,
   JOBS,
+  keepsSeed,
   NOT_KEPT,
   nextAttemptAt,
   retryInMs,
@@ -185,7 +185,7 @@ export class Outbox {
       if (this.#stopped) return
       if (error === undefined) break
       failures++
-      const keepsCalls = answer?.isInterrupted === true || isQuarantined(error) // [interrupted-call-keeps-number]
+      const keepsCalls = answer?.isInterrupted === true || keepsSeed(seed, error) // [interrupted-call-keeps-number]
       if (seed && !keepsCalls) seed = afterThrow(seed)
       let pauseMs =
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)

@@ -110,6 +110,7 @@ export class StepAttempt {
       seed,
       sender,
       ofStep: true,
+      isOld: services.taskQueue.oldReleaseOf(step.n) !== undefined,
       store,
       isLast: () => this.#mayCleanUp(isLast()),
     })

@@ -15,6 +15,8 @@ export type Code = '0.4' | '0.5' | 'present'
 export interface Outside {
   /** Never resolves if the work is to stand still there. */
   reach(name: string, point: Point): Promise<void>
+  /** Throws the first time. */
+  failOnce(name: string): void
   pay(purpose: string, idempotencyKey: string): void
 }
 
@@ -61,6 +63,7 @@ export function actorsFor(
     async forward(): Promise<void> {
       const { name, idempotencyKey } = this.context
       const log = this.context.actor(Log, name)
+      if (!isOld && name === 'throws in the middle') outside.failOnce(name)
       await log.add('in the middle', [DETAILS, log])
       outside.pay(`${name}, nested`, idempotencyKey)
       await outside.reach(name, 'deep')
@@ -80,6 +83,7 @@ export function actorsFor(
       const { name } = this.context
       const log = this.context.actor(Log, name)
       await outside.reach(name, 'before')
+      if (!isOld && name.endsWith('throws at first')) outside.failOnce(name)
       await log.all()
       const length = await log.add('first', DETAILS)
       outside.pay(name, key)
@@ -147,6 +151,9 @@ export function actorsFor(
     }
     copyAtOnce(entry: string): Promise<void> {
       return this.copy(entry)
+    }
+    async delegate(): Promise<void> {
+      await this.context.actor(Middle, this.context.name).with(PATIENT).forward()
     }
     async queued(entry: string): Promise<void> {
       const { name } = this.context

@@ -2,7 +2,7 @@
 //
 //     peer.ts <its Setup, as JSON>
 
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, existsSync, writeFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -29,6 +29,12 @@ const outside: Outside = {
     if (stops[name] !== point) return
     process.send!({ stopped: name })
     await new Promise(() => {})
+  },
+  failOnce(name) {
+    const file = `${options.dataDir} ${name}`
+    if (existsSync(file)) return
+    writeFileSync(file, '')
+    throw new Error('the outside is down')
   },
   pay: (purpose, key) => appendFileSync(payments, `${JSON.stringify([purpose, key])}\n`),
 }
