@@ -185,6 +185,20 @@ test('the registry of 0.2 knows of deletions that its journals lack', async () =
   expect(letters).toMatchObject([[{ target: 'A/unburied', code: 'ACTOR_DIED' }]])
 })
 
+test('a cancelled workflow of 0.2 stays cancelled', async () => {
+  const head = {
+    id: 'ship',
+    key: 'k',
+    method: '_ship',
+    args: encode([]),
+    startedAt: 1,
+    cancellation: 'wanted',
+  }
+  const { actors } = await converted(withLines([snapshot('A/one', {}, {}, [1, [], [], [], [[head, []]]])]))
+  const [first] = actors.get('A/one')!.taskQueue.sections.snapshot()
+  expect(first?.[2]).toMatchObject(['workflow', { id: 'ship', isCancelled: true }])
+})
+
 test('each removed feature gets one warning', async () => {
   const options = (more: object) => ({ sources: [], options: { class: { keepers: 3 }, labels: {}, ...more } })
   const groups = [

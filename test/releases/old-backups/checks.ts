@@ -21,21 +21,21 @@ export interface Recording extends Recorded {
   readonly backup: string
 }
 
-export async function record(release: EarlyRelease, key?: string): Promise<Recording> {
+/** Runs one of the programs of this folder with an old release. Resolves with the directory of its results. */
+export async function runWith(release: EarlyRelease, program: string, ...keys: string[]): Promise<string> {
   const directory = tempDir()
-  const program = join(import.meta.dirname, 'record.ts')
-  const child = spawn(process.execPath, [
-    program,
-    release,
-    await installed(release),
-    directory,
-    ...(key ? [key] : []),
-  ])
+  const args = [join(import.meta.dirname, program), release, await installed(release), directory, ...keys]
+  const child = spawn(process.execPath, args)
   onTestFinished(() => void child.kill('SIGKILL'))
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text))
   const [code] = await once(child, 'close')
   expect(code, output).toBeNull() // It kills itself when it is done.
+  return directory
+}
+
+export async function record(release: EarlyRelease, ...key: string[]): Promise<Recording> {
+  const directory = await runWith(release, 'record.ts', ...key)
   const recorded: Recorded = deserialize(readFileSync(join(directory, 'recorded')))
   return { ...recorded, release, directory, backup: join(directory, 'backup') }
 }
@@ -73,6 +73,8 @@ export async function checkStates(
     await expect(node.actor(type, 'stopped').credit('late')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
     expect(await node.actor(type, 'deleted').credit('anew')).toBe(1)
   }
+  expect(node.admin.status().upgrade?.meshVersion).toBe(2)
+  await expect.poll(() => node.admin.jobs.list()).toMatchObject([{ name: 'yearly' }])
   expect(await node.kv.keys()).toEqual(['odd'])
   expect(await node.kv.get('odd')).toMatchObject({ value: odd(), version: old.kvVersion })
   expect(await node.actor(Order, 'referrer').follow()).toMatchObject({ title: odd() })

@@ -11,7 +11,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { cli, tempDir } from '../../../cli/test-support/run-cli.ts'
 import { restoreMesh, verifyArchive } from '../../../node/index.ts'
 import { installed, PRESENT } from '../installed.ts'
-import { checkStates, checkWork, fingerprintOf, record, startPresent } from './checks.ts'
+import { checkStates, checkWork, fingerprintOf, record, runWith, startPresent } from './checks.ts'
 
 const [KEY, OTHER_KEY] = ['1'.repeat(64), '2'.repeat(64)]
 const TIMEOUT_MS = 400_000
@@ -59,6 +59,34 @@ describe.each(['0.3', '0.2', '0.1'] as const)('%s', (release) => {
       const present = await startPresent(dataDir)
       await checkStates(old, present)
       await checkWork(old, present)
+    },
+    TIMEOUT_MS,
+  )
+
+  test(
+    'a backup from the middle of a key change needs both keys',
+    async () => {
+      const directory = await runWith(release, 'record-key-change.ts', KEY, OTHER_KEY)
+      const [source, dataDir] = [{ url: join(directory, 'backup'), key: KEY }, tempDir()]
+      await expect(restoreMesh({ ...source, url: join(directory, 'peer') }, dataDir)).rejects.toThrow(
+        /identity of one peer/,
+      )
+      await expect(restoreMesh(source, dataDir)).rejects.toThrow(
+        /change of the encryption key.*Set MESH_OLD_KEY_FILE/,
+      )
+      writeFileSync(join(directory, 'keys'), OTHER_KEY)
+      vi.stubEnv('MESH_OLD_KEY_FILE', join(directory, 'keys'))
+      const { warnings } = await restoreMesh(source, dataDir).finally(() => vi.unstubAllEnvs())
+      expect(warnings).toEqual([
+        expect.stringMatching(/encrypted disks/),
+        expect.stringMatching(/Those of Daemon/),
+      ])
+      const { node, Account } = await startPresent(dataDir)
+      const lastSends = release === '0.1' ? [] : ['last send'] // A deletion in 0.1 dropped them.
+      await expect
+        .poll(() => node.actor(Account, 'main').credits())
+        .toEqual(['under the old key', ...lastSends])
+      await expect.poll(async () => (await node.admin.actors.list({ type: 'Fragile' })).actors).toEqual([])
     },
     TIMEOUT_MS,
   )
