@@ -60,10 +60,9 @@ export class OtherFormat extends Error {
   override name = 'OtherFormat'
   readonly advice: string
 
-  constructor(what: 'directory' | 'archive' | 'backup', format: number) {
+  constructor(format: number) {
     super(`it was written by ${releaseOf(format)}, whose format this release cannot read`)
-    this.advice =
-      format > FORMAT_OF_0_6 ? 'Use that release' : format < FORMAT_OF_0_4 ? BY_BACKUP : wayOver(what)
+    this.advice = format < FORMAT_OF_0_4 ? BY_BACKUP : 'Use that release'
   }
 }
 
@@ -77,10 +76,3 @@ export function releaseOf(format: number): string {
 /** For a directory of 0.3 or earlier. Those releases had no archives, and their backups open (old-formats/backups/). */
 const BY_BACKUP =
   'To bring the actors over, start the peers with that release, let the app make no more calls, and run "mesh backup <file>" of that release, again if it says that calls did not end. Stop the peers at once. Then run "mesh restore <file> --data-dir <new directory>" of this release'
-
-function wayOver(what: 'directory' | 'archive' | 'backup'): string {
-  const first = what === 'directory' ? 'start the peer' : 'restore it and start a peer'
-  const fresh =
-    what === 'archive' ? 'a new data directory and another archive address' : 'a new data directory'
-  return `To bring the actors over, ${first} with that release, and run its "mesh export" for each type. Then start this release with ${fresh}, and run "mesh import". docs/operating/upgrades.md says what that carries`
-}

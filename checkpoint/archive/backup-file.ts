@@ -104,7 +104,7 @@ export class BackupFile implements ObjectStore {
     const damaged = new NoBackup('it is damaged, or its end is missing')
     if (size < MAGIC_BYTES + END_BYTES) throw damaged
     const mark = readMark(Number(format), start.subarray(MAGIC_BYTES))
-    if (!isReadable(mark)) throw new OtherFormat('backup', mark.format)
+    if (!isReadable(mark)) throw new OtherFormat(mark.format)
     this.#size = start.length - mark.rest.length
     const end = await this.#read(size - END_BYTES, END_BYTES)
     const from = size - END_BYTES - end.readUInt32BE(0)

@@ -83,7 +83,7 @@ export class ObjectOfOtherFormat extends BadObject {
 
   constructor(object: string, format: number) {
     super(object, 'is of another release of actor-mesh')
-    this.other = new OtherFormat('archive', format)
+    this.other = new OtherFormat(format)
   }
 }
 

@@ -99,7 +99,7 @@ export class Timelines {
       const summary = await this.#summaryWithKey(number)
       const plain = new PartStore(this.#objects, '', undefined)
       const read = summary && (await plain.getValue(markerOf(number), marker, allowance))
-      if (read && read.value.meshId === summary.meshId) return read.value
+      if (read && read.value.meshId === summary.meshId) return { ...read.value, oldRelease: '0.4' }
       throw plain.bad(markerOf(number), 'is not encrypted, and no manifest confirms it')
     }
   }

@@ -16,7 +16,7 @@ export const hardStateFilesIn = (store: string): readonly string[] =>
 /** Undefined if the store is readable, missing, or too damaged to tell. It only reads [other-format-stays-untouched]. */
 export async function otherFormatOf(store: string): Promise<OtherFormat | undefined> {
   const other = (await marksIn(store)).find((mark) => !isReadable(mark))
-  return other && new OtherFormat('directory', other.format)
+  return other && new OtherFormat(other.format)
 }
 
 /** The format of a store of 0.4 or 0.5, until its upgrade has finished (old-formats/0.5-directory.ts). */

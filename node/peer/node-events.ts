@@ -20,6 +20,7 @@ import { MeshError } from '../api/errors.ts'
 import type { ActorHere, NodeEvents } from '../api/node.ts'
 import { outside } from '../api/running-call.ts'
 import type { ActorName, PeerRef } from '../api/status.ts'
+import { REMOVED_CONSUMERS_TYPE } from '../kernel/type/reserved.ts'
 import type { RuntimeEvents } from '../ports/runtime-events.ts'
 
 const nameOf = (key: ActorKey): ActorName => ({ type: typeOfActor(key), name: nameOfActor(key) })
@@ -162,6 +163,7 @@ export class NodeEventSource {
     const hasListener = this.#emitter.listenerCount('actor:recovered') > 0
     for (const { shard, count, outcome, detail: raw } of shards) {
       if (outcome === 'recovered' && !hasListener) continue // Its callers would wait for a text that nobody reads.
+      if (typeOfActor(shard) === REMOVED_CONSUMERS_TYPE) continue // They have a warning that says what to do.
       const detail = withNames(raw, (peer) => this.#describe(peerId(peer)).name)
       const name = isHashed(shard) ? undefined : nameOfActor(shard)
       const event = { type: typeOfActor(shard), name, shard, count, outcome, detail }

@@ -13,7 +13,7 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import { quarantineReason } from '../../kernel/activation/poison-checks.ts'
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
-import { isReserved } from '../../kernel/type/reserved.ts'
+import { isReserved, REMOVED_CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
 import { count, PAUSED } from './explain.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
 import { migrationWarnings } from './migration-warnings.ts'
@@ -228,10 +228,10 @@ function waitingActors(driver: MeshDriver): readonly Warning[] {
   return listed.map((text) => ({ ...warning, text }))
 }
 
-/** Empty if the actor does not wait, is about to get an owner, or is in the warning about unfit states. */
+/** Empty if the actor does not wait, is about to get an owner, or is in the warning about unfit states or consumers. */
 function whyItWaits(actor: PlacedActor, driver: MeshDriver): string {
   const { key, shard, owner, poisonChecks, notice } = actor
-  if (notice?.status === 'stopped' || isUnfit(actor)) return ''
+  if (notice?.status === 'stopped' || isUnfit(actor) || typeOfActor(key) === REMOVED_CONSUMERS_TYPE) return ''
   if (owner === null) return driver.whyNoOwner(shard)
   if (notice?.status === 'halted') return `${key} waits: ${notice.text}`
   const quarantined = poisonChecks.find(isQuarantined)

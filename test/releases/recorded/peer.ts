@@ -1,0 +1,52 @@
+// A process with one release, or with the present code, and the app of app.ts. peer-process.ts is its parent's side.
+//
+//     peer.ts <folder of the code> <its name>
+
+import { flushCompileCache } from 'node:module'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { pino } from 'pino'
+import type * as Library from '../../../node/index.ts'
+import { appFor } from './app.ts'
+import type { Code } from './dialect.ts'
+
+const [folder, code] = process.argv.slice(2) as [string, Code]
+const library = (await import(pathToFileURL(join(folder, 'node/index.ts')).href)) as typeof Library
+let node: Library.MeshNode
+
+const requests = {
+  async start(options: Library.NodeOptions): Promise<string> {
+    const app = appFor(library, code) as Library.MeshDefinition
+    node = await library.createNode({ ...app, ...options, logger: pino({ level: 'warn' }) })
+    flushCompileCache() // Node.js does this only when a process ends by itself.
+    return node.peerId
+  },
+  /** Calls the method of the node at `path`, such as `kv.get`. */
+  node(path: string, ...args: unknown[]): unknown {
+    const names = path.split('.')
+    const owner: object = names.slice(0, -1).reduce((each, name) => Reflect.get(each, name), node)
+    return Reflect.apply(Reflect.get(owner, names.at(-1)!), owner, args)
+  },
+  async namesInIndex(index: string): Promise<readonly string[]> {
+    return (await node.index('User', index).page({ limit: 1000 })).rows.map(({ name }) => name)
+  },
+  async changes(after?: string): Promise<readonly { readonly name: string; readonly cursor: string }[]> {
+    const changes: { name: string; cursor: string }[] = []
+    for await (const { name, cursor } of node.changes('User', { after, follow: false }))
+      changes.push({ name, cursor })
+    return changes
+  },
+  restoreMesh: (...args: Parameters<typeof library.restoreMesh>) => library.restoreMesh(...args),
+}
+export type Requests = typeof requests
+
+process.on('message', async ({ id, name, args }: { id: number; name: keyof Requests; args: unknown[] }) => {
+  try {
+    process.send!({ id, result: await Reflect.apply(requests[name], requests, args) })
+  } catch (error) {
+    const { code, message } = error as Library.MeshError
+    process.send!({ id, error: { code, message } })
+  }
+})
+process.on('disconnect', () => process.exit())
+process.send!({ id: 0 })

@@ -1,0 +1,180 @@
+// The tests for the data of one release. They share one recording, and run in their order: the peers of the release are killed,
+// and the present code starts on what they have left.
+
+import { join } from 'node:path'
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import type { RestoreOptions } from '../../../node/api/admin.ts'
+import { verifyArchive } from '../../../node/index.ts'
+import { ArchiveReader, readSource } from '../../../node/modules/past/archive/archive-reader.ts'
+import { leavesAlone } from '../directory-content.ts'
+import type { Release } from '../installed.ts'
+import { expectCrashesAreHarmless } from './crashes.ts'
+import { isBefore, meshVersionOf } from './dialect.ts'
+import { expectData, expectWorkDoneOnce, expectWorkFinishes, valueIn } from './outcome.ts'
+import type { PeerProcess } from './peer-process.ts'
+import { archiveHasAll, eventually, Recording, USERS } from './recording.ts'
+import { RegistryTwin, registryCodeOf } from './registry-twin.ts'
+
+/** It may have to install the release first. */
+const RECORDING_MS = 400_000
+
+export class RecordedSuite {
+  readonly release: Release
+  /** The release cannot run beside the present code, and its data opens at mesh version 2. */
+  readonly isOld: boolean
+  recording!: Recording
+  /** The present code on the three directories. */
+  peers: readonly PeerProcess[] = []
+  #restores = 0
+
+  constructor(release: Release, isEncrypted: boolean) {
+    this.release = release
+    this.isOld = isBefore(release, '0.6')
+    beforeAll(async () => {
+      this.recording = new Recording(release, isEncrypted)
+      await this.recording.record()
+    }, RECORDING_MS)
+    beforeEach(({ onTestFailed }) => onTestFailed(() => console.error(this.recording.output)))
+    afterAll(() => this.recording.close())
+  }
+
+  get peer(): PeerProcess {
+    return this.peers[0]!
+  }
+
+  /** Kills the peers of the present code, and starts them with that environment. */
+  async restartAll(env: NodeJS.ProcessEnv): Promise<void> {
+    await Promise.all(this.peers.map((each) => each.kill()))
+    this.peers = await this.recording.startAll('present', env)
+  }
+
+  /** Restores a backup or the archive, and gives the peer of the new mesh to `use`. */
+  async restored(
+    url: string,
+    options: RestoreOptions,
+    use: (peer: PeerProcess) => Promise<void>,
+  ): Promise<void> {
+    const { recording } = this
+    const dataDir = join(recording.folder, `restored-${this.#restores++}`)
+    const peer = await recording.process('present')
+    await peer.ask('restoreMesh', recording.source(url), dataDir, options)
+    await peer.ask('start', { dataDir })
+    await use(peer).finally(() => peer.kill())
+  }
+
+  /** Kills the peers of the release. */
+  testsOfTheStop(): void {
+    test('the peers are killed', async () => {
+      const { recording } = this
+      const [last, ...others] = recording.peers as [PeerProcess, ...PeerProcess[]]
+      await Promise.all(others.map((each) => each.kill()))
+      if (this.isOld) await this.#expectRefusals()
+      await last.kill()
+    })
+
+    test('the present code computes the same registry from the archived logs', async () => {
+      const { recording } = this
+      const code = await registryCodeOf(this.release)
+      const kinds = new Set<string>()
+      await readSource(recording.source(recording.archive), 'read', async (objects, key) => {
+        const reader = await ArchiveReader.open(objects, key)
+        for (const log of reader.catalog.logs.values().filter((each) => each.class === 'registry')) {
+          const twin = new RegistryTwin(code)
+          for await (const blocks of reader.log(log.key).scan(0, log.length))
+            for (const { command } of blocks.flatMap((block) => twin.add(block))) kinds.add(command.kind)
+        }
+      })
+      expect([...kinds]).toEqual(expect.arrayContaining(['shard', 'close', 'markCold']))
+    })
+
+    if (this.isOld)
+      test('a crash at any step of the upgrade is harmless', () =>
+        expectCrashesAreHarmless(this.recording.dataDir(1), join(this.recording.folder, 'scratch')))
+  }
+
+  /** While peer 0 of the release still runs. */
+  async #expectRefusals(): Promise<void> {
+    const { recording, release } = this
+    const present = await recording.process('present')
+    const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })
+    await expect(present.ask('start', recording.optionsOf('present', 0))).rejects.toMatchObject(
+      refusal('DATA_DIR_IN_USE', `a process of actor-mesh ${release} still uses`),
+    )
+    await leavesAlone(recording.dataDir(1), () =>
+      expect(present.ask('start', recording.optionsOf('present', 1))).rejects.toMatchObject(
+        refusal('DATA_DIR_OTHER_FORMAT', `actor-mesh ${release}, which still runs at 127.0.0.1:`),
+      ),
+    )
+    await present.kill()
+  }
+
+  testOfRestoring(source: 'backup' | 'archive'): void {
+    test(`its ${source} restores, and the work finishes once`, async () => {
+      const { recording } = this
+      expect(await verifyArchive(recording.source(recording[source]))).toMatchObject({ problems: [] })
+      await this.restored(recording[source], {}, async (peer) => {
+        await this.#expectVersion(peer)
+        await expectData(peer, recording)
+        await peer.node('admin.resume')
+        await expectWorkFinishes(peer, recording)
+      })
+    })
+  }
+
+  /** Leaves the present code running on the directories. */
+  testsOfTheDirectories(): void {
+    test('its directories open, and the work finishes once', async () => {
+      const { recording } = this
+      this.peers = await recording.startAll('present')
+      await expectData(this.peer, recording)
+      await expectWorkFinishes(this.peer, recording)
+      await this.#expectVersion(this.peer)
+    })
+
+    test('a cursor of its change feed goes on', async () => {
+      const changed = (await this.peer.ask('changes', this.recording.cursor)).map(({ name }) => name)
+      expect(changed).toContain(USERS.at(-1))
+      expect(changed).not.toContain(USERS[0])
+    })
+
+    test('each removed feature has one warning', async () => {
+      const expected = [
+        ...(this.isOld ? [expect.stringContaining('this mesh had consumers')] : []),
+        ...(this.recording.env.MESH_OLD_KEY_FILE ? [expect.stringContaining('mesh actors erase --all')] : []),
+      ]
+      await eventually(async () => expect((await this.peer.status()).warnings).toEqual(expected))
+    })
+
+    test('the archive goes on in its timeline, and restores a time before the upgrade', async () => {
+      const { recording } = this
+      await archiveHasAll(this.peer)
+      expect((await this.peer.status()).archive).toMatchObject({ timeline: 1, gaps: [] })
+      expect(await verifyArchive(recording.source(recording.archive))).toMatchObject({ problems: [] })
+      await this.restored(recording.archive, { at: recording.earlier }, async (peer) => {
+        expect(await valueIn(peer, 'Box/past')).toBe('earlier')
+        await this.#expectVersion(peer)
+      })
+    })
+  }
+
+  /** Kills the peers of the present code. */
+  testsOfTheEnd(): void {
+    test('no work has run again since', () => expectWorkDoneOnce(this.peer, this.recording))
+
+    if (this.isOld)
+      test('the release refuses a directory that the present code has used', async () => {
+        const { recording, release } = this
+        await Promise.all(this.peers.map((each) => each.kill()))
+        const old = await recording.process(release)
+        await leavesAlone(recording.dataDir(0), () =>
+          expect(old.ask('start', recording.optionsOf(release, 0))).rejects.toThrow(/a newer release/),
+        )
+      })
+  }
+
+  async #expectVersion(peer: PeerProcess): Promise<void> {
+    await eventually(async () =>
+      expect((await peer.status()).upgrade?.meshVersion).toBe(meshVersionOf(this.release)),
+    )
+  }
+}
