@@ -1,4 +1,4 @@
-// A planned stop makes nobody wait for a time-out. test/releases/rolling.alone.test.ts shows that with real processes, where
+// A planned stop makes nobody wait for a time-out. test/releases/rolling/ shows that with real processes, where
 // chance decides what is under way when a peer goes. Here it is arranged.
 
 import { expect, test } from 'vitest'

@@ -1,25 +1,55 @@
-// The app of rolling.alone.test.ts.
+// The app of the rolling tests, for the release that this process runs.
 
 import { strict as assert } from 'node:assert'
-import { Actor, type MeshNode } from '../../node/index.ts'
+import { z } from 'zod'
+import type { MeshNode, Workflow } from '../../../node/index.ts'
+import { http, library } from './library.ts'
+
+const { Actor } = library
 
 class List extends Actor<{ ids: string[] }> {
+  static readonly options = { methods: { length: { read: true } } }
   override state = { ids: [] as string[] }
   add(id: string): number {
     return this.state.ids.push(id)
+  }
+  length(): number {
+    return this.state.ids.length
   }
   all(): string[] {
     return this.state.ids
   }
 }
 
-/** Each entry also goes to two lists: by a nested call, and by a send. */
+class Job extends Actor {
+  begin(list: string, id: string): void {
+    this.workflows.start('add', this._add, list, id)
+  }
+  async _add(flow: Workflow, list: string, id: string): Promise<void> {
+    await flow.sleep('pause', 500)
+    await flow.step('add', () => this.context.actor(List, list).add(id))
+  }
+}
+
+/** Each entry also goes to four lists: by a nested call, a send, an alarm and a workflow. */
 class Ledger extends Actor<{ ids: string[] }> {
+  static readonly options = { methods: { addAtomically: { transaction: true } } }
   override state = { ids: [] as string[] }
   async add(id: string): Promise<void> {
     this.state.ids.push(id)
-    await this.context.actor(List, `called-${this.context.name}`).add(id)
-    await this.context.actor(List, `sent-${this.context.name}`).send.add(id)
+    await this._list('called').add(id)
+    await this._list('sent').send.add(id)
+    this.schedule.after(500, this._ring, id)
+    await this.context.actor(Job, `${this.context.name} ${id}`).send.begin(`stepped-${this.context.name}`, id)
+  }
+  addAtomically(id: string): Promise<void> {
+    return this.add(id)
+  }
+  async _ring(id: string): Promise<void> {
+    await this._list('rung').add(id)
+  }
+  _list(way: string) {
+    return this.context.actor(List, `${way}-${this.context.name}`)
   }
   all(): string[] {
     return this.state.ids
@@ -42,7 +72,14 @@ class Box extends Actor<{ value: unknown; rings: number }> {
   }
 }
 
-export const actors = { List, Ledger, Box }
+export const actors = { List, Job, Ledger, Box }
+
+export const gateway = http.defineGateway({
+  user: () => ({ id: 'page' }),
+  actors: (expose) => ({
+    List: expose(List, { allow: () => true, methods: { add: [z.string()], length: [] } }),
+  }),
+})
 
 const VALUE = {
   map: new Map([['a', [1, 2]]]),
