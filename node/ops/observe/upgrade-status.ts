@@ -81,7 +81,8 @@ function obstaclesOf(
 const REMEDIES: Readonly<Record<UpgradeObstacle['why'], string>> = {
   older: 'on an older release: install this one',
   absent: 'not running: start with this release, or run "mesh members remove"',
-  unconfirmed: 'not yet confirmed by the head: if that lasts, install this release there and on the head',
+  unconfirmed:
+    'not confirmed yet: if that lasts, check that the head is alive, and that both run this release',
 }
 
 /** Such as `a, b (on an older release: install this one)`. */

@@ -149,7 +149,7 @@ test('a mesh of the last release goes up, back, up, and is finalized, without a 
     const restored = mesh.spawn(PRESENT)
     await restored.ask('restore', path(source), path(`${source}-restored`))
     await restored.ask('start', { dataDir: path(`${source}-restored`) })
-    expect((await restored.ask('see')).status.upgrade).toMatchObject({ meshVersion })
+    await until(async () => expect((await restored.ask('see')).status.upgrade).toMatchObject({ meshVersion }))
     if (source === 'archive') await mesh.expectEachCallOnce(restored)
   }
 }, 600_000)
