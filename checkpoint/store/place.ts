@@ -29,6 +29,8 @@ interface StoreLocation {
 }
 
 const FILE = 'place.info'
+/** The original of a copy may not have been upgraded yet (old-formats/0.5-directory.ts). */
+const FILE_OF_0_4 = 'place.json'
 /** `stopped` is read leniently, so that a bad value cannot disable [no-copy-beside-original]. */
 const content = object<Omit<StoreLocation, 'stopped'> & { readonly stopped: unknown }>({
   store: text(),
@@ -61,7 +63,7 @@ export async function markerIn(logs: string): Promise<number> {
 export async function judgeCopy(directory: string, hardState: StoreHardState): Promise<Copied | undefined> {
   const place = await readPlace(directory)
   if (place && place.path !== (await realpath(directory))) {
-    const original = await readPlace(place.path)
+    const original = (await readPlace(place.path)) ?? (await readPlace(place.path, FILE_OF_0_4))
     if (original?.store === hardState.storeId) throw new StoreCopiedError(directory, place.path)
   }
   if (isAlone(hardState)) return undefined
@@ -69,9 +71,9 @@ export async function judgeCopy(directory: string, hardState: StoreHardState): P
 }
 
 /** Undefined if there is no readable file. */
-async function readPlace(directory: string): Promise<StoreLocation | undefined> {
+async function readPlace(directory: string, file = FILE): Promise<StoreLocation | undefined> {
   try {
-    const place = content(JSON.parse(await readFile(join(directory, FILE), 'utf8')))
+    const place = content(JSON.parse(await readFile(join(directory, file), 'utf8')))
     return { ...place, stopped: place.stopped === true }
   } catch {
     return undefined

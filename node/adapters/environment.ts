@@ -93,7 +93,7 @@ export function archiveIn(
   if (env['MESH_ENCRYPTION_KEY_FILE'])
     throw new MeshError(
       'BAD_INPUT',
-      'MESH_ENCRYPTION_KEY_FILE is set, but a peer does not encrypt its data directory. Put that on an encrypted volume, and give the key of the archive in MESH_ARCHIVE_KEY_FILE',
+      'MESH_ENCRYPTION_KEY_FILE is set, but a peer does not encrypt its data directory. Put that on an encrypted volume, and give the key of the archive in MESH_ARCHIVE_KEY_FILE. For data that 0.4 has encrypted, also name the file in MESH_OLD_KEY_FILE',
     )
   if (env['MESH_ARCHIVE_KEY_FILE'] === '')
     throw new MeshError(

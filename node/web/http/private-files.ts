@@ -18,7 +18,7 @@ import { MeshError } from '../../api/errors.ts'
 import { foldersAbove, isFile, isInside, isInstalled } from '../../loader/paths.ts'
 
 const PRIVATE_NAME = /^(\.env(\..*|rc)?|\.npmrc|.*\.(env|key|secret))$/i
-const VARIABLES = ['MESH_SECRET_FILE', 'MESH_ARCHIVE_KEY_FILE', 'MESH_ARCHIVE']
+const VARIABLES = ['MESH_SECRET_FILE', 'MESH_ARCHIVE_KEY_FILE', 'MESH_OLD_KEY_FILE', 'MESH_ARCHIVE']
 
 const named = new Set<string>()
 

@@ -2,10 +2,14 @@
 // and the present code starts on what they have left.
 
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
+import { openObjects } from '../../../checkpoint/archive/address.ts'
+import { Catalog } from '../../../checkpoint/archive/catalog.ts'
+import { Cipher } from '../../../checkpoint/archive/cipher.ts'
+import { PartStore } from '../../../checkpoint/archive/parts.ts'
+import { StoredLog } from '../../../checkpoint/archive/stored-log.ts'
 import type { RestoreOptions } from '../../../node/api/admin.ts'
 import { verifyArchive } from '../../../node/index.ts'
-import { ArchiveReader, readSource } from '../../../node/modules/past/archive/archive-reader.ts'
 import { leavesAlone } from '../directory-content.ts'
 import type { Release } from '../installed.ts'
 import { expectCrashesAreHarmless } from './crashes.ts'
@@ -76,14 +80,15 @@ export class RecordedSuite {
       const { recording } = this
       const code = await registryCodeOf(this.release)
       const kinds = new Set<string>()
-      await readSource(recording.source(recording.archive), 'read', async (objects, key) => {
-        const reader = await ArchiveReader.open(objects, key)
-        for (const log of reader.catalog.logs.values().filter((each) => each.class === 'registry')) {
-          const twin = new RegistryTwin(code)
-          for await (const blocks of reader.log(log.key).scan(0, log.length))
-            for (const { command } of blocks.flatMap((block) => twin.add(block))) kinds.add(command.kind)
-        }
-      })
+      const key = recording.key === undefined ? undefined : new Cipher(Buffer.from(recording.key, 'hex'))
+      const objects = await openObjects({ url: recording.archive })
+      onTestFinished(() => objects.close())
+      const { store, logs } = await Catalog.read(new PartStore(objects, '1/', key))
+      for (const log of logs.values().filter((each) => each.class === 'registry')) {
+        const twin = new RegistryTwin(code)
+        for await (const blocks of new StoredLog(store, log).scan(0, log.length))
+          for (const { command } of blocks.flatMap((block) => twin.add(block))) kinds.add(command.kind)
+      }
       expect([...kinds]).toEqual(expect.arrayContaining(['shard', 'close', 'markCold']))
     })
 

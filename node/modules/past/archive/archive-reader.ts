@@ -39,6 +39,8 @@ import { type OpenedSource, openOldBackup } from './old-backup.ts'
 
 /** The range of a Date. */
 const MOST_TIME = 8.64e15
+/** The only object in a file of `backupPeer`, which later releases lack. */
+const PEER_BACKUP_OF_0_4 = 'peer'
 /** `retentionDays` and `restore` are allowed so that a node's option `archive` can be given as a source. */
 const SOURCE_OPTIONS = { url: true, key: true, credentials: true, retentionDays: true, restore: true }
 
@@ -169,6 +171,11 @@ export class ArchiveReader {
       timeline,
     }: { readonly at?: number | undefined; readonly timeline?: number | undefined } = {},
   ): Promise<ArchiveReader> {
+    if (objects instanceof BackupFile && (await objects.list(PEER_BACKUP_OF_0_4)).length > 0)
+      throw new Unrestorable(
+        'it is what 0.4 has saved of one peer: its identity, and no actors',
+        'Join the mesh with an invite and a new data directory',
+      )
     if (objects instanceof BackupFile) return ArchiveReader.of(new PartStore(objects, '', key))
     const timelines = new Timelines(objects, key)
     if (timeline !== undefined) {
