@@ -23,6 +23,8 @@ export const VARIABLES = {
     MESH_ARCHIVE: '`--archive`',
     MESH_ARCHIVE_KEY_FILE:
       '`--archive-key-file`. It is also the default key for reading an archive or a backup',
+    MESH_OLD_KEY_FILE:
+      'a file with the keys of a mesh that 0.4 has encrypted, one on each line. `createNode` and every command read it too',
     MESH_ARCHIVE_DAYS: '`--archive-days`',
     MESH_ARCHIVE_RESTORE: '`--archive-restore`: 1 or 0',
   },
