@@ -34,7 +34,7 @@ import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import { quarantineReason } from '../../kernel/activation/poison-checks.ts'
 import { countLetters } from '../../kernel/admin/dead-letters.ts'
-import { isCounted, isReserved } from '../../kernel/type/reserved.ts'
+import { isCounted, isReserved, REMOVED_CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'
 import { memoryInUse } from '../../ports/real-world.ts'
 import type { Runtime } from '../../runtime.ts'
@@ -312,7 +312,11 @@ export function actorStatusOf(
 export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly GroupStatus[] {
   const { registry } = driver
   if (registry === undefined) return []
-  return [...registry.shards.values()].flatMap(partsOf).map(({ actor, count }) => {
+  // Nobody will run the old consumers, so a rollout must not wait for them.
+  const shards = [...registry.shards.values()].filter(
+    ({ key }) => typeOfActor(key) !== REMOVED_CONSUMERS_TYPE,
+  )
+  return shards.flatMap(partsOf).map(({ actor, count }) => {
     const { name, durable: _, unsaved: __, ...status } = actorStatus(actor, driver, runtime)
     return isHashed(actor.key)
       ? {

@@ -84,6 +84,10 @@ export class PeerProcess {
     return this.node('admin.status')
   }
 
+  freeze(): void {
+    this.#child.kill('SIGSTOP')
+  }
+
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL')
     await this.#ended

@@ -54,7 +54,7 @@ export class Recording {
   constructor(release: Release, isEncrypted: boolean) {
     this.release = release
     this.key = isEncrypted ? randomBytes(32).toString('hex') : undefined
-    if (this.key) writeFileSync(this.keyFile, `${this.key}\n`)
+    if (this.key) writeFileSync(this.keyFile, `${this.key}\n`, { mode: 0o600 })
   }
 
   /** What the present code needs in order to read the records. */
