@@ -39,14 +39,14 @@ test.each(['0.5', '0.4'] as const)(
         stops: {},
       })
       peers.push(peer)
-      await peer.started
+      await peer.serving
       return peer
     }
 
     const founder = await start(release, 0)
-    for (const n of [1, 2]) await start(release, n, await founder.ask<string>('node.invite'))
+    for (const n of [1, 2]) await start(release, n, await founder.at<string>('node.invite'))
     await eventually(async () =>
-      expect((await founder.ask<NodeStatus>('node.status')).registryReplicas).toBe(3),
+      expect((await founder.at<NodeStatus>('node.status')).registryReplicas).toBe(3),
     )
     await Promise.all(
       LINES.map(({ name, method }) => founder.call('Sender', name, 'postEach', [method, ENTRIES])),
@@ -61,6 +61,6 @@ test.each(['0.5', '0.4'] as const)(
       for (const side of SIDES)
         expect(await peer.call('Log', `${name} ${side}`, 'all'), name).toEqual(ENTRIES)
     }
-    expect(await peer.ask('node.admin.deadLetters.list')).toEqual([])
+    expect(await peer.at('node.admin.deadLetters.list')).toEqual([])
   },
 )

@@ -34,7 +34,7 @@ const KEYED = { idempotencyKey: 'key' }
 /** Resolves with the ID of the dead letter, once the old release has it. */
 const oldLetterOf = (peer: PeerProcess, name: string): Promise<number> =>
   eventually(async () => {
-    const letter = (await peer.ask<DeadLetter[]>('node.deadLetters')).find((each) => each.name === name)
+    const letter = (await peer.at<DeadLetter[]>('node.deadLetters')).find((each) => each.name === name)
     expect(letter).toBeDefined()
     return letter!.id
   })
@@ -50,7 +50,7 @@ const KINDS: Readonly<Record<string, Begin>> = {
   step: (peer, name) => peer.call('Root', name, 'startWorkflow'),
   async 'retry of a dead letter'(peer, name) {
     await send('fail')(peer, name)
-    await peer.ask('node.retryDeadLetters', [await oldLetterOf(peer, name)])
+    await peer.at('node.retryDeadLetters', [await oldLetterOf(peer, name)])
   },
 }
 /** 0.4 stored no call with its checkpoint. */
@@ -94,7 +94,7 @@ const stopsOf = (pieces: readonly Omit<Piece, 'begin'>[]): Record<string, Point>
   Object.fromEntries(pieces.map(({ name, point }) => [name, point]))
 
 const standsStill = (peer: PeerProcess, stops: object): Promise<void> =>
-  eventually(() => expect(Object.keys(stops).filter((name) => !peer.stopped.has(name))).toEqual([]))
+  eventually(() => expect(Object.keys(stops).filter((name) => !peer.told.includes(name))).toEqual([]))
 
 describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => {
   const is05 = release === '0.5'
@@ -120,7 +120,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
       stops,
     })
     peers.push(peer)
-    await peer.started
+    await peer.serving
     return peer
   }
 
@@ -128,9 +128,9 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
   async function restoreWorkflow(peer: PeerProcess): Promise<void> {
     const source = join(folder, 'earlier backup')
     await peer.call('Root', 'restored', 'startWorkflow')
-    await peer.ask('node.backup', source)
-    await peer.ask('node.deleteActor', 'Root', 'restored')
-    await peer.ask('node.restoreActors', 'Root', { name: 'restored', source })
+    await peer.at('node.backup', source)
+    await peer.at('node.deleteActor', 'Root', 'restored')
+    await peer.at('node.restoreActors', 'Root', { name: 'restored', source })
   }
 
   beforeAll(async () => {
@@ -138,14 +138,14 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     const others = { 'interrupted send': 'deep', 'interrupted call': 'deep', restored: 'before' } as const
     const peer = await start(release, 'killed', { ...stopsOf(all), ...others })
     if (is05) await restoreWorkflow(peer)
-    await peer.ask('keyedTransaction')
+    await peer.at('keyedTransaction')
     await peer.call('Root', 'answered', 'run', [], KEYED)
     await send('impatient')(peer, 'interrupted send')
     await expect(peer.call('Root', 'interrupted call', 'impatient', [], KEYED)).rejects.toThrow()
     await oldLetterOf(peer, 'interrupted send')
     await Promise.all(all.map(({ name, begin }) => begin(peer, name)))
     await standsStill(peer, stopsOf(all))
-    await peer.ask('node.backup', backup)
+    await peer.at('node.backup', backup)
     await peer.kill()
     copyFileSync(join(folder, 'killed.payments'), join(folder, 'restored.payments'))
   }, 600_000) // The first run installs the release.
@@ -178,7 +178,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     if (is05) await has('further checkpoint', twice, ['ended', 'ended'])
 
     const letters = await eventually(async () => {
-      const list = await peer.ask<DeadLetter[]>('node.admin.deadLetters.list')
+      const list = await peer.at<DeadLetter[]>('node.admin.deadLetters.list')
       expect(Object.fromEntries(list.map(({ name, cause }) => [name, cause]))).toEqual({
         changed: expect.stringContaining(`actor-mesh ${release} has left this work half done`), // [old-write-is-not-replaced]
         'throws in the middle': expect.stringContaining('so it is not retried'),
@@ -190,7 +190,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     })
     await has('throws in the middle', ['in the middle'], [])
     await has('changed', [`written by ${release}`], [])
-    await peer.ask(
+    await peer.at(
       'node.admin.deadLetters.retry',
       letters.map(({ id }) => id),
     )
@@ -202,7 +202,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
       expect(await peer.call('Root', name, 'run', [], KEYED)).toBe(name)
       await has(name, ALL_WRITES)
     }
-    expect(await peer.ask('keyedTransaction')).toBe(1)
+    expect(await peer.at('keyedTransaction')).toBe(1)
     await has('keyed transaction', ['once'], [])
 
     const payments = readFileSync(join(folder, `${directory}.payments`), 'utf8')
@@ -226,7 +226,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     // A second kill could undo a failure, after which the work would succeed.
     await eventually(async () =>
       expect(
-        await first.ask('node.admin.deadLetters.list', { actor: 'Root/throws in the middle' }),
+        await first.at('node.admin.deadLetters.list', { actor: 'Root/throws in the middle' }),
       ).toHaveLength(1),
     )
     await first.kill()
@@ -244,7 +244,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
   test('ends once after a restore of the backup from that moment', async () => {
     await restoreMesh(backup, join(folder, 'restored'))
     const peer = await start('present', 'restored')
-    await peer.ask('node.admin.resume')
+    await peer.at('node.admin.resume')
     await endsOnce(peer, 'restored')
     await peer.kill()
   })

@@ -13,11 +13,6 @@ interface Reply {
   readonly error?: { readonly code: string | undefined; readonly message: string }
 }
 
-export interface RemoteSetup {
-  readonly env?: NodeJS.ProcessEnv | undefined
-  readonly execArgv?: readonly string[] | undefined
-}
-
 /** The test's side. */
 export class Remote<Offered extends Requests> {
   /** All that the program has printed. */
@@ -29,8 +24,8 @@ export class Remote<Offered extends Requests> {
   readonly #serving = Promise.withResolvers<unknown>()
   readonly #waiting = new Map([[0, this.#serving]])
 
-  constructor(program: URL, args: readonly string[], { env, execArgv = [] }: RemoteSetup = {}) {
-    const options = { silent: true, execArgv: [...execArgv], env: { ...process.env, ...env } }
+  constructor(program: URL, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
+    const options = { silent: true, execArgv: [], env: { ...process.env, ...env } }
     this.#child = fork(program, args, { ...options, serialization: 'advanced' })
     for (const stream of [this.#child.stdout!, this.#child.stderr!])
       stream.on('data', (text: Buffer) => {
@@ -49,12 +44,17 @@ export class Remote<Offered extends Requests> {
     })
   }
 
+  /** Resolves when the program has called {@link serve}. */
+  get serving(): Promise<unknown> {
+    return this.#serving.promise
+  }
+
   /** Rejects with the code and the message of the function's error. */
   async ask<Name extends keyof Offered>(
     name: Name,
     ...args: Parameters<Offered[Name]>
   ): Promise<Awaited<ReturnType<Offered[Name]>>> {
-    await this.#serving.promise
+    await this.serving
     const id = this.#waiting.size
     const answer = Promise.withResolvers<unknown>()
     this.#waiting.set(id, answer)

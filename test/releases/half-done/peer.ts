@@ -3,11 +3,11 @@
 //     peer.ts <its Setup, as JSON>
 
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs'
-import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { pino } from 'pino'
 import type * as Library from '../../../node/index.ts'
+import { serve, tell } from '../remote.ts'
 import { actorsFor, type Code, type Outside, type Point } from './app.ts'
 
 export interface Setup {
@@ -27,7 +27,7 @@ const library = (await import(pathToFileURL(join(folder, 'node/index.ts')).href)
 const outside: Outside = {
   async reach(name, point) {
     if (stops[name] !== point) return
-    process.send!({ stopped: name })
+    tell(name)
     await new Promise(() => {})
   },
   failOnce(name) {
@@ -49,7 +49,6 @@ const node: Library.MeshNode = await library.createNode({
   logger: pino({ level: 'warn' }),
 })
 started.resolve()
-flushCompileCache() // Node.js does this only when a process ends by itself.
 
 const requests = {
   node,
@@ -64,15 +63,11 @@ const requests = {
     ),
 }
 
-// `path` names a function below `requests`, such as `node.admin.backup`.
-process.on('message', async ({ id, path, args }: { id: number; path: string; args: unknown[] }) => {
-  try {
+serve({
+  /** `path` names a function below `requests`, such as `node.admin.backup`. */
+  at(path: string, ...args: unknown[]): unknown {
     const names = path.split('.')
     const owner: object = names.slice(0, -1).reduce((each, name) => Reflect.get(each, name), requests)
-    process.send!({ id, result: await Reflect.apply(Reflect.get(owner, names.at(-1)!), owner, args) })
-  } catch (error) {
-    process.send!({ id, error: (error as Error).stack })
-  }
+    return Reflect.apply(Reflect.get(owner, names.at(-1)!), owner, args)
+  },
 })
-process.on('disconnect', () => process.exit())
-process.send!({ id: 0 })

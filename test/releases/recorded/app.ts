@@ -3,6 +3,7 @@
 
 import type * as Library from '../../../node/index.ts'
 import type { Workflow } from '../../../node/index.ts'
+import { tell } from '../remote.ts'
 import { type Code, isBefore, methodOptions } from './dialect.ts'
 
 export const STEPS = 6
@@ -80,7 +81,7 @@ export function appFor({ Actor, index, unique }: typeof Library, code: Code) {
       const { steps } = this.state
       while (steps.length < STEPS) {
         if (isRecording && steps.length === STEPS / 2) {
-          process.send!({ paused: this.context.name })
+          tell(this.context.name)
           await new Promise(() => {})
         }
         steps.push(steps.length)

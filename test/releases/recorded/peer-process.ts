@@ -1,68 +1,25 @@
 // The parent's side of peer.ts.
 
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
 import type { NodeStatus } from '../../../node/api/admin.ts'
 import { installed, PRESENT } from '../installed.ts'
+import { Remote } from '../remote.ts'
 import { type Code, pathIn } from './dialect.ts'
 import type { Requests } from './peer.ts'
 
-interface Message {
-  readonly id?: number
-  readonly result?: unknown
-  readonly error?: { readonly code: string; readonly message: string }
-  readonly paused?: string
-}
-
-export class PeerProcess {
+/** Its `told` has the trainers that wait for ever in this process. */
+export class PeerProcess extends Remote<Requests> {
   readonly code: Code
-  /** The trainers that wait for ever in this process. */
-  readonly paused: string[] = []
-  output = ''
-  readonly #child: ChildProcess
-  readonly #ended: Promise<unknown>
-  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>()
 
-  private constructor(code: Code, child: ChildProcess) {
+  private constructor(code: Code, folder: string, env: NodeJS.ProcessEnv) {
+    super(new URL('./peer.ts', import.meta.url), [folder, code], env)
     this.code = code
-    this.#child = child
-    for (const stream of [child.stdout!, child.stderr!])
-      stream.on('data', (text: Buffer) => {
-        this.output += text
-      })
-    child.on('message', ({ id = -1, result, error, paused }: Message) => {
-      if (paused !== undefined) this.paused.push(paused)
-      if (error === undefined) this.#waiting.get(id)?.resolve(result)
-      else this.#waiting.get(id)?.reject(Object.assign(new Error(error.message), error))
-    })
-    this.#ended = once(child, 'close').then(() => {
-      for (const { reject } of this.#waiting.values())
-        reject(new Error(`the process has ended: ${this.output}`))
-    })
   }
 
   /** Resolves when the process has loaded the code. It runs no peer yet. */
   static async of(code: Code, env: NodeJS.ProcessEnv): Promise<PeerProcess> {
-    const folder = code === 'present' ? PRESENT : await installed(code)
-    const child = fork(new URL('./peer.ts', import.meta.url), [folder, code], {
-      silent: true,
-      serialization: 'advanced',
-      execArgv: [],
-      env: { ...process.env, ...env },
-    })
-    const made = new PeerProcess(code, child)
-    await made.#answer()
+    const made = new PeerProcess(code, code === 'present' ? PRESENT : await installed(code), env)
+    await made.serving
     return made
-  }
-
-  ask<Name extends keyof Requests>(
-    name: Name,
-    ...args: Parameters<Requests[Name]>
-  ): Promise<Awaited<ReturnType<Requests[Name]>>> {
-    const id = this.#waiting.size
-    const answer = this.#answer()
-    this.#child.send({ id, name, args }, (error) => error && this.#waiting.get(id)?.reject(error))
-    return answer as Promise<Awaited<ReturnType<Requests[Name]>>>
   }
 
   /** Calls a method of the node, which `path` names as in the present API. */
@@ -82,20 +39,5 @@ export class PeerProcess {
 
   status(): Promise<NodeStatus> {
     return this.node('admin.status')
-  }
-
-  freeze(): void {
-    this.#child.kill('SIGSTOP')
-  }
-
-  async kill(): Promise<void> {
-    this.#child.kill('SIGKILL')
-    await this.#ended
-  }
-
-  #answer(): Promise<unknown> {
-    const answer = Promise.withResolvers()
-    this.#waiting.set(this.#waiting.size, answer)
-    return answer.promise
   }
 }

@@ -2,11 +2,11 @@
 //
 //     peer.ts <folder of the code> <its name>
 
-import { flushCompileCache } from 'node:module'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { pino } from 'pino'
 import type * as Library from '../../../node/index.ts'
+import { serve } from '../remote.ts'
 import { appFor } from './app.ts'
 import type { Code } from './dialect.ts'
 
@@ -18,7 +18,6 @@ const requests = {
   async start(options: Library.NodeOptions): Promise<string> {
     const app = appFor(library, code) as Library.MeshDefinition
     node = await library.createNode({ ...app, ...options, logger: pino({ level: 'warn' }) })
-    flushCompileCache() // Node.js does this only when a process ends by itself.
     return node.peerId
   },
   /** Calls the method of the node at `path`, such as `kv.get`. */
@@ -40,13 +39,4 @@ const requests = {
 }
 export type Requests = typeof requests
 
-process.on('message', async ({ id, name, args }: { id: number; name: keyof Requests; args: unknown[] }) => {
-  try {
-    process.send!({ id, result: await Reflect.apply(requests[name], requests, args) })
-  } catch (error) {
-    const { code, message } = error as Library.MeshError
-    process.send!({ id, error: { code, message } })
-  }
-})
-process.on('disconnect', () => process.exit())
-process.send!({ id: 0 })
+serve(requests)

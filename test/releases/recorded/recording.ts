@@ -173,7 +173,7 @@ export class Recording {
     await peer.call('Order/sleeps', 'begin', ['sleep'])
     await peer.call('Order/alarms', 'setAlarms', [this.renewAt])
     await eventually(async () => {
-      expect(this.peers.flatMap(({ paused }) => paused).sort()).toEqual(['keyed', 'sent'])
+      expect(this.peers.flatMap(({ told }) => told).sort()).toEqual(['keyed', 'sent'])
       expect(await peer.node('admin.deadLetters.list')).toHaveLength(1)
       for (const name of ['waits', 'sleeps'])
         expect(await peer.call(`Order/${name}`, 'view')).toMatchObject({ done: ['charge'] })
