@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../store/test-support/temporary-directory.ts
 import { type ArchivedLog, Catalog, manifestsIn } from './catalog.ts'
 import { Cipher } from './cipher.ts'
 import { MemoryObjects } from './object-store.ts'
-import { type ArchivePart, BadObject, type PartStore } from './parts.ts'
+import { type ArchivePart, BadObject, hashOf, PartStore } from './parts.ts'
 import { emptyLog, type LogEntry, LogUpload, logsIn, type StoredFrame, StoredLog } from './stored-log.ts'
 import { ForgingStore, manyItems, objectWith, plainPart } from './test-support/forgery.ts'
 import { Timelines } from './timelines.ts'
@@ -168,4 +168,20 @@ test('[remove-only-own]: the removal of a timeline leaves foreign objects, also 
   ])
   await timelines.remove(timeline)
   expect([...objects.objects.keys()]).toEqual(foreign)
+})
+
+test('with a key, a plain marker as 0.4 wrote it counts only if encrypted manifests name its mesh', async () => {
+  const key = new Cipher(randomBytes(32))
+  const timelineOf = async (meshId: string, manifestsKey?: Cipher | 'none') => {
+    const objects = new MemoryObjects()
+    const part = plainPart(encode({ meshId, at: 1 }))
+    await objects.put('timelines/1', Buffer.concat([hashOf(part), part]))
+    if (manifestsKey !== 'none')
+      await new Catalog(new PartStore(objects, '1/', manifestsKey)).commit(SUMMARY, [])
+    return (await new Timelines(objects, key).all())[0]
+  }
+  expect(await timelineOf(KEY, key)).toEqual({ number: 1, meshId: KEY, at: 1, oldRelease: '0.4' })
+  expect(await timelineOf('another', key)).toMatchObject({ meshId: KEY, damage: expect.any(BadObject) })
+  expect(await timelineOf(KEY, 'none')).toMatchObject({ meshId: '', damage: expect.any(BadObject) })
+  await expect(timelineOf(KEY)).rejects.toThrow('without a key')
 })
