@@ -523,7 +523,7 @@ test('after a crash, a method that has written through Better Auth fails, and on
   expect(await crashing('bob', true)).toBe('AMBIGUOUS_RERUN')
 })
 
-// Apps bring such actors over by export and import. If this test fails, the change needs a migration.
+// Earlier releases have stored such actors. If this test fails, the change needs a migration and a mesh version.
 test('names and unique keys are those of release 0.4, and states have all that they had', async () => {
   const { mesh, adapter } = await start(1)
   const [createdAt, updatedAt, expiresAt] = [new Date(1), new Date(2), new Date('9999-01-01')]

@@ -347,7 +347,7 @@ test('[latest-has-no-child] a server whose clock is behind loses no turn', async
   }
 })
 
-// Apps bring such actors over by export and import. If this test fails, the change needs a migration.
+// Earlier releases have stored such actors. If this test fails, the change needs a migration and a mesh version.
 test('a thread of release 0.4 can be read', async () => {
   const { mesh, saver } = await start()
   const bytes = (text: string) => new TextEncoder().encode(text)
