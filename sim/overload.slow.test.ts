@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import { nameOfActor, type PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
-import { PoisonChecks, START } from '../node/kernel/activation/poison-checks.ts'
+import { PoisonChecks, START } from '../node/kernel/activation/poison/poison-checks.ts'
 import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'

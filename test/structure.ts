@@ -79,6 +79,16 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     host: ['activation'],
     admin: ['host'],
   },
+  'node/kernel/activation': {
+    poison: [],
+    shared: ['poison'],
+    calls: ['shared'],
+    answers: ['calls'],
+    run: ['answers'],
+    log: ['run'],
+    branch: ['log'],
+    life: ['branch'],
+  },
   'node/kernel/storage': { inventory: [], read: ['inventory'], write: ['read'], compaction: ['write'] },
   'node/modules': {
     past: ['workflows', 'connections'],

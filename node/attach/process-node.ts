@@ -21,7 +21,7 @@ import type { TransactionOptions, TransactionWork } from '../api/transactions.ts
 import type { Watch } from '../api/watch.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import { checkCaller } from '../driver/rights.ts'
-import { CULPRITS, type Culprits } from '../kernel/activation/culprits.ts'
+import { CULPRITS, type Culprits } from '../kernel/activation/poison/culprits.ts'
 import { throwHere } from '../kernel/call/call-errors.ts'
 import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
 import { checkedOptions, makeRef } from '../kernel/call/ref.ts'

@@ -9,19 +9,19 @@
 //     to …                                          a module has a …     in
 //     follow the peer, or add to the API            `Module`             this file
 //     work for as long as a boot hosts actors       `HostModule`         host/host-module.ts
-//     hear what happens to one actor                `ActorObserver`      activation/observers.ts
-//     hear of all transactions at a host            `CommitObserver`     activation/observers.ts
-//     refuse a change                               `ChangeGuard`        activation/guards.ts
-//     work for an actor between its calls           `Companion`          activation/actor-module.ts
-//     run a method without a caller                 `OwnRun`             activation/own-runs.ts
-//     give every actor a method                     `SystemMethod`       activation/actor-module.ts
+//     hear what happens to one actor                `ActorObserver`      activation/shared/observers.ts
+//     hear of all transactions at a host            `CommitObserver`     activation/shared/observers.ts
+//     refuse a change                               `ChangeGuard`        activation/shared/guards.ts
+//     work for an actor between its calls           `Companion`          activation/run/actor-module.ts
+//     run a method without a caller                 `OwnRun`             activation/calls/own-runs.ts
+//     give every actor a method                     `SystemMethod`       activation/run/actor-module.ts
 //     run the app's code for a companion            `Extension`          execute/executor.ts
 //     see the calls that such code makes            `Supervisor`         call/scope.ts
 //     let something leave with a run's change       `RunOutput`          call/scope.ts
 //     store data in an actor's records              `SectionType`        checkpoint/records/sections.ts
 //     read a static member of actor classes         `Declaration`        type/known-types.ts
 //
-// `Module` inherits `host` from host/host.ts, and `guardOf`, `companion` and `systemMethods` from activation/actor-module.ts.
+// `Module` inherits `host` from host/host.ts, and `guardOf`, `companion` and `systemMethods` from activation/run/actor-module.ts.
 // Observers are added to the `observers` of the parts that `host` gets. docs/internals/map.md says what else each hook needs.
 
 import type { SectionType } from '../../checkpoint/records/sections.ts'

@@ -1,5 +1,5 @@
 // Creates, restarts, deletes and imports actors for an app. Each is an *admin call*: a system call that the actor's owner
-// records in its log (activation/admin-calls.ts). An admin call needs no object, so it also reaches an actor that cannot start.
+// records in its log (activation/life/admin-calls.ts). An admin call needs no object, so it also reaches an actor that cannot start.
 
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { isHashed, typeOfActor } from '../../../mesh/ids.ts'
@@ -12,7 +12,7 @@ import { checkOptions, FLAG } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { type MeshHandle, registryOf } from '../../driver/mesh-handle.ts'
 import { checkHost } from '../../driver/rights.ts'
-import { type AdminCallOptions, EXISTS, type SentState } from '../activation/system-calls.ts'
+import { type AdminCallOptions, EXISTS, type SentState } from '../activation/run/system-calls.ts'
 import { noSuchActor } from '../call/call-errors.ts'
 import { currentScope } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'

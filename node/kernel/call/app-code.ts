@@ -3,20 +3,20 @@
 // Say that an index function calls `process.exit` for one state. The next owner of that actor makes the same rows, and exits
 // too. All code that the mesh repeats at another peer can end peer after peer like that. So none of it runs without an
 // `CodeOrigin`, which names the work. A peer that exits or hangs tells the others that origin, and they hold the work back
-// (../activation/culprits.ts). An error that such code leaves uncaught goes to its `strayed`, and ends no process.
+// (../activation/poison/culprits.ts). An error that such code leaves uncaught goes to its `strayed`, and ends no process.
 //
 //     code of the app                                      its origin                         held back by
-//     a method: called, sent, or run by an alarm           the method and its arguments       activation/suspects.ts
-//     the method of a job                                  the method, at any time            activation/suspects.ts
-//     a method that a companion runs, such as a tick       the method, with any arguments     activation/suspects.ts
+//     a method: called, sent, or run by an alarm           the method and its arguments       activation/poison/suspects.ts
+//     the method of a job                                  the method, at any time            activation/poison/suspects.ts
+//     a method that a companion runs, such as a tick       the method, with any arguments     activation/poison/suspects.ts
 //     a watched method, or a live query                    the method and its arguments       watches/watched-run.ts
 //     a workflow, with its steps and turns                 the method and the workflow's ID   workflows/invoke.ts
-//     constructor, hooks, `loadState`                      the actor's start                  activation/activator.ts
-//     `migrate`, `downgrade`, `schema`                     the actor's start                  activation/converter.ts
+//     constructor, hooks, `loadState`                      the actor's start                  activation/life/activator.ts
+//     `migrate`, `downgrade`, `schema`                     the actor's start                  activation/log/converter.ts
 //     those, or an index function, on a stored state       the actor's start                  execute/shapes.ts
-//     `migrateWork`                                        the work that it converts          activation/suspects.ts
+//     `migrateWork`                                        the work that it converts          activation/poison/suspects.ts
 //     `getState`, index functions and abort listeners      the call or the start that it serves
-//     all of these in a restore or an import               that call                          activation/admin-calls.ts
+//     all of these in a restore or an import               that call                          activation/life/admin-calls.ts
 //     `user`, `allow`, `range` and schemas of a gateway    the user and the request           ../web/http/guard.ts
 //
 // Methods, hooks and workflows run in a `CallScope`, which is their attribution. All others go through `runAppCode`.

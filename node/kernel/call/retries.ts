@@ -152,7 +152,7 @@ const nameOf = ({ target, method }: CallSignature): string => `${target.key}.${m
 
 /**
  * Remembers the calls that their callers gave up. Such a call may have crashed its host, and would crash the next host if the app
- * made it again. So the next equal call reports the lost host, and gets a poison check (activation/poison-checks.ts).
+ * made it again. So the next equal call reports the lost host, and gets a poison check (activation/poison/poison-checks.ts).
  */
 export class Unanswered {
   readonly #mesh: MeshHandle

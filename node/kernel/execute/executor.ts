@@ -51,7 +51,7 @@ export interface Invocation {
   readonly ifAsync?: string | undefined
   /** For a tracked read: called if its method returns a promise. */
   readonly detach?: (() => void) | undefined
-  /** A read that must not use the object, although its class has `getState` (activation/mailbox.ts). */
+  /** A read that must not use the object, although its class has `getState` (activation/calls/mailbox.ts). */
   readonly overtakes?: boolean | undefined
 }
 

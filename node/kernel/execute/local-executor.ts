@@ -1,7 +1,7 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
 //
 // - [checkpoint-ends-method] `this.checkpoint()` ends the draft, and the method has to return what it gets. The host stores that
-//   change and calls the method again, with or without a fault (activation/checkpoints.ts). So no variable outlives a checkpoint,
+//   change and calls the method again, with or without a fault (activation/run/checkpoints.ts). So no variable outlives a checkpoint,
 //   and a crash there changes nothing.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'

@@ -1,5 +1,5 @@
 // Converts one stored state for another release of its class. Nothing here stores anything: an owner stores the result
-// (activation/converter.ts), and a check before a deployment only inspects it.
+// (activation/log/converter.ts), and a check before a deployment only inspects it.
 //
 // - [migration-makes-no-nan] A migration fails if it makes NaN of a state that had none. That is what arithmetic on a missing
 //   field gives, and once it is stored, the old value is gone.

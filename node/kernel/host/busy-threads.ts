@@ -10,9 +10,9 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../ports/timing.ts'
-import type { Activation } from '../activation/activation.ts'
-import { LONG_CALL_MS } from '../activation/drain.ts'
-import { checkpointsOf, type PendingCall } from '../activation/pending-calls.ts'
+import { checkpointsOf, type PendingCall } from '../activation/calls/pending-calls.ts'
+import type { Activation } from '../activation/life/activation.ts'
+import { LONG_CALL_MS } from '../activation/shared/drain.ts'
 import type { HostParts } from './residents.ts'
 
 const CHECK_MS = 1000

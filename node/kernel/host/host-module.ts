@@ -1,5 +1,5 @@
 // The hooks through which a module takes part in hosting actors. `Module.host` makes a `HostModule` for each boot.
-// To hear what happens to single actors, a module adds observers (../activation/observers.ts). ../module.ts lists all hooks.
+// To hear what happens to single actors, a module adds observers (../activation/shared/observers.ts). ../module.ts lists all hooks.
 
 export interface HostModule {
   /** The module wakes no actor before this time of the wall clock. A test mesh moves its clock no further. */

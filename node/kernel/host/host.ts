@@ -18,16 +18,16 @@ import { registryOf } from '../../driver/mesh-handle.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 import { Debounce, within } from '../../ports/timing.ts'
 import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
-import type { Activation, CallRecipient } from '../activation/activation.ts'
-import type { SaveProgress } from '../activation/activation-log.ts'
-import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
-import type { ActorModule, Companion } from '../activation/actor-module.ts'
-import { standingOf } from '../activation/callers.ts'
-import type { Conversion } from '../activation/converter.ts'
-import { outcomeOf } from '../activation/outcomes.ts'
-import type { PendingCalls } from '../activation/pending-calls.ts'
-import { START } from '../activation/poison-checks.ts'
-import { isForReader } from '../activation/sleeping-reader.ts'
+import { outcomeOf } from '../activation/branch/outcomes.ts'
+import { type Activity, type ActivityDetails, IDLE } from '../activation/calls/activity.ts'
+import type { PendingCalls } from '../activation/calls/pending-calls.ts'
+import type { Activation, CallRecipient } from '../activation/life/activation.ts'
+import { isForReader } from '../activation/life/sleeping-reader.ts'
+import type { SaveProgress } from '../activation/log/activation-log.ts'
+import type { Conversion } from '../activation/log/converter.ts'
+import { START } from '../activation/poison/poison-checks.ts'
+import type { ActorModule, Companion } from '../activation/run/actor-module.ts'
+import { standingOf } from '../activation/shared/callers.ts'
 import { callerGone, inCycle, leavesWithCaller, noSuchActor } from '../call/call-errors.ts'
 import type { BlockingRun } from '../call/cycles.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, RefuseFrame, Reply } from '../messages/frames.ts'
@@ -502,7 +502,7 @@ export class Host {
     return [...(own ? [own] : []), ...this.standIns.pending(actor)]
   }
 
-  /** Checks the shard and the caller. activation/life.ts decides all that depends on the actor itself. */
+  /** Checks the shard and the caller. activation/life/life.ts decides all that depends on the actor itself. */
   #route(frame: CallFrame): CallRecipient | Answer | 'hold' {
     const { actor: key, epoch, id, asOf = 0 } = frame
     const { mesh, boot, elsewhere } = this.#init

@@ -1,4 +1,4 @@
-// A stand-in answers the reads of an actor that does not exist (activation/absent.ts). It is an object of the class with the
+// A stand-in answers the reads of an actor that does not exist (activation/log/absent.ts). It is an object of the class with the
 // state from its constructor, served like any other, but never stored.
 //
 // - [stand-in-only-reads] A stand-in runs only reads, and no hook. So it has nothing to store.
@@ -14,13 +14,13 @@ import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { Debounce } from '../../ports/timing.ts'
-import { runMigrateWork } from '../activation/converter.ts'
-import { LAST_READS_MS } from '../activation/drain.ts'
-import { LiveActor } from '../activation/live-actor.ts'
-import type { LiveActorInit } from '../activation/live-actor-init.ts'
-import { PendingCalls } from '../activation/pending-calls.ts'
-import { quarantinedError, START } from '../activation/poison-checks.ts'
-import { threadClaimant, threadReservation } from '../activation/thread-claimant.ts'
+import type { LiveActorInit } from '../activation/calls/live-actor-init.ts'
+import { PendingCalls } from '../activation/calls/pending-calls.ts'
+import { threadClaimant, threadReservation } from '../activation/calls/thread-claimant.ts'
+import { LiveActor } from '../activation/life/live-actor.ts'
+import { quarantinedError, START } from '../activation/poison/poison-checks.ts'
+import { runMigrateWork } from '../activation/run/work-conversion.ts'
+import { LAST_READS_MS } from '../activation/shared/drain.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { ExecutorLost, type ThreadClaimant, versionOf } from '../execute/executor.ts'

@@ -57,7 +57,7 @@ export interface Participant {
   readonly token: string
   /** How many calls of the attempt have changed the actor. */
   readonly writes: number
-  /** Those calls have added or removed keys of a claim (activation/guards.ts). */
+  /** Those calls have added or removed keys of a claim (activation/shared/guards.ts). */
   readonly changesKeys?: true | undefined
 }
 

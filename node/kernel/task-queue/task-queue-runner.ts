@@ -48,7 +48,7 @@ export interface TaskQueueDelegate {
   }
 }
 
-/** What the task queue sees of a `Companion` (../activation/actor-module.ts). */
+/** What the task queue sees of a `Companion` (../activation/run/actor-module.ts). */
 export interface TaskCompanion {
   /** True keeps the actor in memory. */
   readonly isBusy: boolean

@@ -10,10 +10,10 @@
 //                             ── commit ──────▶ applies the change, and unlocks
 //     answers its caller
 //
-// A lock is simply the actor's turn, so whatever waits for a running method waits for a lock (activation/branch.ts). Until
+// A lock is simply the actor's turn, so whatever waits for a running method waits for a lock (activation/branch/branch.ts). Until
 // the prepare, the lock is only in memory, and a crash or a move ends it. That is a conflict like any other: nothing has
 // happened, and the coordinator makes another attempt. A prepared entry outlasts crashes, and ends only as the primary's log says
-// (activation/outcomes.ts). If both purses are on one host, one block has both changes instead (activation/local-commit.ts).
+// (activation/branch/outcomes.ts). If both purses are on one host, one block has both changes instead (activation/branch/local-commit.ts).
 //
 // The coordinator is the peer on which the transaction's code began. It has nothing that would have to be recovered.
 //

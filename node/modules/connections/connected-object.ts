@@ -2,7 +2,7 @@
 // what happens to the object and to the table.
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
-import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
+import type { Companion, CompanionParts } from '../../kernel/activation/run/actor-module.ts'
 import type { ConnectedActor, ObjectOfActor } from './connected-actor.ts'
 import { CONNECTION_SECTION, type ConnectionChange, connectionsIn } from './connection-table.ts'
 import type { HeldOutput } from './held-output.ts'

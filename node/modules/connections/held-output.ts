@@ -7,8 +7,8 @@
 // - [turn-settles-output] The kernel tells nobody when it drops the outputs of a run. But a run that succeeds gives them their
 //   gate within its turn. So a message without a gate at the next turn is void, and cannot block the queue.
 
-import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
-import { once } from '../../kernel/activation/output-gate.ts'
+import { once } from '../../kernel/activation/answers/output-gate.ts'
+import type { CompanionParts } from '../../kernel/activation/run/actor-module.ts'
 import type { CallScope } from '../../kernel/call/scope.ts'
 import type { AnswerGate } from '../../kernel/messages/frames.ts'
 import type { SettlePiece } from './output-queue.ts'

@@ -7,7 +7,7 @@
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { Reachability } from '../../driver/mesh-handle.ts'
 import { refusalAsCaller } from '../../driver/rights.ts'
-import { isOver } from '../../kernel/activation/callers.ts'
+import { isOver } from '../../kernel/activation/shared/callers.ts'
 import { locate } from '../../kernel/call/locate.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'

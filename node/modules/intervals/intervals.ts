@@ -14,7 +14,7 @@
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { outside } from '../../api/running-call.ts'
-import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
+import type { Companion, CompanionParts } from '../../kernel/activation/run/actor-module.ts'
 import type { Answer } from '../../kernel/messages/frames.ts'
 import { plainError } from '../../kernel/messages/remote-error.ts'
 import type { Module } from '../../kernel/module.ts'

@@ -2,8 +2,8 @@
 
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { Elsewhere } from '../../kernel/activation/elsewhere.ts'
-import type { ActorTurns } from '../../kernel/activation/turns.ts'
+import type { Elsewhere } from '../../kernel/activation/shared/elsewhere.ts'
+import type { ActorTurns } from '../../kernel/activation/shared/turns.ts'
 import type { CallServices } from '../../kernel/call/call-init.ts'
 import type { Hosting, PeerParts } from '../../kernel/host/hosting.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'

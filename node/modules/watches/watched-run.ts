@@ -7,9 +7,13 @@ import { methodRan } from '../../api/channels.ts'
 import { MeshError } from '../../api/errors.ts'
 import { joinLineages, lineageOf } from '../../api/lineage.ts'
 import { RECORD } from '../../api/watch.ts'
-import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
-import { errorType, publishRun } from '../../kernel/activation/measured.ts'
-import { type EndPoisonCheck, quarantinedError, workOf } from '../../kernel/activation/poison-checks.ts'
+import {
+  type EndPoisonCheck,
+  quarantinedError,
+  workOf,
+} from '../../kernel/activation/poison/poison-checks.ts'
+import type { Companion, CompanionParts } from '../../kernel/activation/run/actor-module.ts'
+import { errorType, publishRun } from '../../kernel/activation/run/measured.ts'
 import { notFound } from '../../kernel/call/call-errors.ts'
 import { ownScope } from '../../kernel/call/scope.ts'
 import {

@@ -7,7 +7,7 @@
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { outside } from '../../api/running-call.ts'
-import type { Companion, CompanionParts } from '../../kernel/activation/actor-module.ts'
+import type { Companion, CompanionParts } from '../../kernel/activation/run/actor-module.ts'
 import type { SleepNote } from '../../kernel/task-queue/sleepers.ts'
 import { changesSectionsVisibly } from '../../kernel/task-queue/task-queue-runner.ts'
 import { pollUntil } from '../../ports/timing.ts'

@@ -1,7 +1,7 @@
 // Makes records of the updates that the steps of one actor have made in its executor (./updates.ts).
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
-import type { CompanionParts } from '../../kernel/activation/actor-module.ts'
+import type { CompanionParts } from '../../kernel/activation/run/actor-module.ts'
 import type { MethodOutcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import { Debounce } from '../../ports/timing.ts'

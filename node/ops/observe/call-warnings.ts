@@ -2,8 +2,8 @@
 // are not ready, and calls that wait for replicas.
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
-import type { Activity } from '../../kernel/activation/activity.ts'
-import type { TransactionLock } from '../../kernel/activation/pending-calls.ts'
+import type { Activity } from '../../kernel/activation/calls/activity.ts'
+import type { TransactionLock } from '../../kernel/activation/calls/pending-calls.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 import type { Runtime } from '../../runtime.ts'
 import { lockedBy } from './explain.ts'

@@ -1,7 +1,7 @@
 // What a status says about the index replicas of this peer: nothing, unless one of them is not as it should be.
 
 import type { IndexNotice, PeerRef } from '../../api/status.ts'
-import { clipped } from '../../kernel/activation/health.ts'
+import { clipped } from '../../kernel/activation/shared/health.ts'
 import type { ReplicaStatus } from '../../modules/queries/replica/index-service.ts'
 import { count } from './explain.ts'
 

@@ -32,7 +32,7 @@ import type { MemberStatus, MissingLink, NodeStatus, ProcessStatus, ResourceStat
 import type { ActorStatus, CopyStatus, GroupStatus, PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
-import { quarantineReason } from '../../kernel/activation/poison-checks.ts'
+import { quarantineReason } from '../../kernel/activation/poison/poison-checks.ts'
 import { countLetters } from '../../kernel/admin/dead-letters.ts'
 import { isCounted, isReserved, REMOVED_CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
 import type { LibP2pNetwork } from '../../net/transport/index.ts'

@@ -5,8 +5,8 @@ import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { sizeOf } from '../../../mesh/registry/shard-table.ts'
 import type { Notice, PoisonCheck, RegistryState, ShardEntry } from '../../../mesh/registry/types.ts'
 import type { ActorStatus } from '../../api/status.ts'
-import { adviceForHalted } from '../../kernel/activation/health.ts'
-import { START } from '../../kernel/activation/poison-checks.ts'
+import { START } from '../../kernel/activation/poison/poison-checks.ts'
+import { adviceForHalted } from '../../kernel/activation/shared/health.ts'
 import type { FoundActor } from '../../kernel/admin/directory.ts'
 
 /** The placement of a name. The actor need not exist. */

@@ -39,7 +39,7 @@ import type {
   SendBetween,
 } from '../../../api/restoring.ts'
 import { checkHost } from '../../../driver/rights.ts'
-import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/system-calls.ts'
+import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/run/system-calls.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import { MAX_NAME, type Target } from '../../../kernel/call/target.ts'

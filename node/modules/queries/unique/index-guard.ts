@@ -5,7 +5,12 @@
 // - [claim-added-keys] A change claims exactly the unique keys that its actor did not have. A new actor had none.
 
 import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
-import type { ChangeGuard, Claimant, EndClaim, ProposedChange } from '../../../kernel/activation/guards.ts'
+import type {
+  ChangeGuard,
+  Claimant,
+  EndClaim,
+  ProposedChange,
+} from '../../../kernel/activation/shared/guards.ts'
 import { Footprint } from '../../../kernel/draft/footprint.ts'
 import { encodeEntries, entriesIn } from '../rows/index-entries.ts'
 import type { Entries, IndexInfo } from '../rows/indexes.ts'

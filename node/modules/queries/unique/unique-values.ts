@@ -28,7 +28,7 @@ import type { Ballot } from '../../../../mesh/log-types.ts'
 import { compareBallots } from '../../../../mesh/logs/ballot.ts'
 import { liveHostsOf } from '../../../../mesh/registry/migrations.ts'
 import { MeshError } from '../../../api/errors.ts'
-import type { Claimant, EndClaim } from '../../../kernel/activation/guards.ts'
+import type { Claimant, EndClaim } from '../../../kernel/activation/shared/guards.ts'
 import { Backoff, sleep, within } from '../../../ports/timing.ts'
 import { BUILDING_MS, QUERY_MS, type QueryParts, RETRY_MS } from '../parts.ts'
 import {

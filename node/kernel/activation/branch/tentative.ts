@@ -1,0 +1,158 @@
+// What the calls of one transaction have changed in an actor so far. Its later calls see that, and nobody else does.
+
+import { decodePatch } from '../../../../checkpoint/records/large-value.ts'
+import { patched } from '../../../../checkpoint/records/patches.ts'
+import { type Bytes, joined } from '../../../../checkpoint/records/rope.ts'
+import { StateCopies } from '../../../../checkpoint/records/state-copies.ts'
+import { TaskQueue, type TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import { must } from '../../../../mesh/invariant.ts'
+import { currentScope } from '../../call/scope.ts'
+import { difference, encodePatch } from '../../draft/diff.ts'
+import { stateAfter } from '../../draft/draft.ts'
+import { type StateVersion, versionOf } from '../../execute/executor.ts'
+import type { CallFrame } from '../../messages/frames.ts'
+import { changesTooMuch, MOST_CHANGE_BYTES } from '../../transaction/limits.ts'
+import type { ActorParts } from '../calls/live-actor-init.ts'
+import { blamedFor } from '../poison/poison-checks.ts'
+import { claimsFor } from '../run/guarded-changes.ts'
+import { shrinks } from '../shared/full-disk.ts'
+import type { KeyClaim } from '../shared/guards.ts'
+
+export class Tentative {
+  /** The number of calls that have changed something. */
+  writes = 0
+  /** The method of the last such call, for the label in the history. */
+  method = ''
+  readonly tasks: TaskQueueChange[] = []
+  /** The claims of all changes so far, which are taken only at the commit (guards.ts). */
+  claims: readonly KeyClaim[] = []
+  /** Whether a call has changed the keys of a claim. It stays true if a later call undoes that. */
+  changesKeys = false
+  /** The size of all patches. */
+  bytes = 0
+  readonly #parts: ActorParts
+  readonly #patches: Uint8Array[] = []
+  /** The state after the first `patches` patches, sharing all that is unchanged. Made only for a second call, which is rare. */
+  #fork: { readonly state: object; readonly patches: number } | undefined
+  #moves: { readonly value: Uint8Array | undefined } | undefined
+
+  constructor(parts: ActorParts) {
+    this.#parts = parts
+  }
+
+  get isDeleted(): boolean {
+    return this.tasks.some(([kind]) => kind === 'deleted')
+  }
+
+  get exists(): boolean {
+    return (this.#parts.log.absence === undefined || this.writes > 0) && !this.isDeleted
+  }
+
+  get #state(): object {
+    const { log, services } = this.#parts
+    let { state, patches } = this.#fork ?? { state: log.state, patches: 0 }
+    for (const bytes of this.#patches.slice(patches))
+      state = patched(state, must(decodePatch(bytes, services.makeRef), 'a patch'), new WeakSet()) as object
+    if (this.#patches.length > 0) this.#fork = { state, patches: this.#patches.length }
+    return state
+  }
+
+  /** The state for the next call. */
+  get version(): StateVersion {
+    const stored = versionOf(this.#parts.log)
+    return this.#patches.length === 0 ? stored : { ...stored, copy: new StateCopies(this.#state).newest }
+  }
+
+  /** The task queue for the next call. */
+  get taskQueue(): TaskQueue {
+    const stored = this.#parts.log.taskQueue
+    if (this.tasks.length === 0) return stored
+    const fork = TaskQueue.from(stored.toData())
+    for (const change of this.tasks) fork.apply(change)
+    return fork
+  }
+
+  /** All changes of the state, as one encoded patch. */
+  get patches(): Uint8Array | undefined {
+    if (this.#patches.length <= 1) return this.#patches[0]
+    const { state } = this.#parts.log
+    const patch = difference(state, this.#state)
+    return patch && joined(encodePatch(state, patch))
+  }
+
+  /** The index rows that all changes together move (transaction/ranges.ts). Cached, so ask only after the last change. */
+  get moves(): Uint8Array | undefined {
+    const { entry, log, services } = this.#parts
+    if (this.#patches.length === 0 && this.exists === !log.absence) return undefined
+    this.#moves ??= {
+      value: services.ranges?.movesBetween(
+        entry.key,
+        log.absence ? undefined : log.state,
+        this.exists ? this.#view : undefined,
+      ),
+    }
+    return this.#moves.value
+  }
+
+  /** Whether a query can show the change: in a row, or in a state beside a row. A class with indexes has a guard. */
+  get isIndexed(): boolean {
+    const { info, services } = this.#parts
+    return (this.#patches.length > 0 && services.guardsOf(info).length > 0) || this.moves !== undefined
+  }
+
+  /** The state after all changes. For a single patch, this avoids the copies that `#state` would make. */
+  get #view(): object {
+    const { log, services } = this.#parts
+    const [patch, ...more] = this.#patches
+    return more.length > 0
+      ? this.#state
+      : stateAfter(log.state, patch && decodePatch(patch, services.makeRef))
+  }
+
+  /** Adds the change of a call that has returned. Throws, and adds nothing, if the change is too large or a guard refuses it. */
+  add(
+    call: Pick<CallFrame, 'method' | 'args' | 'id'>,
+    change: Bytes | undefined,
+    tasks: readonly TaskQueueChange[],
+    onCost: (ms: number) => void,
+  ): void {
+    const { entry, info, log, services } = this.#parts
+    const bytes = this.bytes + (change?.length ?? 0)
+    if (bytes > MOST_CHANGE_BYTES) throw changesTooMuch(entry.key)
+    const patches = change && joined(change) // [large-patch-has-one-owner]
+    if (services.guardsOf(info).length > 0) {
+      const isDeleted = tasks.some(([kind]) => kind === 'deleted')
+      const before = log.absence ? undefined : log.state
+      const after = isDeleted
+        ? undefined
+        : stateAfter(this.#state, patches && decodePatch(patches, services.makeRef))
+      this.claims = claimsFor(this.#parts, blamedFor(call), { before, after, onCost })
+      this.changesKeys ||= this.claims.some(({ isChanged }) => isChanged)
+    }
+    this.bytes = bytes
+    if (patches !== undefined) this.#patches.push(patches)
+    this.tasks.push(...tasks)
+    this.method = call.method
+    this.writes++
+  }
+
+  /** Throws DISK_FULL [full-disk-refuses-growth]. Call this before the vote, because nothing may refuse a prepared change. */
+  checkRoom(): void {
+    const { log, services } = this.#parts
+    const { quota } = services.mesh
+    if (!quota.isFull || this.writes === 0 || (this.isDeleted && !quota.isSuperseded)) return
+    if (quota.isExhausted || !shrinks(log.state, this.patches, this.tasks, services.makeRef))
+      throw quota.error()
+  }
+
+  /** See `RangeValidator.rowsOf`. `running`: the state of a method that has not returned yet, or `deleted` if it deletes the actor. */
+  rows(table: Uint8Array, running: object | 'deleted' | undefined): Uint8Array | undefined {
+    const { entry, services } = this.#parts
+    const origin = currentScope()?.origin ?? { actor: entry.key, method: this.method }
+    return services.ranges?.rowsOf(entry.key, table, {
+      state: running === 'deleted' ? undefined : (running ?? (this.exists ? this.#state : undefined)),
+      isChanged: running !== undefined || this.writes > 0,
+      attribution: { origin, strayed: (error) => services.strayed(entry, error) },
+    })
+  }
+}

@@ -1,0 +1,60 @@
+// Speaks for an actor or a stand-in at the pool of threads (workers/thread-pool.ts).
+
+import { ownerIn } from '../../../../checkpoint/records/key-table.ts'
+import type { ThreadClaimant, ThreadDemand } from '../../execute/executor.ts'
+import type { CallFrame } from '../../messages/frames.ts'
+import { isSend } from '../shared/callers.ts'
+import type { HostServices } from '../shared/services.ts'
+import { type PendingCalls, TOO_LATE } from './pending-calls.ts'
+
+const NO_ROOM =
+  'it waits for a thread, because its host runs as many as its memory and cores allow. Add peers, or raise memoryBytes'
+
+/** The demand of an actor that has woken for its own alarms or workflows. */
+const OWN_WORK: ThreadDemand = { user: '', depth: 0 }
+
+/** The `keyOwner` of the call, or else the actor or the process from which the call stems. */
+const userOf = ({ key, owner, chain, id }: CallFrame): string =>
+  (key ? ownerIn(key.name) : owner) || (chain[0] ?? id.caller)
+
+/** A send has no chain. But its sender may be waiting for it, and its own calls, of depth 1, have to count as deeper still. */
+const SEND_DEPTH = 0.5
+
+const depthOf = ({ chain, id }: CallFrame): number => (isSend(id) ? SEND_DEPTH : chain.length)
+
+/** `hasOwnWork`: the actor needs its object even without a call. */
+export const threadClaimant = (
+  pending: PendingCalls,
+  hasOwnWork: () => boolean,
+  giveWay: () => boolean,
+): ThreadClaimant => ({
+  demand() {
+    // A caller whose time is over sends no cancellation, and its call must not cost the start of a thread.
+    const now = pending.clock.now()
+    for (const call of [...pending.waiting]) if (call.deadline <= now) pending.answer(call, TOO_LATE)
+    const { first } = pending
+    if (first === undefined) return hasOwnWork() ? OWN_WORK : undefined
+    let depth = pending.lentDepth
+    for (const { frame } of pending.waiting) depth = Math.max(depth, depthOf(frame))
+    return { user: userOf(first.frame), depth }
+  },
+  waitFor(turn) {
+    const over = (): void => {
+      pending.awaitedThreads--
+      pending.lentDepth = 0
+      if (pending.problem === NO_ROOM) pending.report('')
+    }
+    pending.awaitedThreads++
+    turn.then(over, over)
+  },
+  explainWait: () => pending.report(NO_ROOM),
+  giveWay,
+})
+
+/** For `PoisonChecks.beginStart`. Undefined if the start needs no thread. */
+export const threadReservation = (
+  { reserveThread }: Pick<HostServices, 'reserveThread'>,
+  claimant: ThreadClaimant | undefined,
+  signal: AbortSignal,
+): (() => Promise<() => void>) | undefined =>
+  claimant && reserveThread && (() => reserveThread(claimant, signal))

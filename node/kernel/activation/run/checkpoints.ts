@@ -1,0 +1,163 @@
+// Stores the checkpoint with which a run has ended, so that the call goes on from there on any host.
+//
+//     while (this.state.step < steps) {
+//       await server.push(this.train())
+//       if (++this.state.step % 10 === 0) return this.checkpoint()
+//     }
+//
+// A checkpoint is the record of an ordinary call, without a result: it has the run's change of the state, its sends and its
+// alarms. It also enters the call into the task queue, or ends its trail there (entered-calls.ts). The call keeps its turn, and
+// execution.ts runs its method again, just as the next host would [checkpoint-ends-method].
+//
+// - [checkpointed-call-outlives-caller] Such a call goes on if its caller dies. A cancellation, a time-out that the caller has
+//   set, or an admin call ends it, after its next checkpoint is stored. So does the end of its lease while the caller lives,
+//   because a cancellation can get lost in a failover.
+// - [one-checkpoint-under-way] Under a relaxed durability, the next run begins while the checkpoint is being stored. The checkpoint
+//   after it waits for that. So a crash undoes two runs at most, and unwritten checkpoints do not pile up in memory. All that the
+//   next run tells others waits at the output gate, as ever.
+// - [progress-clears-blame] A checkpoint that changes the state ends the poison check of its call.
+// - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
+
+import type { CallProgress } from '../../../../checkpoint/records/task-queue.ts'
+import { must } from '../../../../mesh/invariant.ts'
+import { MeshError } from '../../../api/errors.ts'
+import { sleep } from '../../../ports/timing.ts'
+import { dropped } from '../../call/call-errors.ts'
+import { afterCheckpoint } from '../../call/keys.ts'
+import { GRACE_MS } from '../../call/nested-calls.ts'
+import type { MethodSuccess } from '../../execute/executor.ts'
+import type { CallFrame } from '../../messages/frames.ts'
+import { release } from '../answers/output-gate.ts'
+import type { ResumableCall } from '../calls/pending-calls.ts'
+import { isSend } from '../shared/callers.ts'
+import { LONG_CALL_MS } from '../shared/drain.ts'
+import { checkCall } from './guarded-changes.ts'
+import { isAdminCall } from './system-calls.ts'
+import type { WriteParts, WriteRun } from './write-run.ts'
+
+/** How often a checkpoint looks whether a full disk has room again. */
+const FULL_DISK_MS = 1000
+
+export interface CheckpointParts extends WriteParts {
+  /** Whether the actor's shard waits to move. */
+  readonly isMoving: () => boolean
+  /** Reports that a call has stopped at a checkpoint, and waits for the move. */
+  readonly parked: () => void
+  /** Makes a provisional actor exist with the next record, which has to follow at once [first-success-creates]. */
+  readonly create: () => void
+}
+
+export const endedByAdmin = ({ actor, method }: CallFrame): Error =>
+  new MeshError(
+    'ACTOR_DIED',
+    `${actor} is being restarted, restored or deleted, so ${method} has ended at a checkpoint. A new call finds the state of that checkpoint, unless it was replaced`,
+    { executed: 'unknown' },
+  )
+
+/** Shows `call` as a computation whose last checkpoint is `progress`. */
+export function noteProgress(
+  { services: { clock } }: WriteParts,
+  call: ResumableCall,
+  progress: CallProgress,
+): void {
+  call.checkpoints = { count: progress.count, at: clock.now() - Math.max(0, clock.wall() - progress.at) }
+}
+
+/**
+ * Resolves when the method may run again: once the checkpoint is durable, or at once under a relaxed durability. Rejects if the call
+ * ends here, and never settles if it moves.
+ */
+export async function passCheckpoint(
+  parts: CheckpointParts,
+  call: ResumableCall,
+  run: WriteRun,
+  outcome: MethodSuccess,
+): Promise<void> {
+  const { info, services, log } = parts
+  const { method, durability } = call.frame
+  const isRelaxed = durability === undefined && info.relaxed(method) !== undefined
+  if (isRelaxed) await log.whenDurable(run.base) // [one-checkpoint-under-way]
+  await record(parts, call, run, outcome)
+  const clearsBlame = outcome.patches !== undefined && call.endPoisonCheck !== undefined
+  if (isRelaxed && !clearsBlame && nextStep(parts, call) === 'run') return
+  await log.whenDurable(log.sequence)
+  if (clearsBlame) {
+    call.endPoisonCheck?.()
+    call.endPoisonCheck = undefined
+    await services.poisonChecks.deregistered() // [progress-clears-blame]: the very next run may meet a crash.
+  }
+  switch (nextStep(parts, call)) {
+    case 'run':
+      return
+    case 'cancel':
+      call.cancellation.cancel()
+      throw call.cancellation.signal.reason
+    case 'yieldToAdmin':
+      throw endedByAdmin(call.frame)
+    case 'park':
+      call.isParked = true // [call-moves-at-checkpoint]
+      call.awaitsMove = true
+      parts.parked()
+      await new Promise(() => {})
+  }
+}
+
+/** What the call does after a checkpoint. For all but `run`, the checkpoint has to be durable first. */
+function nextStep(parts: CheckpointParts, call: ResumableCall): 'run' | 'cancel' | 'yieldToAdmin' | 'park' {
+  const now = parts.services.clock.now()
+  if (now >= call.deadline || call.cancellation.isCancelled) return 'cancel'
+  if (
+    Iterator.from(parts.pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now)
+  )
+    return 'yieldToAdmin'
+  const isLong = now - (call.runsSince ?? now) >= LONG_CALL_MS
+  return goesOn(parts, call) && !(isLong && parts.isMoving()) ? 'run' : 'park'
+}
+
+const goesOn = ({ isOver }: WriteParts, call: ResumableCall): boolean =>
+  !isOver() && call.runsSince !== undefined
+
+/** Shows the run's change to the guards, and records it unless the call was given up meanwhile. */
+async function record(
+  parts: CheckpointParts,
+  call: ResumableCall,
+  { draft, calls }: WriteRun,
+  { patches, checkpoint }: MethodSuccess,
+): Promise<void> {
+  const { log, info, taskQueue, services, entered } = parts
+  const { clock, mesh } = services
+  const { frame } = call
+  const { changes, ofAlarm } = draft.changesBeside(call.source === 'alarm' ? call.alarm.id : undefined)
+  if (changes.some(([kind]) => kind === 'deleted'))
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
+      `${frame.actor} has called deleteSelf before a checkpoint. Call it after the last one`,
+    )
+  const isPromised = call.isEntered || isSend(frame.id) || frame.ofStep
+  if (mesh.quota.isFull && !isPromised) throw mesh.quota.error()
+  while (mesh.quota.isFull && goesOn(parts, call)) await sleep(clock, FULL_DISK_MS) // [promised-work-awaits-room]
+  await checkCall(parts, call, patches, changes)
+  try {
+    if (!goesOn(parts, call)) throw dropped(frame.actor, frame.method, GRACE_MS)
+    const { args } = must(checkpoint, 'the checkpoint of a run')
+    const count = (call.checkpoints?.count ?? 0) + 1
+    const progress = {
+      count,
+      at: Math.floor(clock.wall()),
+      seedId: afterCheckpoint(calls.init.seed()).id,
+      ofAlarm,
+    }
+    const stored = entered().store(call, { n: 0, progress, ...(args && { args, version: info.workVersion }) })
+    parts.create()
+    parts.recordOwn(patches, [...taskQueue.settled(), ...changes, stored], `#checkpoint ${frame.method}`)
+    entered().noteEntered(call)
+    noteProgress(parts, call, progress)
+    call.nested = undefined // A retry goes on from here, so it would repeat none of this run's writes.
+    if (args !== undefined) call.nextArgs = args
+  } finally {
+    call.endClaim?.(log)
+    call.endClaim = undefined
+  }
+  release(call.outputs?.splice(0) ?? [], () => log.whenDurable(log.sequence))
+  call.fullDisk = undefined // From now on a full disk must not refuse the call, which would leave it half done.
+}

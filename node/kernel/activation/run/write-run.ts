@@ -1,0 +1,112 @@
+// One run of a method that may write: from its first line until it returns, throws or takes a checkpoint. The run has a draft of
+// the task queue, and keeps its trail in the entry of its call (entered-calls.ts).
+
+import type { CallId } from '../../../../checkpoint/records/call-table.ts'
+import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
+import type { Seed } from '../../../../checkpoint/records/seed.ts'
+import type { CallEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import type { TrailLine } from '../../../../checkpoint/records/trails.ts'
+import { type ActorKey, actorCaller } from '../../../../mesh/ids.ts'
+import type { Clock } from '../../../ports/ports.ts'
+import type { CallIdentity } from '../../call/call-numbers.ts'
+import { seedOf } from '../../call/keys.ts'
+import { NestedCalls } from '../../call/nested-calls.ts'
+import { seedAtRoot } from '../../call/old-work.ts'
+import type { TrailStore } from '../../call/trail.ts'
+import type { TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
+import { type EnteredCalls, seedOfEntry } from '../answers/entered-calls.ts'
+import { kindOfCall } from '../answers/repeats.ts'
+import type { ResumableCall } from '../calls/pending-calls.ts'
+import { senderOf } from '../shared/callers.ts'
+import type { HookParts } from './hooks.ts'
+
+export interface WriteParts extends HookParts {
+  /** True once this object is given up. Methods that still run have no effect. */
+  readonly isOver: () => boolean
+  readonly entered: () => EnteredCalls
+}
+
+const NO_LINES: readonly TrailLine[] = []
+
+export class WriteRun implements TrailStore {
+  /** The sequence number of the last record before the run. */
+  readonly base: number
+  readonly draft: TaskQueueDraft
+  readonly calls: NestedCalls
+  readonly lines: readonly TrailLine[]
+  /** `returned` covers a checkpoint too. A call that the method has not awaited may still leave then. */
+  stage: 'running' | 'returned' | 'failed' = 'running'
+  readonly #parts: WriteParts
+  readonly #call: ResumableCall
+  /** The task number of the run's writes. 0 until the first is stored. */
+  #n: number
+  #seed: Seed | undefined
+
+  /** `entry`: that of the call, if an earlier run has stored one. */
+  constructor(parts: WriteParts, call: ResumableCall, entry: CallEntry | undefined) {
+    const { log, taskQueue } = parts
+    const { frame } = call
+    this.#parts = parts
+    this.#call = call
+    this.#n = entry?.n ?? 0
+    this.#seed = entry && seedAtRoot(parts.services.taskQueue, seedOfEntry(entry), this.#idAt(''))
+    this.base = log.sequence
+    this.draft = taskQueue.draftOfRun(call.source === 'alarm' ? call.alarm : undefined, entry?.progress)
+    this.lines = this.#n === 0 ? NO_LINES : log.taskQueue.trail(this.#n)
+    this.calls = new NestedCalls({
+      seed: () => (this.#seed ??= seedOf(frame)),
+      sender: senderOf(frame),
+      ofStep: entry?.ofStep ?? frame.ofStep,
+      isOld: (this.#seed ?? frame.seed).old !== undefined,
+      outer: frame,
+      store: this,
+      isLast: () => kindOfCall(parts, call) === 'plain',
+    })
+  }
+
+  get title(): string {
+    return `${this.#call.frame.actor}.${this.#call.frame.method}`
+  }
+  get clock(): Clock {
+    return this.#parts.services.clock
+  }
+  get makeRef(): MakeRef {
+    return this.#parts.services.makeRef
+  }
+
+  get isRunning(): boolean {
+    return this.stage === 'running' && this.#call.runsSince !== undefined && !this.#parts.isOver()
+  }
+
+  /** Whether calls of this run may still leave. */
+  get mayCall(): boolean {
+    return this.isRunning || (this.stage === 'returned' && !this.#parts.isOver())
+  }
+
+  save(lines: readonly TrailLine[]): Promise<void> {
+    const { log, taskQueue, gate, entered } = this.#parts
+    const call = this.#call
+    if (!this.isRunning) return this.mayCall ? gate.confirmed(this.base) : Promise.resolve()
+    const changes: TaskQueueChange[] = []
+    if (this.#n === 0) {
+      call.fullDisk?.enter()
+      this.#n = taskQueue.takeNumber()
+      changes.push(entered().store(call, { n: this.#n })) // [enqueue-before-calling-out]
+    }
+    changes.push(['trail', this.#n, lines])
+    const durable = taskQueue.record(changes, () => log.commitTaskQueue(changes))
+    entered().noteEntered(call)
+    return call.waits?.leaving(durable) ?? durable
+  }
+
+  identify(path: string, target: ActorKey): CallIdentity | undefined {
+    if (!this.isRunning) return undefined // Its number closes with the call's record, and no rerun follows.
+    const id = this.#idAt(path)
+    return { id, lowWaterMarks: () => this.#parts.taskQueue.marksOfNested(id.n, target) }
+  }
+
+  #idAt(path: string): CallId {
+    const { key, incarnation } = this.#parts.entry
+    return { caller: actorCaller(key, incarnation), n: this.#n, path }
+  }
+}
