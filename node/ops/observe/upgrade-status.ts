@@ -86,10 +86,14 @@ const REMEDIES: Readonly<Record<UpgradeObstacle['why'], string>> = {
 }
 
 /** Such as `a, b (on an older release: install this one)`. */
-const inWords = (obstacles: readonly UpgradeObstacle[]): string =>
-  [...Map.groupBy(obstacles, ({ why }) => why)]
+function inWords(obstacles: readonly UpgradeObstacle[]): string {
+  const groups = Map.groupBy(obstacles, ({ why }) => why)
+  // A head of an older release confirms nobody, so the upgraded peers would look like a problem during each rollout.
+  if (groups.has('older')) groups.delete('unconfirmed')
+  return [...groups]
     .map(([why, alike]) => `${alike.map(({ peer }) => peer.name).join(', ')} (${REMEDIES[why]})`)
     .join(', and for ')
+}
 
 const TEXTS: Readonly<Record<UpgradeStatus['phase'], (obstacles: string) => string>> = {
   current: () => 'there is nothing to finalize',

@@ -79,6 +79,7 @@ test('a mesh of the last release goes up, back, up, and is finalized, without a 
   await mesh.replace('b2', 'leaves')
   await exercise('mixed')
   await expect(at('b2').ask('finalize')).rejects.toThrow('nothing was changed')
+  expect((await upgrade())?.text).toMatch(/^(?!.*not confirmed).*on an older release/)
   await mesh.replace('b', 'leaves')
   expect((await command('status')).text).toContain(`actor-mesh ${ownRelease()} on a, b; ${LAST_RELEASE} on c`)
   expect(await command('upgrade', 'finalize', '--yes')).toMatchObject({
