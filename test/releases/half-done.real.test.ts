@@ -4,10 +4,12 @@
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, onTestFailed, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFailed, onTestFinished, test, vi } from 'vitest'
+import type { NodeStatus } from '../../node/api/admin.ts'
 import type { DeadLetter } from '../../node/api/dead-letters.ts'
 import { restoreMesh } from '../../node/index.ts'
 import { type Code, POINTS, type Point, QUEUED } from './half-done/app.ts'
+import type { Setup } from './half-done/peer.ts'
 import { PeerProcess } from './half-done/peer-process.ts'
 import { installed, PRESENT } from './installed.ts'
 
@@ -248,4 +250,53 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
     await endsOnce(peer, 'restored')
     await peer.kill()
   })
+})
+
+test('[old-work-noted-first] a backup and a new archive from the first moments of an upgrade know the old work', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'half-done-'))
+  const [dataDir, backup, archive] = [join(folder, 'data'), join(folder, 'backup'), join(folder, 'archive')]
+  const peers: PeerProcess[] = []
+  onTestFinished(async () => {
+    await Promise.all(peers.map((peer) => peer.kill()))
+    rmSync(folder, { recursive: true, force: true })
+  })
+  async function start(code: Code, options: Setup['options'], stops: Setup['stops']): Promise<PeerProcess> {
+    const codeFolder = code === 'present' ? PRESENT : await installed(code)
+    const peer = new PeerProcess({
+      code,
+      folder: codeFolder,
+      options,
+      payments: `${dataDir}.payments`,
+      stops,
+    })
+    peers.push(peer)
+    await peer.serving
+    return peer
+  }
+
+  const old = await start('0.5', { dataDir }, { send: 'between' })
+  await send('run')(old, 'send')
+  await standsStill(old, { send: 'between' })
+  await old.kill()
+
+  const upgraded = await start('present', { dataDir, archive: { url: archive } }, { send: 'before' })
+  await upgraded.at('node.admin.backup', backup)
+  const oldest = await eventually(async () => {
+    const status = await upgraded.at<NodeStatus>('node.admin.status')
+    expect(status.archive?.oldest).toBeDefined()
+    return status.archive!.oldest
+  })
+  await upgraded.kill()
+
+  for (const [source, at] of [
+    [backup, undefined],
+    [archive, oldest],
+  ] as const) {
+    await restoreMesh(source, `${source}-restored`, { at })
+    const peer = await start('present', { dataDir: `${source}-restored` }, {})
+    await peer.at('node.admin.resume')
+    await eventually(async () => expect(await peer.call('Root', 'send', 'all')).toEqual(['ended']))
+    expect.soft(await peer.call('Log', 'send', 'all'), source).toEqual(ALL_WRITES)
+    await peer.kill()
+  }
 })

@@ -14,7 +14,7 @@ export interface Setup {
   readonly code: Code
   /** The folder of that code. */
   readonly folder: string
-  readonly options: Pick<Library.NodeOptions, 'dataDir' | 'invite' | 'keep'>
+  readonly options: Pick<Library.NodeOptions, 'dataDir' | 'invite' | 'keep' | 'archive'>
   /** Gets a line of JSON for each payment. */
   readonly payments: string
   /** By the name of a piece of work, where it stands still. */

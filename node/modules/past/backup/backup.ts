@@ -54,7 +54,11 @@ export class Backups {
     try {
       const moment = await patiently(this.#init, PATIENCE_MS, async (maySkip) => {
         await lease.renew()
-        return presentMoment(this.#init, maySkip)
+        const moment = await presentMoment(this.#init, maySkip)
+        // Right after its upgrade from 0.5 or 0.4, the registry does not say yet which work is old [old-work-noted-first].
+        if (moment.registry.nextVersion < this.#init.mesh.markedVersion)
+          throw new MeshError('MESH_UNAVAILABLE', 'the registry has not noted the upgrade yet. Try again')
+        return moment
       })
       return await use(moment, lease)
     } finally {
@@ -95,7 +99,7 @@ export class Backups {
     async function* filtered(journal: JournalEntry): BlockStream {
       for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
     }
-    riseAtOnce(moment.registry, this.#init.mesh.markedVersion)
+    riseAtOnce(moment.registry, moment.registry.nextVersion)
     return writeMoment(file, moment, filtered, key)
   }
 
