@@ -311,9 +311,9 @@ export class MeshCore {
     return this.#env.relays
   }
 
-  /** See transfers.ts. */
+  /** See transfer-lags.ts. */
   lagMs(peer: PeerId, now: number): number {
-    return this.#env.transfers.lagMs(peer, now)
+    return this.#env.transferLags.lagMs(peer, now)
   }
 
   get clocks(): Pick<Clocks, 'corrected' | 'settled'> {
@@ -366,7 +366,7 @@ export class MeshCore {
       case 'attachable':
         return this.#member(input)
       case 'transfer':
-        env.transfers.reported(input.peer, input.lagMs)
+        env.transferLags.reported(input.peer, input.lagMs)
         return this.#member(input)
       case 'gossip':
         if (this.#divergence.has(input.from)) return
@@ -553,7 +553,7 @@ export class MeshCore {
     if (env.connected.get(peer) !== boot) return
     env.connected.delete(peer)
     env.relays.disconnected(peer)
-    env.transfers.disconnected(peer)
+    env.transferLags.disconnected(peer)
     this.#clocks.disconnected(peer)
   }
 

@@ -15,7 +15,7 @@ import { HOSTS, isAmong } from './registry/roles.ts'
 import type { EncodedRegistry, OldRules } from './registry/state.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
 import type { MeshSettings } from './settings.ts'
-import { Transfers } from './transfers.ts'
+import { TransferLags } from './transfer-lags.ts'
 import { NEWEST_VERSION } from './versions.ts'
 
 /** Making or verifying this many proofs blocks the event loop for some milliseconds, however small the blocks are. */
@@ -64,7 +64,7 @@ export class Env {
   /** The processes that are attached to this peer. */
   readonly attached = new Set<PeerId>()
   readonly relays: Relays
-  readonly transfers = new Transfers(this)
+  readonly transferLags = new TransferLags(this)
   readonly large = new LargeMessages(this)
   #effects: Effect[] = []
   /** Messages to this very peer: handled in the same step, after the handler that sent them. */

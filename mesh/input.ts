@@ -24,7 +24,7 @@ export type MeshInput =
     }
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   | { readonly type: 'message'; readonly from: PeerId; readonly boot: BootId; readonly message: MeshMessage }
-  /** A transfer with that machine has made progress, or is over (transfers.ts). */
+  /** A transfer with that machine has made progress, or is over (transfer-lags.ts). */
   | { readonly type: 'transfer'; readonly peer: PeerId; readonly lagMs: number }
   /** Processes can attach to this holder. `running`: those that have attached, or hold the lock of their folder. */
   | { readonly type: 'attachable'; readonly running: readonly PeerId[] }

@@ -7,7 +7,7 @@
 // - [new-link-resets-backoff] A new link ends all pauses, because messages on the old one may be lost.
 
 import type { PeerId } from './ids.ts'
-import type { Transfers } from './transfers.ts'
+import type { TransferLags } from './transfer-lags.ts'
 
 export const LARGE_BYTES = 64 * 1024
 /** As a multiple of `resendMs`. */
@@ -21,7 +21,7 @@ export const areLarge = (blocks: readonly Uint8Array[]): boolean => bytesIn(bloc
 interface Time {
   readonly now: number
   readonly settings: { readonly resendMs: number }
-  readonly transfers: Pick<Transfers, 'waitedMs'>
+  readonly transferLags: Pick<TransferLags, 'waitedMs'>
 }
 
 export class LargeMessages {
@@ -36,14 +36,14 @@ export class LargeMessages {
   /** True if it is too early to resend. */
   isUnderWay(to: PeerId, name: string): boolean {
     const sent = this.#sent.size === 0 ? undefined : this.#sent.get(`${to} ${name}`)
-    return sent !== undefined && this.#time.transfers.waitedMs(to, sent.at) < sent.pauseMs
+    return sent !== undefined && this.#time.transferLags.waitedMs(to, sent.at) < sent.pauseMs
   }
 
   sent(to: PeerId, name: string): void {
-    const { now, settings, transfers } = this.#time
+    const { now, settings, transferLags } = this.#time
     const longestMs = LONGEST_PAUSE * settings.resendMs
     for (const [key, sent] of this.#sent) {
-      if (transfers.waitedMs(sent.to, sent.at) < 2 * longestMs) break
+      if (transferLags.waitedMs(sent.to, sent.at) < 2 * longestMs) break
       this.#sent.delete(key)
     }
     const key = `${to} ${name}`

@@ -186,7 +186,7 @@ describe.each([
     expect(await at.exists('b5')).toBe(false)
   })
 
-  test('a link in the middle of a chain is compacted without the state', async () => {
+  test('a fragment in the middle of a chain is compacted without the state', async () => {
     const { at, cold, say, expectAll } = await stage({ idleMs })
     await say('x')
     await at.call(at.head, 'neighbour', 'add', 'n'.repeat(4 * STATE_BYTES))
@@ -212,7 +212,7 @@ describe.each([
     expect(withStates(at)).toEqual([cold])
   })
 
-  test('a record is restored through links in several journals', async () => {
+  test('a record is restored through fragments in several journals', async () => {
     const { at, say } = await stage({ idleMs })
     await say('x')
     await restartOwner(at)

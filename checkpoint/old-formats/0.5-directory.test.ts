@@ -17,24 +17,24 @@ const hardStateOf05 = (version: number): Buffer =>
     FORMAT_OF_0_5,
   )
 
-async function directoryWith(hardStates: readonly Buffer[], segmentNames: readonly string[] = []) {
+async function directoryWith(hardStates: readonly Buffer[], blockFileNames: readonly string[] = []) {
   const dataDir = await temporaryDirectory()
-  const segments = join(dataDir, 'store/segments')
+  const blockFiles = join(dataDir, 'store/segments')
   const files = hardStateFilesIn(join(dataDir, 'store'))
-  await mkdir(segments, { recursive: true })
+  await mkdir(blockFiles, { recursive: true })
   for (const [n, file] of files.entries()) await writeFile(file, hardStates[n]!)
-  for (const name of segmentNames) await writeFile(join(segments, name), '')
-  return { dataDir, segments, files }
+  for (const name of blockFileNames) await writeFile(join(blockFiles, name), '')
+  return { dataDir, blockFiles, files }
 }
 
-test('finished segments get their present names, and of two files for one log the larger stays', async () => {
+test('finished block files get their present names, and of two files for one log the larger stays', async () => {
   const [finished, growing, enlarged] = ['a', 'b', 'c'].map((digit) => digit.repeat(64))
-  const { dataDir, segments } = await directoryWith(
+  const { dataDir, blockFiles } = await directoryWith(
     [hardStateOf05(1), hardStateOf05(1)],
     [`${finished}.3.900`, `${growing}.5`, `${growing}.8.draft`, `${enlarged}.9.2000`, `${enlarged}.10`],
   )
   await upgradeFiles(dataDir, FORMAT_OF_0_5)
-  expect((await readdir(segments)).sort()).toEqual([
+  expect((await readdir(blockFiles)).sort()).toEqual([
     `${finished}.3.3.900`,
     `${growing}.5`,
     `${growing}.8.draft`,
@@ -57,8 +57,8 @@ test.each([
 test('a directory whose hard state is damaged twice stays as it is', async () => {
   const cut = hardStateOf05(1).subarray(0, -1)
   const name = `${'a'.repeat(64)}.3.900`
-  const { dataDir, segments, files } = await directoryWith([cut, cut], [name])
+  const { dataDir, blockFiles, files } = await directoryWith([cut, cut], [name])
   await expect(upgradeFiles(dataDir, FORMAT_OF_0_5)).rejects.toThrow(StoreDamagedError)
   for (const file of files) expect(await readFile(file)).toEqual(cut)
-  expect(await readdir(segments)).toEqual([name])
+  expect(await readdir(blockFiles)).toEqual([name])
 })

@@ -6,7 +6,7 @@
 //     3. hard-state.copy   gets the present format. From here on, the directory is no old one any more
 //
 // - [lock-out-before-change] The old release is locked out before any file that it needs is changed. Otherwise it would take
-//   its segments for lost.
+//   its block files for lost.
 // - [upgrade-can-be-repeated] Each step can be repeated, and the copy of the hard state keeps the old format until all are
 //   durable. So the start after a crash finishes them.
 
@@ -48,7 +48,7 @@ export async function upgradeFiles(dataDir: string, format: number): Promise<voi
   await replace(copy, snapshotFileOf(old, format)) // The copy may have been missing or damaged [upgrade-can-be-repeated].
   await replace(first, snapshotFileOf(upgraded)) // [lock-out-before-change]
 
-  await renameSegments(join(store, 'segments'))
+  await renameBlockFiles(join(store, 'segments'))
   if (format === FORMAT_OF_0_4) for (const name of INFO_FILES) await renameInfoFile(join(dataDir, name))
   for (const name of OBSOLETE) await rm(join(dataDir, name), { recursive: true, force: true })
   for (const directory of [store, dataDir]) await syncDirectory(directory)
@@ -75,10 +75,10 @@ async function renameInfoFile(stem: string): Promise<void> {
 }
 
 /**
- * A segment's file had one table, with room for all its blocks. A finished file was named `key.blocks.bytes`, and is now
+ * A block file had one table, with room for all its blocks. A finished file was named `key.blocks.bytes`, and is now
  * `key.table.blocks.bytes`. To grow, a file was copied into a larger one, and a crash may have left both.
  */
-async function renameSegments(directory: string): Promise<void> {
+async function renameBlockFiles(directory: string): Promise<void> {
   const files = (await readdir(directory)).flatMap((name) => {
     const [, log, table, numbers = ''] = /^([0-9a-f]{64})\.(\d+)((?:\.\d+){0,2})$/.exec(name) ?? []
     return log === undefined ? [] : { name, log, table: Number(table), numbers }

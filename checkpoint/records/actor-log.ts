@@ -5,7 +5,7 @@
 // - [memory-equals-replay] The state in memory equals the result of a replay: patches are applied as decoded from their
 //   own bytes. Otherwise the next host has another state.
 // - [snapshot-or-base-first] The first record in a journal or an epoch is a snapshot, or a delta that names its base
-//   (links.ts). Otherwise nobody finds what a change refers to. A small state is always written whole: that costs little,
+//   (fragments.ts). Otherwise nobody finds what a change refers to. A small state is always written whole: that costs little,
 //   and leaves the older journal without a use.
 // - [record-says-when-due] A record says when its actor has to wake, if only alarms are pending. So the actor can leave
 //   memory, or change its owner, without another record. After any other record, the next owner starts it at once.
@@ -29,10 +29,10 @@ import type { RecordSource } from './batcher.ts'
 import type { CallTable, CallTableData, SettledCall } from './call-table.ts'
 import { Chain } from './chain.ts'
 import { encode, NO_PATCH } from './codec.ts'
+import { ChainEnd, type ChainFragment, fragmentsOf } from './fragments.ts'
 import type { ActorEpoch } from './journal-inventory.ts'
 import { KeyTable, type SettledKey } from './key-table.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
-import { ChainEnd, type ChainLink, linksOf } from './links.ts'
 import {
   type Absence,
   type Base,
@@ -132,7 +132,7 @@ export interface LogContents extends Partial<Omit<ReplayedActor, 'kind' | 'endsW
   /** The sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
   readonly sequence: number
   /** Where the restored records are. With `written` and `chain`, the next record may be a delta. */
-  readonly written?: ChainLink
+  readonly written?: ChainFragment
 }
 
 export interface ActorLogOptions {
@@ -141,8 +141,8 @@ export interface ActorLogOptions {
   readonly owner?: Stoppable
   /** A state whose snapshot has at most this size is written whole into each new journal. Default: every state is. */
   readonly smallBytes?: number | undefined
-  /** The base by which a delta refers to the end of `last`. Undefined if nothing may build on that link. */
-  readonly baseOf?: (last: ChainLink) => Base | undefined
+  /** The base by which a delta refers to the end of `last`. Undefined if nothing may build on that fragment. */
+  readonly baseOf?: (last: ChainFragment) => Base | undefined
   /** Default: every snapshot is made at once. */
   readonly slicing?: Slicing | undefined
   /** Whether a caller is refused for ever, so that its results need not be kept. */
@@ -226,7 +226,7 @@ export class ActorLog implements RecordSource {
   #chain: Chain
   #end: ChainEnd
   /** While a single snapshot is in flight: the acknowledged chain before it. */
-  #replaced: ChainLink | undefined
+  #replaced: ChainFragment | undefined
   /** The previous chain lasted two journals at most before changes led to a snapshot, though the state had not grown much. */
   #wasShortLived = false
   #acknowledgedIn: LogKey | undefined
@@ -365,18 +365,20 @@ export class ActorLog implements RecordSource {
   }
 
   /** Where the acknowledged records of the chain are. Once all records are acknowledged, a replay of these rebuilds the log. */
-  get written(): ChainLink | undefined {
+  get written(): ChainFragment | undefined {
     return this.#end.last
   }
-  /** True if it is certain that no recovery needs a link for which `mustGo` is true, whichever record in flight is committed. */
-  isClearOf(mustGo: (link: ChainLink) => boolean): boolean {
-    if (this.#end.isSettled) return !linksOf(this.#end.last).some(mustGo)
+  /** True if it is certain that no recovery needs a fragment for which `mustGo` is true, whichever record in flight is committed. */
+  isClearOf(mustGo: (fragment: ChainFragment) => boolean): boolean {
+    if (this.#end.isSettled) return !fragmentsOf(this.#end.last).some(mustGo)
     // A computation may have a snapshot in flight all the time, and old journals must not wait for a gap between those.
     const replaced = this.#replaced
     const journal = this.#journal
     if (replaced === undefined || journal === undefined) return false
     const { epoch } = this.#options.life
-    return !linksOf({ journal, epoch, sequence: this.#sequence, blocks: [], before: replaced }).some(mustGo)
+    return !fragmentsOf({ journal, epoch, sequence: this.#sequence, blocks: [], before: replaced }).some(
+      mustGo,
+    )
   }
   /** A small state gets a snapshot in each new journal, instead of a delta with a base [snapshot-or-base-first]. */
   get #isSmall(): boolean {
@@ -392,13 +394,13 @@ export class ActorLog implements RecordSource {
   largeSnapshotIn(journal: LogKey): number {
     const { snapshotBytes } = this.#chain
     if (snapshotBytes < LARGE_STATE_BYTES || this.isRewriting) return 0
-    return linksOf(this.written)[0]?.journal === journal ? snapshotBytes : 0
+    return fragmentsOf(this.written)[0]?.journal === journal ? snapshotBytes : 0
   }
   /** The last change of the state was a rewrite, and is not acknowledged yet. */
   get isRewriting(): boolean {
     return this.#rewrite !== undefined && this.#rewrite.sequence > this.#durable
   }
-  /** The chain has at most two links. */
+  /** The chain has at most two fragments. */
   get #isRecent(): boolean {
     return this.written?.before?.before === undefined
   }
@@ -579,20 +581,20 @@ export class ActorLog implements RecordSource {
   }
 
   /**
-   * For compaction: resolves when no recovery needs a link for which `mustGo` is true [copy-before-drop]. Calls must not overlap.
+   * For compaction: resolves when no recovery needs a fragment for which `mustGo` is true [copy-before-drop]. Calls must not overlap.
    * `read` fetches the deltas after `kept` up to `last`, to restate them; if it rejects, a snapshot is written instead. `check`
    * throws if nothing may be written any more.
    */
   async vacate(
-    mustGo: (link: ChainLink) => boolean,
-    read: (last: ChainLink, kept: ChainLink) => Promise<readonly Restated[]>,
+    mustGo: (fragment: ChainFragment) => boolean,
+    read: (last: ChainFragment, kept: ChainFragment) => Promise<readonly Restated[]>,
     check: () => void,
   ): Promise<void> {
-    await this.whenDurable(this.#sequence) // Later records begin links only in the current journal.
+    await this.whenDurable(this.#sequence) // Later records begin fragments only in the current journal.
     check()
     if (this.isClearOf(mustGo)) return
     const end = this.#end
-    const oldest = linksOf(end.last).find(mustGo)
+    const oldest = fragmentsOf(end.last).find(mustGo)
     if (oldest === undefined && this.#sequence > 0) return this.whenDurable(this.#sequence)
     const kept = oldest?.before
     if (kept === undefined || this.#isSmall || this.#options.baseOf?.(kept) === undefined)
@@ -702,7 +704,7 @@ export class ActorLog implements RecordSource {
     this.#markTaken(last.sequence)
     const first = this.#initial
     this.#initial = undefined
-    const deltas = this.#journal === journal ? this.#deltas(pending) : this.#newLink(pending, journal) // [snapshot-or-base-first]
+    const deltas = this.#journal === journal ? this.#deltas(pending) : this.#newFragment(pending, journal) // [snapshot-or-base-first]
     const records = deltas ?? (first && this.#fromInitial(first, pending, journal))
     first?.copy.letGo()
     this.#copies.prune()
@@ -712,14 +714,14 @@ export class ActorLog implements RecordSource {
   }
 
   /** The pending changes as deltas whose base is in another journal or epoch. Undefined if a snapshot is needed instead. */
-  #newLink(pending: readonly PendingRecord[], journal: LogKey): readonly EncodedRecord[] | undefined {
+  #newFragment(pending: readonly PendingRecord[], journal: LogKey): readonly EncodedRecord[] | undefined {
     const { last } = this.#end
-    if (last === undefined || this.#isSmall || this.#chain.isTooScatteredWith(linksOf(last).length + 1))
+    if (last === undefined || this.#isSmall || this.#chain.isTooScatteredWith(fragmentsOf(last).length + 1))
       return undefined
     const base = this.#options.baseOf?.(last)
     if (base === undefined) return undefined
     const { life, owner } = this.#options
-    invariant(last.journal !== journal || last.epoch !== life.epoch, '[base-is-in-last-link]', owner)
+    invariant(last.journal !== journal || last.epoch !== life.epoch, '[base-is-in-last-fragment]', owner)
     const records = this.#deltas(pending, base)
     if (records === undefined) return undefined
     this.#journal = journal

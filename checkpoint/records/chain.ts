@@ -22,9 +22,9 @@ const BYTES_PER_BLOCK = 1024
 const FREE_BLOCK_BYTES = 4 * 1024 * 1024
 /** Skipping this many bytes of other actors costs about as much as encoding one byte, and storing it at three replicas. */
 const SKIPPED_PER_BYTE = 32
-/** An inventory rewrites its list of an actor's links with each new link, so n links cost about n² times this many bytes. */
-const LINK_BYTES = 16
-const FREE_LINKS = 16
+/** An inventory rewrites its list of an actor's fragments for each new one, so n fragments cost about n² times this many bytes. */
+const FRAGMENT_BYTES = 16
+const FREE_FRAGMENTS = 16
 /** Only patches from this size on count as growth. For a smaller patch, a restore should not have to read a block. */
 const LEAST_GROWING_BYTES = 512
 /** A large patch with this share of the state's size is written as a snapshot. That costs little more, and frees the old chain. */
@@ -72,9 +72,9 @@ export class Chain {
     this.#blockBytes += bytes
   }
 
-  /** Whether a snapshot is cheaper than a chain of `links` links (links.ts). */
-  isTooScatteredWith(links: number): boolean {
-    return links > FREE_LINKS + Math.sqrt((this.snapshotBytes + this.#grown) / LINK_BYTES)
+  /** Whether a snapshot is cheaper than a chain of `fragments` fragments (fragments.ts). */
+  isTooScatteredWith(fragments: number): boolean {
+    return fragments > FREE_FRAGMENTS + Math.sqrt((this.snapshotBytes + this.#grown) / FRAGMENT_BYTES)
   }
 
   /** Whether a patch of `bytes`, which {@link willPatch} has counted, replaces most of the state. */

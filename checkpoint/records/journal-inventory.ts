@@ -39,7 +39,7 @@ export interface InventoryTrace
   readonly epoch: number
   /** The sequence of the last record. */
   readonly sequence: number
-  /** The blocks of the actor's last link, ascending: from a snapshot on, or from the delta that names `base`. */
+  /** The blocks of the actor's last fragment, ascending: from a snapshot on, or from the delta that names `base`. */
   readonly blocks: readonly number[]
 }
 
@@ -138,7 +138,7 @@ export class JournalInventory {
     if (this.#to < length) return false
     if (this.#from === 0 && this.#unreadable === undefined) return true
     const [newest] = actor === undefined ? [] : this.traces(actor, length)
-    // A shard can return to a journal, so a chain from an earlier epoch may have another link here.
+    // A shard can return to a journal, so a chain from an earlier epoch may have another fragment here.
     const mayHaveMore = newest === undefined || (newest.base !== undefined && newest.base[1] < newest.epoch)
     if (mayHaveMore && this.#from > 0) return false
     const { block, error } = this.#unreadable ?? { block: -1 }
@@ -159,7 +159,7 @@ export class JournalInventory {
       }
       if (blocks === undefined) continue
       if (blocks.at(-1) !== mark.block) blocks.push(mark.block)
-      if (!mark.beginsLink) continue
+      if (!mark.beginsFragment) continue
       const { incarnation, epoch, sequence, wakeAt, hasWaitingWork, isHalted, absence, endedAt } = last
       traces.push({
         incarnation,
@@ -188,7 +188,8 @@ export class JournalInventory {
     if (first === undefined || marks.some(({ incarnation }) => incarnation !== first.incarnation))
       return [null, null]
     const isOneRecord = marks.every(({ sequence }) => sequence === first.sequence)
-    const onlySnapshot = isOneRecord && first.beginsLink && first.base === undefined ? first.sequence : null
+    const onlySnapshot =
+      isOneRecord && first.beginsFragment && first.base === undefined ? first.sequence : null
     const hasQuotes = marks.some((mark) => mark.hasQuotes)
     return hasQuotes ? [first.incarnation, onlySnapshot, hasQuotes] : [first.incarnation, onlySnapshot]
   }

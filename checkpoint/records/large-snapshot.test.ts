@@ -126,7 +126,7 @@ describe('large snapshots', () => {
       unrecorded: undefined,
       version: 3,
     }
-    const parts = atOnce(encodeLarge(whole, 10, 20)).segments
+    const parts = atOnce(encodeLarge(whole, 10, 20)).leaves
     for (let count = 1; count < parts.length; count++)
       expect(() => atOnce(decodeLarge(ropeOf(parts.slice(0, count)), undefined))).toThrow()
     let pauses = 0

@@ -23,9 +23,9 @@ export type LargeSnapshot = Omit<SnapshotBody, 'state'> & { readonly state: obje
 export function* encodeLarge(
   { state, calls, taskQueue, unrecorded, version, fields = [], keys, init }: LargeSnapshot,
   pieceBytes = PIECE_BYTES,
-  segmentBytes = PART_BYTES,
+  leafBytes = PART_BYTES,
 ): Sliced<Rope> {
-  const writer = new RopeWriter(FORMATS.snapshot, segmentBytes)
+  const writer = new RopeWriter(FORMATS.snapshot, leafBytes)
   writer.frame(encode([calls, taskQueue ?? null, unrecorded ?? null, version, fields, null, init ?? null]))
   yield undefined
   for (const { bytes, isView } of encodePieces(state, pieceBytes)) {

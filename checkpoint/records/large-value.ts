@@ -1,7 +1,7 @@
 // Encodes a patch or a first state of any size. A small one is plain CBOR. A large one is a rope (rope.ts) of pieces (pieces.ts),
 // so that it can be decoded in slices, and so that its typed arrays are copied only once:
 //
-//     the method's array ─copy─▶ a segment of the patch ─▶ the array of the host's state ─▶ views in the record's parts
+//     the method's array ─copy─▶ a leaf of the patch ─▶ the array of the host's state ─▶ views in the record's parts
 //
 // - [large-patch-has-one-owner] A rope is decoded once, and its large arrays are not copied. So only one state may take it, and
 //   others may only look at it. Whoever needs a patch of their own decodes the `joined` bytes.
@@ -46,21 +46,21 @@ export function* readValue(reader: RopeReader, makeRef: MakeRef | undefined): Sl
   while (!builder.isComplete) {
     const frame = reader.frame()
     const { isInArray } = builder
-    for (const bytes of isInArray ? frame.segments : [joined(frame)]) {
+    for (const bytes of isInArray ? frame.leaves : [joined(frame)]) {
       if (work >= PIECE_BYTES) {
         yield undefined
         work = 0
       }
       builder.add(bytes)
-      // An array in one segment is mostly taken without a copy.
+      // An array in one leaf is mostly taken without a copy.
       if (!isInArray) work += bytes.length
-      else if (frame.segments.length > 1) work += bytes.length / COPIED_PER_DECODED
+      else if (frame.leaves.length > 1) work += bytes.length / COPIED_PER_DECODED
     }
   }
   return builder.value
 }
 
-/** Decodes bytes of {@link encodeValue}, in whatever segments they are by now. Throws on other bytes. */
+/** Decodes bytes of {@link encodeValue}, in whatever leaves they are by now. Throws on other bytes. */
 export function* decodingValue(bytes: Bytes, makeRef: MakeRef | undefined): Sliced<unknown> {
   if (formatOf(bytes) !== FORMATS.value) return decodeUser(joined(bytes), makeRef)
   return yield* readValue(new RopeReader(bytes), makeRef)

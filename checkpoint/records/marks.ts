@@ -3,23 +3,23 @@
 
 import { must } from '../../mesh/invariant.ts'
 import type { ActorKey } from '../mesh-types.ts'
-import { ABSENCES, type BlockEntry, beginsLink, type Tags } from './records.ts'
+import { ABSENCES, type BlockEntry, beginsFragment, type Tags } from './records.ts'
 
 /** A record in a block, or a part of one. */
 export interface Mark extends Pick<BlockEntry, 'incarnation' | 'epoch' | 'sequence'>, Tags {
   readonly block: number
-  readonly beginsLink: boolean
+  readonly beginsFragment: boolean
   readonly endsRecord: boolean
 }
 
-/** A row: the link to another row, block, incarnation, epoch, sequence, flags, `wakeAt`, `endedAt`, `tally` (3), `base` (3). */
+/** A row: the next older row, block, incarnation, epoch, sequence, flags, `wakeAt`, `endedAt`, `tally` (3), `base` (3). */
 const COLUMNS = 14
 const ROWS_PER_CHUNK = 256
 const NONE = -1
 const NO_TAGS: Tags = {}
 
 // The bits of the column of flags. The bits above them hold the index in `ABSENCES` plus 1, or 0.
-const BEGINS_LINK = 1
+const BEGINS_FRAGMENT = 1
 const ENDS_RECORD = 2
 const WAITING_WORK = 4
 const HALTED = 8
@@ -31,7 +31,7 @@ const cell = (chunk: Float64Array, at: number): number => must(chunk[at], 'a cel
 const given = (value: number): number | undefined => (value === NONE ? undefined : value)
 
 export class JournalMarks {
-  /** An actor's rows form a ring, which can grow at both ends. Each row links to the next older row, the oldest to the newest. */
+  /** An actor's rows form a ring, which can grow at both ends. Each row points to the next older row, the oldest to the newest. */
   readonly #oldest = new Map<ActorKey, number>()
   readonly #chunks: Float64Array[] = []
   #rows = 0
@@ -46,10 +46,10 @@ export class JournalMarks {
     const row = this.#rows++
     if (offsetOf(row) === 0) this.#chunks.push(new Float64Array(ROWS_PER_CHUNK * COLUMNS))
     const oldest = this.#oldest.get(actor) ?? row
-    const link = oldest === row ? row : this.#linkOf(oldest)
+    const older = oldest === row ? row : this.#olderThan(oldest)
     const [chunk, at] = [this.#chunkOf(row), offsetOf(row)]
     const { wakeAt = NONE, endedAt = NONE } = tags ?? NO_TAGS
-    chunk.set([link, block, incarnation, epoch, sequence, flagsOf(entry), wakeAt, endedAt], at)
+    chunk.set([older, block, incarnation, epoch, sequence, flagsOf(entry), wakeAt, endedAt], at)
     chunk.set(tags?.tally ?? [NONE], at + 8)
     chunk.set(tags?.base ?? [NONE], at + 11)
     this.#chunkOf(oldest)[offsetOf(oldest)] = row
@@ -61,14 +61,14 @@ export class JournalMarks {
     const oldest = this.#oldest.get(actor)
     const marks: Mark[] = []
     for (let row = oldest; row !== undefined; row = row === oldest ? undefined : row) {
-      row = this.#linkOf(row)
+      row = this.#olderThan(row)
       const mark = markAt(this.#chunkOf(row), offsetOf(row))
       if (mark.block < length) marks.push(mark)
     }
     return marks
   }
 
-  #linkOf(row: number): number {
+  #olderThan(row: number): number {
     return cell(this.#chunkOf(row), offsetOf(row))
   }
 
@@ -78,7 +78,7 @@ export class JournalMarks {
 }
 
 const flagsOf = ({ kind, part, parts, tags }: BlockEntry): number =>
-  (beginsLink({ kind, part, tags }) ? BEGINS_LINK : 0) |
+  (beginsFragment({ kind, part, tags }) ? BEGINS_FRAGMENT : 0) |
   (part >= parts - 1 ? ENDS_RECORD : 0) |
   (tags?.hasWaitingWork ? WAITING_WORK : 0) |
   (tags?.isHalted ? HALTED : 0) |
@@ -96,7 +96,7 @@ function markAt(chunk: Float64Array, at: number): Mark {
     incarnation: cell(chunk, at + 2),
     epoch: cell(chunk, at + 3),
     sequence: cell(chunk, at + 4),
-    beginsLink: (flags & BEGINS_LINK) > 0,
+    beginsFragment: (flags & BEGINS_FRAGMENT) > 0,
     endsRecord: (flags & ENDS_RECORD) > 0,
     hasWaitingWork: (flags & WAITING_WORK) > 0,
     isHalted: (flags & HALTED) > 0,

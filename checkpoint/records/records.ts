@@ -100,8 +100,8 @@ export const BEGINNING: BlockPosition = [0, 0]
 export type Base = readonly [ordinal: number, epoch: number, sequence: number]
 export const base = tuple<Base>(count, count, count)
 
-/** Whether the entry begins a link of a chain (links.ts): it is the first part of a snapshot, or of a delta with a base. */
-export const beginsLink = ({ kind, part, tags }: Pick<BlockEntry, 'kind' | 'part' | 'tags'>): boolean =>
+/** Whether the entry begins a fragment of a chain (fragments.ts): it is the first part of a snapshot, or of a delta with a base. */
+export const beginsFragment = ({ kind, part, tags }: Pick<BlockEntry, 'kind' | 'part' | 'tags'>): boolean =>
   part === 0 && (kind !== 'delta' || tags?.base !== undefined)
 
 /** What an inventory needs to know of a record. Tags are in the block's header, so that replicas need not decode the body. */
@@ -173,7 +173,7 @@ export interface DeltaBody {
   readonly taskQueue: readonly TaskQueueChange[]
   /** The entry for the key table, if the call has an idempotency key or a session. */
   readonly key?: SettledKey | undefined
-  /** The deltas between this delta's base and this delta, oldest first (links.ts). None of them has `restated` itself. */
+  /** The deltas between this delta's base and this delta, oldest first (fragments.ts). None of them has `restated` itself. */
   readonly restated?: readonly Restated[] | undefined
   /** Replaces {@link SnapshotBody.unrecorded}. */
   readonly unrecorded?: CallTableData | undefined
@@ -183,7 +183,7 @@ export interface DeltaBody {
   readonly fields?: readonly string[] | undefined
 }
 
-/** An earlier delta that a later delta repeats (links.ts). */
+/** An earlier delta that a later delta repeats (fragments.ts). */
 export type Restated = readonly [sequence: number, body: Bytes]
 
 /** The note of a delta or folded change that stands for a record of `kind`. A history then shows that kind, and not a call. */
@@ -426,9 +426,7 @@ export function cut(
   { head, body, note, tags }: EncodedRecord,
   partBytes = PART_BYTES,
 ): readonly RecordPart[] {
-  const all = isRope(body)
-    ? body.segments.flatMap((each) => slices(each, partBytes))
-    : slices(body, partBytes)
+  const all = isRope(body) ? body.leaves.flatMap((each) => slices(each, partBytes)) : slices(body, partBytes)
   // Field by field: a part is made for every call, and spreading `head` takes several times as long.
   const { actor, incarnation, epoch, sequence, kind } = head
   return all.map((bytes, part) => ({

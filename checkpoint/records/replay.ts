@@ -96,7 +96,7 @@ interface AssembledRecord {
 
 /**
  * The actor after its last record in the epoch of `life`, or the last record up to the sequence `upTo`. Undefined if `blocks`
- * have no such record, or lack its snapshot or a base. `blocks` has the links oldest first, and the blocks of each link in order.
+ * have no such record, or lack its snapshot or a base. `blocks` has the fragments oldest first, each with its blocks in order.
  */
 export const replay = (
   life: ActorEpoch,
@@ -184,7 +184,7 @@ export function* replaying(
 }
 
 /**
- * The deltas after the sequence `after` up to `upTo`, to be restated, and the tags of the last delta. `blocks` has their links,
+ * The deltas after the sequence `after` up to `upTo`, to be restated, and the tags of the last delta. `blocks` has their fragments,
  * as for {@link replay}. Throws if a delta is missing.
  */
 export function* restating(

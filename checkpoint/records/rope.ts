@@ -1,9 +1,10 @@
-// Bytes in several segments. Joining 500 MB would block the event loop for half a second, and double their memory. So a large
-// patch or snapshot is a *rope* from its encoder to the blocks of the journal, and a large typed array is one of its segments.
+// Bytes in several arrays. Joining 500 MB would block the event loop for half a second, and double their memory. So a large
+// patch or snapshot is a *rope* from its encoder to the blocks of the journal. The arrays are the rope's *leaves*, and a large
+// typed array is a leaf of its own.
 //
 // A rope's content is a format byte and then *frames*: length (6 bytes, big endian) · bytes.
 //
-// - [lent-bytes-stay] A segment may be an array of the state itself. While the rope is lent, a patch copies such an array
+// - [lent-bytes-stay] A leaf may be an array of the state itself. While the rope is lent, a patch copies such an array
 //   instead of changing it. Otherwise the record would have bytes of a later state.
 
 import { must } from '../../mesh/invariant.ts'
@@ -12,7 +13,7 @@ import { lentBuffers } from './patches.ts'
 
 /** Plain data, so that it can go to another thread. */
 export interface Rope {
-  readonly segments: readonly Uint8Array[]
+  readonly leaves: readonly Uint8Array[]
   readonly length: number
 }
 
@@ -25,54 +26,54 @@ const LENGTH_BYTES = 6
 
 export const isRope = (bytes: Bytes): bytes is Rope => !ArrayBuffer.isView(bytes)
 
-export const segmentsOf = (bytes: Bytes): readonly Uint8Array[] => (isRope(bytes) ? bytes.segments : [bytes])
+export const leavesOf = (bytes: Bytes): readonly Uint8Array[] => (isRope(bytes) ? bytes.leaves : [bytes])
 
-export const ropeOf = (segments: readonly Uint8Array[]): Rope => ({
-  segments,
-  length: segments.reduce((sum, { length }) => sum + length, 0),
+export const ropeOf = (leaves: readonly Uint8Array[]): Rope => ({
+  leaves,
+  length: leaves.reduce((sum, { length }) => sum + length, 0),
 })
 
-export const formatOf = (bytes: Bytes): number | undefined => (isRope(bytes) ? bytes.segments[0] : bytes)?.[0]
+export const formatOf = (bytes: Bytes): number | undefined => (isRope(bytes) ? bytes.leaves[0] : bytes)?.[0]
 
-/** Copies the segments of a rope into one array, unless there is only one. */
+/** Copies the leaves of a rope into one array, unless there is only one. */
 export function joined(bytes: Bytes): Uint8Array {
   if (!isRope(bytes)) return bytes
-  return (bytes.segments.length === 1 && bytes.segments[0]) || Buffer.concat(bytes.segments)
+  return (bytes.leaves.length === 1 && bytes.leaves[0]) || Buffer.concat(bytes.leaves)
 }
 
-/** The bytes from the position `from` on, `length` at most. Copies them only if they lie in several segments. */
+/** The bytes from the position `from` on, `length` at most. Copies them only if they lie in several leaves. */
 export function sliceOf(bytes: Bytes, from: number, length: number): Uint8Array {
   const slices: Uint8Array[] = []
   let at = 0
-  for (const segment of segmentsOf(bytes)) {
+  for (const leaf of leavesOf(bytes)) {
     if (at >= from + length) break
-    if (at + segment.length > from) slices.push(segment.subarray(Math.max(0, from - at), from + length - at))
-    at += segment.length
+    if (at + leaf.length > from) slices.push(leaf.subarray(Math.max(0, from - at), from + length - at))
+    at += leaf.length
   }
   return joined(ropeOf(slices))
 }
 
-/** Keeps patches from changing the segments, until the returned function is called [lent-bytes-stay]. */
-export function lend({ segments }: Rope): () => void {
+/** Keeps patches from changing the leaves, until the returned function is called [lent-bytes-stay]. */
+export function lend({ leaves }: Rope): () => void {
   const count = (step: number): void => {
-    for (const { buffer } of segments) lentBuffers.set(buffer, (lentBuffers.get(buffer) ?? 0) + step)
+    for (const { buffer } of leaves) lentBuffers.set(buffer, (lentBuffers.get(buffer) ?? 0) + step)
   }
   count(1)
   return () => count(-1)
 }
 
 export class RopeWriter {
-  readonly #segments: Uint8Array[] = []
-  readonly #segmentBytes: number
-  /** What the next segment will have. The segment is allocated only when its size is known, because it may be small. */
+  readonly #leaves: Uint8Array[] = []
+  readonly #leafBytes: number
+  /** What the next leaf will have. The leaf is allocated only when its size is known, because it may be small. */
   #gathered: Uint8Array[] = []
   #size = 0
-  /** The outputs that end in the next segment. Their buffers are freed once that segment has copied them. */
+  /** The outputs that end in the next leaf. Their buffers are freed once that leaf has copied them. */
   #outputs: Uint8Array[] = []
 
-  /** Small frames are gathered into segments of `segmentBytes`. */
-  constructor(format: number, segmentBytes: number) {
-    this.#segmentBytes = segmentBytes
+  /** Small frames are gathered into leaves of `leafBytes`. */
+  constructor(format: number, leafBytes: number) {
+    this.#leafBytes = leafBytes
     this.#gather(Uint8Array.of(format))
   }
 
@@ -83,16 +84,16 @@ export class RopeWriter {
     this.#outputs.push(output)
   }
 
-  /** Makes a frame of `bytes` without a copy: they become segments of the rope. */
+  /** Makes a frame of `bytes` without a copy: they become leaves of the rope. */
   sharedFrame(bytes: Bytes): void {
     this.#gatherLength(bytes)
-    this.#endSegment()
-    for (const segment of segmentsOf(bytes)) this.#segments.push(segment)
+    this.#endLeaf()
+    for (const leaf of leavesOf(bytes)) this.#leaves.push(leaf)
   }
 
   finish(): Rope {
-    this.#endSegment()
-    return ropeOf(this.#segments)
+    this.#endLeaf()
+    return ropeOf(this.#leaves)
   }
 
   #gatherLength({ length }: Bytes): void {
@@ -103,39 +104,39 @@ export class RopeWriter {
 
   #gather(bytes: Uint8Array): void {
     for (let from = 0; from < bytes.length; ) {
-      const taken = bytes.subarray(from, from + this.#segmentBytes - this.#size)
+      const taken = bytes.subarray(from, from + this.#leafBytes - this.#size)
       this.#gathered.push(taken)
       this.#size += taken.length
       from += taken.length
-      if (this.#size === this.#segmentBytes) this.#endSegment()
+      if (this.#size === this.#leafBytes) this.#endLeaf()
     }
   }
 
-  #endSegment(): void {
+  #endLeaf(): void {
     if (this.#size === 0) return
-    const segment = new Uint8Array(this.#size)
+    const leaf = new Uint8Array(this.#size)
     let at = 0
     for (const bytes of this.#gathered) {
-      segment.set(bytes, at)
+      leaf.set(bytes, at)
       at += bytes.length
     }
-    this.#segments.push(segment)
+    this.#leaves.push(leaf)
     this.#gathered = []
     this.#size = 0
     for (const output of this.#outputs.splice(0)) freeOutput(output)
   }
 }
 
-/** Reads the frames of a {@link RopeWriter}, however the bytes were split into segments since. */
+/** Reads the frames of a {@link RopeWriter}, however the bytes were split into leaves since. */
 export class RopeReader {
-  readonly #segments: readonly Uint8Array[]
-  #segment = 0
+  readonly #leaves: readonly Uint8Array[]
+  #leaf = 0
   #at = 0
   #left: number
 
   /** Skips the format byte. */
   constructor(bytes: Bytes) {
-    this.#segments = segmentsOf(bytes)
+    this.#leaves = leavesOf(bytes)
     this.#left = bytes.length
     this.#read(1)
   }
@@ -154,17 +155,17 @@ export class RopeReader {
   #read(length: number): Rope {
     if (length > this.#left) throw new Error('a record that ends in the middle')
     this.#left -= length
-    const segments: Uint8Array[] = []
+    const leaves: Uint8Array[] = []
     for (let wanted = length; wanted > 0; ) {
-      const segment = must(this.#segments[this.#segment], 'a segment with the unread bytes')
-      const taken = segment.subarray(this.#at, this.#at + wanted)
-      if (taken.length > 0) segments.push(taken)
+      const leaf = must(this.#leaves[this.#leaf], 'a leaf with the unread bytes')
+      const taken = leaf.subarray(this.#at, this.#at + wanted)
+      if (taken.length > 0) leaves.push(taken)
       wanted -= taken.length
       this.#at += taken.length
-      if (this.#at < segment.length) continue
-      this.#segment++
+      if (this.#at < leaf.length) continue
+      this.#leaf++
       this.#at = 0
     }
-    return { segments, length }
+    return { leaves, length }
   }
 }

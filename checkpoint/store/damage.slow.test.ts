@@ -66,7 +66,7 @@ async function append(store: LogStore, proofs: Proofs, log: LogKey, ...sizes: nu
   for (const size of sizes) proofs.get(log)?.push((await store.append(log, randomBytes(size))).proof)
 }
 
-/** An open store with blocks in tables, in blobs, in rocksdb's WAL only, in the write-ahead file, and in segments. */
+/** An open store with blocks in tables, in blobs, in rocksdb's WAL only, in the write-ahead file, and in block files. */
 async function busyStore() {
   const directory = await temporaryDirectory()
   const proofs: Proofs = new Map()
@@ -109,8 +109,8 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
 describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
   const HARMLESS = ['hard-state', 'hard-state.copy', 'lengths', 'place.info']
   const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS']
-  const SEGMENTS = ['segments/\\w+\\.10\\.10\\.\\d+', 'segments/\\w+\\.12', 'segments/\\w+\\.1024']
-  const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST', ...SEGMENTS]
+  const BLOCK_FILES = ['segments/\\w+\\.10\\.10\\.\\d+', 'segments/\\w+\\.12', 'segments/\\w+\\.1024']
+  const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST', ...BLOCK_FILES]
   it.each([...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])('%s', async (kind) => {
     const { directory, store, proofs } = await busyStore()
     if (end === 'a close') await store.close()

@@ -2,7 +2,7 @@
 //
 //     hard-state(.copy)   the hard state, twice (hard-state-journal.ts)
 //     logs/               the corestore
-//     segments/           a file for each log that has ended and stays (segment-file.ts)
+//     segments/           a block file for each log that has ended and stays (block-file.ts)
 //     write-ahead         the newest blocks, until the corestore has them (write-ahead-file.ts)
 //     lengths             how many blocks each log must have (lengths-file.ts)
 //     place.info          the store's place, by which a copy is recognised (place.ts)
@@ -34,7 +34,7 @@ export interface StoreDirectory {
   readonly path: string
   readonly hardState: readonly string[]
   readonly logs: string
-  readonly segments: string
+  readonly blockFiles: string
   readonly ahead: string
   readonly lengths: string
   readonly scratch: string
@@ -47,13 +47,14 @@ export async function prepareDirectory(path: string): Promise<StoreDirectory> {
     path,
     hardState: hardStateFilesIn(path),
     logs: join(path, 'logs'),
-    segments: join(path, 'segments'),
+    blockFiles: join(path, 'segments'),
     ahead: join(path, 'write-ahead'),
     lengths: join(path, 'lengths'),
     scratch: join(path, 'logs.next'),
     salvage: join(path, 'logs.salvage'),
   }
-  for (const each of [directory.logs, directory.segments]) await mkdir(each, { recursive: true, mode: 0o700 })
+  for (const each of [directory.logs, directory.blockFiles])
+    await mkdir(each, { recursive: true, mode: 0o700 })
   await chmod(path, 0o700)
   return directory
 }

@@ -612,7 +612,7 @@ describe('hypercore store: the write-ahead file', () => {
     await Promise.all([store.close(), after.close()])
   })
 
-  // The smaller block goes into hypercore, and the larger one into a segment file.
+  // The smaller block goes into hypercore, and the larger one into a block file.
   it.each([100_000, 300_000])(
     '[log-drop-before-delete]: keeps large blocks of a log that came back after it was dropped, %i bytes',
     async (bytes) => {

@@ -1,5 +1,5 @@
 // The LogStore on a real disk: one corestore with the logs that are in use, a file with their newest blocks
-// (write-ahead-file.ts), a file for each log that has ended or has large blocks (segments.ts), one with all lengths
+// (write-ahead-file.ts), a file for each log that has ended or has large blocks (block-files.ts), one with all lengths
 // (lengths-file.ts), and a journal with the hard state. opening.ts compares them.
 //
 // - [serial-log-operations] An operation that changes a log overlaps no other on that log (turns.ts). Every promise about a
@@ -20,6 +20,9 @@
 import { existsSync } from 'node:fs'
 import { logKey } from '../../mesh/ids.ts'
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
+import type { BlockFile } from './block-file.ts'
+import type { BlockFiles } from './block-files.ts'
+import { LEAST_ROOM } from './entry-tables.ts'
 import {
   BlockTooLargeError,
   DamagedCopyError,
@@ -55,9 +58,6 @@ import {
 } from './port.ts'
 import { isNoRoom, untilRoom } from './room.ts'
 import { replaceInUse } from './salvage.ts'
-import type { SegmentFile } from './segment-file.ts'
-import { LEAST_ROOM } from './segment-tables.ts'
-import type { Segments } from './segments.ts'
 import { SharedRun } from './shared-run.ts'
 import { Turns } from './turns.ts'
 import type { WriteAhead } from './write-ahead.ts'
@@ -93,7 +93,7 @@ class HypercoreStore implements LogStore {
   readonly #ahead: WriteAhead
   readonly #lengths: LengthsFile
   readonly #maxOpenLogs: number
-  readonly #segments: Segments
+  readonly #blockFiles: BlockFiles
   readonly #garbage: Garbage
   readonly #turns = new Turns<LogKey>()
   /** Keeps two calls of `moveToFile` from writing the same draft. */
@@ -126,7 +126,7 @@ class HypercoreStore implements LogStore {
     this.#lengths = files.lengths
     this.#files = files
     this.#maxOpenLogs = options.maxOpenLogs ?? MAX_OPEN_LOGS
-    this.#segments = files.segments
+    this.#blockFiles = files.blockFiles
     this.#garbage = new Garbage(files.logs)
     this.hardState = files.journal.table.snapshot()
     this.#logs.gate.repair = () => this.#replaceCorestore()
@@ -150,7 +150,7 @@ class HypercoreStore implements LogStore {
       if (block.byteLength > MAX_BLOCK_BYTES) throw new BlockTooLargeError(block.byteLength, MAX_BLOCK_BYTES)
       if (block.byteLength >= LARGE_BLOCK_BYTES) await this.#continueInFile(log)
       const signer = this.#signers.get(log)
-      if (signer !== undefined) return this.#appendToFile(this.#segments.get(log)!, signer, block)
+      if (signer !== undefined) return this.#appendToFile(this.#blockFiles.get(log)!, signer, block)
       const open = this.#open.get(log) ?? (await this.#begin(log))
       if (!open?.writable) throw new NotWritableError(log) // [only-creator-appends]
       while (this.#ahead.isFull) await this.#syncing.request()
@@ -165,10 +165,10 @@ class HypercoreStore implements LogStore {
     const created = this.#new.get(log)
     const signer = created ? signerOf(created.keyPair) : this.#open.get(log)?.signer
     if (signer === undefined) return
-    if (created) await untilRoom(() => this.#segments.create(log, LEAST_ROOM))
+    if (created) await untilRoom(() => this.#blockFiles.create(log, LEAST_ROOM))
     else await this.#moveWhileInUse(log)
     this.#new.delete(log)
-    if (this.#segments.get(log)) this.#signers.set(log, signer)
+    if (this.#blockFiles.get(log)) this.#signers.set(log, signer)
   }
 
   /** Takes a few steps only, because the next block waits. A log that is damaged, or finds no room, stays in the corestore. */
@@ -183,12 +183,12 @@ class HypercoreStore implements LogStore {
     }
   }
 
-  async #appendToFile(file: SegmentFile, signer: Signer, block: Uint8Array) {
+  async #appendToFile(file: BlockFile, signer: Signer, block: Uint8Array) {
     const proof = await untilRoom(() => file.append(block, signer)).catch((error: unknown) => {
       // The writer can neither skip a block nor wait for a repair [store-fails-for-good].
       throw error instanceof DamagedCopyError ? new Error(`${file.path} was cut or deleted`) : error
     })
-    this.#segments.written(file)
+    this.#blockFiles.written(file)
     this.#written(file.log, file.length, block.byteLength)
     return { length: file.length, proof }
   }
@@ -200,9 +200,9 @@ class HypercoreStore implements LogStore {
     try {
       // It waits for its blocks outside a turn, so their errors are no failure of the disk, and `close` need not wait.
       for await (const step of importSteps(length, blocks))
-        await this.#inTurn(log, () => this.#segments.importStep(log, length, signer, step))
+        await this.#inTurn(log, () => this.#blockFiles.importStep(log, length, signer, step))
       return await this.#inTurn(log, async () => {
-        const file = await this.#segments.finishImport(log)
+        const file = await this.#blockFiles.finishImport(log)
         this.#lengths.written(log, length)
         return { key: log, hash: await file.hash(length) }
       })
@@ -218,7 +218,7 @@ class HypercoreStore implements LogStore {
 
   repair(log: LogKey, proofs: readonly Uint8Array[], end?: number): Promise<number> {
     return this.#inTurn(log, async () => {
-      const file = this.#segments.get(log)
+      const file = this.#blockFiles.get(log)
       const open = file === undefined ? await this.#settled(log) : undefined
       const held = decodeAll(proofs).filter(({ blockNumber }) => blockNumber < ((file ?? open)?.length ?? 0))
       if (file !== undefined) await untilRoom(() => file.overwrite(held))
@@ -233,7 +233,7 @@ class HypercoreStore implements LogStore {
 
   async #ingest(log: LogKey, proofs: readonly Uint8Array[], end: number | undefined): Promise<number> {
     const decoded = decodeAll(proofs)
-    const file = this.#segments.get(log)
+    const file = this.#blockFiles.get(log)
     const found = file === undefined ? await this.#find(log) : undefined
     const held = (file ?? found)?.length ?? 0
     const run = decoded.filter((proof) => proof.blockNumber >= held)
@@ -243,7 +243,7 @@ class HypercoreStore implements LogStore {
       ({ blockNumber, stored }) => blockOf(blockNumber, stored).length >= LARGE_BLOCK_BYTES,
     )
     if (found !== undefined && isLarge) await this.#moveWhileInUse(log) // [large-blocks-written-once]
-    if (this.#segments.get(log) || (found === undefined && (isLarge || end !== undefined)))
+    if (this.#blockFiles.get(log) || (found === undefined && (isLarge || end !== undefined)))
       return untilRoom(() => this.#ingestIntoFile(log, run, end))
     const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
     while (this.#ahead.isFull) await this.#syncing.request()
@@ -257,16 +257,16 @@ class HypercoreStore implements LogStore {
   }
 
   async #ingestIntoFile(log: LogKey, run: readonly Proof[], end: number | undefined): Promise<number> {
-    let file = this.#segments.get(log)
+    let file = this.#blockFiles.get(log)
     if (file === undefined) {
       verifyProofs(keyOf(log), run.slice(-1)) // Or a peer could have files written for blocks that do not exist.
-      file = await this.#segments.create(log, Math.max(end ?? LEAST_ROOM, run.length))
+      file = await this.#blockFiles.create(log, Math.max(end ?? LEAST_ROOM, run.length))
     }
     const { byteLength } = file
     try {
       await file.ingest(run)
-      if (end === undefined) this.#segments.written(file)
-      else await file.close() // [segment-synced-when-written]
+      if (end === undefined) this.#blockFiles.written(file)
+      else await file.close() // [copy-synced-when-written]
       this.#written(log, file.length, end === undefined ? file.byteLength - byteLength : 0)
       if (end !== undefined && file.length >= end) await file.finish()
     } catch (error) {
@@ -278,7 +278,7 @@ class HypercoreStore implements LogStore {
   length(log: LogKey): Promise<number> {
     return this.#besideReads(
       log,
-      async () => (this.#segments.get(log) ?? (await this.#find(log)))?.length ?? 0,
+      async () => (this.#blockFiles.get(log) ?? (await this.#find(log)))?.length ?? 0,
     )
   }
 
@@ -345,28 +345,28 @@ class HypercoreStore implements LogStore {
 
   async #finishFile(log: LogKey, end: number): Promise<void> {
     this.#signers.delete(log)
-    const file = this.#segments.get(log)
+    const file = this.#blockFiles.get(log)
     if (file !== undefined && file.length >= end) await file.finish() // [finished-file-is-only-copy]
   }
 
   /** Writes only the draft, which no read sees [reads-overlap]. */
   async #copyStep(log: LogKey, end: number): Promise<MoveOutcome | 'copied'> {
     this.#new.delete(log)
-    const open = this.#segments.get(log) ? undefined : await this.#settled(log)
+    const open = this.#blockFiles.get(log) ? undefined : await this.#settled(log)
     if (open === undefined) return 'done'
-    if (!(await this.#segments.hasRoomFor(log, open))) {
-      await this.#segments.discardDraft(log)
+    if (!(await this.#blockFiles.hasRoomFor(log, open))) {
+      await this.#blockFiles.discardDraft(log)
       return 'no room'
     }
-    const copying = this.#segments.copyStep(log, open, Math.max(1, end))
+    const copying = this.#blockFiles.copyStep(log, open, Math.max(1, end))
     return copying.then((isWhole) => (isWhole ? 'copied' : 'more'), onlyNoRoom)
   }
 
   async #switchToFile(log: LogKey): Promise<MoveOutcome> {
     const open = await this.#find(log)
     // Since `#copyStep`, the log may have been dropped, or have got blocks that the draft lacks.
-    if (open === undefined || this.#segments.draftLength(log) !== open.length) return 'more'
-    const file = await this.#segments.commitDraft(log).catch(onlyNoRoom)
+    if (open === undefined || this.#blockFiles.draftLength(log) !== open.length) return 'more'
+    const file = await this.#blockFiles.commitDraft(log).catch(onlyNoRoom)
     if (file === 'no room') return file
     await this.#leaveCorestore(log, open)
     return 'done'
@@ -377,7 +377,7 @@ class HypercoreStore implements LogStore {
       this.#new.delete(log)
       this.#signers.delete(log)
       await this.#lengths.remove(log)
-      await this.#segments.remove(log)
+      await this.#blockFiles.remove(log)
       const open = await this.#settled(log)
       if (open !== undefined) await this.#leaveCorestore(log, open)
     })
@@ -420,7 +420,7 @@ class HypercoreStore implements LogStore {
     await this.#guard('Closing failed', () => this.#ahead.finish()).catch(() => {})
     await this.#garbage.idle()
     try {
-      await this.#segments.close()
+      await this.#blockFiles.close()
       await this.#ahead.close()
       await this.#lengths.close()
       await this.#journal.close()
@@ -451,7 +451,7 @@ class HypercoreStore implements LogStore {
   #syncBlocks(): Promise<void> {
     this.#unsyncedBytes = 0
     const ahead = this.#ahead.sync()
-    const files = this.#segments.sync()
+    const files = this.#blockFiles.sync()
     return files === undefined ? ahead : Promise.all([ahead, files]).then(() => {})
   }
 
@@ -467,7 +467,7 @@ class HypercoreStore implements LogStore {
 
   async #replaceCorestore(): Promise<void> {
     const { directory, wal } = this.#files
-    const wanted = this.#lengths.logs.filter((log) => this.#segments.get(log) === undefined)
+    const wanted = this.#lengths.logs.filter((log) => this.#blockFiles.get(log) === undefined)
     this.#report(await replaceInUse(directory, this.#logs, wal, wanted))
     // So that damage is not taken for a copy later [damage-is-no-copy].
     await this.#writePlace(false)
@@ -495,7 +495,7 @@ class HypercoreStore implements LogStore {
 
   /** [reads-overlap]. A log that is not open yet needs a turn of its own, or `#find` would open it twice. */
   async #besideReads<Result>(log: LogKey, work: () => Promise<Result>): Promise<Result> {
-    if (!this.#open.has(log) && !this.#segments.get(log)) return this.#inTurn(log, work)
+    if (!this.#open.has(log) && !this.#blockFiles.get(log)) return this.#inTurn(log, work)
     this.#assertOpen()
     return this.#turns.share(log, () => this.#guard('The disk failed', work))
   }
@@ -540,8 +540,8 @@ class HypercoreStore implements LogStore {
     return this.#remember(log, found)
   }
 
-  async #readable(log: LogKey, length?: number): Promise<SegmentFile | OpenLog | undefined> {
-    return this.#segments.get(log) ?? this.#settled(log, length)
+  async #readable(log: LogKey, length?: number): Promise<BlockFile | OpenLog | undefined> {
+    return this.#blockFiles.get(log) ?? this.#settled(log, length)
   }
 
   /** The log, once hypercore has all its blocks below `length`. */

@@ -9,6 +9,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { storeId } from '../../mesh/ids.ts'
 import type { LogHardState, LogKey, StoreHardState } from '../mesh-types.ts'
+import { BlockFiles, filesIn } from './block-files.ts'
 import {
   exists,
   forgetPlace,
@@ -30,7 +31,6 @@ import { Presence } from './presence.ts'
 import { replay } from './replay.ts'
 import { memoryOptions } from './rocks-table.ts'
 import { endSalvage, removeDamaged, salvage, setAside } from './salvage.ts'
-import { filesIn, Segments } from './segments.ts'
 import { WalSync } from './wal-sync.ts'
 import { WriteAhead, type WriteAheadOptions } from './write-ahead.ts'
 import { type Ahead, readAhead } from './write-ahead-file.ts'
@@ -51,7 +51,7 @@ export interface OpeningOptions extends WriteAheadOptions {
 export interface OpenFiles {
   readonly directory: StoreDirectory
   readonly logs: HypercoreLogs
-  readonly segments: Segments
+  readonly blockFiles: BlockFiles
   readonly journal: HardStateJournal
   readonly lengths: LengthsFile
   readonly wal: WalSync
@@ -120,13 +120,13 @@ class StoreOpener {
     const journal = this.#keep(await HardStateJournal.create(directory.hardState, await this.#located(found)))
     if (moved && journal.table.copied) await journal.append([{ copied: null }])
     const needed = neededLogs(found.hardState, promised)
-    const segments = await Segments.open(directory.segments, promised.lengths)
-    for (const { log, length, path } of segments.all)
+    const blockFiles = await BlockFiles.open(directory.blockFiles, promised.lengths)
+    for (const { log, length, path } of blockFiles.all)
       if (length < (needed.get(log) ?? 0))
         repairs.push(`${path} was damaged. Some of its blocks must come from other peers.`)
-    const inCorestore = new Map([...needed].filter(([log]) => segments.get(log) === undefined))
+    const inCorestore = new Map([...needed].filter(([log]) => blockFiles.get(log) === undefined))
     // A crash may have come before a log with a file has left the corestore [finished-file-is-only-copy].
-    const unfinished = segments.all.filter(({ stage }) => stage !== 'finished')
+    const unfinished = blockFiles.all.filter(({ stage }) => stage !== 'finished')
     const replayed = [...blocks, ...unfinished.map(({ log }) => ({ log }))]
     const usable = await this.#loadIfSound(inCorestore, replayed)
     if (typeof usable === 'string') this.#assertKnown(promised, directory.logs)
@@ -135,7 +135,7 @@ class StoreOpener {
       held,
       unreadable = new Map(),
     } = typeof usable === 'string' ? await this.#rebuild(inCorestore, replayed) : usable
-    for (const { log, length } of segments.all) held.set(log, length)
+    for (const { log, length } of blockFiles.all) held.set(log, length)
 
     const wal = this.#keep(new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk))
     await wal.sync() // [truncate-after-sync]: the file begins anew only when hypercore has synced its blocks
@@ -168,7 +168,7 @@ class StoreOpener {
     return {
       directory,
       logs,
-      segments,
+      blockFiles,
       journal,
       lengths,
       wal,
@@ -187,7 +187,7 @@ class StoreOpener {
     const { lengths, hardStateVersion } = await readPromised(directory.lengths)
     const gone = new StoreDamagedError(`The hard state of the store in ${directory.path} is gone`)
     if (lengths.size > 0 || hardStateVersion > 0) throw gone
-    if ((await filesIn(directory.segments)).length > 0) throw gone
+    if ((await filesIn(directory.blockFiles)).length > 0) throw gone
     await forgetPlace(directory)
     const logs = await this.#openLogs(true)
     if (!(await logs.isEmpty().finally(() => logs.close()))) throw gone
@@ -214,7 +214,7 @@ class StoreOpener {
       const held = await load(logs, needed, blocks)
       if ([...needed].every(([log, length]) => (held.get(log) ?? 0) >= length)) return { logs, held }
       await logs.close()
-      return `they had fewer blocks than were acknowledged, or a file in ${directory.segments} is gone`
+      return `they had fewer blocks than were acknowledged, or a file in ${directory.blockFiles} is gone`
     } catch (error) {
       if (!isDamage(error)) throw error
       await logs?.close()

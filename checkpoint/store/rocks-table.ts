@@ -2,8 +2,8 @@
 //
 // RocksDB's checksums find damage within what it reads. But it takes a short manifest or write-ahead log for the remains
 // of a crash, and opens without the writes that were there, even if it has later ones. So the writes form a chain: each
-// adds a random link, and deletes the link of the write before it. After a gap, or with files of another table, a second
-// link remains, or the mark of the first write is missing. Checking that takes a few reads, however large the table is.
+// adds a random token, and deletes the token of the write before it. After a gap, or with files of another table, a second
+// token remains, or the mark of the first write is missing. Checking that takes a few reads, however large the table is.
 
 import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
@@ -50,10 +50,10 @@ export async function needsReopening(directory: string): Promise<boolean> {
 
 // The first byte of each key says what it is.
 const FIRST_WRITE = Buffer.of(1)
-const LAST_LINK = Buffer.of(2)
-const LINKS = Buffer.of(3)
+const LAST_TOKEN = Buffer.of(2)
+const TOKENS = Buffer.of(3)
 const ROWS = Buffer.of(4)
-const LINK_BYTES = 16
+const TOKEN_BYTES = 16
 const PRESENT = Buffer.of(1)
 
 // RocksDB compares bytes. In big-endian UTF-16, that is the order of JavaScript's texts.
@@ -62,8 +62,8 @@ const keyOf = (bytes: Buffer): string => Buffer.from(bytes.subarray(ROWS.length)
 
 interface Opened {
   readonly db: RocksDB
-  /** The link of the last write, once it is done. Rejects for good if the chain is broken, or a write has failed. */
-  link: Promise<Buffer | undefined>
+  /** The token of the last write, once it is done. Rejects for good if the chain is broken, or a write has failed. */
+  token: Promise<Buffer | undefined>
   readonly checked: Promise<unknown>
 }
 
@@ -123,8 +123,8 @@ export class RocksTable implements SortedTable {
 
   async write(changes: readonly TableChange[]): Promise<void> {
     await this.#use((opened) => {
-      opened.link = opened.link.then((before) => writeAfter(opened.db, before, changes))
-      return opened.link
+      opened.token = opened.token.then((before) => writeAfter(opened.db, before, changes))
+      return opened.token
     })
   }
 
@@ -144,7 +144,7 @@ export class RocksTable implements SortedTable {
 
   async #closeUntilNextUse(): Promise<void> {
     const closed = Promise.allSettled([this.#isFree, ...this.#running]).then(async () => {
-      await this.#opened?.link // No write may follow one that has failed.
+      await this.#opened?.token // No write may follow one that has failed.
       await this.#closeDatabase()
     })
     this.#isFree = closed.catch(() => {})
@@ -191,15 +191,15 @@ function open(directory: string, writeBufferBytes: number | undefined): Opened {
     mkdirSync(directory, { recursive: true, mode: 0o700 }) // RocksDB would let other users read it.
   } catch {} // RocksDB fails for the same reason, and reports it.
   const db = new RocksDB(directory, memoryOptions(writeBufferBytes))
-  const link = lastLink(db)
-  return { db, link, checked: link }
+  const token = lastToken(db)
+  return { db, token, checked: token }
 }
 
 /** Undefined if the table is empty. Rejects if the chain is broken. */
-async function lastLink(db: RocksDB): Promise<Buffer | undefined> {
+async function lastToken(db: RocksDB): Promise<Buffer | undefined> {
   await db.ready()
-  const last = await db.get(LAST_LINK)
-  const expected = last === null ? [] : [FIRST_WRITE, LAST_LINK, last]
+  const last = await db.get(LAST_TOKEN)
+  const expected = last === null ? [] : [FIRST_WRITE, LAST_TOKEN, last]
   const limit = expected.length + 1
   const found: Buffer[] = []
   for await (const { key } of db.iterator({ ...(last && { lt: ROWS }), limit, capacity: limit }))
@@ -209,7 +209,7 @@ async function lastLink(db: RocksDB): Promise<Buffer | undefined> {
   return last ?? undefined
 }
 
-/** Resolves with the new link. */
+/** Resolves with the new token. */
 async function writeAfter(
   db: RocksDB,
   before: Buffer | undefined,
@@ -220,11 +220,11 @@ async function writeAfter(
     if (value === undefined) batch.tryDelete(bytesOf(key))
     else batch.tryPut(bytesOf(key), value)
   }
-  const link = Buffer.concat([LINKS, randomBytes(LINK_BYTES)])
+  const token = Buffer.concat([TOKENS, randomBytes(TOKEN_BYTES)])
   if (before === undefined) batch.tryPut(FIRST_WRITE, PRESENT)
   else batch.tryDelete(before)
-  batch.tryPut(link, PRESENT)
-  batch.tryPut(LAST_LINK, link)
+  batch.tryPut(token, PRESENT)
+  batch.tryPut(LAST_TOKEN, token)
   await batch.flush()
-  return link
+  return token
 }

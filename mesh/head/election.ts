@@ -53,7 +53,7 @@ export class Election {
     const since = this.#writerGone?.since ?? follower.progressAt
     // A peer on an overloaded machine waits longer, because the silence may be its own fault.
     const timeoutMs = env.settings.headTimeoutMs * membership.doubt
-    const patience = gone ? 0 : timeoutMs + env.transfers.lagMs(peerOfBoot(pointer.writer)) // [time-outs-add-lag]
+    const patience = gone ? 0 : timeoutMs + env.transferLags.lagMs(peerOfBoot(pointer.writer)) // [time-outs-add-lag]
     const over = env.now - since - patience
     if (over < 0 || over < this.#rank() * env.settings.candidateStaggerMs) return
     candidate.campaign(force)

@@ -54,12 +54,12 @@ export class Repairs {
 
   /** The lag of the link over which that log's blocks are expected. */
   lagMs(key: LogKey): number {
-    return this.#env.transfers.lagMs(this.#logs.get(key)?.repair?.askedOf)
+    return this.#env.transferLags.lagMs(this.#logs.get(key)?.repair?.askedOf)
   }
 
   /** Another source would send the blocks that are on their way [time-outs-add-lag]. */
   #waitedMs({ asked, askedOf }: Repair): number {
-    return this.#env.transfers.waitedMs(askedOf, asked)
+    return this.#env.transferLags.waitedMs(askedOf, asked)
   }
 
   /** Takes the blocks of any holder: each repeat names another source, and may come before a slow answer. */

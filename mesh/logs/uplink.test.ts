@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Bench, peer, pointerOf, store } from '../test-support/role.ts'
-import { TRANSFER_STALLED_MS } from '../transfers.ts'
+import { TRANSFER_STALLED_MS } from '../transfer-lags.ts'
 import { LogWriter } from './writer.ts'
 
 const { key: log, replicas } = pointerOf('a', ['a', 'b', 'c'])
@@ -26,7 +26,7 @@ function writing() {
     /** With `isMoving`, the transport reports that B's link still carries the blocks. */
     pass(ms: number, isMoving = true): void {
       bench.env.now += ms
-      if (isMoving) bench.env.transfers.reported(peer('b'), bench.env.now)
+      if (isMoving) bench.env.transferLags.reported(peer('b'), bench.env.now)
       writer.tick()
       bench.settle()
     },

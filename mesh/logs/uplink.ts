@@ -130,9 +130,9 @@ export class Uplink {
 
   /** [spare-waits-only-for-transfers] */
   #isReceiving({ replica: { peer }, large: [oldest] }: Receiver): boolean {
-    const { transfers, settings } = this.#env
-    if (transfers.lagMs(peer) === 0) return false
-    return transfers.waitedMs(peer, oldest?.sentAt ?? this.#advancedAt) < settings.stepTimeoutMs
+    const { transferLags, settings } = this.#env
+    if (transferLags.lagMs(peer) === 0) return false
+    return transferLags.waitedMs(peer, oldest?.sentAt ?? this.#advancedAt) < settings.stepTimeoutMs
   }
 
   #isLocal({ replica }: Receiver): boolean {

@@ -229,8 +229,8 @@ export class LogWriter {
 
   /** For how long the replicas have been waited for since `since`, without the time in which large blocks were moving. */
   waitedMs(since: number): number {
-    const { now, transfers } = this.#env
-    const lags = this.missing().map(({ peer }) => transfers.lagMs(peer))
+    const { now, transferLags } = this.#env
+    const lags = this.missing().map(({ peer }) => transferLags.lagMs(peer))
     return now - Math.max(since, this.#uplink.advancedAt) - Math.max(0, ...lags)
   }
 
@@ -285,7 +285,7 @@ export class LogWriter {
 
   tick(): void {
     if (this.#done) return
-    const { now, settings, transfers } = this.#env
+    const { now, settings, transferLags } = this.#env
     const lacks = ({ lost, acknowledged }: ReplicaProgress) =>
       lost || Math.max(0, acknowledged) < this.#compared.length
     // One that will pass the next comparison counts at once, because a rolling restart waits for it.
@@ -297,7 +297,7 @@ export class LogWriter {
     for (const progress of this.#progress) {
       const behind = progress.acknowledged < this.#length || !progress.informed
       if (!behind || this.#catchUp(progress)) continue
-      if (transfers.waitedMs(progress.replica.peer, progress.askedAt) >= settings.resendMs)
+      if (transferLags.waitedMs(progress.replica.peer, progress.askedAt) >= settings.resendMs)
         this.#ask(progress)
     }
     if (now >= this.roundDueAt) this.#sendRound()

@@ -203,7 +203,7 @@ export class Follower {
     const isTrusted = from === writer || from === machineOf(this.#env.self)
     if (fresh.length > 0 && !isTrusted && !this.#areSignedBy(writer, fresh, signature)) return [] // [blocks-from-writer]
     // A heartbeat overtakes the blocks that the head has pushed before it. They count as asked for.
-    const hasOvertaken = message.blocks.length === 0 && this.#env.transfers.lagMs(from) > 0
+    const hasOvertaken = message.blocks.length === 0 && this.#env.transferLags.lagMs(from) > 0
     if (hasOvertaken && this.#knownCommit <= length && length < message.commit) this.#await(from)
     this.#knownCommit = Math.max(this.#knownCommit, message.commit)
     if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // [round-proves-head]
@@ -435,7 +435,7 @@ export class Follower {
   }
 
   get #overdue(): boolean {
-    return this.#env.transfers.waitedMs(this.#askedOf, this.#askedAt) >= this.#env.settings.resendMs
+    return this.#env.transferLags.waitedMs(this.#askedOf, this.#askedAt) >= this.#env.settings.resendMs
   }
 
   #await(peer: PeerId): void {

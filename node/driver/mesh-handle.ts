@@ -160,7 +160,7 @@ export interface MeshHandle extends Stoppable {
   /** Hands waiting frames to the system now, and not at the end of this turn of the event loop. */
   flush(): void
   queued(to: PeerId): number
-  /** What to add to the time-out for an answer of that peer, because a transfer is running (mesh/transfers.ts). */
+  /** What to add to the time-out for an answer of that peer, because a transfer is running (mesh/transfer-lags.ts). */
   lagMs(peer: PeerId): number
   onService(service: Service, listener: ServiceListener, packing?: Packing): void
   onRegistry(listener: (state: RegistryState) => void): void

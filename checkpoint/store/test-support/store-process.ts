@@ -1,17 +1,17 @@
 // A process that has one store open and carries out requests over its IPC channel until it is killed. It reports each
-// sync of a WAL or a segment before the answers that waited for the sync.
+// sync of a WAL or a block file before the answers that waited for the sync.
 
 import { randomBytes } from 'node:crypto'
 import { openHypercoreStore } from '../hypercore-store.ts'
 import type { StoreAnswer, StoreRequest } from './remote-store.ts'
-import { WatchedDisk, watchSegments } from './watched-disk.ts'
+import { WatchedDisk, watchBlockFiles } from './watched-disk.ts'
 
 const [directory = ''] = process.argv.slice(2)
 const send = (answer: StoreAnswer): void => void process.send?.(answer)
 
 const walDisk = new WatchedDisk()
 walDisk.onSynced = (path, bytes) => send({ kind: 'synced', path, bytes })
-watchSegments(walDisk.onSynced)
+watchBlockFiles(walDisk.onSynced)
 const store = await openHypercoreStore({
   directory,
   random: () => randomBytes(16).toString('hex'),

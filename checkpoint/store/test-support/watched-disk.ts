@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs'
 import { cp, readdir, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
-import { SegmentFile } from '../segment-file.ts'
+import { BlockFile } from '../block-file.ts'
 import { RealWalDisk } from '../wal-sync.ts'
 import { temporaryDirectory } from './temporary-directory.ts'
 
@@ -23,11 +23,11 @@ export class WatchedDisk extends RealWalDisk {
   }
 }
 
-/** Reports the syncs of all segments in this process, under their {@link lastingPath}. */
-export function watchSegments(onSynced: WatchedDisk['onSynced']): void {
+/** Reports the syncs of all block files in this process, under their {@link lastingPath}. */
+export function watchBlockFiles(onSynced: WatchedDisk['onSynced']): void {
   for (const method of ['sync', 'commit'] as const) {
-    const original = SegmentFile.prototype[method]
-    SegmentFile.prototype[method] = async function (this: SegmentFile) {
+    const original = BlockFile.prototype[method]
+    BlockFile.prototype[method] = async function (this: BlockFile) {
       const bytes = statSync(this.path, { throwIfNoEntry: false })?.size ?? 0
       const syncedBytes = method === 'sync' ? Math.min(bytes, this.fileBytes) : bytes
       await original.call(this)
@@ -36,7 +36,7 @@ export function watchSegments(onSynced: WatchedDisk['onSynced']): void {
   }
 }
 
-/** Without the part of a segment's name that changes. */
+/** Without the part of a block file's name that changes. */
 export const lastingPath = (path: string): string => path.replace(/([0-9a-f]{64})\.[^/\\]*$/, '$1')
 
 /** The WALs of a store, oldest first. */
@@ -51,7 +51,7 @@ export async function walsOf(directory: string): Promise<string[]> {
 export const sizeOf = async (path: string): Promise<number> =>
   (await stat(path).catch(() => undefined))?.size ?? 0
 
-/** The write-ahead file, the WALs and the segments of a store. A power failure can leave more of one than of another. */
+/** The write-ahead file, the WALs and the block files of a store. A power failure can leave more of one than of another. */
 export const growingFiles = async (directory: string): Promise<readonly (readonly string[])[]> => [
   [join(directory, 'write-ahead')],
   await walsOf(directory),

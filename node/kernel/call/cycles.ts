@@ -12,7 +12,7 @@
 
 import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { AwaitedRun, ProbeFrame, RefuseFrame, WaitForEdge } from '../messages/frames.ts'
-import { MAX_LINKS } from '../messages/frames.ts'
+import { MAX_EDGES } from '../messages/frames.ts'
 import type { Waits } from './waits.ts'
 
 /** The run for which a call has to wait. */
@@ -62,7 +62,7 @@ export class Cycles {
       if (!seen.some(({ run }) => run === mark)) todo.push(...next)
       const { isQueued, isStart, isTransaction } = holder
       seen.push({ ...edge, run: mark, isQueued, isStart, isTransaction })
-      if (seen.length + todo.length > MAX_LINKS) return
+      if (seen.length + todo.length > MAX_EDGES) return
     }
     const found = seen
       .map(({ token, run }) => `${token} ${run}`)
@@ -76,9 +76,9 @@ export class Cycles {
   #end(seen: readonly AwaitedRun[]): void {
     const victim = victimOf(seen)
     if (victim === undefined) return
-    const { token, actor, id, run, at } = victim.link
+    const { token, actor, id, run, at } = victim.edge
     const isOwn =
-      victim.link.isTransaction && seen.every((link) => link.id.caller === id.caller && link.id.n === id.n)
+      victim.edge.isTransaction && seen.every((edge) => edge.id.caller === id.caller && edge.id.n === id.n)
     const frame: RefuseFrame = {
       kind: 'refuse',
       token,
@@ -106,24 +106,24 @@ function edgesOf(waits: Waits, depth: number): readonly WaitForEdge[] | undefine
  * the start would fail otherwise. Then decides by token, which is the same for every probe.
  */
 export function victimOf(
-  links: readonly AwaitedRun[],
-): { readonly link: AwaitedRun; readonly cycle: readonly ActorKey[] } | undefined {
+  edges: readonly AwaitedRun[],
+): { readonly edge: AwaitedRun; readonly cycle: readonly ActorKey[] } | undefined {
   const rank = ({ isTransaction, isStart, token }: AwaitedRun): string =>
     `${isTransaction ? 0 : isStart ? 1 : 2} ${token}`
-  const candidates = links.filter(({ isQueued }) => isQueued).sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
-  for (const link of candidates) {
-    const way = wayBack(links, link)
-    if (way !== undefined) return { link, cycle: [link.actor, ...way, link.actor] }
+  const candidates = edges.filter(({ isQueued }) => isQueued).sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
+  for (const edge of candidates) {
+    const way = wayBack(edges, edge)
+    if (way !== undefined) return { edge, cycle: [edge.actor, ...way, edge.actor] }
   }
   return undefined
 }
 
 /** The actors on the way from the call back to its caller. Undefined if the call is in no cycle. */
-function wayBack(links: readonly AwaitedRun[], { run, by }: AwaitedRun): readonly ActorKey[] | undefined {
+function wayBack(edges: readonly AwaitedRun[], { run, by }: AwaitedRun): readonly ActorKey[] | undefined {
   const ways = new Map<string, readonly ActorKey[]>([[run, []]])
   for (const [at, way] of ways) {
     if (at === by) return way
-    for (const next of links)
+    for (const next of edges)
       if (next.by === at && !ways.has(next.run)) ways.set(next.run, [...way, next.actor])
   }
   return undefined

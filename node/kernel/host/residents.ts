@@ -5,9 +5,9 @@
 //   compaction can lock it to write one. Lookups and the shard's hand-over wait for that.
 // - [memory-has-own-records] Memory has every name that has written into a journal of this boot during its shard's current
 //   epoch, until that journal is retired or in the inventory on disk. Such a segment is not read to find a name.
-//   A name stays as long as any link of its chain is in such a journal, because compaction takes the names from here.
+//   A name stays as long as any fragment of its chain is in such a journal, because compaction takes the names from here.
 
-import { linksOf } from '../../../checkpoint/records/links.ts'
+import { fragmentsOf } from '../../../checkpoint/records/fragments.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
@@ -382,10 +382,11 @@ export class Residents {
 
   /** Whether the position must stay in memory [memory-has-own-records]. Of a broken chain, a lookup finds what is left. */
   #isNeeded(record: PassiveActor): boolean {
-    const links = linksOf(record)
+    const fragments = fragmentsOf(record)
     return (
-      links.some(({ journal, epoch }) => epoch === record.epoch && this.#journals.get(journal) !== false) &&
-      !links.some(this.#init.journals.isLost)
+      fragments.some(
+        ({ journal, epoch }) => epoch === record.epoch && this.#journals.get(journal) !== false,
+      ) && !fragments.some(this.#init.journals.isLost)
     )
   }
 

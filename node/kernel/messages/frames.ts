@@ -234,7 +234,7 @@ export interface RefuseFrame {
 }
 
 /** The most edges in a probe, which must fit into a frame. The calls of a larger deadlock simply run out of time. */
-export const MAX_LINKS = 1000
+export const MAX_EDGES = 1000
 
 export type CallProtocolFrame = CallFrame | CancelFrame | PollFrame | AnswerFrame | ProbeFrame | RefuseFrame
 
@@ -288,10 +288,10 @@ const answer = variants<Answer, 'kind'>('kind', {
   missing: {},
 })
 const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name, depth: count }
-const edges = list(object<WaitForEdge>(edge), MAX_LINKS)
-const links = list(
+const edges = list(object<WaitForEdge>(edge), MAX_EDGES)
+const awaitedRuns = list(
   object<AwaitedRun>({ ...edge, run: name, isQueued: flag, isStart: flag, isTransaction: flag }),
-  MAX_LINKS,
+  MAX_EDGES,
 )
 const frame = variants<CallProtocolFrame, 'kind'>('kind', {
   call: {
@@ -333,7 +333,7 @@ const frame = variants<CallProtocolFrame, 'kind'>('kind', {
   cancel: { token: name, id, actor },
   poll: { token: name, id, actor, leftMs: amount(), isLarge: yes },
   answer: { token: name, answer },
-  probe: { token: name, found: name, todo: edges, start: edges, seen: links },
+  probe: { token: name, found: name, todo: edges, start: edges, seen: awaitedRuns },
   refuse: { token: name, actor, id, run: name, cycle: list(actor), isOwn: yes },
 })
 

@@ -38,7 +38,7 @@ export interface HostPath {
   look(): void
   /** `isLate`: the items were sent before. */
   send(token: string, batch: ItemBatch<HolderItem>, isLate: boolean): void
-  /** The lag of the link to the host (mesh/transfers.ts). */
+  /** The lag of the link to the host (mesh/transfer-lags.ts). */
   lagMs(): number
   close(): void
 }

@@ -28,7 +28,7 @@ function weightOf(item: StreamItem): number {
 export interface ChannelRoute<Out> {
   /** `isLate`: the items were sent before. */
   readonly transmit: (batch: ItemBatch<Out>, isLate: boolean) => void
-  /** The lag of the link to the other peer (mesh/transfers.ts). */
+  /** The lag of the link to the other peer (mesh/transfer-lags.ts). */
   readonly lagMs: () => number
 }
 

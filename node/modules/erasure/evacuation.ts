@@ -5,7 +5,7 @@
 // same states as before, and count only once the registry lists them [lent-epoch-has-one-writer]. If a host with the class
 // appears meanwhile, it gets the shards at once, and the registry refuses the remaining copies.
 
-import { linksOf } from '../../../checkpoint/records/links.ts'
+import { fragmentsOf } from '../../../checkpoint/records/fragments.ts'
 import { isFreed } from '../../../checkpoint/records/records.ts'
 import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
@@ -142,7 +142,7 @@ class Evacuation {
     const newest = await newestOf(reader, name, shard.segments, shard)
     if (newest === undefined) return
     const entry = entryIn({ ...shard, epoch: shard.epoch + this.#lentEpochs - 1 }, name, newest.incarnation)
-    if (!linksOf(newest).some(({ journal }) => journal === from)) return
+    if (!fragmentsOf(newest).some(({ journal }) => journal === from)) return
     if (isFreed(newest) && isExpired(newest, clock.wall())) {
       const others = shard.segments.filter(({ journal }) => journal !== from) // [tombstone-outlives-records]
       if (!(await hasRecords(reader, name, others))) return this.#forgetting.add(name, newest)

@@ -3,7 +3,7 @@
 
 import type { MessagePort } from 'node:worker_threads'
 import { hasOwnBuffer } from '../../../checkpoint/free-buffer.ts'
-import { type Bytes, isRope, ropeOf, segmentsOf } from '../../../checkpoint/records/rope.ts'
+import { type Bytes, isRope, leavesOf, ropeOf } from '../../../checkpoint/records/rope.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { Sliced } from '../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -146,7 +146,7 @@ export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Arra
 export const ownOutput = (output: Uint8Array): Uint8Array<ArrayBuffer> =>
   hasOwnBuffer(output) ? output : own(output)
 
-/** Like {@link ownOutput}. The segments of a rope from an encoder have buffers of their own. */
+/** Like {@link ownOutput}. The leaves of a rope from an encoder have buffers of their own. */
 export const ownEncoded = (output: Bytes): Bytes => (isRope(output) ? output : ownOutput(output))
 
 /** Copying this much takes some milliseconds, most of them for new pages of memory. */
@@ -155,26 +155,26 @@ const COPY_BYTES = 8 * 1024 * 1024
 /** Like {@link own}, for any size. */
 export function* copying(bytes: Bytes): Sliced<Bytes> {
   if (!isRope(bytes)) return own(bytes)
-  const segments: Uint8Array[] = []
+  const leaves: Uint8Array[] = []
   let copied = 0
-  for (const segment of bytes.segments) {
-    const copy = Buffer.allocUnsafeSlow(segment.length)
-    for (let at = 0; at < segment.length; at += COPY_BYTES) {
+  for (const leaf of bytes.leaves) {
+    const copy = Buffer.allocUnsafeSlow(leaf.length)
+    for (let at = 0; at < leaf.length; at += COPY_BYTES) {
       if (copied >= COPY_BYTES) {
         yield undefined
         copied = 0
       }
-      const slice = segment.subarray(at, at + COPY_BYTES)
+      const slice = leaf.subarray(at, at + COPY_BYTES)
       copy.set(slice, at)
       copied += slice.length
     }
-    segments.push(copy)
+    leaves.push(copy)
   }
-  return ropeOf(segments)
+  return ropeOf(leaves)
 }
 
 /** The buffers to transfer with a message. All bytes must have buffers of their own; see {@link own}. */
 export const moved = (...all: readonly (Bytes | undefined)[]): ArrayBuffer[] =>
   all
-    .flatMap((bytes) => (bytes === undefined ? [] : segmentsOf(bytes)))
+    .flatMap((bytes) => (bytes === undefined ? [] : leavesOf(bytes)))
     .flatMap(({ buffer, length }) => (length === 0 ? [] : [buffer as ArrayBuffer]))

@@ -38,6 +38,7 @@ import { replay } from '../../../checkpoint/records/replay.ts'
 import { type Bytes, FORMATS, joined, RopeWriter, ropeOf } from '../../../checkpoint/records/rope.ts'
 import { atOnce } from '../../../checkpoint/records/slices.ts'
 import type { TaskQueueChange, TaskQueueData } from '../../../checkpoint/records/task-queue.ts'
+import { BlockFile } from '../../../checkpoint/store/block-file.ts'
 import { entryHeader } from '../../../checkpoint/store/entries.ts'
 import { DamagedCopyError, InvalidProofError, StoreDamagedError } from '../../../checkpoint/store/errors.ts'
 import { HardStateJournal, readHardState } from '../../../checkpoint/store/hard-state-journal.ts'
@@ -49,7 +50,6 @@ import {
   verifyProofs,
 } from '../../../checkpoint/store/hypercore-proof.ts'
 import { LengthsFile, readPromised } from '../../../checkpoint/store/lengths-file.ts'
-import { SegmentFile } from '../../../checkpoint/store/segment-file.ts'
 import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
@@ -167,7 +167,7 @@ const patches = [
   [KEYS, [], 'map', [KEYS, [], 'a', [KEYS, [], 'b', [VALUE, 2]]], 'set', [KEYS, [2], 3, [VALUE, true]]],
 ]
 const rest = { calls, taskQueue, unrecorded: calls, version: 1, keys, init: none }
-const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)).segments)
+const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)).leaves)
 const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Bytes): EncodedRecord => ({
   head: { ...life, sequence, kind },
   body: copy(joined(body)),
@@ -258,13 +258,13 @@ const ahead = Buffer.concat(
   [[key, proofs[0]!], [key]].flatMap((payload) => [entryHeader(Buffer.from('AMW1'), 0, payload), ...payload]),
 )
 
-const segment = await SegmentFile.draft(
+const blockFile = await BlockFile.draft(
   tmpdir(),
   Hypercore.key(manifestOf(publicKey)).toString('hex') as LogKey,
   1,
 )
-await segment.ingest(signed.slice(0, 1))
-await segment.close()
+await blockFile.ingest(signed.slice(0, 1))
+await blockFile.close()
 
 const backup = await written((file) =>
   BackupFile.write(file, (objects) =>
@@ -345,13 +345,13 @@ export const stored: Targets = {
     share: 5,
     read: (bytes) => readPromised(asFile(bytes)),
   }),
-  'segment-file': target({
-    seeds: [readFileSync(segment.path)],
+  'block-file': target({
+    seeds: [readFileSync(blockFile.path)],
     share: 5,
     refusal: DamagedCopyError,
     read: (bytes) => {
-      writeFileSync(segment.path, bytes)
-      return segment.prove(0, 1, 1)
+      writeFileSync(blockFile.path, bytes)
+      return blockFile.prove(0, 1, 1)
     },
     check: (read) => deepStrictEqual(read, proofs.slice(0, 1)),
   }),

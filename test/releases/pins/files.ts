@@ -10,10 +10,10 @@ import { PartStore } from '../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload, StoredLog } from '../../../checkpoint/archive/stored-log.ts'
 import { Timelines } from '../../../checkpoint/archive/timelines.ts'
 import { anything } from '../../../checkpoint/shapes.ts'
+import { BlockFile } from '../../../checkpoint/store/block-file.ts'
 import { HardStateJournal, readHardState } from '../../../checkpoint/store/hard-state-journal.ts'
 import { decodeProof, signerOf, signNext, type TreeHead } from '../../../checkpoint/store/hypercore-proof.ts'
 import { LengthsFile, readPromised } from '../../../checkpoint/store/lengths-file.ts'
-import { SegmentFile } from '../../../checkpoint/store/segment-file.ts'
 import type { WalDisk } from '../../../checkpoint/store/wal-sync.ts'
 import { readAhead, WriteAheadFile } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
@@ -155,17 +155,17 @@ export const FILES: Formats = {
   'segment file': {
     write: ([log, ...blocks]: [LogKey, ...Buffer[]]) =>
       inFolder(async (folder) => {
-        const segment = await SegmentFile.draft(folder, log, blocks.length)
-        await segment.ingest(proofsOf(blocks).map(decodeProof))
-        await segment.commit()
-        await segment.finish()
-        return [basename(segment.path), await readFile(segment.path)]
+        const file = await BlockFile.draft(folder, log, blocks.length)
+        await file.ingest(proofsOf(blocks).map(decodeProof))
+        await file.commit()
+        await file.finish()
+        return [basename(file.path), await readFile(file.path)]
       }),
     read: ([name, bytes]: [string, Buffer]) =>
       inFolder(async (folder) => {
         await writeFile(join(folder, name), bytes)
-        const segment = SegmentFile.named(folder, name)!
-        return [segment.log, ...(await segment.prove(0, segment.length, 10_000)).map(blockIn)]
+        const file = BlockFile.named(folder, name)!
+        return [file.log, ...(await file.prove(0, file.length, 10_000)).map(blockIn)]
       }),
   },
   'checked file': file(writeCheckedFile, (path) => readCheckedFile(path, anything)),

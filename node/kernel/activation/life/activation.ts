@@ -1,7 +1,7 @@
 // The in-memory entry of one actor name, whether or not the actor exists. life.ts decides its phases. This file turns
 // requests into events, and runs each phase's task. A task writes nothing once its signal is aborted.
 
-import type { ChainLink } from '../../../../checkpoint/records/links.ts'
+import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import { isEnding, NEVER, wakeTimeOf } from '../../../../checkpoint/records/records.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../../api/actor.ts'
@@ -76,8 +76,8 @@ export interface Departure {
 
 /** A rewrite of the actor's records, for compaction or a migration. Requests that come before the rewrite begins share it. */
 interface CopyRequest extends PromiseWithResolvers<Conversion> {
-  /** Each test says which links the actor must no longer need afterwards. */
-  readonly tests: ((link: ChainLink) => boolean)[]
+  /** Each test says which fragments the actor must no longer need afterwards. */
+  readonly tests: ((fragment: ChainFragment) => boolean)[]
   converts: boolean
   /** A feed passes over a state that cannot be converted, so that state gets a mark [skipped-state-returns]. */
   isSkippedIfUnfit?: boolean
@@ -250,8 +250,8 @@ export class Activation {
     await promise
   }
 
-  /** Resolves when the state or the tombstone needs no link for which `goes` is true. Rejects if the actor leaves. */
-  vacate(goes: (link: ChainLink) => boolean): Promise<unknown> {
+  /** Resolves when the state or the tombstone needs no fragment for which `goes` is true. Rejects if the actor leaves. */
+  vacate(goes: (fragment: ChainFragment) => boolean): Promise<unknown> {
     return this.#wantCopy((copy) => copy.tests.push(goes))
   }
 
@@ -638,13 +638,13 @@ export class Activation {
     this.#copying = undefined
     const beforeWriting = (): void => {
       if (this.isLeaving) throw new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is moving`) // [nothing-after-hand-over]
-      // Replaying the older records would bring the erased answers back, so vacate all links.
+      // Replaying the older records would bring the erased answers back, so vacate all fragments.
       if (this.log.eraseAnswers()) tests.push(() => true)
     }
     const object = () => (this.#live ? 'live' : this.phase === 'starting' ? 'starting' : 'none')
     try {
       const conversion = converts ? await this.#converter.sleeping(object, isSkippedIfUnfit) : 'unchanged'
-      await this.log.vacate((link) => tests.some((goes) => goes(link)), beforeWriting)
+      await this.log.vacate((fragment) => tests.some((goes) => goes(fragment)), beforeWriting)
       resolve(conversion)
     } catch (error) {
       reject(error)

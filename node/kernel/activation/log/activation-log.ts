@@ -8,7 +8,7 @@ import { isError } from '../../../../checkpoint/realms.ts'
 import { ActorLog, type ActorLogOptions, type LogContents } from '../../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../../checkpoint/records/call-table.ts'
 import { eraseAnswers } from '../../../../checkpoint/records/erased.ts'
-import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
+import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import {
   BEGINNING,
   type BlockPosition,
@@ -48,7 +48,7 @@ export interface Inheritance {
   /** The object, if the reader has made one. */
   executor: Executor | undefined
   /** The replay of the chain that ends with `of`. Nobody has changed its result. */
-  replay: { readonly of: ChainLink; readonly actor: Promise<ReplayedActor> } | undefined
+  replay: { readonly of: ChainFragment; readonly actor: Promise<ReplayedActor> } | undefined
   /** The reader has just found that the name has no record. */
   isAbsent: boolean
 }
@@ -255,11 +255,11 @@ export class ActivationLog {
   }
 
   /** See {@link ActorLog.vacate}. */
-  async vacate(goes: (link: ChainLink) => boolean, check: () => void): Promise<void> {
+  async vacate(goes: (fragment: ChainFragment) => boolean, check: () => void): Promise<void> {
     const { services } = this.#init
     const { key: actor, incarnation } = this.entry
-    const read = async (last: ChainLink, kept: ChainLink) => {
-      if (linksOf(last).some(services.journals.isLost)) throw new Error('some deltas are lost')
+    const read = async (last: ChainFragment, kept: ChainFragment) => {
+      if (fragmentsOf(last).some(services.journals.isLost)) throw new Error('some deltas are lost')
       const found = await deltasAfter(services, { actor, incarnation }, last, kept)
       if (found === undefined) throw new Error('the deltas are too large to restate')
       return found.deltas
@@ -369,7 +369,7 @@ export class ActivationLog {
   }
 
   /** The position of the last record. */
-  #placeOf(found: ChainLink): BlockPosition | undefined {
+  #placeOf(found: ChainFragment): BlockPosition | undefined {
     const ordinal = this.#init.services.journals.ordinalOf(found.journal)
     return ordinal === undefined ? undefined : [ordinal, must(found.blocks.at(-1), 'the block of a record')]
   }

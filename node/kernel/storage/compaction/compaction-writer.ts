@@ -10,7 +10,7 @@
 //   segment has a record of its name.
 
 import { NO_PATCH } from '../../../../checkpoint/records/codec.ts'
-import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
+import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import {
   type EncodedRecord,
   encodeDelta,
@@ -77,10 +77,10 @@ export class CompactionWriter {
     if (last === undefined) return
     // If an erasure covers answers, copy an awake actor in any case. Or its next snapshot would write those in memory again.
     const erases = activation !== undefined && registryOf(mesh).erasure.answers === true
-    const mustGo = ({ journal, epoch }: ChainLink): boolean =>
+    const mustGo = ({ journal, epoch }: ChainFragment): boolean =>
       // A shard that has returned to its owner has the current journal as a segment, so `from` can be `to`.
       (journal !== to || epoch < shard.epoch) && journal === from
-    const oldest = linksOf(written).find(mustGo) // [copy-before-drop]
+    const oldest = fragmentsOf(written).find(mustGo) // [copy-before-drop]
     if (oldest === undefined && !erases && activation?.log.now?.isClearOf(mustGo) !== false) return
     if (activation === undefined && at === from && isExpired(last, this.#init.clock.wall()))
       return (await this.needsTombstone(resident, from))
@@ -93,7 +93,7 @@ export class CompactionWriter {
     this.#copied(resident)
   }
 
-  async #write(resident: StoredName, mustGo: (link: ChainLink) => boolean): Promise<void> {
+  async #write(resident: StoredName, mustGo: (fragment: ChainFragment) => boolean): Promise<void> {
     if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
     const activation = this.#init.residents.activationOf(resident)
     const wasLoaded = activation.log.now !== undefined
@@ -108,14 +108,14 @@ export class CompactionWriter {
 
 /**
  * Takes the deltas of a sleeping actor out of an old journal without reading its snapshot: one delta restates all that follows
- * the link `kept` (checkpoint/records/links.ts). A journal can have a short message for each of thousands of large actors, and
+ * the fragment `kept` (checkpoint/records/fragments.ts). A journal can have a short message for each of thousands of large actors, and
  * loading them would read gigabytes. Resolves with undefined if the journal was rolled meanwhile, or the actor has to be loaded
  * after all. The caller has locked the name.
  */
 async function restateSleeper(
   parts: CompactionParts,
   name: StoredName,
-  kept: ChainLink,
+  kept: ChainFragment,
 ): Promise<RewrittenActor | undefined> {
   const { journals, mesh } = parts
   const { key: actor, shard } = name
@@ -124,7 +124,7 @@ async function restateSleeper(
   const side = journals.side(shard.options.class)
   if (side.baseOf(actor, kept) === undefined) return undefined
   const place = [
-    must(journals.ordinalOf(written.journal), 'the journal of a link'),
+    must(journals.ordinalOf(written.journal), 'the journal of a fragment'),
     lastBlockOf(written),
   ] as const
   const read = await deltasAfter(parts, { actor, incarnation }, written, kept)
@@ -135,10 +135,12 @@ async function restateSleeper(
   const body = encodeDelta({ patches: NO_PATCH, calls: [], taskQueue: [], restated: read.deltas })
   void mesh.background.spend('compaction', 0, body.length) // The next names wait until these bytes are paid for.
 
-  const link = await side.writeOnce((): EncodedRecord | undefined => {
+  const fragment = await side.writeOnce((): EncodedRecord | undefined => {
     const base = side.baseOf(actor, kept)
     return base && { head, body, note: upkeepNote('snapshot'), tags: { ...tags, changedAt, base } }
   })
   const { wakeAt, absence, endedAt, isHalted, hasWaitingWork } = read.tags
-  return link && { ...life, ...link, before: kept, wakeAt, absence, endedAt, isHalted, hasWaitingWork }
+  return (
+    fragment && { ...life, ...fragment, before: kept, wakeAt, absence, endedAt, isHalted, hasWaitingWork }
+  )
 }

@@ -1,7 +1,7 @@
 // Collects the tombstones that compaction does not copy. The command that drops their segment says where those deletions were, so
 // that a reader of changes, such as the feed, can refuse a cursor from before them [cursor-expires].
 
-import type { ChainLink } from '../../../../checkpoint/records/links.ts'
+import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import { readHeader } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { Deletion } from '../../../../mesh/registry/types.ts'
@@ -29,7 +29,7 @@ export class Forgetting {
     this.#parts = parts
   }
 
-  add(actor: ActorKey, tombstone: ChainLink): void {
+  add(actor: ActorKey, tombstone: ChainFragment): void {
     const { journal, sequence } = tombstone
     const blockNumber = lastBlockOf(tombstone)
     const key = `${journal} ${blockNumber}`

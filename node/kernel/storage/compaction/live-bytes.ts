@@ -2,7 +2,7 @@
 // records, so the cost does not depend on the journal. Actors in use do not count if they soon write their whole state
 // into the next journal, because it is small, or they keep overwriting it.
 
-import { linksOf } from '../../../../checkpoint/records/links.ts'
+import { fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import { type BlockEntry, isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import { must } from '../../../../mesh/invariant.ts'
 import type { Extent } from '../inventory/cold-segment-inventory.ts'
@@ -30,7 +30,9 @@ export async function estimateLiveBytes(
     // A computation is one call that began long ago, so `usedAt` alone would keep each of its checkpoints as a cold segment.
     const { size = 0, usedAt = Number.NEGATIVE_INFINITY } = activation?.pending ?? {}
     const isInUse = size > 0 || clock.now() - usedAt < IN_USE_MS
-    const isInChain = linksOf(written).some((link) => link.journal === journal && link.blocks.includes(block))
+    const isInChain = fragmentsOf(written).some(
+      (fragment) => fragment.journal === journal && fragment.blocks.includes(block),
+    )
     const rewritesSoon =
       activation?.log.now?.rewritesSoon ??
       (written?.before === undefined && record.length <= limits.smallBytes)

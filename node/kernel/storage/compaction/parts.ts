@@ -2,7 +2,7 @@
 // either asks the activation to do it, or locks a name that has none.
 
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
-import type { ChainLink } from '../../../../checkpoint/records/links.ts'
+import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey, BootId, LogKey } from '../../../../mesh/ids.ts'
 import type { Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
@@ -18,7 +18,7 @@ import type { JournalWriter } from '../write/journal-writer.ts'
 interface RecordWriter {
   readonly log: { readonly now: ActorLog | undefined }
   readonly pending: { readonly size: number; readonly usedAt: number }
-  vacate(goes: (link: ChainLink) => boolean): Promise<unknown>
+  vacate(goes: (fragment: ChainFragment) => boolean): Promise<unknown>
 }
 
 /** What a host knows of a name. Valid only until the next `await`. */
@@ -34,8 +34,8 @@ export interface StoredName<Writer = RecordWriter> {
   readonly journal: LogKey | undefined
   /** Defined if a lookup has found the name in a segment. */
   readonly newest?: NewestRecords | undefined
-  /** The last link of the name's chain. For a loaded actor, that is {@link ActorLog.written}. */
-  readonly written?: ChainLink | undefined
+  /** The last fragment of the name's chain. For a loaded actor, that is {@link ActorLog.written}. */
+  readonly written?: ChainFragment | undefined
 }
 
 /** The new last record of a sleeping actor. */

@@ -67,7 +67,7 @@ export type DueActor = readonly [at: number, actor: ActorKey]
 /** Sorts before every entry. */
 export const FIRST_DUE: DueActor = [0, '' as ActorKey]
 
-/** The number of the block with the newest record of a trace or link. */
+/** The number of the block with the newest record of a trace or fragment. */
 export const lastBlockOf = ({ blocks }: Pick<InventoryTrace, 'blocks'>): number =>
   must(blocks.at(-1), 'the block of a record')
 

@@ -8,7 +8,7 @@
 
 import type { NameBlocks } from '../../../../checkpoint/archive/stored-log.ts'
 import { isError } from '../../../../checkpoint/realms.ts'
-import type { ChainLink } from '../../../../checkpoint/records/links.ts'
+import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import { DamagedCopyError } from '../../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
@@ -127,9 +127,14 @@ export class JournalReader {
     return this.#asked.some((peer) => this.#mesh.lagMs(peer) > 0)
   }
 
-  /** Resolves with the blocks of these links, in order. A scan paces itself, and must not use up the turns of calls. */
-  async read(links: readonly Pick<ChainLink, 'journal' | 'blocks'>[], isScan = false): Promise<Uint8Array[]> {
-    const blocks = (await Promise.all(links.map((link) => this.blocksAt(link.journal, link.blocks)))).flat()
+  /** Resolves with the blocks of these fragments, in order. A scan paces itself, and must not use up the turns of calls. */
+  async read(
+    fragments: readonly Pick<ChainFragment, 'journal' | 'blocks'>[],
+    isScan = false,
+  ): Promise<Uint8Array[]> {
+    const blocks = (
+      await Promise.all(fragments.map(({ journal, blocks }) => this.blocksAt(journal, blocks)))
+    ).flat()
     if (!isScan) await this.#pace.wait()
     return blocks
   }

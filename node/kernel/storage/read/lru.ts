@@ -10,13 +10,13 @@ interface LruNode<Item> {
 }
 
 export class Lru<Item> {
-  readonly #links = new Map<Item, LruNode<Item>>()
+  readonly #nodes = new Map<Item, LruNode<Item>>()
   #oldest: LruNode<Item> | undefined
   #newest: LruNode<Item> | undefined
   #weight = 0
 
   get size(): number {
-    return this.#links.size
+    return this.#nodes.size
   }
   /** The sum of the weights of all items. */
   get weight(): number {
@@ -28,26 +28,26 @@ export class Lru<Item> {
 
   /** Adds the item, or makes it the newest. */
   use(item: Item, weight: number, usedAt: number): void {
-    let link = this.#links.get(item)
-    if (link === undefined) {
-      link = { item, weight, usedAt, older: undefined, newer: undefined }
-      this.#links.set(item, link)
-    } else this.#unlink(link)
-    link.weight = weight
-    link.usedAt = usedAt
-    link.older = this.#newest
-    link.newer = undefined
-    if (this.#newest === undefined) this.#oldest = link
-    else this.#newest.newer = link
-    this.#newest = link
+    let node = this.#nodes.get(item)
+    if (node === undefined) {
+      node = { item, weight, usedAt, older: undefined, newer: undefined }
+      this.#nodes.set(item, node)
+    } else this.#unlink(node)
+    node.weight = weight
+    node.usedAt = usedAt
+    node.older = this.#newest
+    node.newer = undefined
+    if (this.#newest === undefined) this.#oldest = node
+    else this.#newest.newer = node
+    this.#newest = node
     this.#weight += weight
   }
 
   delete(item: Item): void {
-    const link = this.#links.get(item)
-    if (link === undefined) return
-    this.#links.delete(item)
-    this.#unlink(link)
+    const node = this.#nodes.get(item)
+    if (node === undefined) return
+    this.#nodes.delete(item)
+    this.#unlink(node)
   }
 
   #unlink({ older, newer, weight }: LruNode<Item>): void {

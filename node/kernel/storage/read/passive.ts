@@ -5,12 +5,12 @@
 //   callers have received them [cache-unwritten-answers].
 
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
-import type { ChainLink } from '../../../../checkpoint/records/links.ts'
+import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import type { Tags } from '../../../../checkpoint/records/records.ts'
 import { must } from '../../../../mesh/invariant.ts'
 
 export interface PassiveActor
-  extends ChainLink,
+  extends ChainFragment,
     Pick<Tags, 'absence' | 'endedAt' | 'isHalted' | 'hasWaitingWork'> {
   readonly incarnation: number
 }

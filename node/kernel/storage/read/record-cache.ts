@@ -13,8 +13,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../../checkpoint/records/codec.ts'
+import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
-import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { blockOf, encodeBlock, type RecordPart } from '../../../../checkpoint/records/records.ts'
 import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { ActorKey, LogKey } from '../../../../mesh/ids.ts'
@@ -90,12 +90,12 @@ export class RecordCache {
   }
 
   /** The blocks of the chain that ends with `last`. They are new views, because a decoded header lives as long as its block. */
-  get(actor: ActorKey, last: ChainLink): readonly Uint8Array[] | undefined {
+  get(actor: ActorKey, last: ChainFragment): readonly Uint8Array[] | undefined {
     const cached = this.#use(actor, last)
     return cached && blocksOf(cached)
   }
 
-  stateOf(actor: ActorKey, last: ChainLink): EncodedState | undefined {
+  stateOf(actor: ActorKey, last: ChainFragment): EncodedState | undefined {
     const cached = this.#use(actor, last)
     return cached?.traits && { ...cached.traits, state: must(unpack(cached)[0], 'the cached state') }
   }
@@ -103,7 +103,7 @@ export class RecordCache {
   /** Also caches the state at the end of the chain, if the chain's records are cached. */
   keepState(
     actor: ActorKey,
-    last: ChainLink,
+    last: ChainFragment,
     from: StateAndInit & Partial<Pick<ReplayedActor, 'taskQueue'>>,
   ): void {
     const cached = this.#use(actor, last)
@@ -118,7 +118,7 @@ export class RecordCache {
   /** Caches the actor's records out of `read`, the blocks from which its chain has just been replayed. */
   read(
     actor: ActorKey,
-    { journal, blocks, incarnation, epoch, sequence }: ChainLink & Pick<CachedRecord, 'incarnation'>,
+    { journal, blocks, incarnation, epoch, sequence }: ChainFragment & Pick<CachedRecord, 'incarnation'>,
     read: readonly Uint8Array[],
   ): void {
     if (read.length > MOST_RECORDS) return
@@ -141,8 +141,8 @@ export class RecordCache {
     }
   }
 
-  /** The actor's entry, only if it ends with the same record as the link [cache-has-same-chain]. */
-  #use(actor: ActorKey, { journal, blocks, sequence }: ChainLink): CachedRecord | undefined {
+  /** The actor's entry, only if it ends with the same record as the fragment [cache-has-same-chain]. */
+  #use(actor: ActorKey, { journal, blocks, sequence }: ChainFragment): CachedRecord | undefined {
     const cached = this.#actors.get(actor)
     if (cached?.journal !== journal || cached.block !== blocks.at(-1) || cached.sequence !== sequence)
       return undefined

@@ -5,8 +5,8 @@ import { expect, test } from 'vitest'
 import { ActorLog, type LogContents } from '../../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
+import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import { JournalInventory } from '../../../../checkpoint/records/journal-inventory.ts'
-import type { ChainLink } from '../../../../checkpoint/records/links.ts'
 import { KEYS, PIECES } from '../../../../checkpoint/records/patches.ts'
 import { cut, encodeBlock } from '../../../../checkpoint/records/records.ts'
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
@@ -41,8 +41,10 @@ class Stage {
     slicing: { pause: async () => {} },
     reader: {
       records: new RecordCache(0),
-      read: async (links: readonly ChainLink[]) =>
-        links.flatMap(({ journal, blocks }) => blocks.map((at) => this.journals.get(journal)!.blocks[at]!)),
+      read: async (fragments: readonly ChainFragment[]) =>
+        fragments.flatMap(({ journal, blocks }) =>
+          blocks.map((at) => this.journals.get(journal)!.blocks[at]!),
+        ),
       traces: async ({ journal, ordinal, length }: Segment) => {
         const { blocks } = this.journals.get(journal)!
         const store = {
@@ -111,7 +113,7 @@ class Stage {
     const { log } = this
     old.underWay = []
     this.#isCompacting = true
-    const read = async (last: ChainLink, kept: ChainLink) => {
+    const read = async (last: ChainFragment, kept: ChainFragment) => {
       const found = await deltasAfter(this.services, identity, last, kept)
       await this.#reading.promise
       return found!.deltas
@@ -175,7 +177,7 @@ class Stage {
   }
 }
 
-test('[base-is-acknowledged] [base-is-in-last-link] at any moment, the journals that remain have each answered change once', async () => {
+test('[base-is-acknowledged] [base-is-in-last-fragment] at any moment, the journals that remain have each answered change once', async () => {
   const often = [
     'change',
     'take',
@@ -207,7 +209,7 @@ test('[base-is-acknowledged] [base-is-in-last-link] at any moment, the journals 
   )
 })
 
-test('[broken-chain-needs-loss] without a link, an actor is unreadable, or after a loss has its newest complete state', async () => {
+test('[broken-chain-needs-loss] without a fragment, an actor is unreadable, or after a loss has its newest complete state', async () => {
   const stage = new Stage()
   for (let n = 0; n < 3; n++) {
     stage.roll()

@@ -1,12 +1,12 @@
 // Finds an actor's state in the segments of its shard: the newest epoch first, and within an epoch the newest journal
 // first. The first segment with a record from its epoch on wins. If there is none, the actor does not exist.
-// From there, each link of its chain names the one before (checkpoint/records/links.ts).
+// From there, each fragment of its chain names the one before (checkpoint/records/fragments.ts).
 //
 // - [broken-chain-needs-loss] Records whose base is gone are passed over only if the shard has had an accepted loss. Then
 //   the actor has its newest complete state. Otherwise it is unreadable, and never silently older.
 
+import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import type { InventoryTrace } from '../../../../checkpoint/records/journal-inventory.ts'
-import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
 import type { ActorIdentity } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import { type ReplayedActor, replaying, restating } from '../../../../checkpoint/records/replay.ts'
@@ -33,7 +33,7 @@ export interface RestoringServices {
 }
 
 /** The newest records of a name. */
-export interface NewestRecords extends InventoryTrace, ChainLink {
+export interface NewestRecords extends InventoryTrace, ChainFragment {
   readonly segment: Segment
 }
 
@@ -110,7 +110,7 @@ export async function newestOf(
     const traces = tracesIn(segment)
     const trace = traces && traceIn(await traces, segment)
     if (trace === undefined) continue
-    const before = trace.base && (await linkBefore(trace, segments, tracesIn))
+    const before = trace.base && (await fragmentBefore(trace, segments, tracesIn))
     if (before !== undefined || trace.base === undefined)
       return { ...trace, journal: segment.journal, before, segment }
     if (!losses) throw brokenChain(actor, trace.sequence) // [broken-chain-needs-loss]
@@ -121,12 +121,12 @@ export async function newestOf(
 export const brokenChain = (actor: ActorKey, sequence: number): Error =>
   new Error(`record ${sequence} of ${actor} builds on records that no segment of its shard has`)
 
-/** The link on which `next` builds, with all links before it. Undefined if a part of that chain is gone. */
-async function linkBefore(
+/** The fragment on which `next` builds, with all fragments before it. Undefined if a part of that chain is gone. */
+async function fragmentBefore(
   next: InventoryTrace,
   segments: readonly Segment[],
   tracesIn: TracesIn,
-): Promise<ChainLink | undefined> {
+): Promise<ChainFragment | undefined> {
   const [ordinal, epoch, sequence] = must(next.base, 'the base of a trace')
   const hasBase = (trace: PlacedTrace): boolean =>
     trace.ordinal === ordinal &&
@@ -137,7 +137,7 @@ async function linkBefore(
   for (const segment of segments.filter((each) => each.ordinal === ordinal)) {
     const trace = (await tracesIn(segment))?.find(hasBase)
     if (trace === undefined || !endsWithin(trace, segment.length)) continue
-    const before = trace.base && (await linkBefore(trace, segments, tracesIn))
+    const before = trace.base && (await fragmentBefore(trace, segments, tracesIn))
     if (trace.base && before === undefined) return undefined
     return { journal: segment.journal, epoch, sequence, blocks: trace.blocks, before }
   }
@@ -148,12 +148,12 @@ async function linkBefore(
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   actor: ActorKey,
-  last: ChainLink & Pick<ActorIdentity, 'incarnation'>,
+  last: ChainFragment & Pick<ActorIdentity, 'incarnation'>,
   isScan = false,
 ): Promise<ReplayedActor> {
   const { journal, incarnation, epoch, sequence } = last
   const cached = reader.records.get(actor, last)
-  const blocks = cached ?? (await reader.read(linksOf(last), isScan))
+  const blocks = cached ?? (await reader.read(fragmentsOf(last), isScan))
   const restored = await inSlices(replaying({ actor, incarnation, epoch }, blocks, makeRef), slicing.pause)
   if (restored?.sequence !== sequence)
     throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
@@ -161,14 +161,14 @@ export async function restore(
   return restored
 }
 
-/** Reads the deltas of a chain that follow its link `kept`. Undefined if they are too large to restate. */
+/** Reads the deltas of a chain that follow its fragment `kept`. Undefined if they are too large to restate. */
 export async function deltasAfter(
   { reader, slicing }: Omit<RestoringServices, 'makeRef'>,
   identity: ActorIdentity,
-  last: ChainLink,
-  kept: ChainLink,
+  last: ChainFragment,
+  kept: ChainFragment,
 ) {
-  const blocks = await reader.read(linksOf(last, kept))
+  const blocks = await reader.read(fragmentsOf(last, kept))
   const range = { after: kept.sequence, upTo: last.sequence }
   const work = restating({ ...identity, epoch: last.epoch }, blocks, range)
   const read = await inSlices(work, slicing.pause)

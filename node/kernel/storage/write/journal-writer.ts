@@ -5,7 +5,7 @@
 
 import { freeBuffer } from '../../../../checkpoint/free-buffer.ts'
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
-import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
+import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import {
   type Base,
   type EncodedRecord,
@@ -66,7 +66,7 @@ export interface Watermark {
 
 type BlockListener = (journal: LogKey, parts: readonly RecordPart[]) => (blockNumber: number) => void
 
-type WrittenBlocks = Pick<ChainLink, 'journal' | 'blocks'>
+type WrittenBlocks = Pick<ChainFragment, 'journal' | 'blocks'>
 
 /** The journal functions that the actors of one class share. */
 export interface JournalSide {
@@ -83,8 +83,8 @@ export interface JournalSide {
    * none, or the journal was closed without the record.
    */
   readonly writeOnce: (make: () => EncodedRecord | undefined) => Promise<WrittenBlocks | undefined>
-  /** The `base` of a delta that continues the chain. Undefined if a link is lost, is to be erased, or has another class. */
-  readonly baseOf: (actor: ActorKey, last: ChainLink) => Base | undefined
+  /** The `base` of a delta that continues the chain. Undefined if a fragment is lost, is to be erased, or has another class. */
+  readonly baseOf: (actor: ActorKey, last: ChainFragment) => Base | undefined
 }
 
 /** An open journal, as its batcher appends to it. */
@@ -205,19 +205,19 @@ export class JournalWriter {
   readonly ordinalOf = (journal: LogKey): number | undefined =>
     this.#init.mesh.registry?.journals.get(journal)?.ordinal
 
-  /** Whether an accepted loss has taken some of the link's blocks. */
-  readonly isLost = (link: ChainLink): boolean => {
-    const status = registryOf(this.#init.mesh).journals.get(link.journal)?.status
-    return status === undefined || (status.kind !== 'open' && status.length <= lastBlockOf(link))
+  /** Whether an accepted loss has taken some of the fragment's blocks. */
+  readonly isLost = (fragment: ChainFragment): boolean => {
+    const status = registryOf(this.#init.mesh).journals.get(fragment.journal)?.status
+    return status === undefined || (status.kind !== 'open' && status.length <= lastBlockOf(fragment))
   }
 
-  #baseOf(wanted: JournalClass, actor: ActorKey, last: ChainLink): Base | undefined {
+  #baseOf(wanted: JournalClass, actor: ActorKey, last: ChainFragment): Base | undefined {
     const isToBeErased = erasesHistory(actor) ? isBeforeErasure : isDoomed
     const registry = registryOf(this.#init.mesh)
-    for (const link of linksOf(last)) {
-      if (this.isLost(link)) return undefined
+    for (const fragment of fragmentsOf(last)) {
+      if (this.isLost(fragment)) return undefined
       // A change is only as durable as its base. And restated deltas would carry overwritten values past an erasure.
-      const journal = must(registry.journals.get(link.journal), 'a journal that is not lost')
+      const journal = must(registry.journals.get(fragment.journal), 'a journal that is not lost')
       if (!sameClass(journal.class, wanted) || isToBeErased(registry, journal)) return undefined
     }
     return [must(this.ordinalOf(last.journal), 'a journal that is not lost'), last.epoch, last.sequence]

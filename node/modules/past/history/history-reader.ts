@@ -9,8 +9,8 @@
 // where history-search.ts looks for it.
 
 import { isError } from '../../../../checkpoint/realms.ts'
+import { fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import { headerOf } from '../../../../checkpoint/records/journal-inventory.ts'
-import { linksOf } from '../../../../checkpoint/records/links.ts'
 import { isOmitted, OmittedBody } from '../../../../checkpoint/records/omitted.ts'
 import type { Base } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
@@ -35,11 +35,11 @@ import type { ActorEntry } from '../../../kernel/type/actor-entry.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { sleep } from '../../../ports/timing.ts'
 import {
+  fragmentUpTo,
   type HistoryLine,
   type HistoryRequest,
-  linkUpTo,
+  type RecordFragment,
   type RecordId,
-  type RecordLink,
 } from './history-scan.ts'
 import { type FoundHistoryLine, HistorySearch, type Lines, linesIn, pageOf } from './history-search.ts'
 import type { FoundCopies, JournalCopies, ReadableJournal } from './journal-copies.ts'
@@ -179,7 +179,7 @@ export class HistoryReader {
     // If the shard's segments have changed meanwhile, a journal has ended, and may be inventoried at another length.
     const isCurrent = mesh.registry!.shards.of(actor)?.segments === shard.segments
     if (newest?.incarnation !== incarnation || !isCurrent) return undefined
-    const blocks = await reader.read(linksOf(newest))
+    const blocks = await reader.read(fragmentsOf(newest))
     const work = replaying({ actor, incarnation, epoch: newest.epoch }, blocks, makeRef)
     const replayed = (await inSlices(work, pause))!
     const { at } = headerOf(blocks.at(-1)!).get(actor)![0]!
@@ -237,40 +237,40 @@ export class HistoryReader {
     line: FoundHistoryLine,
     search: HistorySearch,
   ): Promise<readonly Uint8Array[] | undefined> {
-    const links: RecordLink[] = []
+    const fragments: RecordFragment[] = []
     for (let next: Base | undefined = [line.copy.ordinal, line.epoch, line.sequence]; next !== undefined; ) {
       const [ordinal, epoch, sequence]: Base = next
       const record = { actor, incarnation, epoch, sequence }
-      const link: RecordLink | undefined = await this.#linkIn(
+      const fragment: RecordFragment | undefined = await this.#fragmentIn(
         ordinal,
         record,
         search,
-        links.length === 0 ? line.copy : undefined,
+        fragments.length === 0 ? line.copy : undefined,
       )
-      next = link?.first.tags?.base
-      if (link === undefined || (next?.[2] ?? 0) >= sequence) return undefined
-      if (isOmitted(link.first)) throw new OmittedBody(link.first)
-      links.push(link)
+      next = fragment?.first.tags?.base
+      if (fragment === undefined || (next?.[2] ?? 0) >= sequence) return undefined
+      if (isOmitted(fragment.first)) throw new OmittedBody(fragment.first)
+      fragments.push(fragment)
     }
-    return links.reverse().flatMap(({ blocks }) => blocks)
+    return fragments.reverse().flatMap(({ blocks }) => blocks)
   }
 
   /** `known`: the copy in which the record was found. Using it saves asking the writer for the journal's length again. */
-  async #linkIn(
+  async #fragmentIn(
     ordinal: number,
     record: RecordId,
     search: HistorySearch,
     known: ReadableJournal | undefined,
-  ): Promise<RecordLink | undefined> {
+  ): Promise<RecordFragment | undefined> {
     const live = () =>
       this.#init.mesh.registry?.journals.values().find((journal) => journal.ordinal === ordinal)
     const journal = live()
-    if (journal === undefined) return search.linkIn(ordinal, record)
+    if (journal === undefined) return search.fragmentIn(ordinal, record)
     try {
-      return await linkUpTo(known ?? this.#copyOf(journal, await this.#lengthOf(journal)), record)
+      return await fragmentUpTo(known ?? this.#copyOf(journal, await this.#lengthOf(journal)), record)
     } catch (error) {
       if (live() !== undefined) throw error
-      return search.linkIn(ordinal, record) // The journal was retired during the read.
+      return search.fragmentIn(ordinal, record) // The journal was retired during the read.
     }
   }
 

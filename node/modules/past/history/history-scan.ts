@@ -6,7 +6,7 @@ import { isOmitted } from '../../../../checkpoint/records/omitted.ts'
 import {
   type Base,
   type BlockEntry,
-  beginsLink,
+  beginsFragment,
   decodeDelta,
   type FoldedChange,
   type RecordHead,
@@ -48,10 +48,10 @@ export interface HistoryLine {
 }
 
 /** What one journal has of the state as of a record. */
-export interface RecordLink {
+export interface RecordFragment {
   /** The blocks in their order, from a snapshot on, or from the delta that names `base`. */
   readonly blocks: readonly Uint8Array[]
-  /** The snapshot or delta with which the link begins. */
+  /** The snapshot or delta with which the fragment begins. */
   readonly first: BlockEntry
 }
 
@@ -77,8 +77,11 @@ export async function historyOf(
   return lines
 }
 
-/** Undefined if the journal does not have the record, or lacks an earlier one of its link. */
-export async function linkUpTo(copy: ReadableJournal, record: RecordId): Promise<RecordLink | undefined> {
+/** Undefined if the journal does not have the record, or lacks an earlier one of its fragment. */
+export async function fragmentUpTo(
+  copy: ReadableJournal,
+  record: RecordId,
+): Promise<RecordFragment | undefined> {
   const { epoch, sequence } = record
   const blocks: Uint8Array[] = []
   for await (const [block, entries] of newestFirst(copy, { ...record, before: sequence + 1 })) {
@@ -86,7 +89,7 @@ export async function linkUpTo(copy: ReadableJournal, record: RecordId): Promise
     const endsRecord = own.some((entry) => entry.sequence === sequence && entry.part === entry.parts - 1)
     if (blocks.length === 0 ? !endsRecord : own.length === 0) continue
     blocks.push(block)
-    const first = own.findLast(beginsLink)
+    const first = own.findLast(beginsFragment)
     if (first !== undefined) return { blocks: blocks.reverse(), first }
   }
   return undefined

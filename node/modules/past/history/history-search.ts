@@ -11,12 +11,12 @@ import { BadObject } from '../../../../checkpoint/archive/parts.ts'
 import { UnreadableBlock } from '../../../../checkpoint/records/records.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import {
+  fragmentUpTo,
   type HistoryLine,
   type HistoryRequest,
   historyOf,
-  linkUpTo,
+  type RecordFragment,
   type RecordId,
-  type RecordLink,
 } from './history-scan.ts'
 import type { CopySource, ReadableJournal } from './journal-copies.ts'
 
@@ -115,16 +115,16 @@ export class HistorySearch {
     return { found, unreadable: isComplete() ? [] : [...new Set([...unreadable, ...reasons])] }
   }
 
-  /** The link of `record` in the journal with that ordinal. Undefined if no source has it. Throws if a source cannot be asked. */
-  async linkIn(ordinal: number, record: RecordId): Promise<RecordLink | undefined> {
+  /** The fragment of `record` in the journal with that ordinal. Undefined if no source has it. Throws if a source cannot be asked. */
+  async fragmentIn(ordinal: number, record: RecordId): Promise<RecordFragment | undefined> {
     const reasons: string[] = []
     for (const source of this.#sources) {
       const { copies, unreadable } = await source()
       reasons.push(...unreadable)
       for (const copy of copies.filter((each) => each.ordinal === ordinal))
         try {
-          const link = await this.#from(copy, () => linkUpTo(copy, record))
-          if (link !== undefined) return link
+          const fragment = await this.#from(copy, () => fragmentUpTo(copy, record))
+          if (fragment !== undefined) return fragment
         } catch (error) {
           reasons.push(reasonOf(error))
         }

@@ -8,7 +8,7 @@
 //   The index's pass fails and is repeated, so queries wait, until the state is converted after the pause or crashes again.
 
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
-import { type ChainLink, linksOf } from '../../../../checkpoint/records/links.ts'
+import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import { isLargerThan } from '../../../../checkpoint/records/pieces.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
@@ -68,8 +68,8 @@ const LOAD_COST = 3
 
 /** A chain with more blocks may have megabytes. */
 const FEW_BLOCKS = 16
-const isLongChain = (last: ChainLink | undefined): boolean =>
-  linksOf(last).reduce((sum, { blocks }) => sum + blocks.length, 0) > FEW_BLOCKS
+const isLongChain = (last: ChainFragment | undefined): boolean =>
+  fragmentsOf(last).reduce((sum, { blocks }) => sum + blocks.length, 0) > FEW_BLOCKS
 
 const sizeOf = ({ state, rows }: Content): number =>
   (state ? state[0].length || ANSWER_BYTES : 0) +

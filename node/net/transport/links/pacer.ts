@@ -9,14 +9,14 @@
 //     reports the end                         ◀──     receipt 90
 //     lag 0                                   ──▶     reports the end
 //
-// The *lag* is the age of the oldest frame that is under way, in either direction. mesh/transfers.ts says what it is good for.
+// The *lag* is the age of the oldest frame that is under way, in either direction. mesh/transfer-lags.ts says what it is good for.
 //
 // - [large-frames-are-paced] A chunk of a large frame leaves only while the window has room (send-window.ts). Small frames never
 //   wait for the window.
 // - [reports-need-arrivals] A lag is reported only when something has arrived, and sent only at the start of a transfer or after
 //   a receipt. So the reports end at once if the peer dies or freezes, or if either direction is cut.
 
-import { TRANSFER_STALLED_MS } from '../../../../mesh/transfers.ts'
+import { TRANSFER_STALLED_MS } from '../../../../mesh/transfer-lags.ts'
 import type { Flow } from '../../../ports/ports.ts'
 import { chunkOf, Lane, type OutgoingFrame } from '../chunks.ts'
 import { BATCH_BYTES, LARGE_FRAME_BYTES } from '../limits.ts'

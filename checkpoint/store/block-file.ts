@@ -1,9 +1,9 @@
-// A log as one file of its signed blocks (ADR 0004): a log that has ended, or one with large blocks. Only a repair writes a
-// block twice.
+// A *block file* has one log with its signed blocks (ADR 0004): a log that has ended, or one with large blocks. Only a repair
+// writes a block twice.
 //
 //     entry 0, entry 1, … entry n − 1 | block 0, signature 0, block 1, signature 1, …
 //
-// The table of entries comes before its blocks, so the file can grow in place. segment-tables.ts says what follows a full table.
+// The table of entries comes before its blocks, so the file can grow in place. entry-tables.ts says what follows a full table.
 // An entry says where its block is, and has the root of the Merkle tree that the block has completed. Seven blocks have
 // the roots of blocks 3, 5 and 6, as in a Fenwick tree. So a proof needs no hashing, and nothing is kept in memory.
 //
@@ -13,9 +13,9 @@
 // - [name-follows-sync] A name that counts blocks is given only after they are synced, because no start checks them.
 // - [table-named-before-use] A new table is durably in the name before it gets an entry. Otherwise a power failure loses
 //   synced blocks.
-// - [segment-reads-are-checked] Each entry and each block has a checksum, which also covers its log and its place.
+// - [file-reads-are-checked] Each entry and each block has a checksum, which also covers its log and its place.
 //   Damage costs only the blocks that it has hit.
-// - [unfinished-segment-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
+// - [unfinished-file-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
 //   recorded, a block counts only after it was read.
 
 import { existsSync, fstatSync, writevSync } from 'node:fs'
@@ -24,6 +24,7 @@ import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { disposable, freeBuffer } from '../free-buffer.ts'
 import type { LogKey } from '../mesh-types.ts'
+import { ENTRY_BYTES, EntryTables } from './entry-tables.ts'
 import { codeOf, DamagedCopyError } from './errors.ts'
 import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './files.ts'
 import {
@@ -46,7 +47,6 @@ import {
   writerOfProof,
 } from './hypercore-proof.ts'
 import { untilRoom } from './room.ts'
-import { ENTRY_BYTES, SegmentTables } from './segment-tables.ts'
 import { Turns } from './turns.ts'
 
 /** Where the fields of an entry begin. Integers are big endian. */
@@ -67,9 +67,9 @@ const PAGE_BYTES = 4096
 const INLINE_WRITE_BYTES = 32 * 1024
 
 /** A draft is still being imported, or copied from another place in this store, and is deleted after a crash. */
-type SegmentStage = 'draft' | 'growing' | 'finished'
+type FileStage = 'draft' | 'growing' | 'finished'
 
-interface SegmentEntry {
+interface BlockFileEntry {
   readonly blockNumber: number
   /** Of the block with its seam before it and its signature behind it. */
   readonly start: number
@@ -80,7 +80,7 @@ interface SegmentEntry {
   readonly blockCheck: number
 }
 
-type Signed = SegmentEntry & Pick<Proof, 'stored' | 'signature'>
+type Signed = BlockFileEntry & Pick<Proof, 'stored' | 'signature'>
 
 /** Bytes that follow each other in the file. */
 interface Extent {
@@ -89,11 +89,11 @@ interface Extent {
 }
 
 /** Only reads and {@link sync} may overlap other calls. Calls that meet damage throw {@link DamagedCopyError}. */
-export class SegmentFile {
+export class BlockFile {
   readonly log: LogKey
   readonly #directory: string
-  #tables: SegmentTables
-  #stage: SegmentStage
+  #tables: EntryTables
+  #stage: FileStage
   #length = 0
   /** The end of the last signature in the file. */
   #bytes: number
@@ -108,7 +108,7 @@ export class SegmentFile {
   /** The descriptor of the reads that are running, and their number. */
   #readers: { readonly file: Promise<FileHandle>; count: number } | undefined
 
-  private constructor(directory: string, log: LogKey, tables: SegmentTables, stage: SegmentStage) {
+  private constructor(directory: string, log: LogKey, tables: EntryTables, stage: FileStage) {
     this.#directory = directory
     this.log = log
     this.#tables = tables
@@ -117,12 +117,12 @@ export class SegmentFile {
   }
 
   /** Touches no file. Undefined for any other name. */
-  static named(directory: string, name: string): SegmentFile | undefined {
+  static named(directory: string, name: string): BlockFile | undefined {
     const [, log, tables, draft, length, bytes] =
       /^([0-9a-f]{64})\.([1-9]\d*(?:\+[1-9]\d*)*)(?:\.(draft)|\.([1-9]\d*)\.([1-9]\d*))?$/.exec(name) ?? []
     if (tables === undefined) return undefined
     const stage = draft ? 'draft' : length ? 'finished' : 'growing'
-    const file = new SegmentFile(directory, log as LogKey, SegmentTables.named(tables), stage)
+    const file = new BlockFile(directory, log as LogKey, EntryTables.named(tables), stage)
     if (stage !== 'finished') return file
     file.#length = Number(length)
     file.#bytes = Number(bytes)
@@ -130,8 +130,8 @@ export class SegmentFile {
   }
 
   /** `room`: the number of blocks that the log is expected to get. */
-  static async draft(directory: string, log: LogKey, room: number): Promise<SegmentFile> {
-    const file = new SegmentFile(directory, log, new SegmentTables(room), 'draft')
+  static async draft(directory: string, log: LogKey, room: number): Promise<BlockFile> {
+    const file = new BlockFile(directory, log, new EntryTables(room), 'draft')
     await writeFile(file.path, '', { mode: 0o600 })
     return file
   }
@@ -140,7 +140,7 @@ export class SegmentFile {
     const end = { draft: '.draft', growing: '', finished: `.${this.#length}.${this.#bytes}` }[this.#stage]
     return join(this.#directory, `${this.log}.${this.#tables.name}${end}`)
   }
-  get stage(): SegmentStage {
+  get stage(): FileStage {
     return this.#stage
   }
   get length(): number {
@@ -164,7 +164,7 @@ export class SegmentFile {
     if (this.#length === 0) await this.#recoverFrom(0)
   }
 
-  /** [unfinished-segment-is-checked] */
+  /** [unfinished-file-is-checked] */
   async #recoverFrom(from: number): Promise<void> {
     try {
       await this.#reading(async (file) => {
@@ -271,7 +271,7 @@ export class SegmentFile {
    */
   async import(blocks: readonly Uint8Array[], signer: Signer): Promise<void> {
     if (this.#stage !== 'draft' || this.#length + blocks.length > this.#tables.tableOf(0).end)
-      throw new Error('a segment cannot take these blocks')
+      throw new Error('a block file cannot take these blocks')
     const { publicKey } = signer
     const tree = treeOf(this.#head?.roots ?? [], this.#length)
     const entries = Buffer.allocUnsafe(blocks.length * ENTRY_BYTES)
@@ -359,7 +359,7 @@ export class SegmentFile {
 
   read(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     let bytes = 0
-    const isLast = ({ blockBytes }: SegmentEntry): boolean => {
+    const isLast = ({ blockBytes }: BlockFileEntry): boolean => {
       bytes += blockBytes
       return bytes >= maxBytes
     }
@@ -376,7 +376,7 @@ export class SegmentFile {
   async prove(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     if (from >= this.#length) return []
     let bytes = 0
-    const fits = ({ blockNumber, blockBytes }: SegmentEntry): boolean => {
+    const fits = ({ blockNumber, blockBytes }: BlockFileEntry): boolean => {
       bytes += proofBytes(blockNumber, blockBytes)
       return blockNumber === from || bytes <= maxBytes
     }
@@ -425,12 +425,12 @@ export class SegmentFile {
     file: FileHandle,
     from: number,
     to: number,
-    isWanted: (entry: SegmentEntry) => boolean | 'last',
+    isWanted: (entry: BlockFileEntry) => boolean | 'last',
   ): AsyncGenerator<Signed> {
     for (let next = from, end = to; next < end; ) {
       const count = Math.min(end - next, WINDOW_BLOCKS, this.#tables.tableOf(next).end - next)
       const table = await readAt(file, this.#tables.entryPosition(next), count * ENTRY_BYTES)
-      const window: SegmentEntry[] = []
+      const window: BlockFileEntry[] = []
       for (let bytes = 0; next < end && bytes < WINDOW_BYTES; next++) {
         const entry = this.#decode(table.subarray(window.length * ENTRY_BYTES), next)
         if (entry === undefined && window.length === 0) throw new DamagedCopyError(this.log, next)
@@ -445,7 +445,7 @@ export class SegmentFile {
       const data = await readAt(file, start, window.at(-1)!.end - start)
       for (const entry of window) {
         const bytes = data.subarray(entry.start - start, entry.end - start)
-        // [segment-reads-are-checked]
+        // [file-reads-are-checked]
         if (crc32(bytes) !== entry.blockCheck) throw new DamagedCopyError(this.log, entry.blockNumber)
         yield {
           ...entry,
@@ -457,7 +457,7 @@ export class SegmentFile {
     }
   }
 
-  #encode(into: Buffer, proof: Omit<Proof, 'roots'>, start: number, root: SegmentEntry['root']): void {
+  #encode(into: Buffer, proof: Omit<Proof, 'roots'>, start: number, root: BlockFileEntry['root']): void {
     const { blockNumber, stored, signature, publicKey } = proof
     into.writeUIntBE(start, AT.start, 6)
     into.writeUInt32BE(stored.byteLength - seamBytes(blockNumber), AT.bytes)
@@ -469,7 +469,7 @@ export class SegmentFile {
   }
 
   /** Undefined if it is cut off, or its checksum is wrong. */
-  #decode(bytes: Buffer, blockNumber: number): SegmentEntry | undefined {
+  #decode(bytes: Buffer, blockNumber: number): BlockFileEntry | undefined {
     if (bytes.byteLength < ENTRY_BYTES) return undefined
     if (bytes.readUInt32BE(AT.check) !== this.#checkOf(bytes, blockNumber)) return undefined
     const [start, blockBytes] = [bytes.readUIntBE(AT.start, 6), bytes.readUInt32BE(AT.bytes)]
@@ -488,14 +488,14 @@ export class SegmentFile {
     return crc32(entry.subarray(0, AT.check), (Number.parseInt(this.log.slice(0, 8), 16) ^ blockNumber) >>> 0)
   }
 
-  async #rename(stage: SegmentStage, tables = this.#tables): Promise<void> {
+  async #rename(stage: FileStage, tables = this.#tables): Promise<void> {
     const before = this.path
     this.#tables = tables
     this.#stage = stage
     await untilRoom(() => renameWhenFree(before, this.path))
   }
 
-  /** The file is open only meanwhile, because there may be more segments than file descriptors. */
+  /** The file is open only meanwhile, because there may be more block files than file descriptors. */
   async #reading<Result>(work: (file: FileHandle) => Promise<Result>): Promise<Result> {
     this.#readers ??= { file: this.#open('r'), count: 0 }
     const readers = this.#readers

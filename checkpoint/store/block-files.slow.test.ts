@@ -6,11 +6,11 @@ import { cp, open as openFile, readdir, readFile, rm, stat, truncate, writeFile 
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { LogKey } from '../mesh-types.ts'
+import { BlockFile } from './block-file.ts'
+import { BlockFiles } from './block-files.ts'
 import { HypercoreLogs } from './hypercore-logs.ts'
 import { openHypercoreStore } from './hypercore-store.ts'
 import type { LogStore } from './port.ts'
-import { SegmentFile } from './segment-file.ts'
-import { Segments } from './segments.ts'
 import { temporaryDirectory } from './test-support/temporary-directory.ts'
 import { afterKill, sizeOf } from './test-support/watched-disk.ts'
 import { WriteAhead } from './write-ahead.ts'
@@ -52,7 +52,7 @@ const filesOf = async (directory: string) =>
   (await readdir(directory, { recursive: true, withFileTypes: true })).flatMap((entry) =>
     entry.isFile() ? join(entry.parentPath, entry.name) : [],
   )
-const segmentsOf = (directory: string) => filesOf(join(directory, 'segments'))
+const blockFilesOf = (directory: string) => filesOf(join(directory, 'segments'))
 const bytesIn = async (directory: string) =>
   (await Promise.all((await filesOf(directory)).map(sizeOf))).reduce((sum, size) => sum + size, 0)
 
@@ -68,14 +68,14 @@ async function expectWhole(store: LogStore, log: LogKey, proofs: readonly Buffer
   expect(Buffer.concat(await store.prove(log, 0, proofs.length + 1)).equals(Buffer.concat(proofs))).toBe(true)
 }
 
-/** The sizes of the files of segments, or of `paths`, at their syncs. */
+/** The sizes of the block files, or of `paths`, at their syncs. */
 async function syncedSizes(directory: string, how: 'sync' | 'datasync', paths?: string[]): Promise<number[]> {
   const probe = await openFile(join(directory, 'lengths'))
   const original = probe[how]
   const sizes: number[] = []
   vi.spyOn(Object.getPrototypeOf(probe), how).mockImplementation(async function (this: typeof probe) {
     const { ino, size } = await this.stat()
-    for (const path of paths ?? (await segmentsOf(directory)))
+    for (const path of paths ?? (await blockFilesOf(directory)))
       if ((await stat(path).catch(() => undefined))?.ino === ino) sizes.push(size)
     await original.call(this)
   } as never)
@@ -101,7 +101,7 @@ it('a log in a file gives the same answers, also between the steps and after a r
   while ((await store.moveToFile(log, 700)) === 'more') expect(await answers(store)).toEqual(before)
   expect(await answers(store)).toEqual(before)
   await store.close()
-  const recover = vi.spyOn(SegmentFile.prototype, 'recover')
+  const recover = vi.spyOn(BlockFile.prototype, 'recover')
   const find = vi.spyOn(HypercoreLogs.prototype, 'find')
   expect(await answers(await open(directory))).toEqual(before)
   expect([...recover.mock.calls, ...find.mock.calls], 'the start has read nothing of it').toEqual([])
@@ -140,9 +140,9 @@ describe('[reads-overlap]', () => {
   /** Holds up the next call of that method until `release`. */
   function holdUp(method: 'read' | 'ingest') {
     const [reached, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
-    const original = SegmentFile.prototype[method]
-    vi.spyOn(SegmentFile.prototype, method).mockImplementationOnce(function (
-      this: SegmentFile,
+    const original = BlockFile.prototype[method]
+    vi.spyOn(BlockFile.prototype, method).mockImplementationOnce(function (
+      this: BlockFile,
       ...args: unknown[]
     ) {
       reached.resolve()
@@ -157,7 +157,7 @@ describe('[reads-overlap]', () => {
     const { release } = holdUp('read')
     const slow = store.read(log, 0, 3)
     expect(await store.read(log, 5, 7)).toHaveLength(2)
-    const remove = vi.spyOn(Segments.prototype, 'remove')
+    const remove = vi.spyOn(BlockFiles.prototype, 'remove')
     const [dropped, late] = [store.drop(log), store.read(log, 0, 3)]
     await written(store, 3, 10)
     expect(remove).not.toHaveBeenCalled()
@@ -175,7 +175,7 @@ describe('[reads-overlap]', () => {
     release()
     await Promise.all(moves)
     await expectWhole(store, log, [...proofs, Buffer.from((await appended).proof)])
-    expect(await segmentsOf(directory)).toHaveLength(1)
+    expect(await blockFilesOf(directory)).toHaveLength(1)
   })
 
   it('a drop during the last step of a move leaves no file', async () => {
@@ -184,7 +184,7 @@ describe('[reads-overlap]', () => {
     const moved = moveToFile(store, log)
     await reached
     await Promise.all([store.drop(log), release(), moved])
-    expect([await store.length(log), await segmentsOf(directory)]).toEqual([0, []])
+    expect([await store.length(log), await blockFilesOf(directory)]).toEqual([0, []])
   })
 
   it('the first reads after a start open their log once', async () => {
@@ -203,10 +203,10 @@ describe('a move to a file that is interrupted', () => {
       throw new Error('interrupted')
     }
     for (const interrupt of [
-      () => vi.spyOn(SegmentFile.prototype, 'commit').mockImplementationOnce(stop),
+      () => vi.spyOn(BlockFile.prototype, 'commit').mockImplementationOnce(stop),
       () => vi.spyOn(WriteAhead.prototype, 'drop').mockImplementationOnce(stop),
       () => vi.spyOn(HypercoreLogs.prototype, 'remove').mockImplementationOnce(stop),
-      () => vi.spyOn(SegmentFile.prototype, 'finish').mockImplementationOnce(stop),
+      () => vi.spyOn(BlockFile.prototype, 'finish').mockImplementationOnce(stop),
     ]) {
       const { directory, store, log, proofs } = await oneLog()
       interrupt()
@@ -218,7 +218,7 @@ describe('a move to a file that is interrupted', () => {
       await next.close()
       const logs = await HypercoreLogs.open(join(killed, 'logs'), {})
       const cores = await logs.storedKeyPairs().finally(() => logs.close())
-      expect(cores.length + (await segmentsOf(killed)).length).toBe(1)
+      expect(cores.length + (await blockFilesOf(killed)).length).toBe(1)
     }
   })
 
@@ -230,7 +230,7 @@ describe('a move to a file that is interrupted', () => {
     const heard = vi.fn()
     store.onDamage(heard)
     expect(await store.moveToFile(log, 30)).toBe('more')
-    await damage((await segmentsOf(directory))[0]!)
+    await damage((await blockFilesOf(directory))[0]!)
     await moveToFile(store, log)
     await expectWhole(store, log, proofs)
     expect(heard).not.toHaveBeenCalled()
@@ -239,13 +239,13 @@ describe('a move to a file that is interrupted', () => {
   it('by a full disk or a drop leaves no draft', async () => {
     const { directory, store, log, proofs } = await oneLog(30, 100_000)
     expect(await store.moveToFile(log, 30)).toBe('more')
-    vi.spyOn(Segments.prototype, 'hasRoomFor').mockResolvedValueOnce(false)
+    vi.spyOn(BlockFiles.prototype, 'hasRoomFor').mockResolvedValueOnce(false)
     expect(await store.moveToFile(log, 30)).toBe('no room')
-    expect(await segmentsOf(directory)).toEqual([])
+    expect(await blockFilesOf(directory)).toEqual([])
     await expectWhole(store, log, proofs)
     expect(await store.moveToFile(log, 30)).toBe('more')
     await store.drop(log)
-    expect(await segmentsOf(directory)).toEqual([])
+    expect(await blockFilesOf(directory)).toEqual([])
   })
 })
 
@@ -258,7 +258,7 @@ describe('a copy of a log that has ended', () => {
     return { directory, store, log, proofs }
   }
 
-  it('[segment-synced-when-written]: goes straight into its file, and resumes after a kill', async () => {
+  it('[copy-synced-when-written]: goes straight into its file, and resumes after a kill', async () => {
     const { directory, store, log, proofs } = await copy()
     const synced = await syncedSizes(directory, 'datasync')
     await store.ingest(log, proofs.slice(0, 25), 40)
@@ -272,13 +272,13 @@ describe('a copy of a log that has ended', () => {
     await expectWhole(next, log, proofs)
   })
 
-  it('[unfinished-segment-is-checked]: ends before a block that a power failure has torn', async () => {
+  it('[unfinished-file-is-checked]: ends before a block that a power failure has torn', async () => {
     const { directory, store, log, proofs } = await copy()
     await store.ingest(log, proofs.slice(0, 10), 40)
     await store.sync()
     await store.ingest(log, proofs.slice(10, 30), 40)
     const torn = await afterKill(directory)
-    await flip((await segmentsOf(torn))[0]!, (bytes) => bytes.indexOf(proofs[20]!.subarray(-32)))
+    await flip((await blockFilesOf(torn))[0]!, (bytes) => bytes.indexOf(proofs[20]!.subarray(-32)))
     const next = await open(torn)
     expect([next.repairs, await next.length(log)]).toEqual([[], 20])
     await next.ingest(log, proofs)
@@ -290,7 +290,7 @@ describe('a copy of a log that has ended', () => {
     const heard = vi.fn()
     store.onDamage(heard)
     await store.ingest(log, proofs.slice(0, 25), 40)
-    await truncate((await segmentsOf(directory))[0]!, 10_000)
+    await truncate((await blockFilesOf(directory))[0]!, 10_000)
     expect(await store.ingest(log, proofs, 40)).toBe(25)
     expect(heard).toHaveBeenCalledWith(log, 24)
   })
@@ -300,7 +300,7 @@ describe('a copy of a log that has ended', () => {
     const refused = { code: 'INVALID_PROOF' }
     const foreign = (await oneLog(2)).proofs
     await expect(store.ingest(log, foreign, 40)).rejects.toMatchObject(refused)
-    expect(await segmentsOf(directory)).toEqual([])
+    expect(await blockFilesOf(directory)).toEqual([])
     const forged = Buffer.concat([proofs[0]!, Buffer.of(0)])
     await expect(store.ingest(log, [forged, proofs[1]!], 40)).rejects.toMatchObject(refused)
     await expect(store.ingest(log, foreign, 40)).rejects.toMatchObject(refused)
@@ -312,7 +312,7 @@ describe('a copy of a log that has ended', () => {
     await store.ingest(log, proofs.slice(0, 10), 10)
     await store.ingest(log, proofs, 10)
     await expectWhole(await open(await afterKill(directory)), log, proofs)
-    expect(await segmentsOf(directory)).toHaveLength(1)
+    expect(await blockFilesOf(directory)).toHaveLength(1)
   })
 })
 
@@ -362,7 +362,7 @@ describe('[large-blocks-written-once]: a log with large blocks', () => {
     for (const end of ['.draft', '.draft', '.1024']) {
       await add(1, LARGE)
       for (const { directory } of both)
-        expect(await segmentsOf(directory)).toEqual([expect.stringContaining(end)])
+        expect(await blockFilesOf(directory)).toEqual([expect.stringContaining(end)])
     }
     await add(1, 10)
     for (const { directory } of both) await expectWhole(await open(await afterKill(directory)), log, proofs)
@@ -371,10 +371,10 @@ describe('[large-blocks-written-once]: a log with large blocks', () => {
   it('stays in the corestore if the disk has no room for a move', async () => {
     const { both, log, proofs, add } = await pair()
     await add(3, 10)
-    vi.spyOn(Segments.prototype, 'hasRoomFor').mockResolvedValue(false)
+    vi.spyOn(BlockFiles.prototype, 'hasRoomFor').mockResolvedValue(false)
     await add(2, LARGE)
     for (const { store, directory } of both) {
-      expect(await segmentsOf(directory)).toEqual([])
+      expect(await blockFilesOf(directory)).toEqual([])
       await expectWhole(store, log, proofs)
     }
   })
@@ -394,7 +394,7 @@ describe('[large-blocks-written-once]: a log with large blocks', () => {
       }
     }
     const store = await open(replica.directory)
-    const [path] = await segmentsOf(replica.directory)
+    const [path] = await blockFilesOf(replica.directory)
     const sound = await readFile(path!)
     await rm(path!)
     for (let at = 0; at < proofs.length; at += 1024) await store.repair(log, proofs.slice(at, at + 1100))
@@ -433,7 +433,7 @@ describe('[large-blocks-written-once]: a log with large blocks', () => {
 
   it('[store-fails-for-good]: stops the store if its sync fails', async () => {
     const { store, log } = await oneLog(1, LARGE)
-    vi.spyOn(SegmentFile.prototype, 'sync').mockRejectedValueOnce(new Error('EIO: i/o error, fdatasync'))
+    vi.spyOn(BlockFile.prototype, 'sync').mockRejectedValueOnce(new Error('EIO: i/o error, fdatasync'))
     await store.append(log, randomBytes(100))
     await expect(store.sync()).rejects.toMatchObject({ code: 'STORE_FAILED' })
     await expect(store.append(log, randomBytes(100))).rejects.toMatchObject({ code: 'STORE_FAILED' })
@@ -446,7 +446,7 @@ describe('[large-blocks-written-once]: a log with large blocks', () => {
     const { writer, replica, both, log, proofs, add } = await pair()
     await add(2, LARGE)
     proofs.push(Buffer.from((await writer.store.append(log, randomBytes(10))).proof))
-    for (const { directory } of both) await damage((await segmentsOf(directory))[0]!)
+    for (const { directory } of both) await damage((await blockFilesOf(directory))[0]!)
     await expect(writer.store.append(log, randomBytes(10))).rejects.toMatchObject({ code: 'STORE_FAILED' })
     const heard = vi.fn()
     replica.store.onDamage(heard)
@@ -457,14 +457,14 @@ describe('[large-blocks-written-once]: a log with large blocks', () => {
   })
 })
 
-describe('a damaged segment', () => {
+describe('a damaged block file', () => {
   async function inFile() {
     const made = await oneLog()
     await moveToFile(made.store, made.log)
-    return { ...made, path: (await segmentsOf(made.directory))[0]! }
+    return { ...made, path: (await blockFilesOf(made.directory))[0]! }
   }
 
-  it.each(['block', 'entry'])('[segment-reads-are-checked]: a bad %s costs one block', async (part) => {
+  it.each(['block', 'entry'])('[file-reads-are-checked]: a bad %s costs one block', async (part) => {
     const { store, log, proofs, path } = await inFile()
     await flip(path, (bytes) => (part === 'block' ? bytes.indexOf(proofs[20]!.subarray(-32)) : 20 * 88 + 30))
     const heard = vi.fn()

@@ -1,5 +1,5 @@
-// Where an actor's chain lies: its last snapshot, and the deltas since (ADR 0002). The part in one journal is a *link*.
-// The first delta of a later link names its *base*, the record on which it builds.
+// Where an actor's chain lies: its last snapshot, and the deltas since (ADR 0002). The part in one journal is a *fragment*.
+// The first delta of a later fragment names its *base*, the record on which it builds.
 //
 //     journal 4: snapshot 10, delta 11      journal 7: delta 12 (base 11), delta 13      journal 9: delta 14 (base 13)
 //
@@ -11,34 +11,38 @@
 //
 // - [base-is-acknowledged] A base is acknowledged, and all deltas after it are restated. So it does not matter where the
 //   rolled journal ends.
-// - [base-is-in-last-link] An inventory knows only an actor's last link in a journal and epoch. So once another link has begun,
-//   nothing builds on the one that it replaces, even if more of that is acknowledged.
+// - [base-is-in-last-fragment] An inventory knows only an actor's last fragment in a journal and epoch. So once another
+//   has begun, nothing builds on the one that it replaces, even if more of that is acknowledged.
 
 import { must } from '../../mesh/invariant.ts'
 import type { LogKey } from '../mesh-types.ts'
 import type { Restated } from './records.ts'
 
 /** The acknowledged records of a chain in one journal and epoch. */
-export interface ChainLink {
+export interface ChainFragment {
   readonly journal: LogKey
   readonly epoch: number
-  /** The sequence of the link's last record. `blocks` may have later records, which do not belong to the chain. */
+  /** The sequence of the fragment's last record. `blocks` may have later records, which do not belong to the chain. */
   readonly sequence: number
-  /** The numbers of the blocks with the link's records, ascending. */
+  /** The numbers of the blocks with the fragment's records, ascending. */
   readonly blocks: readonly number[]
-  /** The previous link. Undefined if this link begins with the snapshot. */
-  readonly before: ChainLink | undefined
+  /** The previous fragment. Undefined if this fragment begins with the snapshot. */
+  readonly before: ChainFragment | undefined
 }
 
-/** The links of the chain that ends with `last`, oldest first. With `after`, only the links after that link. */
-export function linksOf(last: ChainLink | undefined, after?: ChainLink): readonly ChainLink[] {
-  const links: ChainLink[] = []
-  for (let link = last; link !== undefined && link !== after; link = link.before) links.push(link)
-  return links.reverse()
+/** The fragments of the chain that ends with `last`, oldest first. With `after`, only the fragments after that fragment. */
+export function fragmentsOf(
+  last: ChainFragment | undefined,
+  after?: ChainFragment,
+): readonly ChainFragment[] {
+  const fragments: ChainFragment[] = []
+  for (let fragment = last; fragment !== undefined && fragment !== after; fragment = fragment.before)
+    fragments.push(fragment)
+  return fragments.reverse()
 }
 
-/** A copy of a link that stays as it is while the original grows. Drops the further fields of a subtype. */
-export const copyOf = ({ journal, epoch, sequence, blocks, before }: ChainLink) => ({
+/** A copy of a fragment that stays as it is while the original grows. Drops the further fields of a subtype. */
+export const copyOf = ({ journal, epoch, sequence, blocks, before }: ChainFragment) => ({
   journal,
   epoch,
   sequence,
@@ -50,17 +54,17 @@ export const copyOf = ({ journal, epoch, sequence, blocks, before }: ChainLink) 
 export class ChainEnd {
   #last: ReturnType<typeof copyOf> | undefined
   #tail: Restated[] = []
-  /** The first sequence of a new link, until a record of that link is acknowledged. */
-  #nextLinkFrom: number | undefined
+  /** The first sequence of a new fragment, until a record of that fragment is acknowledged. */
+  #nextFragmentFrom: number | undefined
   /** During {@link cutBack}: the tail as it would be without the acknowledgements that came meanwhile. */
   #wholeTail: Restated[] | undefined
 
-  constructor(last?: ChainLink) {
+  constructor(last?: ChainFragment) {
     this.#last = last && copyOf(last)
   }
 
-  /** The newest link, which grows in place. Undefined until the snapshot is acknowledged. */
-  get last(): ChainLink | undefined {
+  /** The newest fragment, which grows in place. Undefined until the snapshot is acknowledged. */
+  get last(): ChainFragment | undefined {
     return this.#last
   }
   /** The deltas after {@link last}. */
@@ -68,10 +72,10 @@ export class ChainEnd {
     return this.#tail
   }
   /**
-   * Whether a recovery would need exactly the journals of {@link last} and its predecessors. False while a new link is in flight.
+   * Whether a recovery would need exactly the journals of {@link last} and its predecessors. False while a new fragment is in flight.
    */
   get isSettled(): boolean {
-    return this.#last !== undefined && this.#nextLinkFrom === undefined
+    return this.#last !== undefined && this.#nextFragmentFrom === undefined
   }
 
   /** The sequence of the oldest delta whose body is kept here, to be restated. Infinity if there is none. */
@@ -80,7 +84,7 @@ export class ChainEnd {
   }
 
   begin(sequence: number): void {
-    this.#nextLinkFrom = sequence
+    this.#nextFragmentFrom = sequence
   }
 
   add(delta: Restated): void {
@@ -96,12 +100,12 @@ export class ChainEnd {
     earlierBlocks: readonly number[],
     blockNumber: number,
   ): void {
-    if (this.#nextLinkFrom !== undefined) {
-      if (sequence < this.#nextLinkFrom) return // [base-is-in-last-link]
-      this.#nextLinkFrom = undefined
+    if (this.#nextFragmentFrom !== undefined) {
+      if (sequence < this.#nextFragmentFrom) return // [base-is-in-last-fragment]
+      this.#nextFragmentFrom = undefined
       this.#last = { journal, epoch, sequence, blocks: [], before: this.#last }
     }
-    const last = must(this.#last, 'the link that was acknowledged')
+    const last = must(this.#last, 'the fragment that was acknowledged')
     last.sequence = sequence
     for (const block of earlierBlocks) last.blocks.push(block)
     if (last.blocks.at(-1) !== blockNumber) last.blocks.push(blockNumber)
@@ -109,22 +113,22 @@ export class ChainEnd {
   }
 
   /**
-   * Drops the links after `base`, and moves their deltas into the tail. `read` fetches those deltas, while the actor goes on
-   * writing. `then` runs in the same synchronous step as the move, and has to cause a record that begins a new link. Calls must
+   * Drops the fragments after `base`, and moves their deltas into the tail. `read` fetches those deltas, while the actor goes on
+   * writing. `then` runs in the same synchronous step as the move, and has to cause a record that begins a new fragment. Calls must
    * not overlap.
    */
   async cutBack(
-    base: ChainLink,
-    read: (last: ChainLink) => Promise<readonly Restated[]>,
+    base: ChainFragment,
+    read: (last: ChainFragment) => Promise<readonly Restated[]>,
     then: () => void,
   ): Promise<void> {
     this.#wholeTail = [...this.#tail]
     try {
-      const written = await read(copyOf(must(this.#last, 'a link after the base')))
+      const written = await read(copyOf(must(this.#last, 'a fragment after the base')))
       then()
       this.#tail = [...written, ...this.#wholeTail]
       this.#last = copyOf(base)
-      this.#nextLinkFrom = Number.POSITIVE_INFINITY
+      this.#nextFragmentFrom = Number.POSITIVE_INFINITY
     } finally {
       this.#wholeTail = undefined
     }

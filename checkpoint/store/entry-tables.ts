@@ -1,4 +1,4 @@
-// Where the entries and the blocks of a segment lie in its file (segment-file.ts).
+// Where the entries and the blocks of a log lie in its block file (block-file.ts).
 //
 //     table 0 | its blocks | table 1 | its blocks | …
 //
@@ -14,7 +14,7 @@ export const LEAST_ROOM = 1024
 /** Each table makes the room this many times as large, so that a name has few positions. */
 const GROWTH = 4
 
-export interface SegmentTable {
+export interface EntryTable {
   /** The table has the entries of the blocks `first` ≤ i < `end`. */
   readonly first: number
   readonly end: number
@@ -23,8 +23,8 @@ export interface SegmentTable {
   readonly shift: number
 }
 
-export class SegmentTables {
-  readonly #tables: readonly SegmentTable[]
+export class EntryTables {
+  readonly #tables: readonly EntryTable[]
 
   /** `room`: the entries of the first table. `positions`: those of the further tables. */
   constructor(room: number, positions: readonly number[] = []) {
@@ -39,9 +39,9 @@ export class SegmentTables {
   }
 
   /** The inverse of {@link name}. */
-  static named(name: string): SegmentTables {
+  static named(name: string): EntryTables {
     const [room, ...positions] = name.split('+').map(Number)
-    return new SegmentTables(room!, positions)
+    return new EntryTables(room!, positions)
   }
 
   get name(): string {
@@ -58,7 +58,7 @@ export class SegmentTables {
   }
 
   /** `blockNumber` must be below {@link capacity}. */
-  tableOf(blockNumber: number): SegmentTable {
+  tableOf(blockNumber: number): EntryTable {
     return this.#tables.find(({ end }) => blockNumber < end)!
   }
 
@@ -68,8 +68,8 @@ export class SegmentTables {
   }
 
   /** With one more table. `byteLength`: that of the log with {@link capacity} blocks. */
-  extended(byteLength: number): SegmentTables {
+  extended(byteLength: number): EntryTables {
     const position = this.#tables.at(-1)!.shift + byteLength + SIGNATURE_BYTES
-    return new SegmentTables(this.#tables[0]!.end, [...this.#positions, position])
+    return new EntryTables(this.#tables[0]!.end, [...this.#positions, position])
   }
 }

@@ -17,7 +17,7 @@ export const TRANSFER_STALLED_MS = 1500
 /** The lag outlasts its transfer by this time, in which the last frame is stored and answered. */
 const ANSWER_MS = 250
 
-export class Transfers {
+export class TransferLags {
   readonly #time: { readonly now: number }
   /** By machine: when the oldest frame was queued, and until when that counts. */
   readonly #running = new Map<PeerId, { readonly since: number; readonly until: number }>()
