@@ -280,6 +280,10 @@ export class ActorLog implements RecordSource {
   get copy(): StateCopy {
     return this.#copies.newest
   }
+  /** The actor that a bug halts [bug-halts-one-actor]. Undefined if the log belongs to no activation. */
+  get owner(): Stoppable | undefined {
+    return this.#options.owner
+  }
   get incarnation(): number {
     return this.#options.life.incarnation
   }

@@ -1,7 +1,7 @@
 // A call without a `timeoutMs` has 30 s, which is right for a method that hangs, and wrong for one that trains a model for an
 // hour. So these 30 s are a lease, which begins anew whenever the host says that the call is running:
 //
-//     time       the caller (outgoing-call.ts)                       the host (activation/calls/pending-calls.ts)
+//     time       the caller (outgoing-call.ts)                       the host (activation/calls/leases.ts)
 //     0 s        sends `train()`, and waits until 30 s               begins the method in its thread, with time until 30 s
 //     3 s        has no answer, and sends the call again             answers `running`
 //     3 s        waits until 33 s, and sends a `poll`                gives the method time until 33 s, answers `running`

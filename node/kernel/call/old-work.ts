@@ -77,4 +77,6 @@ export function earlierOldWrite(log: ActorLog, frame: CallFrame): CallId | MeshE
  * first run has done. Code that caught it could make the write again, under the next ID.
  */
 export const doubtIn = ({ code, message }: ErrorFrame): MeshError | undefined =>
-  code === 'AMBIGUOUS_RERUN' || code === 'CALL_EXPIRED' ? new MeshError('AMBIGUOUS_RERUN', message) : undefined
+  code === 'AMBIGUOUS_RERUN' || code === 'CALL_EXPIRED'
+    ? new MeshError('AMBIGUOUS_RERUN', message)
+    : undefined

@@ -1,4 +1,4 @@
-// What follows when a run of a method or a step has ended, as one pure table (ADR 0108). activation/run/execution.ts and
+// What follows when a run of a method or a step has ended, as one pure table (ADR 0108). activation/run/throws.ts and
 // workflows/attempt.ts carry it out, and decide nothing.
 //
 // `transfer` takes a lock, credits another account, and frees the lock in `finally`.

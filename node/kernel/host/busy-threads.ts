@@ -7,10 +7,9 @@
 //   short calls cause no commands and no moves.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { must } from '../../../mesh/invariant.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../ports/timing.ts'
-import { checkpointsOf, type PendingCall } from '../activation/calls/pending-calls.ts'
+import type { RunningCall } from '../activation/calls/call.ts'
 import type { Activation } from '../activation/life/activation.ts'
 import { LONG_CALL_MS } from '../activation/shared/drain.ts'
 import type { HostParts } from './residents.ts'
@@ -61,13 +60,9 @@ export class BusyThreads {
   mayMove(shard: ShardEntry): boolean {
     const { residents, clock } = this.#init
     const awake = residents.awakeIn(shard)
-    const endsSoon = (activation: Activation, call: PendingCall): boolean => {
-      const runsSince = must(call.runsSince, 'the start of a running call')
+    const endsSoon = (activation: Activation, { runsSince, checkpoints }: RunningCall): boolean => {
       const followsOthers = runsSince > (this.#work.get(activation)?.since ?? Number.POSITIVE_INFINITY)
-      return (
-        checkpointsOf(call) !== undefined ||
-        clock.now() - runsSince <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
-      )
+      return checkpoints !== undefined || clock.now() - runsSince <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
     }
     return (
       this.#busyAmong(awake) >= (shard.busyThreads ?? 0) &&

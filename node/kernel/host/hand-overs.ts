@@ -9,14 +9,15 @@
 //   have inventoried the open journal, so the next owner finds each actor at once.
 
 import { type ActorKey, isHashed, type LogKey } from '../../../mesh/ids.ts'
-import { invariant, must } from '../../../mesh/invariant.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import { awaitsOlderClass, downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
-import type { PendingCall } from '../activation/calls/pending-calls.ts'
+import type { PendingCall } from '../activation/calls/call.ts'
+import { awaitsMove } from '../activation/calls/stages.ts'
 import type { Departure } from '../activation/life/activation.ts'
 import { Drain, LONG_CALL_MS, tenureKey } from '../activation/shared/drain.ts'
 import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
@@ -176,7 +177,7 @@ export class HandOvers {
     const awake = residents.awakeIn(shard)
     const left = Promise.all(awake.map((each) => each.leave(departure)))
     if (isLate) for (const each of awake) if (each.live?.isBusy) each.hurry()
-    for (const each of awake) if (each.pending.running().some(({ awaitsMove }) => awaitsMove)) each.hurry()
+    for (const each of awake) if (each.pending.running().some(awaitsMove)) each.hurry()
     await within(clock, left, LAST_CALLS_MS, undefined)
     for (const each of awake) each.hurry()
     await left
@@ -197,8 +198,8 @@ export class HandOvers {
       const runs = awake.flatMap(({ pending, info }) =>
         pending
           .running()
-          .filter((call) => !call.awaitsMove && !this.#needsOwnerless(call))
-          .map(({ frame, runsSince }) => ({ frame, since: must(runsSince, 'the start of a running call') }))
+          .filter((call) => !awaitsMove(call) && !this.#needsOwnerless(call))
+          .map(({ frame, runsSince }) => ({ frame, since: runsSince }))
           .filter(({ frame, since }) => !info.readOnly.has(frame.method) || drain.leftForRead(since) > 0)
           .map(({ frame, since }) => [frame.actor, clock.now() - since] as const),
       )

@@ -20,6 +20,7 @@ import { Debounce, within } from '../../ports/timing.ts'
 import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
 import { outcomeOf } from '../activation/branch/outcomes.ts'
 import { type Activity, type ActivityDetails, IDLE } from '../activation/calls/activity.ts'
+import { cancel, poll } from '../activation/calls/leases.ts'
 import type { PendingCalls } from '../activation/calls/pending-calls.ts'
 import type { Activation, CallRecipient } from '../activation/life/activation.ts'
 import { isForReader } from '../activation/life/sleeping-reader.ts'
@@ -362,11 +363,11 @@ export class Host {
   cancel(frame: CancelFrame): void {
     this.#seen.end(frame.token, 'cancelled')
     this.#early.drop(frame.token)
-    for (const pending of this.#pendingOf(frame.actor)) pending.cancel(frame)
+    for (const pending of this.#pendingOf(frame.actor)) cancel(pending, frame)
   }
 
   poll(frame: PollFrame): void {
-    for (const pending of this.#pendingOf(frame.actor)) pending.poll(frame)
+    for (const pending of this.#pendingOf(frame.actor)) poll(pending, frame)
   }
 
   /** The run for which a call waits, in the search for deadlocks. Undefined if the call is not here, or has returned. */

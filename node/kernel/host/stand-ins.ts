@@ -14,6 +14,7 @@ import { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { Debounce } from '../../ports/timing.ts'
+import { attach } from '../activation/calls/leases.ts'
 import type { LiveActorInit } from '../activation/calls/live-actor-init.ts'
 import { PendingCalls } from '../activation/calls/pending-calls.ts'
 import { threadClaimant, threadReservation } from '../activation/calls/thread-claimant.ts'
@@ -183,7 +184,7 @@ class StandIn {
 
   receive(frame: CallFrame, reply: Reply): void {
     this.pending.touch()
-    if (this.pending.attach(frame, reply)) return
+    if (attach(this.pending, frame, reply)) return
     if (this.#live !== undefined) return this.#live.receive(frame, reply)
     const call = this.pending.add(frame, reply)
     if (call !== undefined) this.pending.queue(call)

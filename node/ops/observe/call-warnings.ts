@@ -3,7 +3,7 @@
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { Activity } from '../../kernel/activation/calls/activity.ts'
-import type { TransactionLock } from '../../kernel/activation/calls/pending-calls.ts'
+import type { TransactionLock } from '../../kernel/activation/calls/call.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
 import type { Runtime } from '../../runtime.ts'
 import { lockedBy } from './explain.ts'

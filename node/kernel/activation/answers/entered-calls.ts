@@ -47,8 +47,8 @@ import { causeOf, deadLetter, withdrawLetter } from '../../task-queue/failed-wor
 import { FINISH_MS, Finisher, type ResumeCall } from '../../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../../task-queue/task-queue-runner.ts'
 import { withVersion } from '../../type/stored-work.ts'
+import { isResumedAlone, keepUntil, type MethodCall, type ResumableCall } from '../calls/call.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
-import { isResumedAlone, type ResumableCall } from '../calls/pending-calls.ts'
 import { errorIdOf, finalErrorIdOf, isInsistent, isSend } from '../shared/callers.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
 
@@ -159,7 +159,7 @@ export class EnteredCalls {
   noteEntered(call: ResumableCall): void {
     if (call.isEntered) return
     call.isEntered = true // [enqueued-call-finishes]
-    if (call.frame.key) call.deadline = Math.max(call.deadline, this.#init.services.clock.now() + FINISH_MS)
+    if (call.frame.key) keepUntil(call, this.#init.services.clock.now() + FINISH_MS)
   }
 
   #waiterOf(call: ResumableCall): CallWaiter {
@@ -169,7 +169,7 @@ export class EnteredCalls {
     return {
       id,
       deadline,
-      alarm: call.source === 'alarm' ? call.alarm.id : undefined,
+      alarm: call.alarm?.id,
       failures,
       retryOf,
       sender,
@@ -177,7 +177,7 @@ export class EnteredCalls {
   }
 
   /** What the record with the result of `call` stores besides. `call` of the ending is set if a dead letter has taken over. */
-  returned({ frame }: ResumableCall, result: Uint8Array): CallEnding {
+  returned(frame: CallFrame, result: Uint8Array): CallEnding {
     const { key, id } = frame
     const entry = this.entryOf(frame)
     const first = isSend(id) && !key ? entry?.by : undefined
@@ -193,7 +193,7 @@ export class EnteredCalls {
    * Undefined if the ending needs no record.
    */
   threw(
-    call: ResumableCall,
+    call: MethodCall,
     rule: RepeatRule,
     answer: ErrorAnswer,
     waiting: CallFrame | undefined,
@@ -222,8 +222,7 @@ export class EnteredCalls {
       }
     // Without the error in the call table, a late copy of the call could run after its caller had that error. And an alarm would
     // run again if its host crashed before the alarm's own record of the failure.
-    const lowWaterMarks =
-      call.source === 'alarm' ? this.#taskQueue.marksOfNested(id.n, frame.actor) : frame.lowWaterMarks
+    const lowWaterMarks = call.alarm ? this.#taskQueue.marksOfNested(id.n, frame.actor) : frame.lowWaterMarks
     const settled = { ...errorIdOf(frame), lowWaterMarks, result: encode(answer) }
     return {
       keyEntry: keyEntry || undefined,
@@ -234,7 +233,7 @@ export class EnteredCalls {
 
   /** Keeps `entry` for a repeat if the call `pauses`, or else for the finisher. For `unheard`, see `#pause`. */
   #interrupted(
-    call: ResumableCall,
+    call: MethodCall,
     entry: CallEntry,
     pauses: boolean,
     unheard: ErrorFrame | false,
@@ -247,7 +246,7 @@ export class EnteredCalls {
   }
 
   /** Whether the error of a call for which nobody waits would be lost. Any other caller asks again, or has had an error. */
-  #isUnheard(call: ResumableCall): boolean {
+  #isUnheard(call: MethodCall): boolean {
     const { frame, cancellation } = call
     if (isSend(frame.id)) return false
     if (this.#init.services.isGone(frame.id.caller)) return true

@@ -14,7 +14,7 @@
 // Each key takes room for a day. A *session* is cheaper: its client numbers its calls, and says below which number it has
 // all answers. The actor forgets those results, and answers a late repeat of one with CALL_EXPIRED.
 //
-// This file only looks keys up. execution.ts records them, and checkpoint/records/key-table.ts holds them.
+// This file only looks keys up. endings.ts records them, and checkpoint/records/key-table.ts holds them.
 //
 // - [keyed-write-once] A keyed write that returns commits an entry in the key table [key-commits-with-change], even if it
 //   changed nothing. Each write checks that table in its turn, so only one of a call and its repeats takes effect.
@@ -37,8 +37,9 @@ import {
 import type { ErrorFrame } from '../../messages/remote-error.ts'
 import { ifResultOutdated, type VersionedClass } from '../../type/releases.ts'
 import { UNDEFINED } from '../../type/stored-work.ts'
+import type { PendingCall } from '../calls/call.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
-import type { PendingCall } from '../calls/pending-calls.ts'
+import { isRunning } from '../calls/stages.ts'
 import { isSend } from '../shared/callers.ts'
 import { ifErased, type RememberedAnswer } from './answered-calls.ts'
 import type { OutputGate } from './output-gate.ts'
@@ -73,7 +74,7 @@ export function answerByKey(
   if (known !== undefined) gate.written(known.sequence ?? 0)(() => reply(known.answer))
   else {
     const isTaken = (other: PendingCall): boolean =>
-      other.runsSince !== undefined && other.frame.key?.digest !== key.digest
+      isRunning(other) && other.frame.key?.digest !== key.digest
     if (!pending.withKey(key).some(isTaken)) return false
     reply(reused(frame, key))
   }

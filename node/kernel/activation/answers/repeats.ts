@@ -12,23 +12,24 @@ import { whyNotRetried } from '../../call/trail.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../../messages/remote-error.ts'
 import { FINISH_MS } from '../../task-queue/finisher.ts'
+import { isResumedAlone, type MethodCall, type ResumableCall } from '../calls/call.ts'
 import type { ActorParts, LiveActorInit } from '../calls/live-actor-init.ts'
-import { isResumedAlone, type MethodCall, type ResumableCall } from '../calls/pending-calls.ts'
+import { sourceOf } from '../calls/sources.ts'
 import { isInsistent, isSend, kindOf, senderOf } from '../shared/callers.ts'
 import { type AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
 import { answerByKey, ifNoRoom } from './keyed-calls.ts'
 import type { OutputGate } from './output-gate.ts'
 
-/** Whether the call runs its method as a read. An alarm is a write even so, because its record has to end the alarm. */
+/** Whether the call runs its method as a read. */
 export const isRead = ({ info }: ActorParts, call: MethodCall): boolean =>
-  call.source === 'caller' && info.readOnly.has(call.frame.method)
+  sourceOf(call).mayRead && info.readOnly.has(call.frame.method)
 
 /** The row of the call. */
 export function kindOfCall(parts: ActorParts, call: MethodCall): CallKind {
   const kind = kindOf(call.frame, isRead(parts, call))
   if (
     (kind !== 'plain' && kind !== 'patient') ||
-    call.source !== 'caller' ||
+    !sourceOf(call).hasCaller ||
     !(call.isEntered || call.resumedBy)
   )
     return kind
@@ -45,7 +46,7 @@ export function outcomeOfThrow(
   const { id, actor, method, seed } = call.frame
   const outcome = call.nested?.outcomeOf(thrown) ?? 'threw'
   if (outcome === 'ambiguous') return [outcome, thrown]
-  const isAlone = call.source !== 'companion' && isResumedAlone(call)
+  const isAlone = isResumedAlone(call)
   // Stop finishing a call whose nested call always times out. It would hold back its caller's compensation for ever.
   if (outcome === 'unanswered' && isAlone && services.clock.wall() > seed.at + FINISH_MS)
     return ['overran', thrown]
@@ -54,7 +55,7 @@ export function outcomeOfThrow(
     if (effects) return ['ambiguous', notRetried(`${actor}.${method}`, effects, thrown)] // [throw-after-effect-is-final]
     return [outcome === 'threw' && pending.awaited(call) === undefined ? 'unheard' : outcome, thrown]
   }
-  const isComputation = call.source !== 'companion' && call.checkpoints !== undefined
+  const isComputation = call.checkpoints !== undefined
   if (isAlone || (isComputation && isInsistent(call.frame))) return ['overran', thrown]
   if (id.path === '' && call.frame.chain.length === 0) return ['aborted', thrown]
   const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`

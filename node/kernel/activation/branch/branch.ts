@@ -49,7 +49,8 @@ import {
 import { isStandIn } from '../../type/actor-entry.ts'
 import { CREATE, DELETE, LOCK } from '../../type/reserved.ts'
 import { release } from '../answers/output-gate.ts'
-import { attemptIn, type HeldLock, type ResumableCall } from '../calls/pending-calls.ts'
+import { attemptIn, type HeldLock, type ResumableCall } from '../calls/call.ts'
+import { awaitMove, isRunning } from '../calls/stages.ts'
 import { mayCreate } from '../log/absent.ts'
 import type { Execution, MaybePending } from '../run/execution.ts'
 import { takeClaims } from '../run/guarded-changes.ts'
@@ -265,8 +266,7 @@ export class Branch {
   ): Promise<MethodOutcome | undefined> {
     const { entry, log, taskQueue, execution, pending, services } = this.parts
     const { changes } = this
-    const { frame } = call
-    const alarm = call.source === 'alarm' ? call.alarm : undefined
+    const { frame, alarm } = call
     this.#runs.set(call, calls)
     let [outcome, writes]: [MethodOutcome | undefined, number] = [undefined, 0]
     try {
@@ -368,7 +368,7 @@ export class Branch {
     const taking = takeClaims(claims, {
       isWanted: () => !this.isOver,
       isPatient: false,
-      awaitMove: () => Object.assign(this.#turn, { awaitsMove: true }),
+      awaitMove: () => awaitMove(this.#turn),
       partners: partners.filter((each) => typeOfActor(each) === typeOfActor(entry.key)).map(nameOfActor),
       rivalMs: RIVAL_MS + (hash53(this.#token) % (3 * RIVAL_MS)),
     })
@@ -444,7 +444,7 @@ export class Branch {
     this.#endClaim?.(log) // [intent-outlasts-write]
     for (const [call, calls] of this.#runs) {
       calls.isCommitted = isCommitted
-      if (call.runsSince !== undefined) calls.fail(CONFLICT)
+      if (isRunning(call)) calls.fail(CONFLICT)
       if (!isCommitted) services.coordinator.earlierRuns.add(this.attempt, calls.bypass, calls.code)
     }
     pending.drop(this.#turn)

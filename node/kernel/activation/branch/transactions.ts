@@ -24,7 +24,10 @@ import { CoordinatedTransaction } from '../../transaction/coordinator.ts'
 import { Voting } from '../../transaction/voting.ts'
 import { isStandIn } from '../../type/actor-entry.ts'
 import { COMMIT } from '../../type/reserved.ts'
-import { attemptIn, MOVING, type ResumableCall } from '../calls/pending-calls.ts'
+import { attemptIn, type ResumableCall } from '../calls/call.ts'
+import { MOVING } from '../calls/pending-calls.ts'
+import { sourceOf } from '../calls/sources.ts'
+import { advance, isConcluded } from '../calls/stages.ts'
 import type { MaybePending } from '../run/execution.ts'
 import { actorHere } from '../run/measured.ts'
 import { isSend } from '../shared/callers.ts'
@@ -59,8 +62,9 @@ export class Transactions {
   /** Whether the call has to wait for an unfinished transaction with the same caller or key [attempts-keep-order]. */
   holds({ id, key, chain, transaction }: CallFrame): boolean {
     if (transaction !== undefined) return false
-    return this.#roots.keys().some(({ frame: root, isRecorded }) => {
-      if (isRecorded) return false
+    return this.#roots.keys().some((call) => {
+      if (isConcluded(call)) return false
+      const root = call.frame
       const isLater = id.path === '' ? root.id.path === '' : id.n === root.id.n
       const isOfCaller = id.caller === root.id.caller && chain.at(-1) === root.chain.at(-1)
       return (isOfCaller && isLater) || (key && root.key && placeOf(key) === placeOf(root.key))
@@ -192,7 +196,7 @@ export class Transactions {
       since: Math.max(0, Math.floor(clock.wall() - (clock.now() - call.arrivedAt))),
       root: entry.key,
       method: frame.method,
-      ...(info.readOnly.has(frame.method) && call.source !== 'alarm' && { isReadOnly: true }),
+      ...(info.readOnly.has(frame.method) && sourceOf(call).mayRead && { isReadOnly: true }),
       chain: [...frame.chain, entry.key],
       seed: () => seedOf(frame),
       deadline: () => call.deadline,
@@ -204,7 +208,6 @@ export class Transactions {
     const attempts = this.#runAttempts(call, transaction).catch(this.#loseObject)
     void attempts.finally(() => {
       transaction.end()
-      call.isRetrying = false
       this.#roots.delete(call)
       this.#parts.pump()
     })
@@ -224,7 +227,7 @@ export class Transactions {
       if (isSkipped && branch === undefined) pending.answer(call, MOVING)
       const { failure } = calls
       if (failure !== undefined) branch?.abort()
-      if (failure === undefined || isSkipped || !pending.has(call)) return
+      if (failure === undefined || isSkipped || isConcluded(call) || !pending.has(call)) return
       // The caller repeats a call that is told to move, or that meets a full disk [write-beside-forbids-retry].
       const { objection } = calls
       // A stop waits only for an attempt that has the lock. Any other attempt must record nothing now [nothing-after-hand-over].
@@ -239,7 +242,7 @@ export class Transactions {
       // The sender of a send would retry any other error [write-beside-forbids-retry].
       const reported = (final && isSend(call.frame.id) && calls.objection) || final
       if (reported !== undefined) return execution.conclude(call, { error: frameOf(reported.error) })
-      call.isRetrying = true
+      if (call.stage !== 'retrying') advance(call, 'retrying') // The last attempt may have failed before its method began.
       await transaction.retry(failure, ({ waits }) => Object.assign(call, { waits }))
     }
   }

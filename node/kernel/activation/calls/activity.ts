@@ -1,13 +1,9 @@
 // What the calls of one actor are doing, for diagnostics. It is computed on request, so calls pay nothing for it.
 
 import { type ActorKey, actorOfCaller, type BootId, type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
-import {
-  checkpointsOf,
-  isComputation,
-  type PendingCall,
-  type PendingCalls,
-  type TransactionLock,
-} from './pending-calls.ts'
+import { isComputation, type PendingCall, type TransactionLock } from './call.ts'
+import type { PendingCalls } from './pending-calls.ts'
+import { isRunning } from './stages.ts'
 
 export interface Activity {
   /** Calls that have not begun. */
@@ -64,13 +60,12 @@ export function activityOf(pending: PendingCalls): Activity | undefined {
   if (pending.size === 0) return undefined
   const now = pending.clock.now()
   const running = pending.running().map((call): RunningMethod => {
-    const { frame, runsSince, waits } = call
-    const lock = call.source === 'lock' && call.lock
+    const { frame, runsSince, waits, lock } = call
     const run = { method: frame.method, forMs: now - runsSince }
     const awaits = waits?.calls?.[0]?.actor
     return lock ? { ...run, lock } : { ...run, ...(awaits && { awaits }), ...progressOf(pending, call, now) }
   })
-  const returned = pending.all().filter(({ runsSince, waits }) => runsSince === undefined && waits)
+  const returned = pending.all().filter((call) => !isRunning(call) && call.waits)
   const { waiting: saving, waitingMs: savingMs } = waitingOf(returned, now)
   const storing = pending.owner.isStoring ? ({ isStoring: true } as const) : undefined
   const activity = { ...waitingOf(pending.waiting, now), saving, savingMs, running, ...storing }
@@ -81,8 +76,7 @@ export function activityOf(pending: PendingCalls): Activity | undefined {
 export function runsOf(pending: PendingCalls): readonly RunDetails[] {
   const now = pending.clock.now()
   const runs = pending.running().map((call): RunDetails => {
-    const { frame, runsSince, waits } = call
-    const lock = call.source === 'lock' && call.lock
+    const { frame, runsSince, waits, lock } = call
     const caller = actorOfCaller(frame.id.caller)?.actor ?? peerOfBoot(frame.id.caller as BootId)
     const run = { method: frame.method, forMs: now - runsSince, by: frame.chain.at(-1) ?? caller }
     if (!lock) return { ...run, waitsFor: waits?.actors ?? [], ...progressOf(pending, call, now) }
@@ -92,7 +86,7 @@ export function runsOf(pending: PendingCalls): readonly RunDetails[] {
 }
 
 function progressOf({ owner }: PendingCalls, call: PendingCall, now: number): Partial<RunningMethod> {
-  const checkpoints = checkpointsOf(call)
+  const { checkpoints } = call
   // Ask whether the thread is busy right now, because a method in a thread may also hang in an `await`.
   const isComputing = isComputation(call, now, owner.isComputing === true)
   return {

@@ -6,7 +6,8 @@ import type { JournalSide } from '../../storage/write/journal-writer.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
 import type { HostServices } from '../shared/services.ts'
-import type { PendingCall, PendingCalls } from './pending-calls.ts'
+import type { PendingCall } from './call.ts'
+import type { PendingCalls } from './pending-calls.ts'
 
 /** The parts that need neither an object nor a log. */
 export type HostedActor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>

@@ -5,6 +5,7 @@ import { defaultLimits } from '../../../limits/runtime-limits.ts'
 import { realClock } from '../../../ports/real-world.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { Backlog } from '../shared/backlog.ts'
+import { attach } from './leases.ts'
 import { PendingCalls } from './pending-calls.ts'
 
 const limits = { ...defaultLimits, mailboxLimit: 10 }
@@ -29,7 +30,7 @@ test.each([
   ]
   const pending = newPending()
   const answered: number[] = []
-  const isHere = (id: CallId): boolean => pending.attach(frameOf(id), () => {})
+  const isHere = (id: CallId): boolean => attach(pending, frameOf(id), () => {})
   const all = ids.map((id, at) => {
     expect(isHere(id)).toBe(false)
     return pending.add(frameOf(id), () => void answered.push(at))!

@@ -19,8 +19,11 @@ import { failEnteredCalls } from '../answers/entered-calls.ts'
 import type { Branch } from '../branch/branch.ts'
 import { Outcomes } from '../branch/outcomes.ts'
 import { type Activity, activityOf, type RunDetails, runsOf } from '../calls/activity.ts'
+import type { PendingCall } from '../calls/call.ts'
+import { attach } from '../calls/leases.ts'
 import { frameOfRun, type OwnRun } from '../calls/own-runs.ts'
-import { MOVING, type PendingCall, PendingCalls } from '../calls/pending-calls.ts'
+import { MOVING, PendingCalls } from '../calls/pending-calls.ts'
+import { isQueued } from '../calls/stages.ts'
 import { type AbsentParts, answerCallbacks, answerQueued, answerWithoutObject } from '../log/absent.ts'
 import { ActivationLog, type ActivationLogInit } from '../log/activation-log.ts'
 import { type Conversion, Converter } from '../log/converter.ts'
@@ -195,7 +198,7 @@ export class Activation {
       if (this.phase === 'asleep') this.#send('call')
       return void outside(() => this.#outcomes.answer(frame).then(reply))
     }
-    if (pending.attach(frame, reply)) return // [retry-joins-call]: a retry must not start the method again
+    if (attach(pending, frame, reply)) return // [retry-joins-call]: a retry must not start the method again
     const live = this.receiver
     if (isAdminCall(frame)) return receiveAdminCall(this, frame, reply)
     if (live !== undefined) return live.receive(frame, reply)
@@ -236,7 +239,7 @@ export class Activation {
       method === DELETE ? errorAnswer(killedForGood(actor)) : { kind: 'lost', why: 'the actor was killed' }
     // The reads that a reader has begun run without a live actor, so killing the live actor would miss them.
     for (const read of event === 'kill' ? this.pending.all() : [])
-      if (read.source === 'caller' && read.begun && !read.hasReturned) this.pending.answer(read, this.#killed)
+      if (read.begun && !read.hasReturned) this.pending.answer(read, this.#killed)
     this.#send(event)
   }
 
@@ -406,7 +409,7 @@ export class Activation {
   }
 
   get #first(): PendingCall | undefined {
-    if (this.#urgent?.isQueued === false) this.#urgent = undefined
+    if (!isQueued(this.#urgent)) this.#urgent = undefined
     return this.#urgent ?? this.pending.first
   }
 

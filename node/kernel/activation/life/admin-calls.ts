@@ -16,7 +16,8 @@ import type { StateAndInit } from '../../execute/migration.ts'
 import { type Answer, type CallFrame, type Reply, refusal } from '../../messages/frames.ts'
 import { DELETE, IMPORT, RESTART, RESTORE } from '../../type/reserved.ts'
 import { rememberedAnswer } from '../answers/answered-calls.ts'
-import type { PendingCall } from '../calls/pending-calls.ts'
+import type { PendingCall } from '../calls/call.ts'
+import { isQueued } from '../calls/stages.ts'
 import type { ActivationParts } from '../log/activation-log.ts'
 import { quarantinedError, workOf } from '../poison/poison-checks.ts'
 import { claimsFor, takeClaims } from '../run/guarded-changes.ts'
@@ -64,7 +65,7 @@ function overtakeIfStuck(actor: Administered, frame: CallFrame): void {
   const { pending, log } = actor
   pending.clock.setTimer(OVERTAKE_MS, () => {
     const [call, { live }] = [pending.find(frame.id), actor]
-    if (call?.isQueued !== true || pending.clock.now() > call.deadline) return
+    if (call?.stage !== 'queued' || pending.clock.now() > call.deadline) return
     const isRestore = frame.method === RESTORE
     if (live === undefined && (isRestore ? log.isLoaded : cannotStart(actor))) actor.administer(call)
     else if (isRestore ? live?.mayHang : live?.isSpoiled) actor.administer(call, 'kill')
@@ -110,7 +111,7 @@ async function record(call: PendingCall, parts: Parts, signal: AbortSignal): Pro
     const action = method === RESTART ? 'kill' : keepName ? 'stop' : 'delete'
     await parts.services.reports.audit(action, call.frame) // Before the record, so that no crash can hide the action.
     signal.throwIfAborted()
-    if (!call.isQueued) return // The call was cancelled meanwhile.
+    if (!isQueued(call)) return // The call was cancelled meanwhile.
   }
   if (method === DELETE) {
     // If the actor was deleted while this call waited, the call succeeds too.
@@ -153,7 +154,7 @@ async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal):
   const patches = replacing(stored.state)
   // Announce the version before the record, so that no host with an older class gets this state [owner-can-read-state].
   await services.reports.announce(entry, stored.version, signal)
-  const isWanted = (): boolean => !signal.aborted && call.isQueued && services.clock.now() < call.deadline
+  const isWanted = (): boolean => !signal.aborted && isQueued(call) && services.clock.now() < call.deadline
   const claimant = { isWanted, isPatient: false, partners: replacement.partners }
   const present = log.living?.absence ? undefined : log.living
   const before = present && (present.version === parts.info.version ? present.state : 'unreadable')
@@ -166,7 +167,7 @@ async function restoreNow(call: PendingCall, parts: Parts, signal: AbortSignal):
       await log.written() // [tombstone-before-next-life]
     }
     signal.throwIfAborted()
-    if (call.isQueued) replace(call, parts, { ...replacement, stored }, patches) // Unless cancelled.
+    if (isQueued(call)) replace(call, parts, { ...replacement, stored }, patches) // Unless cancelled.
   } finally {
     endClaim?.(log.now)
   }

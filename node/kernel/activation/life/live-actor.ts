@@ -36,21 +36,21 @@ import { OutputGate } from '../answers/output-gate.ts'
 import { answersRepeat } from '../answers/repeats.ts'
 import type { Branch } from '../branch/branch.ts'
 import { Transactions } from '../branch/transactions.ts'
+import {
+  type IncomingCall,
+  isResumedAlone,
+  keepUntil,
+  type MethodCall,
+  type ResumableCall,
+  type RunningCall,
+} from '../calls/call.ts'
+import { attach } from '../calls/leases.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
 import { mayOvertake, Overtaking } from '../calls/mailbox.ts'
 import { frameOfRun, type OwnRun } from '../calls/own-runs.ts'
-import {
-  checkpointsOf,
-  type IncomingCall,
-  isParked,
-  isResumedAlone,
-  type MethodCall,
-  MOVING,
-  type PendingCalls,
-  type ResumableCall,
-  type StartedCall,
-  TOO_LATE,
-} from '../calls/pending-calls.ts'
+import { MOVING, type PendingCalls, TOO_LATE } from '../calls/pending-calls.ts'
+import { SOURCES, sourceOf } from '../calls/sources.ts'
+import { isParked, isQueued } from '../calls/stages.ts'
 import { createsAnother, ifUnknownMethod, ownSenderOf, refusalWhileProvisional } from '../log/absent.ts'
 import { isSuspect, registerSuspect } from '../poison/suspects.ts'
 import type { ActorModule, Companion, CompanionType } from '../run/actor-module.ts'
@@ -65,8 +65,6 @@ import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from '../shared/dr
 const HANGING_MS = 10_000
 
 const INTERRUPTED: Answer = { kind: 'lost', why: 'the actor is moving' }
-
-const isResumed = (call: MethodCall): boolean => call.source !== 'companion' && call.resumedBy !== undefined
 
 const NO_COMPANIONS: readonly Companion[] = []
 
@@ -150,6 +148,7 @@ export class LiveActor {
       settled: () => {
         for (const companion of this.companions) companion.settled?.()
       },
+      spoil: () => this.#execution.spoil(),
       spoiled: () => {
         for (const companion of this.companions) companion.spoiled?.()
       },
@@ -183,7 +182,7 @@ export class LiveActor {
     if (!mayOvertake(this.#init.info)) return undefined
     this.#knownOvertaking ??= new Overtaking(this.#init.services.clock, () => {
       const { turn } = this.#pending
-      return this.isReadable && (this.executor.isComputing || (turn !== undefined && !!checkpointsOf(turn)))
+      return this.isReadable && (this.executor.isComputing || turn?.checkpoints !== undefined)
     })
     return this.#knownOvertaking
   }
@@ -205,7 +204,7 @@ export class LiveActor {
       mayRead: () => this.isReadable,
       isWriting: () => this.#isWriting,
       whenVisible: (record) => this.#gate.visible(record),
-      spoil: () => this.#execution.spoil(),
+      spoil: this.#parts.spoil,
       takeTurn: (work) =>
         outside(() => queueMicrotask(() => this.#takeTurn(() => this.#runCompanionTurn(work)))),
       run: (run) => this.runOwn(run),
@@ -368,7 +367,7 @@ export class LiveActor {
     const refused = isStale ? refusal(alarmIsGone(frame)) : this.#refusalOf(frame)
     const retry = this.#pending.find(frame.id)
     if (refused !== undefined) {
-      if (retry?.isQueued) this.#pending.answer(retry, refused)
+      if (retry?.stage === 'queued') this.#pending.answer(retry, refused)
       return resumedBy(refused)
     }
     const call = retry ?? this.#insertResumed(frame, alarm)
@@ -377,9 +376,9 @@ export class LiveActor {
       'only calls and alarms enter the task queue',
     )
     call.resumedBy = resumedBy
-    if (!call.isQueued) return // The caller's retry is running already.
-    call.deadline = Math.max(call.deadline, this.#init.services.clock.now() + frame.leftMs)
-    if (!this.#resumed?.isQueued) this.#resumed = call
+    if (!isQueued(call)) return // The caller's retry is running already.
+    keepUntil(call, this.#init.services.clock.now() + frame.leftMs)
+    if (!isQueued(this.#resumed)) this.#resumed = call
     outside(() => this.pump())
   }
 
@@ -396,7 +395,7 @@ export class LiveActor {
     if (this.#stage === 'draining' && isParked(this.#pending.turn)) this.giveUp(MOVING, INTERRUPTED)
   }
 
-  /** Takes a new call. The caller has made sure, by `PendingCalls.attach`, that the call is not pending yet. */
+  /** Takes a new call. The caller has made sure, by `attach` of leases.ts, that the call is not pending yet. */
   receive(frame: CallFrame, reply: Reply): void {
     if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#pending.add(frame, reply))
   }
@@ -432,7 +431,7 @@ export class LiveActor {
   pause(): void {
     this.#advance(this.#stage === 'starting' ? 'stopped' : 'paused')
     for (const call of [...this.#pending.waiting])
-      if (call.source !== 'caller' || isResumedAlone(call)) this.#pending.answer(call, MOVING)
+      if (!sourceOf(call).hasCaller || isResumedAlone(call)) this.#pending.answer(call, MOVING)
   }
 
   /** Ends an object in which nothing runs any more. */
@@ -453,7 +452,7 @@ export class LiveActor {
     await this.#until(() => this.#execution.writing === 0)
     this.#advance('stopped')
     const over = this.#until(() => this.#execution.running === 0)
-    const leftMs = ({ runsSince }: StartedCall) => this.#shardDrain?.leftForRead(runsSince) ?? LAST_READS_MS
+    const leftMs = ({ runsSince }: RunningCall) => this.#shardDrain?.leftForRead(runsSince) ?? LAST_READS_MS
     const graceMs = this.#pending.running().reduce((most, call) => Math.max(most, leftMs(call)), 0)
     await within(this.#init.services.clock, over, graceMs, undefined)
     this.#pending.interrupt('the actor is moving')
@@ -525,7 +524,7 @@ export class LiveActor {
 
   #isPlainRead({ method, transaction }: CallFrame, source: MethodCall['source']): boolean {
     const { readOnly, transactions } = this.#init.info
-    return readOnly.has(method) && source === 'caller' && !transaction && !transactions.has(method)
+    return readOnly.has(method) && SOURCES[source].mayRead && !transaction && !transactions.has(method)
   }
 
   /** An alarm runs like a call, but no caller retries it: it stays in the task queue until its run has a record. */
@@ -541,7 +540,7 @@ export class LiveActor {
       const reply: Reply = (answer) => void (answer.kind !== 'running' && resolve(answer))
       if (!this.#mayBegin(frame, 'alarm')) reply(MOVING)
       // The alarm is pending already if the actor has resumed its run.
-      else if (!this.#pending.attach(frame, reply))
+      else if (!attach(this.#pending, frame, reply))
         this.#accept(this.#pending.insertAlarm(frame, reply, alarm))
     })
   }
@@ -565,9 +564,9 @@ export class LiveActor {
         this.#pending.queue(call)
         if (call.source === 'caller' && call.frame.transaction) this.branch?.arrived(call)
         this.pump()
-        if (call.isQueued && call.source === 'caller' && this.#isPlainRead(call.frame, call.source))
+        if (isQueued(call) && call.source === 'caller' && this.#isPlainRead(call.frame, call.source))
           this.#overtaking?.add({
-            isWaiting: () => call.isQueued && !this.#isOver,
+            isWaiting: () => isQueued(call) && !this.#isOver,
             overtake: () => {
               this.#pending.dequeue(call)
               call.overtakes = true
@@ -657,7 +656,7 @@ export class LiveActor {
 
   /** Whether `#resumed` runs next. No other work, and no drain, may come between a half-done call and its rest. */
   get #resumesNext(): boolean {
-    return this.#resumed?.isQueued === true && !this.#knownTransactions?.holds(this.#resumed.frame)
+    return this.#resumed?.stage === 'queued' && !this.#knownTransactions?.holds(this.#resumed.frame)
   }
 
   /** The next call while a drain or a transaction holds some back. In a drain, none overtakes a creating call. */
@@ -695,7 +694,7 @@ export class LiveActor {
     // Skip calls whose callers have given up, so that a backlog clears quickly.
     // An alarm is not in the call table, where its ID could be taken for that of an expired send of the actor to itself.
     const isExpired =
-      call.source === 'caller' && !call.resumedBy && this.#parts.answeredCalls.isExpired(call.frame.id)
+      sourceOf(call).hasCaller && !call.resumedBy && this.#parts.answeredCalls.isExpired(call.frame.id)
     if (isExpired || this.#init.services.clock.now() > call.deadline) {
       this.#pending.answer(call, TOO_LATE)
       return undefined
@@ -725,7 +724,7 @@ export class LiveActor {
     const { frame } = call
     if (isAdminCall(frame) && frame.method !== RESTORE) return void this.#makeWayFor(call)
     // A transaction sees its own creation of the actor, and an interrupted first call has yet to create it.
-    const isProvisional = this.log.absence === 'provisional' && !this.branch?.has(frame) && !isResumed(call)
+    const isProvisional = this.log.absence === 'provisional' && !this.branch?.has(frame) && !call.resumedBy
     const absent = isProvisional && refusalWhileProvisional(this.#init, frame)
     if (absent) return void this.#gate.answerConfirmed(refusal(absent), reply)
     if (this.#parts.answeredCalls.isInTurn(call.frame))

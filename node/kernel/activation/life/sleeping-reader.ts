@@ -42,7 +42,9 @@ import { rememberedAnswer, storedError } from '../answers/answered-calls.ts'
 import { answerOfKey } from '../answers/keyed-calls.ts'
 import { emittingBehind } from '../answers/output-gate.ts'
 import { callsOfRead } from '../answers/repeats.ts'
-import { type IncomingCall, MOVING, type PendingCall, PendingCalls } from '../calls/pending-calls.ts'
+import type { IncomingCall, PendingCall } from '../calls/call.ts'
+import { attach } from '../calls/leases.ts'
+import { MOVING, PendingCalls } from '../calls/pending-calls.ts'
 import type { Inheritance } from '../log/activation-log.ts'
 import { workOf } from '../poison/poison-checks.ts'
 import type { ActorModule } from '../run/actor-module.ts'
@@ -119,7 +121,7 @@ export class SleepingReader {
   receive(frame: CallFrame, reply: Reply): void {
     const { pending } = this
     pending.touch()
-    const call = pending.attach(frame, reply) ? undefined : pending.add(frame, reply)
+    const call = attach(pending, frame, reply) ? undefined : pending.add(frame, reply)
     if (call === undefined) return
     pending.queue(call)
     if (this.#stage === 'serving') outside(() => this.#readInTurn(call))
@@ -149,8 +151,7 @@ export class SleepingReader {
   /** A read that has returned still gets its result, as it would at an output gate. */
   end(answer: Answer): void {
     const { pending, executor } = this.bequeath()
-    for (const call of pending.all())
-      if (call.source !== 'caller' || !call.hasReturned) pending.answer(call, answer)
+    for (const call of pending.all()) if (!call.hasReturned) pending.answer(call, answer)
     executor?.end()
   }
 

@@ -23,8 +23,10 @@ import { splitVersion } from '../../type/stored-work.ts'
 import { checkMethod, type TypeInfo } from '../../type/type-info.ts'
 import { rememberedAnswer, storedError } from '../answers/answered-calls.ts'
 import { answerOfKey } from '../answers/keyed-calls.ts'
+import { type PendingCall, tell } from '../calls/call.ts'
 import type { ActorParts } from '../calls/live-actor-init.ts'
-import { type PendingCall, TOO_LATE, tell } from '../calls/pending-calls.ts'
+import { TOO_LATE } from '../calls/pending-calls.ts'
+import { isQueued } from '../calls/stages.ts'
 import { systemMethodOf } from '../run/actor-module.ts'
 import { isAdminCall, optionsOfAdminCall } from '../run/system-calls.ts'
 import { isSend } from '../shared/callers.ts'
@@ -143,7 +145,7 @@ export async function answerCallbacks(parts: AbsentParts, goesOn: () => boolean)
   )
   if (callbacks.length > 0) await log.confirmed() // [durable-before-output]
   for (const call of callbacks) {
-    const answer = call.isQueued && goesOn() ? answerWithoutObject(call, log.now, parts) : undefined
+    const answer = isQueued(call) && goesOn() ? answerWithoutObject(call, log.now, parts) : undefined
     if (answer === 'stand in') passToStandIn(parts, call)
     else if (answer !== undefined) pending.answer(call, answer)
   }

@@ -7,7 +7,7 @@
 //
 // A checkpoint is the record of an ordinary call, without a result: it has the run's change of the state, its sends and its
 // alarms. It also enters the call into the task queue, or ends its trail there (entered-calls.ts). The call keeps its turn, and
-// execution.ts runs its method again, just as the next host would [checkpoint-ends-method].
+// method-runner.ts runs its method again, just as the next host would [checkpoint-ends-method].
 //
 // - [checkpointed-call-outlives-caller] Such a call goes on if its caller dies. A cancellation, a time-out that the caller has
 //   set, or an admin call ends it, after its next checkpoint is stored. So does the end of its lease while the caller lives,
@@ -19,7 +19,7 @@
 // - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
 
 import type { CallProgress } from '../../../../checkpoint/records/task-queue.ts'
-import { must } from '../../../../mesh/invariant.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { sleep } from '../../../ports/timing.ts'
 import { dropped } from '../../call/call-errors.ts'
@@ -28,7 +28,8 @@ import { GRACE_MS } from '../../call/nested-calls.ts'
 import type { MethodSuccess } from '../../execute/executor.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { release } from '../answers/output-gate.ts'
-import type { ResumableCall } from '../calls/pending-calls.ts'
+import type { ResumableCall } from '../calls/call.ts'
+import { advance, isRunning } from '../calls/stages.ts'
 import { isSend } from '../shared/callers.ts'
 import { LONG_CALL_MS } from '../shared/drain.ts'
 import { checkCall } from './guarded-changes.ts'
@@ -95,8 +96,7 @@ export async function passCheckpoint(
     case 'yieldToAdmin':
       throw endedByAdmin(call.frame)
     case 'park':
-      call.isParked = true // [call-moves-at-checkpoint]
-      call.awaitsMove = true
+      advance(call, 'parked') // [call-moves-at-checkpoint]
       parts.parked()
       await new Promise(() => {})
   }
@@ -110,24 +110,24 @@ function nextStep(parts: CheckpointParts, call: ResumableCall): 'run' | 'cancel'
     Iterator.from(parts.pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now)
   )
     return 'yieldToAdmin'
-  const isLong = now - (call.runsSince ?? now) >= LONG_CALL_MS
+  const isLong = isRunning(call) && now - call.runsSince >= LONG_CALL_MS
   return goesOn(parts, call) && !(isLong && parts.isMoving()) ? 'run' : 'park'
 }
 
-const goesOn = ({ isOver }: WriteParts, call: ResumableCall): boolean =>
-  !isOver() && call.runsSince !== undefined
+const goesOn = ({ isOver }: WriteParts, call: ResumableCall): boolean => !isOver() && isRunning(call)
 
 /** Shows the run's change to the guards, and records it unless the call was given up meanwhile. */
 async function record(
   parts: CheckpointParts,
   call: ResumableCall,
-  { draft, calls }: WriteRun,
+  run: WriteRun,
   { patches, checkpoint }: MethodSuccess,
 ): Promise<void> {
   const { log, info, taskQueue, services, entered } = parts
   const { clock, mesh } = services
   const { frame } = call
-  const { changes, ofAlarm } = draft.changesBeside(call.source === 'alarm' ? call.alarm.id : undefined)
+  const { draft, calls } = run
+  const { changes, ofAlarm } = draft.changesBeside(call.alarm?.id)
   if (changes.some(([kind]) => kind === 'deleted'))
     throw new MeshError(
       'BAD_STATE_CHANGE',
@@ -139,6 +139,15 @@ async function record(
   await checkCall(parts, call, patches, changes)
   try {
     if (!goesOn(parts, call)) throw dropped(frame.actor, frame.method, GRACE_MS)
+    invariant(
+      call.stage === 'running',
+      '[call-moves-at-checkpoint]: a parked call takes no further checkpoint',
+    )
+    invariant(
+      run.stage === 'returned',
+      '[checkpoint-ends-method]: the run has ended, and has followed its trail',
+    )
+    invariant(call.nested === calls, 'a checkpoint belongs to the newest run of its call')
     const { args } = must(checkpoint, 'the checkpoint of a run')
     const count = (call.checkpoints?.count ?? 0) + 1
     const progress = {
@@ -150,6 +159,11 @@ async function record(
     const stored = entered().store(call, { n: 0, progress, ...(args && { args, version: info.workVersion }) })
     parts.create()
     parts.recordOwn(patches, [...taskQueue.settled(), ...changes, stored], `#checkpoint ${frame.method}`)
+    invariant(
+      entered().entryOf(frame)?.progress?.count === count,
+      "the call's entry has its newest checkpoint",
+    )
+    invariant(log.absence !== 'provisional', '[first-success-creates]: a checkpoint creates its actor')
     entered().noteEntered(call)
     noteProgress(parts, call, progress)
     call.nested = undefined // A retry goes on from here, so it would repeat none of this run's writes.

@@ -7,8 +7,10 @@ import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.
 import type { CodeOrigin } from '../../../api/running-call.ts'
 import { billedTime } from '../../../ports/timing.ts'
 import { stateAfter, viewOf } from '../../draft/draft.ts'
+import type { MethodCall } from '../calls/call.ts'
 import type { ActorParts, HostedActor } from '../calls/live-actor-init.ts'
-import type { MethodCall } from '../calls/pending-calls.ts'
+import { sourceOf } from '../calls/sources.ts'
+import { awaitMove } from '../calls/stages.ts'
 import { blamedFor } from '../poison/poison-checks.ts'
 import { isSend } from '../shared/callers.ts'
 import type { Claimant, EndClaim, KeyClaim, ProposedChange } from '../shared/guards.ts'
@@ -90,7 +92,7 @@ export function checkCall(
     if (services.clock.now() >= call.deadline) call.cancellation.cancel() // [cancel-when-nobody-waits]
     return !isOver() && !call.cancellation.isCancelled
   }
-  const isPatient = call.source !== 'caller' || isSend(call.frame.id) || call.isEntered === true
+  const isPatient = !sourceOf(call).hasCaller || isSend(call.frame.id) || call.isEntered === true
   const since = billedTime(services.clock)
   try {
     return checkChange(parts, {
@@ -101,7 +103,7 @@ export function checkCall(
       isWanted,
       isPatient,
       partners,
-      awaitMove: () => Object.assign(call, { awaitsMove: true }),
+      awaitMove: () => awaitMove(call),
       onCost: (ms) => {
         call.costMs += ms
       },

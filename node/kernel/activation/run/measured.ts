@@ -9,8 +9,8 @@ import { type MethodOutcome, RunAgain } from '../../execute/executor.ts'
 import type { ErrorFrame } from '../../messages/remote-error.ts'
 import { typeOfFrame } from '../../messages/remote-error.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
+import type { MethodCall } from '../calls/call.ts'
 import type { HostedActor } from '../calls/live-actor-init.ts'
-import type { MethodCall } from '../calls/pending-calls.ts'
 
 type ActorOnPeer = ActorName & { readonly peer: string }
 

@@ -16,7 +16,8 @@ import type { TrailStore } from '../../call/trail.ts'
 import type { TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import { type EnteredCalls, seedOfEntry } from '../answers/entered-calls.ts'
 import { kindOfCall } from '../answers/repeats.ts'
-import type { ResumableCall } from '../calls/pending-calls.ts'
+import type { ResumableCall } from '../calls/call.ts'
+import { isRunning } from '../calls/stages.ts'
 import { senderOf } from '../shared/callers.ts'
 import type { HookParts } from './hooks.ts'
 
@@ -51,7 +52,7 @@ export class WriteRun implements TrailStore {
     this.#n = entry?.n ?? 0
     this.#seed = entry && seedAtRoot(parts.services.taskQueue, seedOfEntry(entry), this.#idAt(''))
     this.base = log.sequence
-    this.draft = taskQueue.draftOfRun(call.source === 'alarm' ? call.alarm : undefined, entry?.progress)
+    this.draft = taskQueue.draftOfRun(call.alarm, entry?.progress)
     this.lines = this.#n === 0 ? NO_LINES : log.taskQueue.trail(this.#n)
     this.calls = new NestedCalls({
       seed: () => (this.#seed ??= seedOf(frame)),
@@ -75,7 +76,7 @@ export class WriteRun implements TrailStore {
   }
 
   get isRunning(): boolean {
-    return this.stage === 'running' && this.#call.runsSince !== undefined && !this.#parts.isOver()
+    return this.stage === 'running' && isRunning(this.#call) && !this.#parts.isOver()
   }
 
   /** Whether calls of this run may still leave. */

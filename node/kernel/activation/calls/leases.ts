@@ -1,0 +1,134 @@
+// Who still wants a pending call, and until when. This is the host's half of call/long-calls.ts.
+//
+// Each attempt of a caller joins the call with some time left. While the call computes, the caller's polls renew that lease. When
+// the lease ends, or the last attempt cancels, the call is cancelled [cancel-when-nobody-waits], unless the actor has promised to
+// finish it [enqueued-call-finishes].
+
+import { invariant, must } from '../../../../mesh/invariant.ts'
+import { MAX_TIMEOUT_MS } from '../../../ports/timing.ts'
+import { DEFAULT_TIMEOUT_MS, POLL_MS } from '../../call/long-calls.ts'
+import { GRACE_MS } from '../../call/nested-calls.ts'
+import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../../messages/frames.ts'
+import { isInsistent, isSend } from '../shared/callers.ts'
+import { keepUntil, type MethodCall, type PendingCall, tell, unwatch } from './call.ts'
+import type { PendingCalls } from './pending-calls.ts'
+import { sourceOf } from './sources.ts'
+import { isQueued } from './stages.ts'
+
+const RUNNING: Answer = { kind: 'running' }
+
+/** The attempts kept for a send. A sender makes one each time it wakes, and only the latest counts, but frames may come late. */
+const SEND_ATTEMPTS = 4
+
+/** True if the call is pending already. Then `reply` gets that call's answer too [retry-joins-call]. */
+export function attach(pending: PendingCalls, frame: CallFrame, reply: Reply): boolean {
+  const call = pending.find(frame.id)
+  if (call === undefined) return false
+  if (!call.replies.has(frame.token)) call.replies.set(frame.token, reply)
+  if (call.replies.size > SEND_ATTEMPTS && isSend(frame.id))
+    call.replies.delete(must(call.replies.keys().next().value, 'the oldest attempt'))
+  pending.extend(call, frame.leftMs)
+  if (runsLong(pending, call)) call.replies.get(frame.token)?.(RUNNING)
+  pending.tellProblem(call) // After `RUNNING`, which makes the caller forget the problem.
+  return true
+}
+
+/** Renews the lease of a call (call/long-calls.ts). */
+export function poll(pending: PendingCalls, { id, token, leftMs }: PollFrame): void {
+  const call = pending.find(id)
+  const reply = call?.replies.get(token)
+  // Stay silent to a caller that is gone. It then sends the whole call again, and learns that the call has expired.
+  if (
+    call === undefined ||
+    reply === undefined ||
+    pending.services.isGone(id.caller) ||
+    !runsLong(pending, call)
+  )
+    return
+  pending.extend(call, leftMs)
+  reply(RUNNING)
+  pending.tellProblem(call)
+}
+
+/** Whether the call computes, or waits for a computation, a thread or a large record. Only then may it run long [only-computations-run-long]. */
+function runsLong(pending: PendingCalls, call: PendingCall): boolean {
+  const isLoading =
+    !pending.owner.hasObject && (pending.services.reader.isReceiving || pending.awaitedThreads > 0)
+  if ((pending.owner.isStoring || isLoading) && !call.frame.transaction) return true
+  if (!isQueued(call)) return pending.computes(call)
+  return !call.frame.transaction && !call.frame.system && pending.isHeldByComputation()
+}
+
+/** Withdraws one attempt, and cancels the call if that was the last reason to run it. */
+export function cancel(pending: PendingCalls, { id, token }: CancelFrame): void {
+  const call = pending.find(id)
+  if (call === undefined || !sourceOf(call).hasCaller) return
+  // Earlier attempts of an entered call may come from lost hosts, and never time out. So its latest attempt cancels for all.
+  if (call.isEntered && [...call.replies.keys()].at(-1) === token) call.replies.clear()
+  else if (!call.replies.delete(token) || call.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
+  if (isQueued(call) && !call.resumedBy) pending.drop(call)
+  for (const each of [call, ...pending.twinsOf(call)])
+    if (!isWanted(pending, each)) each.cancellation.cancel()
+}
+
+/**
+ * Whether a cancellation has to leave the call running: an attempt or a repeat still waits [repeats-share-answer], or the call
+ * insists [enqueued-call-finishes]. But a call with checkpoints stops at its next checkpoint.
+ */
+function isWanted(pending: PendingCalls, call: PendingCall): boolean {
+  const isEntered = sourceOf(call).hasCaller && (call.isEntered || call.resumedBy !== undefined)
+  const insists = isEntered && isInsistent(call.frame) && !call.checkpoints
+  return call.replies.size > 0 || insists || pending.repeatsOf(call).length > 0
+}
+
+/**
+ * Settles like `run`, and cancels the call at its deadline [cancel-when-nobody-waits]. Resolves with undefined if the method
+ * still runs {@link GRACE_MS} after a cancellation. The host watches the deadline, because a dead caller cancels nothing.
+ */
+export function whileWanted<T>(
+  pending: PendingCalls,
+  call: MethodCall,
+  run: Promise<T>,
+): Promise<T | undefined> {
+  invariant(call.timer === undefined, 'only one timer watches the deadline of a call')
+  const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
+  const leftMs = (): number => Math.min(Math.max(0, call.deadline - pending.clock.now()), MAX_TIMEOUT_MS)
+  // A lease is renewed long before its end, because nested calls have only the time that is left of it.
+  const pauseMs = (): number => Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
+  const look = (): void => {
+    if (outlivesCaller(pending, call) && runsLong(pending, call))
+      keepUntil(call, pending.clock.now() + DEFAULT_TIMEOUT_MS)
+    if (leftMs() > 0) call.timer = pending.clock.setTimer(pauseMs(), look)
+    else call.cancellation.cancel()
+  }
+  call.timer = pending.clock.setTimer(pauseMs(), look)
+  // Say `running` at once. If each level of nested calls waited for its caller's next poll, the first lease could expire.
+  if (call.waits && sourceOf(call).hasCaller)
+    call.waits.onLong = () => pending.computes(call) && tell(call, RUNNING)
+  const giveUpSoon = (): void => {
+    // A method that waits for its large checkpoint does not ignore the cancellation, and ends once that is stored.
+    const isAtCheckpoint = (): boolean => call.checkpoints !== undefined && pending.owner.isStoring === true
+    call.timer = pending.clock.setTimer(GRACE_MS, () =>
+      isAtCheckpoint() ? giveUpSoon() : resolve(undefined),
+    )
+  }
+  call.cancellation.listen(() => {
+    if (call.timer === undefined) return
+    call.timer.cancel()
+    giveUpSoon()
+  })
+  run.finally(() => unwatch(call)).then(resolve, reject)
+  return promise
+}
+
+/**
+ * Whether the call renews its own lease, because it has to be finished even if its caller has died [enqueued-call-finishes].
+ * A caller that has cancelled the call, or set a time-out, does not want it to go on for hours.
+ */
+function outlivesCaller({ services }: PendingCalls, call: MethodCall): boolean {
+  if (!call.isEntered || call.frame.isTimed) return false
+  const { frame, checkpoints, resumedBy, replies } = call
+  if (services.isGone(frame.id.caller)) return true
+  if (checkpoints) return isInsistent(frame) // [checkpointed-call-outlives-caller]
+  return resumedBy !== undefined || (isInsistent(frame) && replies.size > 0)
+}
