@@ -16,6 +16,7 @@ import {
   type KeyObject,
   randomBytes,
 } from 'node:crypto'
+import { assertNotFreed } from '../owned-bytes.ts'
 
 export const CIPHER_KEY_BYTES = 32
 
@@ -40,6 +41,7 @@ export class Cipher {
 
   /** The nonce, the ciphertext and the tag. */
   encrypt(label: string, text: Uint8Array): Uint8Array {
+    assertNotFreed(text)
     const nonce = this.#random(NONCE_BYTES)
     const gcm = createCipheriv('aes-256-gcm', this.#keyOf(nonce), nonce.subarray(HALF_BYTES)) // [no-nonce-reuse]
     gcm.setAAD(Buffer.from(label)) // [ciphertext-bound-to-label]

@@ -17,8 +17,8 @@ import { createHash } from 'node:crypto'
 import zlib from 'node:zlib'
 import { FIRST_VERSION } from '../../mesh/versions.ts'
 import { FORMAT_OF_0_4, formatOf, isReadable, OtherFormat, readMark, versionBytesOf } from '../format.ts'
-import { freeOutput } from '../free-buffer.ts'
 import { plainArchivePart } from '../old-formats/0.4-encryption.ts'
+import { assertNotFreed, free, freeScratch } from '../owned-bytes.ts'
 import { decode, encode } from '../records/codec.ts'
 import { bytes, count, type ShapeReader, tuple, where } from '../shapes.ts'
 import { codeOf } from '../store/errors.ts'
@@ -94,8 +94,10 @@ export class PlainObjectOf04 extends BadObject {
   }
 }
 
-export const hashOf = (content: Uint8Array): Uint8Array =>
-  createHash('sha256').update(content).digest().subarray(0, HASH_BYTES)
+export function hashOf(content: Uint8Array): Uint8Array {
+  assertNotFreed(content)
+  return createHash('sha256').update(content).digest().subarray(0, HASH_BYTES)
+}
 
 export const hexOf = (content: Uint8Array): string => Buffer.from(content).toString('hex')
 
@@ -130,7 +132,7 @@ export class PartStore {
     const body = key?.encrypt(label, packed) ?? packed
     const head = key ? [Uint8Array.of(ENCRYPTED), Buffer.from(key.keyId, 'hex')] : [Uint8Array.of(PLAIN)]
     const stored = Buffer.concat([...head, body])
-    for (const step of [content, packed, body]) freeOutput(step)
+    for (const step of new Set([content, packed, body])) freeScratch(step)
     return stored
   }
 
@@ -149,7 +151,7 @@ export class PartStore {
       const content = zlib.zstdDecompressSync(packed, { maxOutputLength: Math.max(1, most), chunkSize })
       const fits = allowance.spend(content, most)
       const decoded = fits && decode(content)
-      freeOutput(content)
+      freeScratch(content) // `decode` copies all byte arrays.
       if (fits) return reader(decoded)
       why = TOO_LARGE
     } catch (error) {
@@ -179,8 +181,8 @@ export class PartStore {
   }
 
   /**
-   * Writes wrapped parts as one object, and frees them. Its name is `stem` with a hash of its content, so two writers never disagree
-   * about an object, and a repeated upload does no harm.
+   * Takes wrapped parts over, and writes them as one object. Its name is `stem` with a hash of its content, so two writers never
+   * disagree about an object, and a repeated upload does no harm.
    */
   async write(stem: string, wrapped: readonly Uint8Array[]): Promise<readonly ArchivePart[]> {
     const hashes = wrapped.map(hashOf)
@@ -199,7 +201,8 @@ export class PartStore {
       end += length
       return [object, end - length, length, hashes[n]!]
     })
-    for (const each of [content, ...wrapped]) freeOutput(each)
+    freeScratch(content)
+    for (const each of wrapped) free(each)
     return parts
   }
 

@@ -14,6 +14,7 @@
 //   would otherwise keep the erased and expired data of other journals.
 
 import type { ActorKey, LogKey } from '../mesh-types.ts'
+import { assertNotFreed } from '../owned-bytes.ts'
 import { headerIn, readHeader, stampOf, UnreadableBlock } from '../records/records.ts'
 import {
   anything,
@@ -190,6 +191,7 @@ export class LogUpload {
   /** Writes a chunk whenever one is full. */
   async add(blocks: readonly Uint8Array[]): Promise<void> {
     for (const block of blocks) {
+      assertNotFreed(block)
       if (this.#frameBytes + block.length > FRAME_BYTES) this.#endFrame()
       if (this.#chunkBytes >= CHUNK_BYTES) await this.flush()
       if (this.#isJournal) this.#stamp = Math.max(this.#stamp, this.#names.add(block) ?? 0)

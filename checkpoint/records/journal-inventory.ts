@@ -5,8 +5,8 @@
 // A request names the journal's committed length. An answer never contains anything at or beyond it [read-only-committed].
 
 import { invariant } from '../../mesh/invariant.ts'
-import { dispose } from '../free-buffer.ts'
 import type { ActorKey, LogKey, RecordedLife, ShardTally } from '../mesh-types.ts'
+import { assertNotFreed, free } from '../owned-bytes.ts'
 import type { LogStore } from '../store/port.ts'
 import { JournalMarks, type Mark } from './marks.ts'
 import { type BlockEntry, NEVER, readHeader, type Tags, UnreadableBlock } from './records.ts'
@@ -263,13 +263,14 @@ export class JournalInventory {
         this.#witness?.(entries[0]?.at ?? 0)
         headers.push(entries.filter((entry, n) => !isSuperseded(entry, entries[n + 1])))
         await this.#throttle(BLOCK_RECORDS + entries.length / 2, bytes.length)
-        if (!isForState) dispose(bytes)
+        if (!isForState) free(bytes) // Otherwise `#keep` has taken the block over.
       }
     }
     return headers
   }
 
   #entriesOf(bytes: Uint8Array, block: number): readonly BlockEntry[] {
+    assertNotFreed(bytes) // Outside the `try`, which would report a damaged block.
     try {
       return readHeader(bytes)
     } catch (error) {

@@ -9,6 +9,7 @@
 
 import { must } from '../../mesh/invariant.ts'
 import type { ActorKey, CallerId, ShardTally } from '../mesh-types.ts'
+import { assertNotFreed } from '../owned-bytes.ts'
 import {
   anything,
   bytes,
@@ -554,11 +555,13 @@ export function headerIn(block: Uint8Array): Uint8Array {
 
 /** The stamp of a block. Undefined if the header cannot be read. */
 export function stampOf(block: Uint8Array): number | undefined {
+  assertNotFreed(block)
   return tryRead(() => timed(decode(headerIn(block)))[0], block)
 }
 
 /** Returns the records of a block without decoding their bodies. Throws {@link UnreadableBlock}. */
 export function readHeader(block: Uint8Array): readonly BlockEntry[] {
+  assertNotFreed(block) // A freed block would count as a damaged one.
   const version = block[0] ?? 0
   if (version !== VERSION)
     throw new UnreadableBlock(

@@ -8,7 +8,7 @@
 //   instead of changing it. Otherwise the record would have bytes of a later state.
 
 import { must } from '../../mesh/invariant.ts'
-import { freeOutput } from '../free-buffer.ts'
+import { assertNotFreed, free, hasOwnBuffer } from '../owned-bytes.ts'
 import { lentBuffers } from './patches.ts'
 
 /** Plain data, so that it can go to another thread. */
@@ -68,7 +68,7 @@ export class RopeWriter {
   /** What the next leaf will have. The leaf is allocated only when its size is known, because it may be small. */
   #gathered: Uint8Array[] = []
   #size = 0
-  /** The outputs that end in the next leaf. Their buffers are freed once that leaf has copied them. */
+  /** The whole buffers of the large outputs that end in the next leaf. They are freed once that leaf has copied them. */
   #outputs: Uint8Array[] = []
 
   /** Small frames are gathered into leaves of `leafBytes`. */
@@ -77,11 +77,12 @@ export class RopeWriter {
     this.#gather(Uint8Array.of(format))
   }
 
-  /** Copies `output` into a frame, and frees it. It must come from an encoder, and must not be used again. */
+  /** Takes the `output` of an encoder over, and copies it into a frame [only-owner-frees]. */
   frame(output: Uint8Array): void {
+    assertNotFreed(output)
     this.#gatherLength(output)
     this.#gather(output)
-    this.#outputs.push(output)
+    if (hasOwnBuffer(output)) this.#outputs.push(new Uint8Array(output.buffer))
   }
 
   /** Makes a frame of `bytes` without a copy: they become leaves of the rope. */
@@ -123,7 +124,7 @@ export class RopeWriter {
     this.#leaves.push(leaf)
     this.#gathered = []
     this.#size = 0
-    for (const output of this.#outputs.splice(0)) freeOutput(output)
+    for (const output of this.#outputs.splice(0)) free(output)
   }
 }
 

@@ -22,8 +22,8 @@ import { existsSync, fstatSync, writevSync } from 'node:fs'
 import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { disposable, freeBuffer } from '../free-buffer.ts'
 import type { LogKey } from '../mesh-types.ts'
+import { assertNotFreed, freeScratch } from '../owned-bytes.ts'
 import { ENTRY_BYTES, EntryTables } from './entry-tables.ts'
 import { codeOf, DamagedCopyError } from './errors.ts'
 import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './files.ts'
@@ -239,7 +239,7 @@ export class BlockFile {
   async append(block: Uint8Array, signer: Signer): Promise<Buffer> {
     const { head, proof } = signNext(this.#head ?? (await this.#readHead()), signer, block)
     await this.#add([decodeProof(proof)], head)
-    return disposable(proof)
+    return proof
   }
 
   /** Can be repeated after an error. `head`: the log with the blocks of `run`. */
@@ -300,7 +300,7 @@ export class BlockFile {
         await writeAll(file, entries, this.#length * ENTRY_BYTES)
       }),
     )
-    freeBuffer(data)
+    freeScratch(data)
     this.#head = { length: tree.length, roots: tree.roots, signature }
     this.#length = tree.length
     this.#bytes += at - seam
@@ -368,7 +368,7 @@ export class BlockFile {
       const wanted = this.#signed(file, from, Math.min(to, this.#length), (entry) => !isLast(entry) || 'last')
       // Copied, also because a cache that keeps one block must not keep all that was read with it.
       for await (const { blockNumber, stored } of wanted)
-        blocks.push(disposable(Buffer.from(blockOf(blockNumber, stored))))
+        blocks.push(Buffer.from(blockOf(blockNumber, stored)))
       return blocks
     })
   }
@@ -385,7 +385,7 @@ export class BlockFile {
       const roots = await this.#rootsAt(file, from)
       for await (const signed of this.#signed(file, from, Math.min(to, this.#length), fits)) {
         const { publicKey, blockNumber, signature, stored, root } = signed
-        proofs.push(disposable(encodeProof({ publicKey, blockNumber, signature, roots, stored })))
+        proofs.push(encodeProof({ publicKey, blockNumber, signature, roots, stored }))
         const positions = rootPositions(blockNumber + 1)
         roots.length = positions.length - 1
         roots.push({ index: positions.at(-1)!, ...root })
@@ -453,7 +453,7 @@ export class BlockFile {
           signature: bytes.subarray(-SIGNATURE_BYTES),
         }
       }
-      freeBuffer(data)
+      freeScratch(data)
     }
   }
 
@@ -531,6 +531,7 @@ async function writeExtent(file: FileHandle, { pieces, position }: Extent): Prom
     bytes < INLINE_WRITE_BYTES
       ? writevSync(file.fd, pieces, position)
       : (await file.writev(pieces, position)).bytesWritten
+  for (const piece of pieces) assertNotFreed(piece) // After the write, to notice a free during the write too.
   if (written < bytes) await writeAll(file, Buffer.concat(pieces).subarray(written), position + written)
 }
 

@@ -5,6 +5,7 @@ import { type FileHandle, open, readFile, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { assertNotFreed } from '../owned-bytes.ts'
 import { codeOf } from './errors.ts'
 import { untilRoom } from './room.ts'
 
@@ -57,6 +58,7 @@ export async function writeAll(handle: FileHandle, bytes: Uint8Array, position: 
     if (bytesWritten === 0) throw new Error('the file system took no bytes')
     done += bytesWritten
   }
+  assertNotFreed(bytes) // A free before or during the write ends the loop early.
 }
 
 /** Windows replaces no open file, and renames no directory that has one. So this waits for readers to finish. */

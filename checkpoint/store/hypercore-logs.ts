@@ -21,6 +21,7 @@ import Bitfield from 'hypercore/lib/bitfield.js'
 import { MerkleTree, type TreeNode } from 'hypercore/lib/merkle-tree.js'
 import Verifier from 'hypercore/lib/verifier.js'
 import type { LogKey } from '../mesh-types.ts'
+import { assertNotFreed } from '../owned-bytes.ts'
 import { isDamage, unlessDamage } from './directory.ts'
 import { codeOf, DamagedCopyError, InvalidProofError } from './errors.ts'
 import {
@@ -468,6 +469,7 @@ export class OpenLog {
       for (let bytes = 0; count < left && bytes < SETTLED_BYTES; count++)
         bytes += this.#waiting[count]!.byteLength
       const run = this.#waiting.slice(0, count)
+      for (const stored of run) assertNotFreed(stored) // A waiting block can be a view of its proof.
       const next = this.#waiting[count]
       const signature = next === undefined ? this.#head.signature : seamOf(this.length, next)
       if (signature === null) throw new Error('a log with blocks has no signature')

@@ -12,6 +12,7 @@
 import Hypercore, { type KeyPair } from 'hypercore'
 import { MerkleTreeBatch, type TreeNode } from 'hypercore/lib/merkle-tree.js'
 import Verifier from 'hypercore/lib/verifier.js'
+import { assertNotFreed } from '../owned-bytes.ts'
 import { isBytes } from '../realms.ts'
 import { InvalidProofError } from './errors.ts'
 import { MAX_BLOCK_BYTES } from './port.ts'
@@ -152,6 +153,7 @@ export function decodeProof(input: Uint8Array): Proof {
 export function verifyProofs(key: Buffer, proofs: readonly Proof[]): void {
   for (const [at, proof] of proofs.entries()) {
     const { roots, blockNumber, stored, signature } = proof
+    assertNotFreed(stored) // A freed proof would count as a forged one.
     const tree = treeOf(roots, blockNumber)
     tree.append(stored)
     const next = proofs[at + 1]
@@ -174,6 +176,7 @@ export function headAfter(head: TreeHead, writer: LogSigner, run: readonly Proof
   const tree = treeOf(head.roots, head.length)
   let seam = head.signature ?? Buffer.alloc(0)
   for (const { publicKey, roots, blockNumber, stored, signature } of run) {
+    assertNotFreed(stored)
     if (!publicKey.equals(writer.publicKey)) throw new InvalidProofError("its writer is not the log's")
     if (!sameRoots(roots, tree.roots)) throw new InvalidProofError('its roots are not those of the log')
     if (!seamOf(blockNumber, stored).equals(seam))

@@ -18,8 +18,8 @@
 //    deletes nothing: it may have the only copy. `repair` makes the blocks readable again.
 //  - The proof of a block may need the next block. If only that is damaged, `prove` names the block itself.
 //  - Moving to a file changes no answer about a log, except that nobody can append to it any more.
-//  - The store keeps no view of a block that it was given or has returned, nor of a proof of 32 KiB or more. So its caller may free
-//    them when the operation has resolved.
+//  - The store keeps no view of a block that it was given or has returned, nor of a proof of 32 KiB or more. So its caller owns
+//    them when the operation has resolved, and may free them [only-owner-frees].
 //  - No bytes from a peer can make a method throw synchronously.
 
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'

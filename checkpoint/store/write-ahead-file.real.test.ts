@@ -4,6 +4,8 @@ import { link, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { logKey } from '../../mesh/ids.ts'
+import { InvariantError } from '../../mesh/invariant.ts'
+import { free } from '../owned-bytes.ts'
 import { temporaryDirectory } from './test-support/temporary-directory.ts'
 import { WatchedDisk } from './test-support/watched-disk.ts'
 import { readAhead, WriteAheadFile } from './write-ahead-file.ts'
@@ -109,5 +111,13 @@ it('syncs all earlier writes once', async () => {
   disk.failing = true
   file.write(LOG, proofs)
   await expect(file.sync()).rejects.toThrow('EIO')
+  await file.close()
+})
+
+it('[freed-bytes-throw] a freed proof does not become an entry without a block', async () => {
+  const file = await WriteAheadFile.create(join(await temporaryDirectory(), 'write-ahead'), new WatchedDisk())
+  const proof = Buffer.alloc(20_000)
+  free(proof)
+  expect(() => file.write(LOG, [proof])).toThrow(InvariantError)
   await file.close()
 })

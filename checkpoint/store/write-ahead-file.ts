@@ -13,6 +13,7 @@
 import { writevSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import type { LogKey } from '../mesh-types.ts'
+import { assertNotFreed } from '../owned-bytes.ts'
 import { entriesBehind, entryAt, entryHeader, HEADER_BYTES } from './entries.ts'
 import { readIfThere, replaceFile, writeAll } from './files.ts'
 import { isNoRoom, untilRoom } from './room.ts'
@@ -58,6 +59,7 @@ export class WriteAheadFile {
 
   /** Writes blocks of a log, or, without any, that the log is dropped. Undefined if the operating system has them already. */
   write(log: LogKey, proofs: readonly Uint8Array[]): Promise<void> | undefined {
+    for (const proof of proofs) assertNotFreed(proof)
     const key = Buffer.from(log, 'hex')
     const entries: Uint8Array[] = []
     for (const payload of proofs.length === 0 ? [[key]] : proofs.map((proof) => [key, proof]))

@@ -23,7 +23,7 @@ import {
   pathOf,
   StoredLog,
 } from '../../checkpoint/archive/stored-log.ts'
-import { dispose } from '../../checkpoint/free-buffer.ts'
+import { free } from '../../checkpoint/owned-bytes.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
 import { withoutRewrites } from '../../checkpoint/records/omitted.ts'
 import { count, object, oneOf, text, tryRead } from '../../checkpoint/shapes.ts'
@@ -173,7 +173,7 @@ export class RetainedLogs {
       if (read.length === 0) break
       const blocks = omitsRewrites ? read.map(withoutRewrites) : read
       const omitted = read.filter((block, n) => block !== blocks[n])
-      for (const block of omitted) dispose(block)
+      for (const block of omitted) free(block)
       stepBytes = omitted.length > 0 ? REWRITE_STEP_BYTES : STEP_BYTES
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0)
       // Rewrites cost only a read. With a rest after each of their blocks, a computation would fill the disk meanwhile.

@@ -6,7 +6,7 @@ import { Background } from '../scheduling/background.ts'
 import { Scrubber } from './scrubber.ts'
 
 const BLOCKS = 40
-const BLOCK = new Uint8Array(256 * 1024)
+const BLOCK_BYTES = 256 * 1024
 /** A round over these takes 17 minutes. */
 const LOGS = Array.from({ length: 100 }, (_, n) => logKey(hash('sha256', `${n}`)))
 const ROUND_MS = 1_000_000
@@ -16,10 +16,10 @@ test('[scrub-follows-the-clock]: processes that each live for a fraction of a ro
   const unread = new Set(LOGS)
   const store = {
     length: async () => BLOCKS,
-    size: async () => BLOCKS * BLOCK.length,
+    size: async () => BLOCKS * BLOCK_BYTES,
     async read(log: LogKey, from: number) {
       if (from === BLOCKS - 1) unread.delete(log)
-      return [BLOCK]
+      return [new Uint8Array(BLOCK_BYTES)] // The reader owns what a store returns.
     },
   }
   for (const until = clock.now() + 8 * ROUND_MS; clock.now() < until && unread.size > 0; ) {

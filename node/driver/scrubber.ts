@@ -7,7 +7,7 @@
 // - [scrub-follows-the-clock] A round begins at the hand, which is slower than the reading. So a new process begins with
 //   logs that the last one has reached, and skips none.
 
-import { dispose } from '../../checkpoint/free-buffer.ts'
+import { free } from '../../checkpoint/owned-bytes.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
 import type { Clock } from '../ports/ports.ts'
@@ -68,7 +68,7 @@ export class Scrubber {
       const to = Math.min(length, next + STEP_BLOCKS)
       await this.#background.spend('scrubbing', to - next, STEP_BYTES)
       const blocks = await this.#store.read(log, next, to, STEP_BYTES).catch(() => [])
-      for (const block of blocks) dispose(block)
+      for (const block of blocks) free(block)
       copy.next += blocks.length
       if (blocks.length === 0 || copy.next >= length) this.#left.pop()
     }

@@ -1,12 +1,12 @@
 // Carries out the core's effects on the store. Each result is an input for the core.
 
-import { dispose } from '../../checkpoint/free-buffer.ts'
 import { DamagedCopyError, InvalidProofError, NotHeldError } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { StoreEffect, StoreResults } from '../../mesh/effect.ts'
 import type { MeshInput } from '../../mesh/input.ts'
 import { coldLength } from '../../mesh/registry/cold-segments.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
+import { wereStored } from './proof-buffers.ts'
 
 /** `failed`: the store cannot be relied on any more. */
 export function runInStore(
@@ -60,7 +60,7 @@ async function run(
       const { log, proofs, overwrites } = effect
       const end = coldLength(registry, log)
       const length = await (overwrites ? store.repair(log, proofs, end) : store.ingest(log, proofs, end))
-      for (const proof of proofs) dispose(proof) // The core needs only their number.
+      wereStored(proofs) // The core needs only their number.
       return length
     }
     case 'prove':

@@ -5,6 +5,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { bootId, logKey, peerId } from '../../../mesh/ids.ts'
 import type { LogKey } from '../../mesh-types.ts'
+import { free } from '../../owned-bytes.ts'
 import type { LogStore } from '../port.ts'
 import { MAX_BLOCK_BYTES } from '../port.ts'
 import type { CrashableDisk, StoreHarness } from './conformance-model.ts'
@@ -64,6 +65,22 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
       for (const each of [store, replica]) expect(copy.equals((await each.prove(log, 0, 1))[0]!)).toBe(true)
       await Promise.all([store.close(), replica.close()])
     })
+
+    it.each(['append', 'ingest'])(
+      '[freed-bytes-throw] %s does not take freed bytes for empty ones',
+      async (method) => {
+        const { store, log } = await writerWith(0)
+        const replica = await empty()
+        const block = Buffer.alloc(200_000, 7)
+        const proof = Buffer.from((await store.append(log, block)).proof)
+        free(block)
+        free(proof)
+        await expect(
+          method === 'append' ? store.append(log, block) : replica.ingest(log, [proof]),
+        ).rejects.toThrow()
+        await Promise.allSettled([store.close(), replica.close()]) // The error may have stopped the store.
+      },
+    )
 
     it('takes empty blocks, and blocks up to the limit', async () => {
       const { store, log } = await writerWith(0)

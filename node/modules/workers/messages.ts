@@ -2,7 +2,7 @@
 // data, which structured cloning preserves. Messages of one side arrive in the order in which they were sent.
 
 import type { MessagePort } from 'node:worker_threads'
-import { hasOwnBuffer } from '../../../checkpoint/free-buffer.ts'
+import { hasOwnBuffer } from '../../../checkpoint/owned-bytes.ts'
 import { type Bytes, isRope, leavesOf, ropeOf } from '../../../checkpoint/records/rope.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { Sliced } from '../../../checkpoint/records/slices.ts'

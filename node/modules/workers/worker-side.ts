@@ -1,7 +1,7 @@
 // The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there
 // [states-in-commit-order].
 
-import { freeBuffer } from '../../../checkpoint/free-buffer.ts'
+import { free } from '../../../checkpoint/owned-bytes.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
@@ -155,7 +155,7 @@ export class WorkerSide {
 
   #changed(change: ToWorker & { readonly t: 'changed' }): void {
     this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
-    if (!isRope(change.patches)) freeBuffer(change.patches) // The state has taken the arrays of a rope.
+    if (!isRope(change.patches)) free(change.patches) // The state has taken the arrays of a rope.
     this.#bytes = change.bytes
     this.#spare?.end()
     this.#spare = undefined

@@ -3,6 +3,8 @@
 import { randomBytes } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { free } from '../../../checkpoint/owned-bytes.ts'
+import { InvariantError } from '../../../mesh/invariant.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import { ChunkReader, LANES, Lane, writeHeader } from './chunks.ts'
 import { encodeMessage, frameOf } from './codec.ts'
@@ -97,6 +99,17 @@ describe('chunks', () => {
       expect(queue.bytes).toBe(0)
     },
   )
+
+  it('[freed-bytes-throw] carry no proof that is freed, before or while it is queued', () => {
+    const proof = Buffer.alloc(200_000)
+    const message = { kind: 'fetched', log: 'log', from: 0, id: 0, proofs: [proof] } as unknown as MeshMessage
+    const queue = new FrameQueue()
+    queue.push(Lane.bulk, frameOf(message)!, 0)
+    free(proof)
+    expect(() => drain(queue)).toThrow(InvariantError)
+    expect(() => frameOf(message)).toThrow(InvariantError)
+    expect(() => new ChunkReader(() => {}).push(proof)).toThrow(InvariantError)
+  })
 
   it('let urgent frames overtake a large one, without starving other lanes', () => {
     const queue = new FrameQueue()

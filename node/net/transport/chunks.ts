@@ -7,7 +7,8 @@
 // - [bounded-lane-buffer] Each lane has a limit for buffered bytes, whatever the headers say.
 // - [violation-stops-reading] After the first violation nothing more is read.
 
-import { disposable, freeBuffer } from '../../../checkpoint/free-buffer.ts'
+import { assertNotFreed } from '../../../checkpoint/owned-bytes.ts'
+import { joinFrame } from '../../driver/proof-buffers.ts'
 import { CHUNK_BYTES, MAX_FRAME_BYTES, MAX_HANDSHAKE_BYTES } from './limits.ts'
 
 /** Lanes in order of urgency. Within a lane frames keep their order. */
@@ -90,6 +91,7 @@ export class ChunkReader {
    * this reader from now on.
    */
   push(bytes: Uint8Array): string | undefined {
+    assertNotFreed(bytes)
     let at = 0
     while (at < bytes.length && this.#failed === undefined) {
       if (this.#headerHas < HEADER_BYTES) {
@@ -130,8 +132,7 @@ export class ChunkReader {
     const size = this.#sizes[lane] as number
     this.#sizes[lane] = 0
     // A frame in one piece needs no copy. It keeps its packet in memory, which has 64 KiB at most.
-    const payload = parts.length === 1 ? parts.pop()! : plainView(disposable(Buffer.concat(parts)), 0, size)
-    for (const part of parts.splice(0)) freeBuffer(part)
+    const payload = parts.length === 1 ? parts.pop()! : plainView(joinFrame(parts.splice(0)), 0, size)
     this.#onFrame(lane, payload)
   }
 }

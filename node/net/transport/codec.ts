@@ -4,8 +4,8 @@
 import { Buffer } from 'node:buffer'
 import { asBuffer, readPlain } from '../../../checkpoint/cbor-reader.ts'
 import { writePlain, writePlainInPieces } from '../../../checkpoint/cbor-writer.ts'
-import { willBeRead } from '../../../checkpoint/free-buffer.ts'
 import { oldRulesOf } from '../../../checkpoint/old-formats/0.4-registry.ts'
+import { assertNotFreed } from '../../../checkpoint/owned-bytes.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { decode as decodeRecord, encode as encodeRecord } from '../../../checkpoint/records/codec.ts'
 import { livesIn } from '../../../checkpoint/records/journal-inventory.ts'
@@ -13,6 +13,7 @@ import { tryRead } from '../../../checkpoint/shapes.ts'
 import type { Codec } from '../../../mesh/env.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
+import { willSend } from '../../driver/proof-buffers.ts'
 import type { Flow, ServiceFrame } from '../../ports/ports.ts'
 import { Lane, type OutgoingFrame } from './chunks.ts'
 import { COPIED_BYTES } from './limits.ts'
@@ -48,13 +49,14 @@ export const decodePlain = (bytes: Uint8Array): Decoded => {
 /** Undefined if the message contains something that cannot be encoded. */
 export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => encode(message)
 
-/** Like {@link encodeMessage}, but large proofs are not copied. They are freed once each link has encrypted them. */
+/** Like {@link encodeMessage}, but large proofs are not copied. Takes those over (driver/proof-buffers.ts). */
 export function frameOf(message: MeshMessage): OutgoingFrame | undefined {
-  const hasProofs = message.kind === 'append' || message.kind === 'fetched'
-  if (!hasProofs || message.proofs.every(({ length }) => length < COPIED_BYTES)) return encode(message)
+  if (message.kind !== 'append' && message.kind !== 'fetched') return encode(message)
+  for (const proof of message.proofs) assertNotFreed(proof) // `encode` would swallow the engine's error.
+  if (message.proofs.every(({ length }) => length < COPIED_BYTES)) return encode(message)
   const { proofs, ...fields } = message
   const pieces = writePlainInPieces({ ...fields, proofs }, COPIED_BYTES) // Fields behind the proofs would need a chunk of their own.
-  for (const piece of pieces) willBeRead(piece)
+  for (const proof of proofs) willSend(proof)
   return { length: pieces.reduce((sum, { length }) => sum + length, 0), pieces }
 }
 

@@ -49,7 +49,7 @@ class Stage {
         const { blocks } = this.journals.get(journal)!
         const store = {
           length: () => length,
-          read: (_: LogKey, from: number, to: number) => blocks.slice(from, to),
+          read: (_: LogKey, from: number, to: number) => blocks.slice(from, to).map((block) => block.slice()),
         }
         const inventory = new JournalInventory(journal, store as unknown as LogStore, () => undefined)
         await inventory.read(length, identity.actor)

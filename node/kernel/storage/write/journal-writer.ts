@@ -3,7 +3,7 @@
 // - [watermark-is-final] After a boot has named a watermark, no block up to that stamp becomes acknowledged. Otherwise a cut
 //   would have the effect of a record at another host, and lack the record.
 
-import { freeBuffer } from '../../../../checkpoint/free-buffer.ts'
+import { free } from '../../../../checkpoint/owned-bytes.ts'
 import { Batcher, type BlockLog, type RecordSource } from '../../../../checkpoint/records/batcher.ts'
 import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import {
@@ -284,7 +284,7 @@ export class JournalWriter {
     const blockNumber = await journal.append(block, largeBytes)
     if (since !== undefined)
       blockAppended.publish({ peer: mesh.self, bytes: block.length, durationMs: clock.now() - since })
-    freeBuffer(block) // The store keeps no view of a block, and the replicas get proofs.
+    free(block) // The store keeps no view of a block, and the replicas get proofs.
     written.stamps.shift()
     written.acknowledged = Math.max(written.acknowledged, blockNumber + 1)
     this.#init.records.written(journal.key, blockNumber, parts)

@@ -8,7 +8,7 @@
 // Without either, a small message takes at least 1.4 times the processor time.
 
 import type { ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface'
-import { freeBuffer, hasOwnBuffer } from '../../../../checkpoint/free-buffer.ts'
+import { free, hasOwnBuffer } from '../../../../checkpoint/owned-bytes.ts'
 import { Fifo } from '../../../scheduling/fifo.ts'
 import { privateMembers } from '../private-members.ts'
 import type { RawConnection } from './strangers.ts'
@@ -32,14 +32,14 @@ function joining(stream: MessageStream): MessageStream {
     sentBytes += whole.length
     // The encrypter has made these packets for this one write.
     if (!ArrayBuffer.isView(data)) {
-      for (const part of data) if (part.buffer !== whole.buffer) freeBuffer(part)
+      for (const part of data) if (part.buffer !== whole.buffer) free(part)
       if (socket !== undefined && hasOwnBuffer(whole)) unwritten.push({ bytes: whole, end: sentBytes })
     }
     const hasRoom = send.call(stream, whole)
     while (unwritten.size > 0) {
       const writtenBytes = sentBytes - stream.writeBufferLength - socket!.writableLength
       if (unwritten.first!.end > writtenBytes) break
-      freeBuffer(unwritten.shift()!.bytes)
+      free(unwritten.shift()!.bytes)
     }
     return hasRoom
   }

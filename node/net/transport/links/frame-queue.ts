@@ -10,7 +10,8 @@
 // - [flow-keeps-order] A small frame follows a large one of the same flow into that lane, and a large frame overtakes no small
 //   one. Otherwise two calls to one actor, or two blocks of one log, would change places.
 
-import { wasRead } from '../../../../checkpoint/free-buffer.ts'
+import { assertNotFreed } from '../../../../checkpoint/owned-bytes.ts'
+import { wasSent } from '../../../driver/proof-buffers.ts'
 import type { Flow } from '../../../ports/ports.ts'
 import { Fifo } from '../../../scheduling/fifo.ts'
 import { HEADER_BYTES, LANES, Lane, type OutgoingFrame, writeHeader } from '../chunks.ts'
@@ -106,6 +107,7 @@ export class FrameQueue {
       const lane = this.#next(chunkBytes > 0)
       if (lane === undefined) break
       const frame = this.#lanes[lane]!.first!
+      assertNotFreed(frame.rest)
       const endsPiece = !frame.isLarge || frame.rest.length <= chunkBytes
       const payload = endsPiece ? frame.rest : frame.rest.subarray(0, chunkBytes)
       const rest = endsPiece ? frame.later?.shift() : frame.rest.subarray(chunkBytes)
@@ -131,7 +133,7 @@ export class FrameQueue {
       at += HEADER_BYTES
       if (payload.length <= COPIED_BYTES) {
         joined.set(payload, at)
-        if (largeBytes > 0) wasRead(payload)
+        if (largeBytes > 0) wasSent(payload)
       }
       at += payload.length
     }

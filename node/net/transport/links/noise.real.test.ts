@@ -1,7 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import type { MessageStream } from '@libp2p/interface'
 import { afterEach, expect, it, vi } from 'vitest'
+import { free } from '../../../../checkpoint/owned-bytes.ts'
+import { InvariantError } from '../../../../mesh/invariant.ts'
 import { type Kind, secure } from '../test-support/noise-pair.ts'
+import { sodiumCrypto } from './noise.ts'
 
 /** Sizes of packets, including 1200 bytes, from which on noise uses another cipher. */
 const SIZES = [0, 1, 15, 16, 1199, 1200, 12_000, 65_519, 65_520, 200_000]
@@ -95,4 +98,13 @@ it('[reader-stops-without-throw] a length can arrive byte by byte', async () => 
   const received = arrived(far, 3)
   near.send(Uint8Array.of(1, 2, 3))
   expect([...(await received)]).toEqual([1, 2, 3])
+})
+
+it('[freed-bytes-throw] a part that is freed before its encryption is not sent as an empty one', () => {
+  const [nonce, key] = [new Uint8Array(12), new Uint8Array(32)]
+  const bytes = Buffer.alloc(20_000)
+  free(bytes)
+  expect(() => sodiumCrypto.chaCha20Poly1305Encrypt(bytes, nonce, new Uint8Array(), key)).toThrow(
+    InvariantError,
+  )
 })

@@ -17,7 +17,8 @@ import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/noise'
 import { defaultCrypto } from '@libp2p/noise/crypto'
 import sodium from 'sodium-native'
-import { freeBuffer, wasRead } from '../../../../checkpoint/free-buffer.ts'
+import { assertNotFreed, free } from '../../../../checkpoint/owned-bytes.ts'
+import { wasSent } from '../../../driver/proof-buffers.ts'
 import { privateMembers } from '../private-members.ts'
 
 const TAG_BYTES = 16
@@ -35,9 +36,13 @@ const scratch = new Uint8Array(2 ** 16)
 
 /** The bytes in one piece, until the next call. Most large packets come in two, and a new buffer for each is garbage. */
 function gathered(bytes: Uint8Array | Parts): Uint8Array {
-  if (ArrayBuffer.isView(bytes)) return bytes
+  if (ArrayBuffer.isView(bytes)) {
+    assertNotFreed(bytes)
+    return bytes
+  }
   let at = 0
   for (const part of bytes) {
+    assertNotFreed(part)
     if (part.byteLength === bytes.byteLength) return part
     scratch.set(part, at)
     at += part.byteLength
@@ -55,13 +60,13 @@ function markSpent(ciphertext: Parts, text: Uint8Array): void {
     const isFull = buffer.byteLength === READ_BYTES && buffer !== text.buffer
     if (isFull && byteOffset - (spentUpTo.get(buffer) ?? 0) <= mostGap) {
       if (byteOffset + byteLength < READ_BYTES) spentUpTo.set(buffer, byteOffset + byteLength)
-      else queueMicrotask(() => freeBuffer(new Uint8Array(buffer))) // After the socket's other listeners.
+      else queueMicrotask(() => free(new Uint8Array(buffer))) // After the socket's other listeners.
     }
     mostGap = 0
   }
 }
 
-const crypto: ICryptoInterface = {
+export const sodiumCrypto: ICryptoInterface = {
   ...defaultCrypto,
 
   getHKDF(chainingKey, material) {
@@ -80,7 +85,7 @@ const crypto: ICryptoInterface = {
   chaCha20Poly1305Encrypt(plaintext, nonce, ad, key) {
     const sealed = Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES)
     sodium.crypto_aead_chacha20poly1305_ietf_encrypt(sealed, gathered(plaintext), ad, null, nonce, key)
-    if (!ArrayBuffer.isView(plaintext)) for (const part of plaintext) wasRead(part)
+    if (!ArrayBuffer.isView(plaintext)) for (const part of plaintext) wasSent(part)
     return sealed
   },
 
@@ -98,7 +103,7 @@ const crypto: ICryptoInterface = {
 }
 
 export function cheaperNoise(components: NoiseComponents): ConnectionEncrypter {
-  const encrypter: ConnectionEncrypter = noise({ crypto })(components)
+  const encrypter: ConnectionEncrypter = noise({ crypto: sodiumCrypto })(components)
   const { secureInbound, secureOutbound } = encrypter
   encrypter.secureInbound = async (stream, options) =>
     cheaper(await secureInbound.call(encrypter, stream, options))
