@@ -74,6 +74,7 @@ export class TrailParts {
       lines: this.#stored.get(part) ?? [],
       clock: store.clock,
       makeRef: store.makeRef,
+      owner: store.owner,
       save: (lines) => store.save(part === NO_PART ? lines : [['part', part], ...lines, ['part', NO_PART]]),
       identify: (path, target) => store.identify(path, target),
     }

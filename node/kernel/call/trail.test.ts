@@ -1,19 +1,22 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import type { RequestKind, TrailLine } from '../../../checkpoint/records/trails.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { Trail, type TrailAnswer } from './trail.ts'
+import { MeshError } from '../../api/errors.ts'
+import { Trail, type TrailAnswer, type TrailStore } from './trail.ts'
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** A run whose requests, records and time are in the test's hands. */
-function run(lines: readonly TrailLine[] = []) {
+function run(lines: readonly TrailLine[] = [], main?: Trail) {
   const records: TrailLine[][] = []
   const sent = new Map<string, (answer: TrailAnswer) => void>()
   const heard: string[] = []
   const timers = new Set<() => void>()
-  const trail = new Trail({
+  const halt = vi.fn()
+  const store: TrailStore = {
+    owner: { fail: halt },
     title: 'Desk/a.book',
     lines,
     makeRef: (referent) => new Reference(referent),
@@ -27,7 +30,8 @@ function run(lines: readonly TrailLine[] = []) {
     },
     save: async (added) => void records.push([...added]),
     identify: () => undefined,
-  })
+  }
+  const trail = new Trail(store, main)
   const ask = async (title: string, kind: RequestKind = 'write'): Promise<void> => {
     const request = { title, actor: title.split('.')[0] as ActorKey, kind, args: encode([]) }
     const answer = await trail.ask(request, () => new Promise((resolve) => sent.set(title, resolve)))
@@ -38,10 +42,10 @@ function run(lines: readonly TrailLine[] = []) {
     return settled()
   }
   const losePatience = (): Promise<void> => {
-    for (const callback of [...timers]) callback()
+    for (const callback of [...timers]) if (timers.delete(callback)) callback()
     return settled()
   }
-  return { trail, ask, answer, losePatience, heard, records, left: () => [...sent.keys()] }
+  return { trail, ask, answer, losePatience, halt, heard, records, left: () => [...sent.keys()] }
 }
 
 test('[trail-before-write]: reads store nothing, and a write waits for their answers', async () => {
@@ -64,6 +68,18 @@ test('a write overtakes a slow read of another actor, but never one of its own a
   expect(left()).toEqual(['a.read', 'b.write'])
   await answer('a.read', 'late')
   expect(left()).toContain('a.write')
+})
+
+test('a write does not wait for a later read of its actor, which waits for that write', async () => {
+  const { ask, answer, left } = run()
+  for (const n of [1, 2]) {
+    void ask(`a.read${n}`, 'read')
+    void ask(`a.write${n}`)
+  }
+  await answer('a.read1', 'free')
+  expect(left()).toEqual(['a.read1', 'a.write1', 'a.read2'])
+  await answer('a.read2', 'free')
+  expect(left()).toContain('a.write2')
 })
 
 test('parallel writes share one record', async () => {
@@ -108,4 +124,31 @@ test('a rerun that needs an answer out of turn gets it late, and one that holds 
 
 test('[throw-after-effect-is-final]: a rerun knows the effects of the first run, also of its unanswered write', async () => {
   expect(run(await storedLines()).trail.effects).toBe('b, c')
+})
+
+const DOUBT = new MeshError('AMBIGUOUS_RERUN', 'in doubt')
+
+test('a trail that fails gives its first error to the requests that wait, and to later ones', async () => {
+  const { trail, ask, heard, left } = run(await storedLines())
+  for (const title of ['a', 'new']) void ask(title)
+  trail.failWith(DOUBT)
+  await ask('b')
+  trail.end(false)
+  expect([heard, left()]).toEqual([['new MeshError', 'a MeshError', 'b MeshError'], []])
+  expect(trail.mismatch).toBe(DOUBT)
+})
+
+test('no write leaves a part once the main trail has failed, not even a write through the node', async () => {
+  const main = run().trail
+  const { trail, records } = run([], main)
+  main.failWith(DOUBT)
+  await expect(trail.beforeUntracked('a.write', 'it has used the node')).rejects.toBe(DOUBT)
+  expect(records).toEqual([])
+})
+
+test('a broken rule halts the actor, even if the method catches the error', async () => {
+  const [a, b, answerOfB] = await storedLines()
+  const { ask, halt } = run([a!, answerOfB!, b!])
+  await ask('a').catch(() => {})
+  expect(halt.mock.calls[0]![0].message).toContain('an answer is stored after its request')
 })

@@ -8,6 +8,13 @@
 // The rerun asks for `left`, and gets the stored 1, although the stock is empty by now. It asks for `take`, which has no stored
 // answer. So that call is sent again under its first ID, and the stock gives its first result.
 //
+// A trail is in one stage. `STAGES` says what each stage does with a request and with a new answer, and only `#enter` changes it.
+//
+//     following ─▶ adding ─▶ failed          A first run begins with `adding`, a rerun with `following`.
+//         └────────────────────▲             If the stored lines forbid a rerun, that rerun begins with `failed`.
+//
+// The end of the run is no stage, because a call that the method has not awaited may still be added afterwards.
+//
 // - [trail-before-write] A write leaves only when it is in its caller's log, with all requests before it and the answers of the
 //   reads before it (`#readsBefore`). A run that only reads stores nothing.
 // - [rerun-follows-trail] A rerun has to make the stored requests in their order, and gets the stored answers in theirs. So
@@ -20,10 +27,9 @@
 //   calls of a retry would change that actor again, and the old answers are void, because a `catch` may have undone them.
 
 import { hash } from 'node:crypto'
-import { inspect, isDeepStrictEqual } from 'node:util'
-import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
-import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import {
   type RequestKind,
   type TrailLine,
@@ -31,12 +37,13 @@ import {
   withoutData,
 } from '../../../checkpoint/records/trails.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { must } from '../../../mesh/invariant.ts'
-import { MeshError } from '../../api/errors.ts'
+import { invariant, must, type Stoppable } from '../../../mesh/invariant.ts'
+import type { MeshError } from '../../api/errors.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep, within } from '../../ports/timing.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import type { CallIdentity } from './call-numbers.ts'
+import { cannotRunAgain, rerunDiffers } from './trail-errors.ts'
 
 /** How long a rerun may stand still while a request waits for its turn. The time only chooses between going on and an error. */
 const PATIENCE_MS = 10_000
@@ -66,6 +73,8 @@ export interface TrailStore {
   readonly lines: readonly TrailLine[]
   readonly clock: Clock
   readonly makeRef: MakeRef
+  /** The actor, which a broken invariant halts. The error alone would only reach the app's code, which may catch it. */
+  readonly owner: Stoppable | undefined
   /** Resolves when the lines are durable. Stores nothing once the run has ended. Throws or rejects if no write may leave. */
   save(lines: readonly TrailLine[]): Promise<void>
   /** The ID and the low-water marks of a stored write. Undefined if the run has returned without waiting for that write. */
@@ -111,6 +120,43 @@ type OpenReads = Map<Promise<unknown>, ActorKey | undefined>
 type AskedLine = Extract<TrailLine, { 0: 'asked' }>
 type AnsweredLine = Extract<TrailLine, { 0: 'answered' }>
 
+/** What only a rerun needs, until it has made all stored requests. */
+interface Following {
+  readonly stage: 'following'
+  /** The index of the next stored line. */
+  cursor: number
+  /** By place. */
+  readonly storedAnswers: ReadonlyMap<number, AnsweredLine>
+  /** The requests that wait for the turn of their stored line. */
+  readonly held: OpenRequest[]
+  /** By place, the requests that wait for the turn of their stored answer. */
+  readonly answerable: Map<number, OpenRequest>
+  /** Runs while a request or an answer waits, and the cursor stands still. */
+  timer: { cancel(): void } | undefined
+}
+
+/** `error`: the run ends with this error, even if its code catches it. */
+type TrailState =
+  | Following
+  | { readonly stage: 'adding' }
+  | { readonly stage: 'failed'; readonly error: MeshError }
+
+interface StageRules {
+  readonly next: readonly TrailState['stage'][]
+  /** `hold`: the request waits for its stored line. `add`: it gets a new line, and is made. `refuse`: it gets the trail's error. */
+  readonly request: 'hold' | 'add' | 'refuse'
+  /** An answer that is not stored. In the earlier run it came after all stored lines, so a rerun holds it back until then. */
+  readonly newAnswer: 'hold' | 'give'
+}
+
+const STAGES: Readonly<Record<TrailState['stage'], StageRules>> = {
+  following: { request: 'hold', newAnswer: 'hold', next: ['adding', 'failed'] },
+  adding: { request: 'add', newAnswer: 'give', next: ['failed'] },
+  failed: { request: 'refuse', newAnswer: 'give', next: [] },
+}
+
+const ADDING: TrailState = { stage: 'adding' }
+
 /** What tells a request from others with its title: its encoded arguments, or a hash of those. */
 export const fingerprint = (args: Uint8Array): Uint8Array =>
   args.length <= SHOWN_BYTES ? kept(args) : hashed(args)
@@ -121,8 +167,7 @@ export const hashed = (data: string | Uint8Array): Uint8Array => encode(hash('sh
 export class Trail {
   readonly store: TrailStore
   readonly #main: Trail | undefined
-  /** The run ends with this error, even if its code catches it. */
-  #mismatch: MeshError | undefined
+  #state: TrailState
   /** By place, the titles of the writes of all runs that may have changed an actor. */
   readonly #effects = new Map<number, string>()
   /** The places of the keyed writes that may have changed an actor, and are not in `#effects`. */
@@ -130,22 +175,10 @@ export class Trail {
   #places = 0
   /** How many writes of this run have no answer. Those that have not left yet are not in `#effects`. */
   #openWrites = 0
+  /** Each function gives a new answer that the stage holds back. */
+  readonly #heldAnswers: (() => void)[] = []
 
-  // Following the stored lines
-  /** The index of the next stored line. */
-  #cursor = 0
-  readonly #storedAnswers = new Map<number, AnsweredLine>()
-  /** How many of the stored requests the run has yet to make. */
-  #missing = 0
-  /** The requests that wait for their turn. */
-  #held: OpenRequest[] = []
-  /** By place, the requests that wait for the turn of their stored answer. */
-  readonly #answerable = new Map<number, OpenRequest>()
-  /** Each gives a new answer that has come before the stored ones were used up. */
-  #early: (() => void)[] = []
-  #timer: { cancel(): void } | undefined
-
-  // Adding lines
+  // The new lines of this run, and the order in which its requests leave
   #unsaved: TrailLine[] = []
   /** How many lines of this run are stored, or on their way to the log. */
   #saved = 0
@@ -166,19 +199,26 @@ export class Trail {
   constructor(store: TrailStore, main?: Trail) {
     this.store = store
     this.#main = main
+    this.#state = store.lines.length === 0 ? ADDING : this.#readStoredLines()
+  }
+
+  /** Notes the effects of earlier runs, and returns the first state of a rerun. */
+  #readStoredLines(): TrailState {
     const titles: string[] = []
-    for (const line of store.lines) {
+    const storedAnswers = new Map<number, AnsweredLine>()
+    let error: MeshError | undefined
+    for (const line of this.store.lines) {
       this.#bytes += bytesOf(line)
       if (line[0] === 'asked') {
         this.#noteEffect(titles.length, line[1], EFFECT_WITHOUT_ANSWER[line[3]])
         titles.push(line[1])
       } else if (line[0] === 'answered') {
         this.#noteEffect(line[1], titles[line[1]] ?? '', line[4])
-        this.#storedAnswers.set(line[1], line)
-      } else if (line[0] === 'unrepeatable')
-        this.#mismatch = this.#error(`cannot run again, because ${line[1]}`, UNREPEATABLE_ADVICE)
+        storedAnswers.set(line[1], line)
+      } else if (line[0] === 'unrepeatable') error = cannotRunAgain(this, line[1])
     }
-    this.#missing = titles.length
+    if (error) return { stage: 'failed', error } // [unstored-input-forbids-rerun]
+    return { stage: 'following', cursor: 0, storedAnswers, held: [], answerable: new Map(), timer: undefined }
   }
 
   #noteEffect(place: number, title: string, hasEffect: WriteEffect): void {
@@ -198,7 +238,12 @@ export class Trail {
   }
 
   get mismatch(): MeshError | undefined {
-    return this.#mismatch
+    return this.#state.stage === 'failed' ? this.#state.error : undefined
+  }
+
+  /** The error for further requests. A part makes none either once the code around it has failed. */
+  get #refusal(): MeshError | undefined {
+    return this.mismatch ?? this.#main?.mismatch
   }
 
   /** The titles of the first writes that a retry would repeat. Undefined if there is none [throw-after-effect-is-final]. */
@@ -211,19 +256,14 @@ export class Trail {
 
   /** Gives the request its stored answer, or has `perform` make it. */
   ask(request: TrailRequest, perform: Perform): Promise<TrailAnswer> {
-    const error = this.#mismatch ?? this.#main?.mismatch
+    const error = this.#refusal
     if (error) return Promise.resolve({ error, hasEffect: false })
-    return new Promise((settle) => {
-      const open = { ...request, perform, settle }
-      if (this.#cursor === this.store.lines.length) return this.#add(open)
-      this.#held.push(open)
-      this.#follow()
-    })
+    return new Promise((settle) => this.#handle({ ...request, perform, settle }))
   }
 
-  /** Ends the run with `error`, even if its code catches that. No further request leaves. */
+  /** Ends the run with `error`, even if its code catches that. Held and later requests get the error, and do not leave. */
   failWith(error: MeshError): void {
-    this.#mismatch ??= error
+    if (this.#state.stage !== 'failed') this.#enter({ stage: 'failed', error })
   }
 
   /** Notes that the run has an input that cannot be stored. That matters only if a write follows [unstored-input-forbids-rerun]. */
@@ -236,7 +276,7 @@ export class Trail {
 
   /** Resolves when a write may leave that cannot be in the trail. Rejects like `TrailStore.save`. */
   async beforeUntracked(title: string, why: string): Promise<void> {
-    if (this.#mismatch) throw this.#mismatch
+    if (this.#refusal) throw this.#refusal
     this.#append(['asked', title, new Uint8Array(), 'write']) // For the error. The trail ends here, so the line needs no place.
     this.forbidRerun(why)
     await this.#beforeWrite(undefined)
@@ -248,96 +288,127 @@ export class Trail {
    * no mistake that stored requests are missing.
    */
   end(isAborted: boolean): void {
-    this.#timer?.cancel()
-    if (this.#missing > 0 && (!isAborted || this.#held.length > 0)) this.#fail()
+    const state = this.#state
+    if (state.stage !== 'following') return
+    if (!isAborted || state.held.length > 0) this.#failAsDifferent(state)
+    else stopTimer(state)
+  }
+
+  // The stages
+
+  /** The only transition. The new stage then takes over all that the old one has held back. */
+  #enter(next: TrailState): void {
+    const old = this.#state
+    this.#assert(
+      STAGES[old.stage].next.includes(next.stage),
+      `a trail may go from ${old.stage} to ${next.stage}`,
+    )
+    this.#state = next
+    this.#giveHeldAnswers()
+    if (old.stage !== 'following') return
+    stopTimer(old)
+    const isFollowed = old.cursor === this.store.lines.length && old.answerable.size === 0
+    this.#assert(isFollowed || next.stage === 'failed', '[rerun-follows-trail]: no stored line is left out')
+    for (const request of [...old.held, ...old.answerable.values()]) this.#handle(request)
+  }
+
+  #handle(request: OpenRequest): void {
+    switch (STAGES[this.#state.stage].request) {
+      case 'hold':
+        this.#following.held.push(request)
+        return this.#follow()
+      case 'add':
+        return this.#add(request)
+      case 'refuse':
+        return request.settle({ error: this.mismatch, hasEffect: false })
+    }
+  }
+
+  /** Takes the new answer of a request that was made. Returns a promise if the stage holds the answer back. */
+  #hear(request: OpenRequest, place: number, answer: TrailAnswer): Promise<void> | void {
+    if (request.kind !== 'read') this.#openWrites--
+    this.#assert(this.#openWrites >= 0, 'a write has one answer')
+    this.#noteEffect(place, request.title, answer.hasEffect)
+    const give = (): void => {
+      if ('error' in answer) this.#errors++
+      if (!this.#isUnrepeatable) this.#append(lineOf(place, answer))
+      request.settle(answer)
+    }
+    if (STAGES[this.#state.stage].newAnswer === 'give') return give()
+    const { promise: given, resolve } = Promise.withResolvers<void>()
+    this.#heldAnswers.push(() => resolve(give()))
+    this.#follow()
+    return given
+  }
+
+  #giveHeldAnswers(): void {
+    for (const give of this.#heldAnswers.splice(0)) give()
+  }
+
+  #assert(holds: boolean, rule: string): asserts holds {
+    invariant(holds, rule, this.store.owner)
   }
 
   // Following the stored lines [rerun-follows-trail]
 
+  get #following(): Following {
+    const state = this.#state
+    this.#assert(state.stage === 'following', 'only a trail that follows its lines holds anything back')
+    return state
+  }
+
+  /** Moves the cursor as far as the requests of the run allow. Called whenever a request or an answer begins to wait. */
   #follow(): void {
     const { lines, clock } = this.store
-    const before = this.#cursor
-    while (this.#cursor < lines.length && this.#take(must(lines[this.#cursor], 'a stored line')))
-      this.#cursor++
-    if (this.#cursor > before) this.#stopTimer()
-    if (this.#cursor === lines.length) {
-      this.#giveEarlyAnswers()
-      for (const request of this.#held.splice(0)) this.#add(request)
-    } else if (this.#held.length + this.#answerable.size + this.#early.length > 0)
-      this.#timer ??= clock.setTimer(PATIENCE_MS, () => this.#losePatience())
+    const following = this.#following
+    while (this.#take(following, must(lines[following.cursor], 'a stored line'))) {
+      stopTimer(following)
+      if (++following.cursor === lines.length) return this.#enter(ADDING)
+    }
+    if (following.held.length + following.answerable.size + this.#heldAnswers.length > 0)
+      following.timer ??= clock.setTimer(PATIENCE_MS, () => this.#losePatience())
   }
 
   /** False if the line is a request that the run has not made yet. */
-  #take(line: TrailLine): boolean {
+  #take(following: Following, line: TrailLine): boolean {
     if (line[0] !== 'asked') {
-      if (line[0] === 'answered') this.#giveStoredAnswer(line[1])
+      if (line[0] === 'answered') this.#giveStoredAnswer(following, line[1])
       return true
     }
-    const at = this.#held.findIndex((request) => isSame(request, line))
-    const [request] = at < 0 ? [] : this.#held.splice(at, 1)
+    const { held, storedAnswers, answerable } = following
+    const at = held.findIndex((request) => isSame(request, line))
+    const [request] = at < 0 ? [] : held.splice(at, 1)
     if (request === undefined) return false
     const place = this.#places++
-    this.#missing--
-    if (this.#storedAnswers.has(place)) this.#answerable.set(place, request)
+    if (storedAnswers.has(place)) answerable.set(place, request)
     else this.#make(request, place, true)
     return true
   }
 
-  #giveStoredAnswer(place: number): void {
-    const [, , value, isError, hasEffect] = must(this.#storedAnswers.get(place), 'a stored answer')
-    const request = this.#answerable.get(place)
-    this.#answerable.delete(place)
+  #giveStoredAnswer({ storedAnswers, answerable }: Following, place: number): void {
+    this.#assert(place < this.#places, 'an answer is stored after its request')
+    const [, , value, isError, hasEffect] = must(storedAnswers.get(place), 'a stored answer')
+    const request = answerable.get(place) // Undefined if `#losePatience` has given the answer out of turn.
+    answerable.delete(place)
     if (!isError) request?.settle({ result: value, hasEffect })
     else request?.settle({ error: fromFrame(decode(value) as ErrorFrame, this.store.makeRef), hasEffect })
   }
 
-  #giveEarlyAnswers(): void {
-    for (const give of this.#early.splice(0)) give()
-  }
-
   /** An answer out of turn does no harm by itself, and the run may need one to go on. A request out of turn does. */
   #losePatience(): void {
-    this.#timer = undefined
-    if (this.#held.length > 0) return this.#fail()
-    for (const place of [...this.#answerable.keys()]) this.#giveStoredAnswer(place)
-    this.#giveEarlyAnswers()
+    const following = this.#following
+    following.timer = undefined
+    if (following.held.length > 0) return this.#failAsDifferent(following)
+    for (const place of [...following.answerable.keys()]) this.#giveStoredAnswer(following, place)
+    this.#giveHeldAnswers()
   }
 
-  #stopTimer(): void {
-    this.#timer?.cancel()
-    this.#timer = undefined
-  }
-
-  #fail(): void {
-    this.#stopTimer()
-    const stored = this.store.lines[this.#cursor]
-    if (stored?.[0] === 'asked') this.#mismatch ??= this.#differs(stored)
-    const answer = { error: this.#mismatch, hasEffect: false }
-    for (const { settle } of [...this.#held.splice(0), ...this.#answerable.values()]) settle(answer)
-    this.#answerable.clear()
-    this.#giveEarlyAnswers()
-  }
-
-  #differs([, title, args, , version]: AskedLine): MeshError {
-    const made = this.#held.find((request) => request.title === title) ?? this.#held[0]
-    if (made?.title === title && made.version !== version) {
-      const how = `cannot run again, because it has called ${title} with another version of that class`
-      return this.#error(how, 'Let running calls end before a release changes what a method takes or returns')
-    }
-    const first = shown(title, args, made?.title === title ? made.args : undefined)
-    const now = made
-      ? `calls ${shown(made.title, made.args, made.title === title ? args : undefined)}`
-      : 'ends'
-    return this.#error(`has run again, but ${now} where its first run called ${first}`, MISMATCH_ADVICE)
-  }
-
-  #error(how: string, advice: string): MeshError {
-    const { effects } = this
-    const halfDone = effects === undefined ? '' : ` It may be half done, so check the effect of ${effects}.`
-    return new MeshError(
-      'AMBIGUOUS_RERUN',
-      `${this.store.title} was interrupted, and ${how}.${halfDone} ${advice}`,
-    )
+  /** The rerun has not made the stored request at the cursor. */
+  #failAsDifferent({ cursor, held }: Following): void {
+    const stored = this.store.lines[cursor]
+    this.#assert(stored?.[0] === 'asked', 'a rerun stands still only before a request')
+    const [, title, args, , version] = stored
+    this.failWith(rerunDiffers(this, { title, args, version }, held))
   }
 
   // Making requests
@@ -349,7 +420,11 @@ export class Trail {
   }
 
   #make(request: OpenRequest, place: number, isRepeat: boolean): void {
+    const isRead = request.kind === 'read'
+    // A repeat has its line from an earlier run.
+    const linesNeeded = isRead || isRepeat ? 0 : this.#saved + this.#unsaved.length
     const perform = (): Promise<TrailAnswer> => {
+      this.#assert(this.#saved >= linesNeeded, '[trail-before-write]')
       this.#noteEffect(place, request.title, EFFECT_WITHOUT_ANSWER[request.kind])
       return request.perform({ place, isRepeat, isConfirmed: this.#saved > 0 })
     }
@@ -357,7 +432,6 @@ export class Trail {
       error,
       hasEffect: isRepeat && EFFECT_WITHOUT_ANSWER[request.kind],
     })
-    const isRead = request.kind === 'read'
     if (!isRead) this.#openWrites++
     const turn = isRead ? this.#lastWrite : this.#beforeWrite(request.actor)
     const answered = (turn?.then(perform, notSent) ?? perform()).then((answer) =>
@@ -390,15 +464,17 @@ export class Trail {
   async #readsBefore(actor: ActorKey | undefined): Promise<void> {
     const reads = this.#openReads
     const earlier = this.#lastWrite
+    if (reads.size > 0) this.#awaitedReads.add(reads)
+    // Copied before any `await`. Reads that come later wait for this write, so waiting for them would never end.
+    const before = [...this.#awaitedReads]
     if (reads.size > 0) {
       this.#openReads = new Map()
-      this.#awaitedReads.add(reads)
       const answered = Promise.all(reads.keys()).then(() => this.#awaitedReads.delete(reads))
       await within(this.store.clock, answered, SLOW_READ_MS, false)
     }
     if (this.#awaitedReads.size === 0) return
     await earlier
-    for (const slow of [...this.#awaitedReads])
+    for (const slow of before)
       for (const [answered, to] of slow) if (to !== undefined && to === actor) await answered
   }
 
@@ -408,22 +484,6 @@ export class Trail {
     this.#saved += this.#unsaved.length
     this.#unsaved = []
     return this.#durable
-  }
-
-  #hear(request: OpenRequest, place: number, answer: TrailAnswer): Promise<void> | void {
-    if (request.kind !== 'read') this.#openWrites--
-    this.#noteEffect(place, request.title, answer.hasEffect)
-    const give = (): void => {
-      if ('error' in answer) this.#errors++
-      if (!this.#isUnrepeatable) this.#append(lineOf(place, answer))
-      request.settle(answer)
-    }
-    if (this.#cursor === this.store.lines.length || this.#mismatch) return give()
-    // In the first run, this answer came after all stored lines.
-    const { promise: given, resolve } = Promise.withResolvers<void>()
-    this.#early.push(() => resolve(give()))
-    this.#follow()
-    return given
   }
 
   #append(line: TrailLine): void {
@@ -437,15 +497,10 @@ export class Trail {
   }
 }
 
-/** Why `work` gets no retry after it has thrown. `effects`: the writes that a retry would repeat. */
-export const whyNotRetried = (work: string, effects: string): string =>
-  `${work} has thrown after its call of ${effects}, so it is not retried: a retry would repeat that change. To have such work retried, give its calls an idempotencyKey that follows from this.context.idempotencyKey, make them with ref.send, or use a transaction`
-
-const MISMATCH_ADVICE =
-  'A rerun has to make the same calls with the same arguments. Take times and IDs from this.context.time and this.context.randomUUID(). Pass on what differs from run to run with ref.send, or fetch it before a checkpoint or in an earlier step'
-
-const UNREPEATABLE_ADVICE =
-  'Take references from this.context. Pass on what a feed or a watch gives with ref.send, or put it into this.state and return this.checkpoint() before the calls. A checkpoint also begins a new trail of calls'
+function stopTimer(following: Following): void {
+  following.timer?.cancel()
+  following.timer = undefined
+}
 
 function lineOf(place: number, answer: TrailAnswer): AnsweredLine {
   if ('result' in answer) return ['answered', place, kept(answer.result), false, answer.hasEffect]
@@ -457,22 +512,3 @@ const bytesOf = (line: TrailLine): number =>
 
 const isSame = (request: TrailRequest, [, title, args, , version]: AskedLine): boolean =>
   request.title === title && request.version === version && Buffer.compare(request.args, args) === 0
-
-/** A request for an error. Arguments may be secrets, so only those are shown in which it differs from `other`. */
-function shown(title: string, args: Uint8Array, other: Uint8Array | undefined): string {
-  const own = argumentsIn(args)
-  const others = other && argumentsIn(other)
-  if (own === undefined || others === undefined) return `${title}(${own?.length === 0 ? '' : '…'})`
-  const each = own.map((value, n) =>
-    isDeepStrictEqual(value, others[n])
-      ? '…'
-      : inspect(value, { depth: 1, breakLength: Infinity, maxStringLength: 40 }),
-  )
-  return `${title}(${each.join(', ')})`
-}
-
-/** Undefined if the fingerprint is a hash. */
-function argumentsIn(args: Uint8Array): readonly unknown[] | undefined {
-  const value = args.length === 0 ? [] : decodeUser(args, (referent) => new Reference(referent))
-  return Array.isArray(value) ? value : undefined
-}

@@ -181,6 +181,7 @@ export class StepAttempt {
       lines: log.taskQueue.trail(n),
       clock: services.clock,
       makeRef: services.makeRef,
+      owner: log.owner,
       save: async (lines) => {
         const changes = [['trail', n, lines]] as const
         if (!this.#isOver) await waits.leaving(taskQueue.record(changes, () => log.commitTaskQueue(changes)))

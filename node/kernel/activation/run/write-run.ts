@@ -7,6 +7,7 @@ import type { Seed } from '../../../../checkpoint/records/seed.ts'
 import type { CallEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import type { TrailLine } from '../../../../checkpoint/records/trails.ts'
 import { type ActorKey, actorCaller } from '../../../../mesh/ids.ts'
+import type { Stoppable } from '../../../../mesh/invariant.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { CallIdentity } from '../../call/call-numbers.ts'
 import { seedOf } from '../../call/keys.ts'
@@ -73,6 +74,9 @@ export class WriteRun implements TrailStore {
   }
   get makeRef(): MakeRef {
     return this.#parts.services.makeRef
+  }
+  get owner(): Stoppable | undefined {
+    return this.#parts.log.owner
   }
 
   get isRunning(): boolean {

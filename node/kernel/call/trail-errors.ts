@@ -1,0 +1,78 @@
+// What a trail (trail.ts) tells the app when a run cannot be repeated or retried.
+
+import { inspect, isDeepStrictEqual } from 'node:util'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { Reference } from '../../../checkpoint/records/reference.ts'
+import { MeshError } from '../../api/errors.ts'
+
+/** The parts of a `Trail` that an error names. */
+interface FailedTrail {
+  readonly store: { readonly title: string }
+  readonly effects: string | undefined
+}
+
+/** The parts of a `TrailRequest` that an error compares. */
+interface ComparedRequest {
+  readonly title: string
+  readonly args: Uint8Array
+  readonly version?: number | undefined
+}
+
+/** Why `work` gets no retry after it has thrown. `effects`: the writes that a retry would repeat. */
+export const whyNotRetried = (work: string, effects: string): string =>
+  `${work} has thrown after its call of ${effects}, so it is not retried: a retry would repeat that change. To have such work retried, give its calls an idempotencyKey that follows from this.context.idempotencyKey, make them with ref.send, or use a transaction`
+
+const MISMATCH_ADVICE =
+  'A rerun has to make the same calls with the same arguments. Take times and IDs from this.context.time and this.context.randomUUID(). Pass on what differs from run to run with ref.send, or fetch it before a checkpoint or in an earlier step'
+
+const UNREPEATABLE_ADVICE =
+  'Take references from this.context. Pass on what a feed or a watch gives with ref.send, or put it into this.state and return this.checkpoint() before the calls. A checkpoint also begins a new trail of calls'
+
+/** `why`: from the line `unrepeatable` [unstored-input-forbids-rerun]. */
+export const cannotRunAgain = (trail: FailedTrail, why: string): MeshError =>
+  ambiguous(trail, `cannot run again, because ${why}`, UNREPEATABLE_ADVICE)
+
+/** The rerun has not made the `stored` request. `held`: the requests that it has made instead [rerun-follows-trail]. */
+export function rerunDiffers(
+  trail: FailedTrail,
+  stored: ComparedRequest,
+  held: readonly ComparedRequest[],
+): MeshError {
+  const { title, args, version } = stored
+  const made = held.find((request) => request.title === title) ?? held[0]
+  if (made?.title === title && made.version !== version) {
+    const how = `cannot run again, because it has called ${title} with another version of that class`
+    return ambiguous(
+      trail,
+      how,
+      'Let running calls end before a release changes what a method takes or returns',
+    )
+  }
+  const first = shown(title, args, made?.title === title ? made.args : undefined)
+  const now = made ? `calls ${shown(made.title, made.args, made.title === title ? args : undefined)}` : 'ends'
+  return ambiguous(trail, `has run again, but ${now} where its first run called ${first}`, MISMATCH_ADVICE)
+}
+
+function ambiguous({ store, effects }: FailedTrail, how: string, advice: string): MeshError {
+  const halfDone = effects === undefined ? '' : ` It may be half done, so check the effect of ${effects}.`
+  return new MeshError('AMBIGUOUS_RERUN', `${store.title} was interrupted, and ${how}.${halfDone} ${advice}`)
+}
+
+/** A request for an error. Arguments may be secrets, so only those are shown in which it differs from `other`. */
+function shown(title: string, args: Uint8Array, other: Uint8Array | undefined): string {
+  const own = argumentsIn(args)
+  const others = other && argumentsIn(other)
+  if (own === undefined || others === undefined) return `${title}(${own?.length === 0 ? '' : '…'})`
+  const each = own.map((value, n) =>
+    isDeepStrictEqual(value, others[n])
+      ? '…'
+      : inspect(value, { depth: 1, breakLength: Infinity, maxStringLength: 40 }),
+  )
+  return `${title}(${each.join(', ')})`
+}
+
+/** Undefined if the fingerprint is a hash. */
+function argumentsIn(args: Uint8Array): readonly unknown[] | undefined {
+  const value = args.length === 0 ? [] : decodeUser(args, (referent) => new Reference(referent))
+  return Array.isArray(value) ? value : undefined
+}
