@@ -1,6 +1,7 @@
 // The part of one attempt at a transaction that is at one actor (transaction/coordinator.ts). A branch has the actor's turn
 // from its first call to its end, like one long method. That is the lock: other writes, alarms, turns of workflows, admin calls
 // and moves all wait for it as they always do. The attempt's own calls run inside, one write at a time.
+// branch-stages.ts has its stages.
 //
 // - [reads-wait-for-outcome] Plain reads go on beside an open branch, and see the state before it. Once it votes, they wait:
 //   another participant may show its part at any moment.
@@ -13,7 +14,7 @@
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import type { PreparedEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
-import { must } from '../../../../mesh/invariant.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import { Backoff } from '../../../ports/timing.ts'
@@ -57,6 +58,7 @@ import { takeClaims } from '../run/guarded-changes.ts'
 import type { HookParts } from '../run/hooks.ts'
 import { deletionOf, optionsOfAdminCall } from '../run/system-calls.ts'
 import type { EndClaim } from '../shared/guards.ts'
+import { BRANCH_STAGES, type BranchStage } from './branch-stages.ts'
 import { Tentative } from './tentative.ts'
 
 /** The pauses between a branch's questions whether its attempt still runs. Most branches end before the first question. */
@@ -89,7 +91,9 @@ export class Branch {
   /** The placeholder for the branch among the actor's pending calls, so that moves and `mesh explain` see the lock. */
   readonly #turn: HeldLock
   readonly #unlock: () => void
-  #phase: 'open' | 'voting' | 'prepared' | 'decided' | 'ended' = 'open'
+  /** `ActorLog.revision` when the branch took the lock. The patches in `changes` fit only that state. */
+  readonly #revision: number
+  #stage: BranchStage = 'open'
   /** The one call that may change the actor now. */
   #writer: ResumableCall | undefined
   /** The changes of the task queue that `#writer` has made so far. */
@@ -121,6 +125,8 @@ export class Branch {
     this.name = nameOfAttempt(attempt)
     this.changes = new Tentative(parts)
     this.parts = parts
+    this.#assert(log.taskQueue.prepared === undefined, 'a prepared actor gives its lock to no other attempt')
+    this.#revision = log.revision
     this.#token = frame.absence ?? services.coordinator.steps.uniqueName()
     this.#found = isStandIn(entry) ? 'absent' : log.absence ? 'provisional' : 'present'
     this.#unlock = resolve
@@ -138,11 +144,34 @@ export class Branch {
   }
 
   get isOver(): boolean {
-    return this.#phase === 'ended'
+    return this.#stage === 'ended'
   }
   /** True from the vote to the outcome. Plain reads wait meanwhile [reads-wait-for-outcome]. */
   get isVoting(): boolean {
-    return this.#phase !== 'open' && !this.isOver
+    return BRANCH_STAGES[this.#stage].holdsReads
+  }
+  /** The branch has the lock, and is neither prepared nor decided. So it may still be aborted, or take part in a commit. */
+  get isUnbound(): boolean {
+    return BRANCH_STAGES[this.#stage].abortedBy === 'anyone'
+  }
+
+  /** The only transition. */
+  #enter(next: BranchStage): void {
+    this.#assert(
+      BRANCH_STAGES[this.#stage].next.includes(next),
+      `a branch may go from ${this.#stage} to ${next}`,
+    )
+    if (next !== 'ended')
+      this.#assert(
+        this.parts.log.revision === this.#revision,
+        'nothing changes the state while a branch has the lock',
+      )
+    this.#stage = next
+  }
+
+  /** Halts the actor first, because most errors of a branch end up as the answer to a call. */
+  #assert(holds: boolean, rule: string): void {
+    invariant(holds, rule, this.parts.log.owner)
   }
 
   has({ transaction }: CallFrame): boolean {
@@ -165,6 +194,7 @@ export class Branch {
   #watch(pause: Backoff): void {
     const { clock, isGone } = this.parts.services
     this.#timer = clock.setTimer(pause.next(), () => {
+      this.#assert(this.#stage !== 'prepared', '[prepared-never-expires]')
       if (isGone(this.attempt.by) || clock.now() >= this.#confirmedAt + LEASE_MS)
         return this.abortUnlessPrepared()
       this.#watch(pause)
@@ -188,13 +218,13 @@ export class Branch {
 
   /** Safe at any time, because the attempt then fails its vote [open-branch-may-end]. */
   abortUnlessPrepared(): void {
-    if (this.#phase !== 'prepared') this.abort() // [prepared-never-expires]
+    if (this.isUnbound) this.abort() // [prepared-never-expires]
   }
 
   /** Call this when a call of any transaction has been queued. A call of an older transaction wounds this attempt. */
   arrived(call: ResumableCall): void {
     if (this.has(call.frame)) this.#pump()
-    else if (this.#phase === 'open' && this.#yieldsTo(call)) this.#askCoordinator(true)
+    else if (this.#stage === 'open' && this.#yieldsTo(call)) this.#askCoordinator(true)
   }
 
   // The calls
@@ -224,7 +254,7 @@ export class Branch {
     const { pending } = this.parts
     const mayBegin = ({ frame }: ResumableCall): boolean =>
       this.has(frame) && (this.#writer === undefined || this.#isRead(frame))
-    const call = this.#phase === 'open' ? pending.joining.find(mayBegin) : undefined
+    const call = this.#stage === 'open' ? pending.joining.find(mayBegin) : undefined
     if (call !== undefined) {
       pending.dequeue(call)
       this.take(call)
@@ -273,7 +303,7 @@ export class Branch {
       const scope = calls.begin(deadline)
       const earlier = frame.system ? undefined : services.coordinator.earlierRuns.writtenBefore(this.attempt)
       if (earlier !== undefined) await calls.awaitEarlier(earlier)
-      if (this.#phase !== 'open') calls.fail(CONFLICT)
+      if (this.#stage !== 'open') calls.fail(CONFLICT)
       if (calls.failure) return undefined
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
       const draft = isRead ? undefined : taskQueue.draft(alarm, stored)
@@ -282,7 +312,7 @@ export class Branch {
       const base = changes.version
       const own = this.#withoutMethod(frame, calls, draft?.changes)
       outcome = own ?? (await execution.runJoined(call, { calls, base, stored, draft, scope }))
-      if (this.#phase !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
+      if (this.#stage !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
       if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
       const done = outcome && 'result' in outcome && !calls.failure ? outcome : undefined
       const outputs = call.outputs?.splice(0) ?? []
@@ -291,6 +321,8 @@ export class Branch {
         if (calls.attempt.isReadOnly) throw changedByRead(calls.attempt, entry.key, frame.method)
         const bytes = done.patches?.length ?? 0
         if (services.backlog.isFullFor(bytes + this.#turn.heldBytes)) throw hostIsFull(entry.key)
+        // The alarm of a read changes the task queue without being `#writer`.
+        this.#assert(this.#writer === call || this.#isRead(frame), 'a branch runs one write at a time')
         changes.add(frame, done.patches, draft.changes, (ms) => {
           call.costMs += ms
         })
@@ -346,6 +378,7 @@ export class Branch {
       this.#claiming ??= this.#claim(step.partners)
       return this.#claiming
     }
+    if (step.kind === 'prepare' && this.#stage === 'decided') return NO // No primary asks for both ways to commit.
     if (step.kind === 'prepare') this.#prepare(step.primary)
     else this.abortUnlessPrepared()
     const { log, gate } = this.parts
@@ -380,23 +413,23 @@ export class Branch {
   /** From now on, no call of the attempt begins, and plain reads wait. Throws DISK_FULL. */
   beginVoting(): void {
     this.changes.checkRoom()
-    this.#phase = 'voting'
+    if (this.#stage !== 'voting') this.#enter('voting') // A primary with an index prepares after it has begun to vote.
     this.#stopWaiting?.()
   }
 
   /** The change is about to be recorded without a prepare (local-commit.ts), so nothing may abort the branch any more. */
   decide(): void {
-    this.#phase = 'decided'
+    this.#enter('decided')
   }
 
   #prepare(primary: ActorKey): void {
-    if (this.#phase === 'prepared') return
+    if (this.#stage === 'prepared') return
     const { entry, log, delegate, services } = this.parts
     const { method, moves } = this.changes
     // The primary's own prepared entry is never applied. It only makes queries wait [lock-orders-queries].
     const { patches, tasks } = primary === entry.key ? { patches: undefined, tasks: [] } : this.changes
     this.beginVoting()
-    this.#phase = 'prepared'
+    this.#enter('prepared')
     this.#turn.lock = { ...this.#turn.lock, primary }
     this.#timer?.cancel() // [prepared-never-expires]
     const prepared: PreparedEntry = { attempt: this.name, primary, patches, tasks, method, moves }
@@ -411,10 +444,10 @@ export class Branch {
 
   /** Ends the branch without a change. Call this for a prepared branch only after its primary has reported the abort. */
   abort(): void {
-    if (this.isOver || this.#phase === 'decided') return
+    if (BRANCH_STAGES[this.#stage].abortedBy === 'nobody') return
     const { log, execution } = this.parts
-    const isPrepared = this.#phase === 'prepared'
-    if (isPrepared) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
+    if (this.#stage === 'prepared')
+      log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
     // Discard a provisional actor [first-success-creates]. Not the root: its method may run again, and a final throw discards it.
     const isOfRoot = this.attempt.root === this.parts.entry.key
     if (log.absence === 'provisional' && log.taskQueue.callCount === 0 && !isOfRoot)
@@ -426,17 +459,23 @@ export class Branch {
   /** Applies the prepared change. */
   commit(): void {
     const { log, execution } = this.parts
-    execution.recordPart(must(log.taskQueue.prepared, 'the prepared change'))
+    const prepared = must(log.taskQueue.prepared, 'the prepared change')
+    this.#assert(
+      this.#stage === 'prepared' && prepared.attempt === this.name,
+      'a branch applies only its own vote',
+    )
+    execution.recordPart(prepared)
     this.end(true)
   }
 
   /** Frees the turn, and writes nothing. A prepared entry stays in the log. */
   end(hasCommitted: boolean): void {
     if (this.isOver) return
-    const isCommitted = hasCommitted || this.#phase === 'decided'
+    this.#assert(!hasCommitted || this.#stage !== 'open', '[reads-wait-for-outcome]: a commit follows a vote')
+    const isCommitted = hasCommitted || this.#stage === 'decided'
     const { log, pending, delegate, services } = this.parts
-    if (this.#phase === 'prepared') delegate.preparedChanged()
-    this.#phase = 'ended'
+    if (this.#stage === 'prepared') delegate.preparedChanged()
+    this.#enter('ended')
     this.#timer?.cancel()
     this.#stopWaiting?.()
     this.#tellAborted?.(false)

@@ -42,7 +42,7 @@ export function localWriters(primary: Branch, voting: Voting, result: Uint8Array
   return bytes < services.limits.largeBytes && all.every(canTie) ? writers : [] // [local-commit-is-small]
 }
 
-export const canTie = ({ isOver, parts }: Branch): boolean => !isOver && parts.log.canTie
+export const canTie = ({ isUnbound, parts }: Branch): boolean => isUnbound && parts.log.canTie
 
 /** About the size of the actor's snapshot after the commit. `taskQueue` does not know the size of half-done calls. */
 function bytesOf({ parts: { log }, changes }: Branch): number {

@@ -144,7 +144,7 @@ export class Transactions {
     const { entry, log, services, execution } = this.#parts
     const voting = new Voting(services.coordinator.steps, calls, entry.key)
     const own = calls.participants.get(entry.key)
-    if (own === undefined || !branch.fits(own)) return CONFLICT // [vote-proves-lock]
+    if (own === undefined || !branch.isUnbound || !branch.fits(own)) return CONFLICT // [vote-proves-lock]
     try {
       branch.beginVoting()
     } catch (error) {
