@@ -475,18 +475,36 @@ export class ActorLog implements RecordSource {
     key?: SettledKey,
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, taskQueue, method: label, key }
-    const { owner, makeRef } = this.#options
+    const { owner } = this.#options
     const { prepared } = this.taskQueue
     const isChange = patches !== undefined || this.isBeingCreated || taskQueue.some(isDeletion)
     if (prepared !== undefined && taskQueue.every(([kind]) => kind !== 'resolved'))
       invariant(!isChange, '[prepared-state-stays]', owner)
     const observed = isChange ? this.#options.observe?.(this) : undefined
+    try {
+      this.#apply(change, patches !== undefined, deferred)
+    } catch (error) {
+      // Memory may have half of the change, which the next snapshot would store. So the log ends, whoever catches the error.
+      if (this.#failure === undefined) {
+        this.fail(error) // First, because an actor that halts still tries to record its answered sends.
+        owner?.fail(error as Error)
+      }
+      throw error
+    }
+    observed?.()
+  }
+
+  /** The one step of [atomic-log-step]. */
+  #apply(change: ActorChange, isPatched: boolean, deferred: boolean): void {
+    const { patches, call, taskQueue, key } = change
+    const { owner, makeRef } = this.#options
+    const { prepared } = this.taskQueue
     this.wakeAt = undefined // The change may have added work, so the old time is void [record-says-when-due].
     const chain = this.#isSmall ? undefined : this.#chain
-    this.#copies.apply(change.patches, makeRef, this.#stateBytes, chain)
-    if (patches === undefined) this.#stateBytes += NO_PATCH.length
-    else this.#patched(patches, deferred)
-    if (patches !== undefined && this.#absence === undefined) this.#changedAt = this.#sequence + 1
+    this.#copies.apply(patches, makeRef, this.#stateBytes, chain)
+    if (isPatched) this.#patched(patches, deferred)
+    else this.#stateBytes += NO_PATCH.length
+    if (isPatched && this.#absence === undefined) this.#changedAt = this.#sequence + 1
     this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
     )
@@ -507,7 +525,6 @@ export class ActorLog implements RecordSource {
       this.keys ??= new KeyTable()
       this.keys.settle(key, this.#sequence, this.#version)
     }
-    observed?.()
   }
 
   /** Accounts for `patches`, which the state has just got, and which will be in the next record. */

@@ -24,6 +24,7 @@ import {
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
+import { failIfBug } from '../../../mesh/invariant.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import { MeshError } from '../../api/errors.ts'
 import { hashOf } from '../call/keys.ts'
@@ -115,8 +116,9 @@ export class Alarms {
         if (held !== undefined) await held
         else if (!(await this.#runOne(due))) break
       }
-    } catch {
-      // A commit was rejected: the actor has left this peer, and its next owner runs the alarms.
+    } catch (error) {
+      // Usually the actor has left this peer, and its next owner runs the alarms. After a bug, the alarm would ring without end.
+      failIfBug(error, this.#init.log.owner)
     }
     this.#ringing = false
     this.#init.arm()

@@ -26,7 +26,7 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow } from '../../../checkpoint/records/seed.ts'
 import type { CallIssuer, SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { must } from '../../../mesh/invariant.ts'
+import { failIfBug, must, type Stoppable } from '../../../mesh/invariant.ts'
 import { hasCode } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
 import type { DeliveryOutcome } from '../call/client.ts'
@@ -66,6 +66,8 @@ interface OutboxInit {
   readonly actor: ActorKey
   readonly caller: ActorCaller
   readonly open: OpenNumbers
+  /** The actor that a bug halts. */
+  readonly owner: Stoppable | undefined
   /** A lost owner may have delivered the sends up to this number, so each of them may have crashed its target's host. */
   readonly deliveredUpTo: number
   /** The targets that had not answered when the actor fell asleep. A target leaves the set when it answers. */
@@ -162,8 +164,9 @@ export class Outbox {
         await this.#carryOut(queue, entry)
         queue.shift() // Only now may the next send count as the first [sends-in-order].
       }
-    } catch {
-      // The actor has left this peer, and its next owner delivers the remaining sends.
+    } catch (error) {
+      // Usually the actor has left this peer, and its next owner delivers the rest. After a bug, new sends would overtake those.
+      failIfBug(error, this.#init.owner)
     }
     this.#queues.delete(line)
   }
@@ -283,7 +286,8 @@ export class Outbox {
   }
 
   #commitAnswered(): void {
-    this.#commit().catch(() => {}) // If the record fails, the next owner repeats these sends, which is harmless.
+    // If the actor has left, the next owner repeats these sends, which is harmless.
+    this.#commit().catch((error: unknown) => failIfBug(error, this.#init.owner))
   }
 
   async #commit(...more: readonly TaskQueueChange[]): Promise<void> {

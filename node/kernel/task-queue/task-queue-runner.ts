@@ -14,6 +14,7 @@ import {
   type TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
+import { failIfBug } from '../../../mesh/invariant.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { hashOf } from '../call/keys.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
@@ -318,6 +319,22 @@ export class TaskQueueRunner {
     const closing = this.#closedBy(changes)
     const ofSections = changes.some(([kind]) => kind === 'section') && log.taskQueue.sections.openNumbers
     const result = commit()
+    try {
+      this.#recorded(changes, closing, ofSections)
+    } catch (error) {
+      failIfBug(error, log.owner) // The record has tasks that nobody would run.
+      throw error
+    }
+    return result
+  }
+
+  /** Follows up on a new record. `closing`: the numbers that its tasks give up. `ofSections`: those that sections had before it. */
+  #recorded(
+    changes: readonly TaskQueueChange[],
+    closing: number[],
+    ofSections: Iterable<number> | false,
+  ): void {
+    const { log } = this.#init
     if (ofSections) {
       const open = new Set(log.taskQueue.sections.openNumbers)
       for (const n of open) this.#neededNumbers.openRun(n)
@@ -330,10 +347,10 @@ export class TaskQueueRunner {
       else if (change[0] === 'updated') this.#neededNumbers.openRun(change[2].n ?? 0)
     }
     const runnable = this.#isProvisional ? changes.filter(isLetter) : changes
-    void log.whenDurable(log.sequence).then(
-      () => this.#acknowledged(runnable, closing),
-      () => {}, // the actor has ended here
-    )
+    void log
+      .whenDurable(log.sequence)
+      .then(() => this.#acknowledged(runnable, closing))
+      .catch((error: unknown) => failIfBug(error, log.owner)) // Expected only if the actor has ended here.
     if (isEnding(log)) {
       this.stop()
       this.#deleteActor() // The deletion delivers the sends that are left (last-sends.ts).
@@ -341,7 +358,6 @@ export class TaskQueueRunner {
     if (changesAlarms(changes)) this.ring()
     this.#live.makeNeededCompanions()
     for (const companion of this.#live.companions) companion.tasksChanged?.(changes)
-    return result
   }
 
   /** Runs the alarms and the companions' work that are due. */
@@ -444,6 +460,7 @@ export class TaskQueueRunner {
       actor: entry.key,
       caller: actorCaller(entry.key, entry.incarnation),
       open: this.#neededNumbers,
+      owner: this.#init.log.owner,
       commit: (changes) => this.#commit(changes),
       deliveredUpTo: entry.crashes ? this.#lastBeforeStart : 0,
       stalled: this.#stalled && new Set(this.#stalled),

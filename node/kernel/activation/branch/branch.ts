@@ -14,7 +14,7 @@
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import type { PreparedEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
-import { invariant, must } from '../../../../mesh/invariant.ts'
+import { failIfBroken, invariant, must } from '../../../../mesh/invariant.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import { Backoff } from '../../../ports/timing.ts'
@@ -331,6 +331,7 @@ export class Branch {
         writes = 1
       }
     } catch (error) {
+      failIfBroken(error, log.owner)
       if (hasCode(error, 'TRANSACTION_LIMIT')) calls.fail(fatal(error))
       outcome = { error: toFrame(error) }
     }

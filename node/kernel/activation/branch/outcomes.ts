@@ -16,7 +16,7 @@ import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import type { Decision, PreparedEntry } from '../../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
-import { must } from '../../../../mesh/invariant.ts'
+import { failIfBug, must, type Stoppable } from '../../../../mesh/invariant.ts'
 import { outside } from '../../../api/running-call.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
@@ -36,6 +36,8 @@ const ASK_MOST_MS = 1000
 
 /** A `delivered` record is written after this long at most. Without it, the next owner would tell the participants again. */
 const FORGET_MS = 1000
+
+const WRITING_STEPS: ReadonlySet<TransactionStep['kind']> = new Set(['prepare', 'commit', 'abort', 'unlock'])
 
 /** Finds out whether a prepared attempt has committed. Rejects if neither its primary nor the primary's log can be reached. */
 export async function outcomeOf(
@@ -59,7 +61,7 @@ function outcomeIn(primary: Pick<ActorLog, 'taskQueue'> | undefined, attempt: st
   return decision ? { ...YES, stamp: decision.stamp } : NO
 }
 
-export interface OutcomesOwner {
+export interface OutcomesOwner extends Stoppable {
   readonly log: ActivationLog
   readonly branch: Branch | undefined
   readonly isLeaving: boolean
@@ -87,10 +89,15 @@ export class Outcomes {
 
   async answer({ args }: CallFrame): Promise<Answer> {
     const { log } = this.#owner
+    let asked: TransactionStep | undefined
     try {
       if (!log.isLoaded && !this.#isOver) await log.load()
-      return this.#isOver ? MOVING : { kind: 'result', result: encode(await this.#vote(step(decode(args)))) }
+      if (this.#isOver) return MOVING
+      asked = step(decode(args))
+      return { kind: 'result', result: encode(await this.#vote(asked)) }
     } catch (error) {
+      // Only these steps write, and may be half done. Others read a peer's bytes, or run the app's code, which can throw anything.
+      if (asked && WRITING_STEPS.has(asked.kind)) failIfBug(error, this.#owner)
       return this.#owner.isLeaving ? MOVING : errorAnswer(error)
     }
   }
@@ -139,8 +146,12 @@ export class Outcomes {
         this.#resolve(vote.is === 'yes' ? (vote.stamp ?? 0) : undefined)
       else askIn(pause.next()) // [prepared-never-expires]
     }
+    const giveUp = (error: unknown): void => {
+      failIfBug(error, this.#owner) // Nobody would ask again, and the actor would stay locked.
+      doubt.reject(error)
+    }
     const askIn = (ms: number): void => {
-      doubt.timer = clock.setTimer(ms, () => outside(() => void ask().catch(doubt.reject)))
+      doubt.timer = clock.setTimer(ms, () => outside(() => void ask().catch(giveUp)))
     }
     doubt.promise.catch(() => {}) // Often nobody awaits the promise, and its rejection must not go unhandled.
     this.#doubt = doubt
@@ -185,9 +196,10 @@ export class Outcomes {
       if (!this.#deliveries.has(each.sequence))
         this.#deliveries.set(
           each.sequence,
-          outside(() => this.#deliver(this.#owner.log.existing, each)).catch(
-            () => new Promise<void>(() => {}),
-          ),
+          outside(() => this.#deliver(this.#owner.log.existing, each)).catch((error: unknown) => {
+            failIfBug(error, this.#owner) // Otherwise the actor has left, and its next owner tells the participants.
+            return new Promise<void>(() => {})
+          }),
         )
     await Promise.all(meant.map(({ sequence }) => this.#deliveries.get(sequence)))
   }

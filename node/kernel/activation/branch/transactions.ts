@@ -9,7 +9,7 @@
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { placeOf } from '../../../../checkpoint/records/key-table.ts'
 import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
-import { invariant, must } from '../../../../mesh/invariant.ts'
+import { failIfBroken, invariant, must } from '../../../../mesh/invariant.ts'
 import { lockTaken } from '../../../api/channels.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import { NO_LIMIT_MS } from '../../../ports/timing.ts'
@@ -115,9 +115,11 @@ export class Transactions {
       : branch.join(call)
   }
 
-  /** Gives the object up after an unexpected error. The next object finds in the log how far the commit has come. */
-  readonly #loseObject = (error: unknown): void =>
+  /** Gives the object up if a commit cannot go on. The next object finds in the log how far the commit has come. */
+  readonly #loseObject = (error: unknown): void => {
+    failIfBroken(error, this.#parts.log.owner)
     this.#parts.lost(`a transaction could not go on: ${textOf(error)}`)
+  }
 
   async #commitForApp(call: ResumableCall, branch: Branch): Promise<void> {
     const { entry, pending, services } = this.#parts

@@ -3,7 +3,7 @@
 
 import type { ChainFragment } from '../../../../checkpoint/records/fragments.ts'
 import { isEnding, NEVER, wakeTimeOf } from '../../../../checkpoint/records/records.ts'
-import { invariant, must } from '../../../../mesh/invariant.ts'
+import { failIfBug, invariant, must } from '../../../../mesh/invariant.ts'
 import type { DeactivateReason } from '../../../api/actor.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { outside } from '../../../api/running-call.ts'
@@ -93,6 +93,8 @@ export class Activation {
   readonly #init: ActivationInit
   readonly #activator: Activator
   readonly #converter: Converter
+  /** Each `catch` that an error passes may call `fail`, but the operator is told once. */
+  #reportedBug: unknown
   /** Made on demand. */
   #knownOutcomes: Outcomes | undefined
   #life = ASLEEP
@@ -364,8 +366,11 @@ export class Activation {
   fail(error: unknown): void {
     const { phase } = this
     const { warn, mesh } = this.#init.services
-    warn(this.entry, 'an actor is halted by a bug in actor-mesh. Please report it', error)
-    mesh.survived(error)
+    if (error !== this.#reportedBug) {
+      this.#reportedBug = error
+      warn(this.entry, 'an actor is halted by a bug in actor-mesh. Please report it', error)
+      mesh.survived(error)
+    }
     if (phase === 'broken' || phase === 'handed over' || phase === 'asleep') return
     // The next owner may not see records that are still under way, so their calls must get no result.
     if (phase === 'handing over') return this.evict(MOVING, error)
@@ -426,7 +431,10 @@ export class Activation {
       case 'copy':
         return void this.#copy()
       case 'callbacks':
-        return void answerCallbacks(this.#parts, () => this.phase === 'ending').catch(() => {}) // Rejects only after an eviction.
+        // A rejection is expected only after an eviction.
+        return void answerCallbacks(this.#parts, () => this.phase === 'ending').catch((error: unknown) =>
+          failIfBug(error, this),
+        )
       case 'redirect':
         for (const call of this.pending.takeAll()) this.pending.answer(call, MOVING)
         this.#copying?.reject(new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is moving`))

@@ -10,7 +10,7 @@ import { decodingInitial } from '../../../../checkpoint/records/large-value.ts'
 import { isEnding } from '../../../../checkpoint/records/records.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
 import type { SupervisionState } from '../../../../checkpoint/records/task-queue.ts'
-import { must } from '../../../../mesh/invariant.ts'
+import { failIfBroken, must, type Stoppable } from '../../../../mesh/invariant.ts'
 import { awaitsOlderClass } from '../../../../mesh/registry/migrations.ts'
 import { actorActivated } from '../../../api/channels.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
@@ -58,12 +58,13 @@ const QUARANTINE_POLL_MS = 1000
 
 export interface ActivatorInit extends ActivationParts {
   readonly converter: Converter
-  readonly delegate: LiveActorInit['delegate'] & {
-    readonly live: LiveActor | undefined
-    lost(cause: string): void
-    readonly isDue: boolean
-    giveWay(): boolean
-  }
+  readonly delegate: LiveActorInit['delegate'] &
+    Stoppable & {
+      readonly live: LiveActor | undefined
+      lost(cause: string): void
+      readonly isDue: boolean
+      giveWay(): boolean
+    }
 }
 
 interface StartFailure {
@@ -344,7 +345,11 @@ export class Activator {
   #handlers(entry: ActorEntry): Pick<ExecutorInit, 'lost' | 'strayed'> {
     return {
       lost: (lost, cause, wasCancelled) => this.#lost(lost, { what: 'its object', cause, wasCancelled }),
-      strayed: (error) => this.#init.services.strayed(entry, error),
+      strayed: (error) => {
+        // The runtime's own timers and promises count as the method's, if the method's calls have started them.
+        failIfBroken(error, this.#init.delegate)
+        this.#init.services.strayed(entry, error)
+      },
     }
   }
 

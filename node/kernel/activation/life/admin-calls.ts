@@ -10,6 +10,7 @@ import { encode } from '../../../../checkpoint/records/codec.ts'
 import { isEnding, isTaken } from '../../../../checkpoint/records/records.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import { InvariantError } from '../../../../mesh/invariant.ts'
 import { CodedError, MeshError } from '../../../api/errors.ts'
 import { noSuchActor, wasStopped } from '../../call/call-errors.ts'
 import type { StateAndInit } from '../../execute/migration.ts'
@@ -93,6 +94,7 @@ export async function runAdminCall(
       await services.reports.administered(log.entry, log.now)
       return
     } catch (error) {
+      if (error instanceof InvariantError) throw error // [bug-halts-one-actor]
       signal.throwIfAborted()
       answer = refusal(error)
     }

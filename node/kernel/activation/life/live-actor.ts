@@ -17,7 +17,7 @@
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import { isEnding } from '../../../../checkpoint/records/records.ts'
 import type { AlarmEntry } from '../../../../checkpoint/records/task-queue.ts'
-import { invariant, must } from '../../../../mesh/invariant.ts'
+import { failIfBroken, invariant, must } from '../../../../mesh/invariant.ts'
 import { outside } from '../../../api/running-call.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { sleep, within } from '../../../ports/timing.ts'
@@ -236,6 +236,7 @@ export class LiveActor {
   }
 
   #companionFailed(error: unknown): void {
+    failIfBroken(error, this.#init.log.owner)
     if (this.#isActive) this.#init.lost(`work between its calls could not go on: ${textOf(error)}`)
   }
 
