@@ -47,7 +47,7 @@ import { causeOf, deadLetter, withdrawLetter } from '../../task-queue/failed-wor
 import { FINISH_MS, Finisher, type ResumeCall } from '../../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../../task-queue/task-queue-runner.ts'
 import { withVersion } from '../../type/stored-work.ts'
-import { isResumedAlone, keepUntil, type MethodCall, type ResumableCall } from '../calls/call.ts'
+import { isResumedAlone, keepUntil, type MethodCall, markEntered, type ResumableCall } from '../calls/call.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
 import { errorIdOf, finalErrorIdOf, isInsistent, isSend } from '../shared/callers.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
@@ -158,7 +158,7 @@ export class EnteredCalls {
   /** Call it once the log has the call's entry. */
   noteEntered(call: ResumableCall): void {
     if (call.isEntered) return
-    call.isEntered = true // [enqueued-call-finishes]
+    markEntered(call)
     if (call.frame.key) keepUntil(call, this.#init.services.clock.now() + FINISH_MS)
   }
 

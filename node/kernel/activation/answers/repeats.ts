@@ -12,7 +12,7 @@ import { whyNotRetried } from '../../call/trail-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../../messages/remote-error.ts'
 import { FINISH_MS } from '../../task-queue/finisher.ts'
-import { isResumedAlone, type MethodCall, type ResumableCall } from '../calls/call.ts'
+import { isResumedAlone, type MethodCall, type ResumableCall, replaceFrame } from '../calls/call.ts'
 import type { ActorParts, LiveActorInit } from '../calls/live-actor-init.ts'
 import { sourceOf } from '../calls/sources.ts'
 import { isInsistent, isSend, kindOf, senderOf } from '../shared/callers.ts'
@@ -105,7 +105,7 @@ export function answersRepeat(parts: RepeatParts, call: ResumableCall, reply: Re
     if (log.taskQueue.hasCommits && answeredCalls.answer(call.frame, reply)) return true
     const known = rememberedAnswer(log, call.frame)?.answer ?? answerToOldWork(log, call.frame)
     if (known !== undefined) return answerWith(known)
-    call.frame = withFirstKey(log, call.frame)
+    replaceFrame(call, withFirstKey(log, call.frame))
   }
   const { frame } = call
   if (frame.key === undefined) return false

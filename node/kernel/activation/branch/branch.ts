@@ -50,7 +50,7 @@ import {
 import { isStandIn } from '../../type/actor-entry.ts'
 import { CREATE, DELETE, LOCK } from '../../type/reserved.ts'
 import { release } from '../answers/output-gate.ts'
-import { attemptIn, type HeldLock, type ResumableCall } from '../calls/call.ts'
+import { addCost, attemptIn, type HeldLock, type ResumableCall, takeOutputs } from '../calls/call.ts'
 import { awaitMove, isRunning } from '../calls/stages.ts'
 import { mayCreate } from '../log/absent.ts'
 import type { Execution, MaybePending } from '../run/execution.ts'
@@ -308,14 +308,14 @@ export class Branch {
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
       const draft = isRead ? undefined : taskQueue.draft(alarm, stored)
       if (draft) this.#writerTasks = draft
-      call.outputs = [] // A failed attempt may have left some.
+      takeOutputs(call) // A failed attempt may have left some.
       const base = changes.version
       const own = this.#withoutMethod(frame, calls, draft?.changes)
       outcome = own ?? (await execution.runJoined(call, { calls, base, stored, draft, scope }))
       if (this.#stage !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
       if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
       const done = outcome && 'result' in outcome && !calls.failure ? outcome : undefined
-      const outputs = call.outputs?.splice(0) ?? []
+      const outputs = takeOutputs(call)
       const hasActed = (draft?.changes.length ?? 0) + outputs.length > 0
       if (done && draft && (done.patches || hasActed || (log.absence && !changes.exists))) {
         if (calls.attempt.isReadOnly) throw changedByRead(calls.attempt, entry.key, frame.method)
@@ -324,7 +324,7 @@ export class Branch {
         // The alarm of a read changes the task queue without being `#writer`.
         this.#assert(this.#writer === call || this.#isRead(frame), 'a branch runs one write at a time')
         changes.add(frame, done.patches, draft.changes, (ms) => {
-          call.costMs += ms
+          addCost(call, ms)
         })
         pending.addBytes(this.#turn, HELD_PER_CHANGE * bytes)
         for (const output of outputs) this.#outputs.push(output)

@@ -24,7 +24,7 @@ import { CoordinatedTransaction } from '../../transaction/coordinator.ts'
 import { Voting } from '../../transaction/voting.ts'
 import { isStandIn } from '../../type/actor-entry.ts'
 import { COMMIT } from '../../type/reserved.ts'
-import { attemptIn, type ResumableCall } from '../calls/call.ts'
+import { attemptIn, noteNextAttempt, type ResumableCall } from '../calls/call.ts'
 import { MOVING } from '../calls/pending-calls.ts'
 import { sourceOf } from '../calls/sources.ts'
 import { advance, isConcluded } from '../calls/stages.ts'
@@ -245,7 +245,7 @@ export class Transactions {
       const reported = (final && isSend(call.frame.id) && calls.objection) || final
       if (reported !== undefined) return execution.conclude(call, { error: frameOf(reported.error) })
       if (call.stage !== 'retrying') advance(call, 'retrying') // The last attempt may have failed before its method began.
-      await transaction.retry(failure, ({ waits }) => Object.assign(call, { waits }))
+      await transaction.retry(failure, ({ waits }) => noteNextAttempt(call, waits))
     }
   }
 

@@ -1,11 +1,12 @@
 // What an actor knows about one of its calls, from its arrival to its answer. A call has a `source`, which says where it comes
 // from (sources.ts), and a `stage`, which says how far it has come (stages.ts).
 //
-// The fields here outlast a stage. Those that belong to a feature name the file that sets them.
+// The fields here outlast a stage. A `readonly` field that changes has a function for that, at the end of this file.
+// The other fields are the notes of whoever runs the method: run/, or a reader (sleeping-reader.ts).
 
 import type { AlarmEntry } from '../../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
-import { must } from '../../../../mesh/invariant.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import type { Cancellation } from '../../call/cancellation.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
 import type { NestedCalls } from '../../call/nested-calls.ts'
@@ -18,7 +19,7 @@ import type { EndPoisonCheck } from '../poison/poison-checks.ts'
 import type { FullDiskWrite } from '../shared/full-disk.ts'
 import type { EndClaim } from '../shared/guards.ts'
 import type { OwnRun } from './own-runs.ts'
-import type { RunningStage, Staged } from './stages.ts'
+import { isConcluded, type RunningStage, type Staged } from './stages.ts'
 
 /** The transaction that holds the lock of an actor. */
 export interface TransactionLock {
@@ -33,7 +34,7 @@ export interface PendingWork {
   /** The call's ID as text. Stored, because a new string would be hashed again for each lookup. */
   readonly name: string
   /** Replaced if the arguments are converted, or come from the call's entry. */
-  frame: CallFrame
+  readonly frame: CallFrame
   /** The attempts that wait for the answer, by token. A caller's retry is another attempt at the same call. */
   readonly replies: Map<string, Reply>
   readonly cancellation: Cancellation
@@ -77,9 +78,9 @@ interface MethodFields {
 /** What work has that can outlast its host and its first run, because it may enter the task queue. */
 interface ResumableFields {
   /** The task queue has the call (entered-calls.ts). That is a fact of the log, and stays true through all later stages. */
-  isEntered?: true
+  readonly isEntered?: true
   /** Set if the actor itself resumes the call. Gets the answer, but does not count as a waiting caller. */
-  resumedBy?: Reply
+  readonly resumedBy?: Reply
   /** How many checkpoints the call has taken, also at other hosts, and when it took the last (checkpoints.ts). */
   checkpoints?: { readonly count: number; readonly at: number }
   /** The arguments that a checkpoint has given the next run (checkpoints.ts). */
@@ -143,10 +144,42 @@ export function isComputation(call: PendingCall, now: number, isInThread = call.
   return isInThread === true || now - progressedAt < DEFAULT_TIMEOUT_MS
 }
 
-/** The times of a call. Only the three functions below change them. */
-interface CallTimes {
-  awaitedUntil: number
-  deadline: number
+// What changes a call
+
+type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] }
+type CallTimes = Writable<Pick<PendingWork, 'awaitedUntil' | 'deadline'>>
+
+/** Gives the call converted or stored arguments, or the key of its first run. */
+export function replaceFrame(call: PendingCall, frame: CallFrame): void {
+  invariant(frame.id === call.frame.id, '[retry-joins-call]: a call keeps its ID')
+  const fields: Writable<PendingWork> = call
+  fields.frame = frame
+}
+
+/** Call this once the log has the call's entry [enqueued-call-finishes]. */
+export function markEntered(call: ResumableCall): void {
+  invariant(call.stage !== 'queued' && !isConcluded(call), 'a call enters the task queue only in its turn')
+  const fields: Writable<ResumableFields> = call
+  fields.isEntered = true
+}
+
+/** The actor itself resumes the call, and `reply` gets its answer. A retry of the caller may have begun the call already. */
+export function markResumed(call: ResumableCall, reply: Reply): void {
+  const fields: Writable<ResumableFields> = call
+  fields.resumedBy = reply
+}
+
+/** Shows the search for deadlocks what a transaction's next attempt waits for. */
+export function noteNextAttempt(call: ResumableCall, waits: Waits): void {
+  invariant(call.stage === 'retrying', 'an attempt begins after the last one has ended')
+  call.waits = waits
+}
+
+/** Removes what the method has emitted so far, and returns it. */
+export const takeOutputs = (call: MethodCall): RunOutput[] => call.outputs?.splice(0) ?? []
+
+export function addCost(call: MethodCall, ms: number): void {
+  call.costMs += ms
 }
 
 /** The call is not cancelled before `time`. */

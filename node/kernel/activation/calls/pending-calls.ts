@@ -292,6 +292,12 @@ export class PendingCalls {
     advance(call, 'ready')
   }
 
+  /** Takes a read out of the mailbox, so that it runs beside a long write (`Overtaking` in mailbox.ts). */
+  letOvertake(read: IncomingCall): void {
+    this.dequeue(read)
+    read.overtakes = true
+  }
+
   queue(call: MethodCall): void {
     advance(call, 'queued') // [retry-joins-call]: a call is in the mailbox at most once.
     if (call.source !== 'caller' || !call.frame.transaction) this.#mailbox.push(callerOf(call.frame), call)

@@ -32,7 +32,7 @@ import { textOf } from '../../messages/remote-error.ts'
 import { isA } from '../../messages/thrown.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
 import { creatingCallFor, hasArguments, UnfitWork } from '../../type/stored-work.ts'
-import type { PendingCall } from '../calls/call.ts'
+import { type PendingCall, replaceFrame } from '../calls/call.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
 import { threadClaimant, threadReservation } from '../calls/thread-claimant.ts'
 import type { ActivationParts } from '../log/activation-log.ts'
@@ -140,7 +140,7 @@ export class Activator {
           () => signal.throwIfAborted(),
           threadReservation(services, claimant, signal),
         )
-      if (creator) creator.frame = this.#converted(entry, creator.frame)
+      if (creator) replaceFrame(creator, this.#converted(entry, creator.frame))
       const init = (living ? living.init : creator?.frame.init && kept(creator.frame.init)) ?? NO_ARGUMENTS
       // Hundreds of actors may have waited for the same block, and their code must not all run at once.
       live = await services.turns.take(() => this.#make(entry, init, claimant, signal))

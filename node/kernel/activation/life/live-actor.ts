@@ -41,6 +41,7 @@ import {
   isResumedAlone,
   keepUntil,
   type MethodCall,
+  markResumed,
   type ResumableCall,
   type RunningCall,
 } from '../calls/call.ts'
@@ -376,7 +377,7 @@ export class LiveActor {
       call.source === 'caller' || call.source === 'alarm',
       'only calls and alarms enter the task queue',
     )
-    call.resumedBy = resumedBy
+    markResumed(call, resumedBy)
     if (!isQueued(call)) return // The caller's retry is running already.
     keepUntil(call, this.#init.services.clock.now() + frame.leftMs)
     if (!isQueued(this.#resumed)) this.#resumed = call
@@ -569,8 +570,7 @@ export class LiveActor {
           this.#overtaking?.add({
             isWaiting: () => isQueued(call) && !this.#isOver,
             overtake: () => {
-              this.#pending.dequeue(call)
-              call.overtakes = true
+              this.#pending.letOvertake(call)
               this.#read(call)
             },
           })
@@ -579,7 +579,6 @@ export class LiveActor {
   }
 
   #readAgain(call: IncomingCall): void {
-    call.overtakes = false
     if (!this.#pending.has(call)) return
     if (call.cancellation.isCancelled) this.#pending.answer(call, TOO_LATE)
     else if (this.#mayBegin(call.frame)) this.#accept(call)

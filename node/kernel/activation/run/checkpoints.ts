@@ -28,7 +28,7 @@ import { GRACE_MS } from '../../call/nested-calls.ts'
 import type { MethodSuccess } from '../../execute/executor.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { release } from '../answers/output-gate.ts'
-import type { ResumableCall } from '../calls/call.ts'
+import { type ResumableCall, takeOutputs } from '../calls/call.ts'
 import { advance, isRunning } from '../calls/stages.ts'
 import { isSend } from '../shared/callers.ts'
 import { LONG_CALL_MS } from '../shared/drain.ts'
@@ -172,6 +172,6 @@ async function record(
     call.endClaim?.(log)
     call.endClaim = undefined
   }
-  release(call.outputs?.splice(0) ?? [], () => log.whenDurable(log.sequence))
+  release(takeOutputs(call), () => log.whenDurable(log.sequence))
   call.fullDisk = undefined // From now on a full disk must not refuse the call, which would leave it half done.
 }

@@ -16,9 +16,9 @@
 // A method that writes to other actors leaves records before its own (write-run.ts). One that returns a checkpoint gets a record
 // for that, and runs again in the same turn (checkpoints.ts).
 //
-// A read takes `#read`, and gets its state from the output gate. Between a method and its record, two things can still refuse
-// a change: the guards of the class (guarded-changes.ts), and a full disk (full-disk.ts). Most methods are synchronous, and should not
-// pay for a promise. So the functions here return `MaybePending`, which is a promise only if there is something to wait for.
+// A read takes `#read`, and leaves no record. Between a method and its record, two things can still refuse a change: the guards
+// of the class (guarded-changes.ts), and a full disk (full-disk.ts). Most methods are synchronous, and should not pay for a
+// promise. So the functions here return `MaybePending`, which is a promise only if there is something to wait for.
 
 import { decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../../checkpoint/records/large-value.ts'
@@ -48,6 +48,7 @@ import {
   limitTo,
   type MethodCall,
   type ResumableCall,
+  replaceFrame,
 } from '../calls/call.ts'
 import { sourceOf } from '../calls/sources.ts'
 import { advance, isConcluded, isRunning } from '../calls/stages.ts'
@@ -232,7 +233,7 @@ export class Execution {
     if (isResumedAlone(call) && entry?.isPaused !== false) return void pending.answer(call, ENDED)
     // Go on with the stored arguments. A checkpoint may have replaced them, and a repeat may come from another release.
     // Up to 0.5, an interrupted call has left its arguments to the repeat.
-    if (entry?.args.length) call.frame = { ...call.frame, args: entry.args, version: entry.version }
+    if (entry?.args.length) replaceFrame(call, { ...call.frame, args: entry.args, version: entry.version })
     if (needsConversion(info, call.frame.version) && !this.#convert(call)) return undefined
     if (call.source === 'caller') return this.#runForCaller(call, entry)
     if (isWanted(log.taskQueue, call.alarm)) return this.#write(call, entry)
@@ -262,7 +263,7 @@ export class Execution {
     const { frame } = call
     try {
       const args = convertFor(services, entry, frame, () => argumentsFor(info, frame, services.makeRef))
-      call.frame = { ...frame, args, version: undefined }
+      replaceFrame(call, { ...frame, args, version: undefined })
       return true
     } catch (error) {
       if (isA(error, InvariantError)) throw error
@@ -289,6 +290,7 @@ export class Execution {
     if (isOver() || !(isLost || error instanceof RunAgain)) throw error
     if (!isLost) {
       advance(call, 'ready')
+      call.overtakes = false
       return readAgain(call)
     }
     if (isRunning(call)) advance(call, 'ended')
@@ -317,7 +319,7 @@ export class Execution {
     const draft = taskQueue.draft(undefined)
     const args = call.run.begin(draft)
     if (args === undefined) return void pending.answer(call, SKIPPED)
-    call.frame = { ...call.frame, args }
+    replaceFrame(call, { ...call.frame, args })
     limitTo(call, services.clock.now() + DEFAULT_TIMEOUT_MS)
     this.#beginWrite(call)
     const outcome = this.#runner.runForCompanion(call, base, draft)

@@ -7,7 +7,7 @@ import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.
 import type { CodeOrigin } from '../../../api/running-call.ts'
 import { billedTime } from '../../../ports/timing.ts'
 import { stateAfter, viewOf } from '../../draft/draft.ts'
-import type { MethodCall } from '../calls/call.ts'
+import { addCost, type MethodCall } from '../calls/call.ts'
 import type { ActorParts, HostedActor } from '../calls/live-actor-init.ts'
 import { sourceOf } from '../calls/sources.ts'
 import { awaitMove } from '../calls/stages.ts'
@@ -104,13 +104,11 @@ export function checkCall(
       isPatient,
       partners,
       awaitMove: () => awaitMove(call),
-      onCost: (ms) => {
-        call.costMs += ms
-      },
+      onCost: (ms) => addCost(call, ms),
     })?.then((end) => {
       call.endClaim = end
     })
   } finally {
-    call.costMs += billedTime(services.clock) - since // Count the guards' time too: a quick method can have a slow guard.
+    addCost(call, billedTime(services.clock) - since) // Count the guards' time too: a quick method can have a slow guard.
   }
 }

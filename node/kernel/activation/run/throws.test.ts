@@ -2,9 +2,10 @@
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { InvariantError } from '../../../../mesh/invariant.ts'
-import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { kernelMesh } from '../../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 import { LocalExecutor } from '../../execute/local-executor.ts'
+import { TaskQueueRunner } from '../../task-queue/task-queue-runner.ts'
 import { AnsweredCalls } from '../answers/answered-calls.ts'
 import { EnteredCalls } from '../answers/entered-calls.ts'
 
@@ -26,11 +27,11 @@ class Counter extends Actor {
 }
 
 async function counterAtOne() {
-  const mesh = runtimeMesh()
+  const mesh = kernelMesh()
   const { runtime } = await mesh.add('host', [Counter])
   const counter = runtime.ref(Counter, 'c')
   await mesh.await(counter.add())
-  return { mesh, counter }
+  return { mesh, runtime, counter }
 }
 
 /** The next `times` calls of the method throw `error`. */
@@ -62,6 +63,20 @@ test('an error that cannot be answered halts the actor', async () => {
   inject(AnsweredCalls.prototype, 'addUnrecorded', new Error('injected'), 2)
   await expect(mesh.await(counter.refuse())).rejects.toThrow('halted by a bug')
   expect(mesh.failures.splice(0)).toEqual(HALTED)
+})
+
+test('an error between the creation of an actor and its record halts the actor', async () => {
+  const { mesh, runtime } = await counterAtOne()
+  inject(TaskQueueRunner.prototype, 'created', new Error('injected'))
+  await expect(mesh.await(runtime.ref(Counter, 'new').add())).rejects.toThrow('halted by a bug')
+  expect(mesh.failures.splice(0)).toEqual(HALTED)
+})
+
+test('a broken invariant in a stand-in is reported, and another stand-in answers the read', async () => {
+  const { mesh, runtime } = await counterAtOne()
+  inject(LocalExecutor.prototype, 'run', new InvariantError('injected'))
+  expect(await mesh.await(runtime.ref(Counter, 'absent').count())).toBe(0)
+  expect(mesh.failures.splice(0)).toEqual([expect.stringContaining('injected')])
 })
 
 test('an unknown error before the record ends only that call, which has changed nothing', async () => {

@@ -81,9 +81,10 @@ export function failed(
   error: unknown,
   base: number,
 ): void {
-  const { isOver, info, lost, gate } = parts
+  const { isOver, info, log, lost, gate } = parts
   if (isA(error, InvariantError)) return halt(parts, error)
   if (isOver() || isA(error, ExecutorLost)) return // The activation answers the callers of a lost object.
+  if (log.isBeingCreated) return halt(parts, error) // The next record would create the actor for a call that has failed.
   if (isConcluded(call)) return lost(`it failed: ${textOf(error)}`)
   try {
     const explained = toFrame(explain(info, call.frame.method, error))
@@ -94,9 +95,11 @@ export function failed(
 }
 
 /** A stand-in has no activation that could be halted, so it only ends. */
-function halt({ log, lost }: ThrowParts, error: unknown): void {
-  if (log.owner === undefined) lost(`it failed: ${textOf(error)}`)
-  else log.owner.fail(error as Error)
+function halt({ log, lost, entry, services }: ThrowParts, error: unknown): void {
+  if (log.owner !== undefined) return log.owner.fail(error as Error)
+  services.warn(entry, 'a stand-in is ended by a bug in actor-mesh. Please report it', error)
+  services.mesh.survived(error)
+  lost(`it failed: ${textOf(error)}`)
 }
 
 function answerOfThrow(call: MethodCall, rule: RepeatRule, error: ErrorFrame): ErrorAnswer {
