@@ -47,7 +47,7 @@ test('a replica of the next term falls silent before it has the snapshot: others
 test('successive candidates do not interrupt each other if every step is slow', async () => {
   // The links still count as good. A candidate whose links turn bad gives way.
   const membership = { ...defaultMeshSettings.membership, probeTimeoutMs: 1000 }
-  const on = await stage(2, 5, threeCopies, { membership })
+  const on = await stage(3, 5, threeCopies, { membership })
   const { head } = on
   const first = on.ids.find((id) => id !== head)
   // Longer than one candidate waits after the other.

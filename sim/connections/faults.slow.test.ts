@@ -106,8 +106,9 @@ test('a message that keeps ending hosts is quarantined, and closes no other conn
   const ended: PeerId[] = []
   hooks = {
     after: (event, room) => {
-      if (event !== 'poison') return
       const peer = room.context.peer as PeerId
+      // A simulated process finishes its turn after the kill, and may meet a second copy of the message in it.
+      if (event !== 'poison' || !at.mesh.peers.has(peer)) return
       ended.push(peer)
       at.mesh.kill(peer)
       at.mesh.clock.set(500, () => void at.mesh.begin(peer))
