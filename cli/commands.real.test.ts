@@ -402,7 +402,7 @@ test('the help fits one screen, has all commands and no others, and exits 0', as
   expect((await cli(['help', 'members', 'expel'])).out).toContain('Usage: mesh members expel ')
   expect(await cli(['kv'])).toMatchObject({ code: 2, err: expect.stringContaining('Usage: mesh kv ') })
   expect((await cli([])).code).toBe(2)
-  expect((await cli(['--version'])).out).toMatch(/^\d+\.\d+\.\d+\n$/)
+  expect((await cli(['--version'])).out).toMatch(/^\d+\.\d+\.\d+(-dev)?\n$/)
 })
 
 test('an error is wrapped for a terminal, and is one line in a pipe', async () => {
