@@ -43,4 +43,4 @@ export const forgiven = (health: SupervisionState): SupervisionState => ({
 
 /** What peers show of an actor that a bug of the runtime has halted [bug-halts-one-actor]. */
 export const haltedByBug = (key: ActorKey, peer: string): string =>
-  `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "mesh actors restart ${key}" tries again, and so does a restart of that peer`
+  `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "mesh actors restart ${key}" tries again. If that does not help, restart that peer`
