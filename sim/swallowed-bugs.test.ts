@@ -9,6 +9,8 @@ import { Actor } from '../node/api/actor.ts'
 import { Fenced } from '../node/driver/mesh-handle.ts'
 import { Branch } from '../node/kernel/activation/branch/branch.ts'
 import { Tentative } from '../node/kernel/activation/branch/tentative.ts'
+import { PendingCalls } from '../node/kernel/activation/calls/pending-calls.ts'
+import { Execution } from '../node/kernel/activation/run/execution.ts'
 import { currentStrayed } from '../node/kernel/call/scope.ts'
 import { Outbox } from '../node/kernel/task-queue/outbox.ts'
 import { SendQueue } from '../node/kernel/task-queue/send-queue.ts'
@@ -97,6 +99,15 @@ const CASES: Readonly<Record<string, Case>> = {
   'a record is applied': {
     halts: 'a',
     inject: () => throwOnce(CallTable.prototype, 'settle', bug()),
+    act: ({ purse }) => purse('a').put(1),
+  },
+  'a call gets its turn after a wait': {
+    halts: 'a',
+    inject: () => {
+      const waits = vi.spyOn(Execution.prototype, 'prepare').mockResolvedValueOnce()
+      onTestFinished(() => waits.mockRestore())
+      throwOnce(PendingCalls.prototype, 'next', broken())
+    },
     act: ({ purse }) => purse('a').put(1),
   },
   'the tasks of a record are noted': {

@@ -617,8 +617,9 @@ export class LiveActor {
     if (later !== undefined)
       later.then(
         () => this.#goOn(false),
-        () => {
+        (error) => {
           this.#turn = 'free' // The actor ends here, or its object is being replaced.
+          failIfBroken(error, this.log.owner)
         },
       )
     else if (this.#hasWork) {
