@@ -24,7 +24,7 @@ export type SectionChange = readonly [
 export interface Section {
   /**
    * Returns the highest task number in the change, or 0 [task-numbers-increase]. The change may come from a damaged record: if it
-   * has a wrong shape, this throws before anything is changed.
+   * has a wrong shape, this throws before anything is changed. In a commit, that halts the actor, so check the app's values earlier.
    */
   apply(change: unknown): number
   /** The changes that rebuild this section from an empty one. */

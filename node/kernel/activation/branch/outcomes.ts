@@ -96,7 +96,8 @@ export class Outcomes {
       asked = step(decode(args))
       return { kind: 'result', result: encode(await this.#vote(asked)) }
     } catch (error) {
-      // Only these steps write, and may be half done. Others read a peer's bytes, or run the app's code, which can throw anything.
+      // Only these steps write, and may be half done. They run the app's index functions, whose errors come back as values.
+      // The other steps can throw anything, because they read a peer's bytes or run other code of the app.
       if (asked && WRITING_STEPS.has(asked.kind)) failIfBug(error, this.#owner)
       return this.#owner.isLeaving ? MOVING : errorAnswer(error)
     }
