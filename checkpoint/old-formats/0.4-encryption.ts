@@ -15,7 +15,8 @@ import { reasonOf } from '../store/errors.ts'
 
 export const OLD_KEY_FILE = 'MESH_OLD_KEY_FILE'
 
-const [WHOLE, PART] = [1, 2]
+const WHOLE = 1
+const PART = 2
 const HALF_BYTES = 12
 const NONCE_BYTES = 2 * HALF_BYTES
 const TAG_BYTES = 16
@@ -59,7 +60,8 @@ function keyOf(line: string): Key {
   return {
     keyId: derive('key id', new Uint8Array()).toString('hex').slice(0, 32),
     decrypt(label, bytes) {
-      const [salt, nonce] = [bytes.subarray(0, HALF_BYTES), bytes.subarray(HALF_BYTES, NONCE_BYTES)]
+      const salt = bytes.subarray(0, HALF_BYTES)
+      const nonce = bytes.subarray(HALF_BYTES, NONCE_BYTES)
       const gcm = createDecipheriv('aes-256-gcm', derive('text', salt), nonce, { authTagLength: TAG_BYTES })
       gcm.setAAD(Buffer.from(label))
       gcm.setAuthTag(bytes.subarray(-TAG_BYTES))

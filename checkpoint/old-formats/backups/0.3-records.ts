@@ -213,11 +213,9 @@ export function* replayingOld(
   const snapshot = body[0] === LARGE ? yield* largeSnapshot(body, present) : smallSnapshot(body, present)
   const [callData, taskData, unrecorded, storedVersion, fields, , init] = snapshot.besides
   const version = storedVersion ?? 0
-  const [calls, keys, tasks] = [
-    CallTable.from(callData),
-    new KeyTable(),
-    new OldTasks(reading.release, taskData),
-  ]
+  const calls = CallTable.from(callData)
+  const keys = new KeyTable()
+  const tasks = new OldTasks(reading.release, taskData)
   for (const lines of snapshot.keys) keys.load(keysIn(lines, version))
   let { state } = snapshot
   let { sequence } = first

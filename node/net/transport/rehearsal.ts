@@ -41,7 +41,8 @@ export async function rehearse(
   missingMemberListeners.add(hear)
   const timer = setTimeout(() => ending.abort(), PATIENCE_MS)
   try {
-    const [dialling, listening] = [await start([]), await start([address])]
+    const dialling = await start([])
+    const listening = await start([address])
     await listening.handle(PROTOCOL, () => {})
     const connection = await dialling.dial(listening.getMultiaddrs(), { signal: ending.signal })
     trust(connection)
