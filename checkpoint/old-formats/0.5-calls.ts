@@ -36,7 +36,7 @@ export interface OldNaming {
   name(run: OldRun, call: OldCall): { readonly path: string; readonly seedText: string }
   /** What a call has in common with its repeats, in whatever order they are made. */
   identityOf(path: string): string
-  /** No two calls of one run share one of these. */
+  /** The places that a call takes in its run. No two calls of one run share a place. */
   placesOf(path: string): readonly string[]
 }
 

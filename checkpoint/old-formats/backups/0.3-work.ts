@@ -36,7 +36,7 @@ import type {
 
 export const DEAD_LETTERS = actorKey('mesh:dead-letters', 'all')
 
-/** A dead letter, in the state of their actor or on its way there. */
+/** A dead letter, as the actor `DEAD_LETTERS` stores it, or as a send to that actor carries it. */
 interface OldLetter {
   readonly origin: OldOrigin
   readonly target: ActorKey

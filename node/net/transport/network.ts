@@ -108,7 +108,7 @@ export interface NetworkOptions extends AddressLists {
 
 export interface LinkedPeer extends Pick<Link, 'peer' | 'boot' | 'newestVersion'> {
   readonly name: string
-  /** Its release of actor-mesh; undefined for 0.6. */
+  /** The peer's release of actor-mesh; undefined for 0.6. */
   readonly release: string | undefined
 }
 
