@@ -18,7 +18,9 @@ export const FIRST_VERSION = 1
 export const NEWEST_VERSION = 2
 
 /** By mesh version, the features that need it, in a few words each. The status lists those that wait for finalization. */
-const FEATURES: Readonly<Record<number, readonly string[]>> = { 2: [] }
+const FEATURES: Readonly<Record<number, readonly string[]>> = {
+  2: ['idempotency keys of nested calls that outlast a retry'],
+}
 
 export const featuresAbove = (version: number): readonly string[] =>
   Object.entries(FEATURES).flatMap(([needed, features]) => (Number(needed) > version ? features : []))

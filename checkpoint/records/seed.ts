@@ -6,8 +6,13 @@
 //
 // - [seed-outlasts-restore] A seed is stored with its work, or follows from the seed of the work that has caused it. It
 //   never depends on the owner that runs the work.
+// - [keys-follow-the-work] A retry after a throw makes new nested calls, with new IDs. But their idempotency keys follow from the
+//   `stem`, which no attempt changes. So a payment whose answer was lost is asked for under the same key, at every depth.
+// - [work-keeps-its-version] Work ends under the rules of the mesh version at which it began. Otherwise its rerun after a
+//   finalization would pay under another key, or could not follow its trail.
 
 import { OLD_RELEASES } from '../../mesh/registry/old-work.ts'
+import { FIRST_VERSION } from '../../mesh/versions.ts'
 import type { CallerId } from '../mesh-types.ts'
 import type { OldRoot } from '../old-formats/old-work.ts'
 import { count, object, oneOf, optional, text } from '../shapes.ts'
@@ -21,6 +26,10 @@ export interface Seed {
   readonly throws?: number | undefined
   /** For a call with an idempotency key: a hash that all its repeats share. */
   readonly key?: string | undefined
+  /** Replaces `id` as the source of idempotency keys [keys-follow-the-work]. Left out if both are equal, as in a first attempt. */
+  readonly stem?: string | undefined
+  /** The mesh version whose rules the work and its nested calls follow [work-keeps-its-version]. Left out if that is the first. */
+  readonly version?: number | undefined
   /** Only in work that 0.5 or 0.4 has stored, and in its nested calls [old-work-keeps-its-ids]. */
   readonly old?: OldRoot | undefined
 }
@@ -36,10 +45,20 @@ export const seed = object<Seed>({
   at: count,
   throws: optional(count),
   key: optional(text(MAX_SEED_ID)),
+  stem: optional(text(MAX_SEED_ID)),
+  version: optional(count),
   old: optional(
     object<OldRoot>({ release: oneOf(...OLD_RELEASES), caller: text<CallerId>(), n: count, path: text() }),
   ),
 })
+
+/** The `version` of work that begins at this mesh version. */
+export const workVersionAt = (meshVersion = FIRST_VERSION): number | undefined =>
+  meshVersion === FIRST_VERSION ? undefined : meshVersion
+
+/** The seed as that of work which begins under `version`, a result of {@link workVersionAt}. */
+export const under = (version: number | undefined, seed: Seed): Seed =>
+  version === undefined ? seed : { ...seed, version }
 
 export const afterThrow = ({ old: _, ...before }: Seed): Seed => ({
   ...before,

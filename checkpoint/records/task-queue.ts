@@ -88,6 +88,8 @@ interface AlarmExtras {
   readonly seedId?: string | undefined
   /** How many of the alarm's `failures` were throws, and not interruptions. */
   readonly throws?: number | undefined
+  /** The `version` of the seed, from the alarm's first attempt on [work-keeps-its-version]. */
+  readonly seedVersion?: number | undefined
   /** The alarm was interrupted. It keeps its number, so that the nested calls of its retry count as repeats. */
   readonly isPaused?: boolean | undefined
   /** A restore has brought the alarm back, and it may have rung already. This run becomes a dead letter instead. */
@@ -138,6 +140,8 @@ export interface CallProgress {
   readonly at: number
   /** Replaces the ID of the call's seed after the checkpoint. */
   readonly seedId: string
+  /** Replaces the `stem` of that seed. */
+  readonly stem?: string | undefined
   /** If the call is the run of an alarm: the change of that alarm that is committed when the method returns. */
   readonly ofAlarm?: TaskQueueChange | undefined
   /** A restore has replaced the state of the checkpoint, so the next run fails at once. */
@@ -243,7 +247,7 @@ export type TaskQueueChange =
   | readonly ['answered', n: number]
   /** Sets an alarm, and replaces an alarm with the same ID. `idNumber`: the task number from which the ID was made, else 0. */
   | readonly ['set', ...entry: SetLine]
-  | readonly ['begun', id: string, n: number]
+  | readonly ['begun', id: string, n: number, seedVersion?: number]
   /** The alarm's method threw, and will be tried again at the time `at`. */
   | readonly ['failed', id: string, at: number, wasInterrupted?: boolean]
   /** The alarm has run, or was cancelled. */
@@ -319,6 +323,7 @@ const alarmExtras = optional(
     plannedAt: optional(time),
     seedId: optional(name),
     throws: optional(count),
+    seedVersion: optional(count),
     isPaused: optional(flag),
     isRestored: optional(flag),
     version: optional(count),
@@ -330,6 +335,7 @@ const progress = object<CallProgress>({
   count,
   at: time,
   seedId: text(MAX_SEED_ID),
+  stem: optional(text(MAX_SEED_ID)),
   ofAlarm: optional((value) => taskQueueChange(value)),
   isReplaced: trueIfSet,
 })
@@ -379,7 +385,7 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: ShapeReader<TaskQueueCha
   threw: tuple(name, number, time, optional(flag)),
   answered: tuple(name, number),
   set: tuple(name, name, time, rhythm, name, bytes, number, alarmExtras),
-  begun: tuple(name, name, number),
+  begun: tuple(name, name, number, optional(count)),
   failed: tuple(name, name, time, optional(flag)),
   gone: tuple(name, name),
   entered: tuple(name, callEntry),
@@ -602,8 +608,13 @@ export class TaskQueue {
         break
       }
       case 'begun': {
-        const [, id, n] = change
-        this.#changeAlarm(id, (alarm) => ({ ...alarm, n, ...(alarm.isPaused && { isPaused: false }) }))
+        const [, id, n, seedVersion] = change
+        this.#changeAlarm(id, (alarm) => ({
+          ...alarm,
+          n,
+          ...(alarm.isPaused && { isPaused: false }),
+          ...(seedVersion && { seedVersion }),
+        }))
         this.#raiseLast(n)
         break
       }

@@ -30,17 +30,36 @@ export function seedOf({
 }: Pick<CallFrame, 'id' | 'seed' | 'key' | 'actor' | 'method'>): Seed {
   const shared =
     seed.key ?? (key && hashOf(`${key.name} ${key.n} ${id.path === '' ? key.digest : method} ${actor}`))
-  return { ...seed, id: seed.id || nameOfCall(id), ...(shared && { key: shared }) }
+  const own = { ...seed, id: seed.id || nameOfCall(id) }
+  if (shared === undefined) return own
+  // The repeats of a keyed call share nothing but its key, so the keys of its nested calls follow from that.
+  const isStem = seed.key === undefined && seed.version !== undefined
+  return { ...own, key: shared, ...(isStem && { stem: shared }) }
+}
+
+/** What the work's `idempotencyKey` follows from. */
+export const keySourceOf = ({ key, stem, id }: Seed): string => key ?? stem ?? id
+
+/**
+ * The seed of a nested call, which `what` tells from the other calls of its run. Its keys are those that it had in the first attempt
+ * of the work [keys-follow-the-work]. It inherits `throws`, which gives it a new `callId`.
+ */
+export function seedBelow({ id, at, throws = 0, stem = id, version }: Seed, what: string): Seed {
+  const below = hashOf(`${id} ${throws} ${what}`)
+  if (version === undefined) return { id: below, at }
+  if (stem === id && throws === 0) return { id: below, at, version }
+  return { id: below, at, version, stem: hashOf(`${stem} 0 ${what}`), ...(throws > 0 && { throws }) }
 }
 
 /** After a checkpoint, new random IDs and seeds follow from `id`, while the work's idempotency key stays. */
-export const seedAt = ({ old: _, ...seed }: Seed, id: string): Seed => ({
-  ...seed,
-  id,
-  key: seed.key ?? seed.id,
-})
+export function seedAt(seed: Seed, id: string, stem: string | undefined): Seed {
+  const { old: _old, stem: _stem, ...kept } = seed
+  return { ...kept, id, key: keySourceOf(seed), ...(stem && { stem }) }
+}
 
-export const afterCheckpoint = (seed: Seed): Seed => seedAt(seed, hashOf(`checkpoint ${seed.id}`))
+/** The runs between checkpoints may make equal calls, so each run needs a stem of its own. */
+export const afterCheckpoint = (seed: Seed): Seed =>
+  seedAt(seed, hashOf(`checkpoint ${seed.id}`), seed.stem && hashOf(`checkpoint ${seed.stem}`))
 
 const digestOf = (method: string, args: Uint8Array): string =>
   createHash('sha256')

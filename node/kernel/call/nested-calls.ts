@@ -9,12 +9,13 @@ import { isOldPath } from '../../../checkpoint/old-formats/old-work.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
+import { FIRST_VERSION } from '../../../mesh/versions.ts'
 import { CodedError } from '../../api/errors.ts'
 import type { CallFrame, ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { isBookkeeping } from '../type/reserved.ts'
 import type { CallIdentity } from './call-numbers.ts'
-import { hashOf } from './keys.ts'
+import { seedBelow } from './keys.ts'
 import { doubtIn, type OuterCall, oldIdentity, oldSeedOf } from './old-work.ts'
 import type { RunOutcome } from './repeat-rules.ts'
 import type { Target } from './target.ts'
@@ -75,6 +76,8 @@ export function requestOf({ target, method, args, key }: NestedCall): TrailReque
 export class NestedCalls {
   readonly init: NestedCallsInit
   hasCleanedUp = false
+  /** The run has read its idempotency key, or used `context.once`. So it may have changed something outside the mesh. */
+  hasTakenKey = false
   /** See `CurrentCall.splitTrail`. */
   partOf: (() => string | undefined) | undefined
   /** Made on demand, like the next two, because most methods call nobody. */
@@ -90,6 +93,11 @@ export class NestedCalls {
   constructor(init: NestedCallsInit) {
     this.init = init
     if (init.store?.lines.length) this.#trails = new TrailParts(init.store)
+  }
+
+  /** The mesh version whose rules the run follows [work-keeps-its-version]. */
+  get version(): number {
+    return this.init.seed().version ?? FIRST_VERSION
   }
 
   get hasCalled(): boolean {
@@ -151,8 +159,7 @@ export class NestedCalls {
     const own = this.init.seed()
     if (own.old) return oldSeedOf(own, own.old, (text) => counts.next(text), call) // [old-work-keeps-its-ids]
     const what = `${this.partOf?.() ?? NO_PART}${title} ${Buffer.from(args).toString('base64')}`
-    const { id, at, throws = 0 } = own
-    return { id: hashOf(`${id} ${throws} ${counts.next(what)} ${what}`), at }
+    return seedBelow(own, `${counts.next(what)} ${what}`)
   }
 
   /** The identity of a write, which is the same in each run. Its seed is a part of the ID, so that no other call can get its result. */

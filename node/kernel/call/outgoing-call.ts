@@ -45,7 +45,7 @@
 // - [first-calls-keep-order] Calls that wait for a shard's first owner resume shortly after the owner is known. A new call in
 //   that gap first sends the waiting calls, which it would otherwise overtake.
 
-import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { type Seed, under, workVersionAt } from '../../../checkpoint/records/seed.ts'
 import {
   type ActorKey,
   type BootId,
@@ -132,7 +132,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   readonly #services: CallServices
   readonly #init: OutgoingCallInit
   readonly #startedAt: number
-  readonly #seed: Seed
+  #seed: Seed
   /** The call's place among the calls of this peer, which it keeps when it is sent again [retries-take-turns]. */
   readonly #order: number
   #done: OnCallEnd | undefined
@@ -231,6 +231,10 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const now = clock.now()
     const isLate = !isNew && Number.isFinite(this.#attempt?.sentAt)
     const continued = isNew || this.#identity === undefined ? undefined : this.#attempt
+    const { endedSenders, version } = registryOf(mesh)
+    // Only now is the registry known. All later frames have the version of the first [work-keeps-its-version].
+    if (this.#identity === undefined && this.#init.seed === undefined)
+      this.#seed = under(workVersionAt(version), this.#seed)
     this.#identity ??= this.#init.identity ?? numbers.take(this.to, now)
     const attempt = continued ?? this.#beginAttempt(shard, owner, now)
     attempt.sentAt = now
@@ -239,7 +243,6 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     attempt.lagMs = 0
     attempt.frames++
     const { id } = this.#identity
-    const { endedSenders } = registryOf(mesh)
     const frame = frameOf(this.#init, {
       token: attempt.token,
       id,

@@ -23,7 +23,7 @@ export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
     !isCallOf(peer, frame)
   )
     return false
-  if (frame.seed.id !== '' || frame.seed.key !== undefined) return false
+  if (frame.seed.id !== '' || (frame.seed.key ?? frame.seed.stem) !== undefined) return false
   return isForCallers(actor)
 }
 

@@ -11,6 +11,7 @@ import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { KEPT_KEY, type Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
+import { keySourceOf } from '../call/keys.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import { isObject } from '../draft/diff.ts'
 import { Draft } from '../draft/draft.ts'
@@ -132,11 +133,12 @@ type IdName = 'callId' | 'idempotencyKey' | 'randomUUID'
 export function idOf(context: ActorContext, meshId: string, wanted: IdName): string {
   const scope = scopeOf(context, wanted)
   if (wanted !== 'randomUUID') scope.supervisor?.check(wanted)
-  const { id, key, throws = 0 } = seedIn(scope, wanted)
+  const seed = seedIn(scope, wanted)
+  const { id, key, throws = 0 } = seed
   scope.drawn ??= 0
   const attempt = wanted === 'callId' ? throws : 0
   if (key?.startsWith(KEPT_KEY) && wanted !== 'randomUUID' && attempt === 0) return key.slice(1) // [old-work-keeps-its-key]
-  const name = wanted === 'randomUUID' ? `random ${id} ${scope.drawn++}` : `${key ?? id} ${attempt}`
+  const name = wanted === 'randomUUID' ? `random ${id} ${scope.drawn++}` : `${keySourceOf(seed)} ${attempt}`
   return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
 }
 

@@ -2,6 +2,7 @@
 // of this and makes a new one.
 
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
+import { workVersionAt } from '../../../checkpoint/records/seed.ts'
 import { isBoot } from '../../../mesh/ids.ts'
 import { bootsOn, live } from '../../driver/presence.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
@@ -158,6 +159,7 @@ function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServic
   return {
     ...init,
     generation: () => (mesh.registry ? generationOfTasks(mesh.registry) : 0),
+    workVersion: () => workVersionAt(mesh.registry?.version),
     oldReleaseOf: (n) => oldReleaseOf(mesh.registry, n),
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     sleepers: new Sleepers(clock, (actor) => wakeUps.set(actor, 0)),

@@ -23,6 +23,8 @@ const HAS_RANGE = 2
 const HAS_VERSIONS = 4
 /** The highest of `versions` is another one, and has a count of its own. */
 const HAS_HIGHEST = 8
+/** The bits from this one on have the `version` of the seed, or 0. */
+const SEED_VERSION_SHIFT = 4
 
 /** Reads a frame as it arrived, packed or not. Undefined if the frame is malformed. */
 export const readBody = (body: unknown): CallProtocolFrame | undefined =>
@@ -49,7 +51,8 @@ export function pack(body: unknown): Uint8Array | undefined {
       (frame.isTimed ? IS_TIMED : 0) |
         (lowWaterMarks.confirmed ? HAS_RANGE : 0) |
         (versions ? HAS_VERSIONS : 0) |
-        (hasHighest ? HAS_HIGHEST : 0),
+        (hasHighest ? HAS_HIGHEST : 0) |
+        ((seed.version ?? 0) << SEED_VERSION_SHIFT),
       version === undefined ? 0 : version + 1,
     ]
     if (hasHighest) counts.push(versions[1])
@@ -79,7 +82,7 @@ function isUsual(call: CallFrame): boolean {
   if (call.sender || call.ofStep || call.readsOnly) return false
   const { system, durability, trace, failures, seed, alarm, init, incarnation, resumes } = call
   if ((system ?? durability ?? trace ?? failures ?? alarm ?? init) !== undefined) return false
-  return (seed.throws ?? seed.key ?? seed.old ?? incarnation ?? resumes) === undefined
+  return (seed.throws ?? seed.key ?? seed.stem ?? seed.old ?? incarnation ?? resumes) === undefined
 }
 
 function unpack(bytes: Uint8Array): CallProtocolFrame | undefined {
@@ -100,8 +103,10 @@ function unpack(bytes: Uint8Array): CallProtocolFrame | undefined {
   const epoch = reader.count()
   const leftMs = reader.count()
   const asOf = reader.count()
-  const seed = { id: seedId, at: reader.count() }
+  const at = reader.count()
   const flags = reader.count()
+  const seedVersion = flags >>> SEED_VERSION_SHIFT
+  const seed = seedVersion === 0 ? { id: seedId, at } : { id: seedId, at, version: seedVersion }
   const version = reader.count() - 1
   const highest = (flags & HAS_HIGHEST) === 0 ? version : reader.count()
   const lowWaterMarks =

@@ -16,7 +16,7 @@
 //   run and makes its dead letter.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import { afterThrow, type Seed } from '../../../checkpoint/records/seed.ts'
+import { afterThrow, type Seed, under } from '../../../checkpoint/records/seed.ts'
 import {
   type AlarmEntry,
   ending,
@@ -155,9 +155,12 @@ export class Alarms {
       await commit([setTo(due, wall + due.every)]) // The clock was set back: restart the interval [alarms-follow-mesh-time].
       return true
     }
-    const alarm = due.n > 0 ? due : { ...due, n: open.take() }
+    const isFirstAttempt = due.n === 0 && due.failures === 0
+    const seedVersion = isFirstAttempt ? this.#init.services.workVersion() : undefined // [work-keeps-its-version]
+    const alarm = due.n > 0 ? due : { ...due, n: open.take(), ...(seedVersion && { seedVersion }) }
+    const begun = ['begun', alarm.id, alarm.n] as const
     // Either way, a replaced owner fails here, before the method runs [alarm-start-is-recorded].
-    await (isBegun(due) ? confirm() : commit([['begun', alarm.id, alarm.n]]))
+    await (isBegun(due) ? confirm() : commit([seedVersion ? [...begun, seedVersion] : begun]))
     // [restored-work-is-parked]
     const answer = alarm.isRestored ? errorAnswer(broughtBack('alarm')) : await run(alarm, isBegun(due))
     if (answer.kind === 'error' && answer.isPostponed) {
@@ -220,12 +223,13 @@ export class Alarms {
 export const isBegun = ({ n, isPaused }: AlarmEntry): boolean => n > 0 && !isPaused
 
 /** Derived from the alarm's ID and planned time, so that a run gets the same IDs even after a restore [seed-outlasts-restore]. */
-export function seedOfAlarm(actor: ActorKey, { id, at, plannedAt = at, seedId, throws }: AlarmEntry): Seed {
-  return {
+export function seedOfAlarm(actor: ActorKey, alarm: AlarmEntry): Seed {
+  const { id, at, plannedAt = at, seedId, throws, seedVersion } = alarm
+  return under(seedVersion, {
     id: seedId ?? hashOf(JSON.stringify([actor, id, plannedAt])),
     at: Math.max(0, Math.floor(plannedAt)),
     throws,
-  }
+  })
 }
 
 type AlarmOwner = Pick<AlarmsInit, 'actor' | 'incarnation'>

@@ -48,6 +48,8 @@ export interface TaskQueueServices extends OldNumbers {
   readonly makeRef: MakeRef
   /** The generation of new task numbers (open-numbers.ts). */
   readonly generation: () => number
+  /** The `version` for the seed of work that begins now. */
+  readonly workVersion: () => number | undefined
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
   readonly deliver: (call: OutgoingCallInit, over: () => boolean, waits?: Waits) => Promise<DeliveryOutcome>

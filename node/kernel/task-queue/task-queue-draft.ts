@@ -12,7 +12,7 @@
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { type Seed, under } from '../../../checkpoint/records/seed.ts'
 import {
   type AlarmEntry,
   ending,
@@ -54,6 +54,7 @@ export interface TaskQueueDraftInit
   readonly workflows: ProvidedWorkflows
   readonly actor: ActorKey
   readonly incarnation: number
+  readonly workVersion: () => number | undefined
   /** A globally unique name for a task number. */
   readonly nameOf: (n: number) => string
   /** Makes references in arguments usable. */
@@ -164,7 +165,7 @@ export class TaskQueueDraft {
 
   /** Adds a send in any form that a task queue can hold. Throws TASK_QUEUE_FULL. */
   add(entry: Omit<SendEntry, 'n'>): void {
-    const { taskQueue, info, take } = this.#init
+    const { taskQueue, info, take, workVersion } = this.#init
     const bytes = this.#sendBytes + entry.args.length + entry.init.length
     if (taskQueue.sendCount + this.#sends >= MAX_SENDS || taskQueue.sendBytes + bytes > MAX_SEND_BYTES) {
       throw new MeshError(
@@ -174,7 +175,9 @@ export class TaskQueueDraft {
     }
     this.#sends++
     this.#sendBytes = bytes
-    this.#change(['send', ...sendLine({ ...entry, n: take() })])
+    // The retry of a dead letter keeps its version if it has thrown. If it is half done, its entry at the target has that version.
+    const seed = entry.seed && !entry.seed.throws ? under(workVersion(), entry.seed) : entry.seed
+    this.#change(['send', ...sendLine({ ...entry, ...(seed && { seed }), n: take() })])
   }
 
   /** Sets an alarm, and returns its ID. Throws BAD_INPUT, UNKNOWN_METHOD, TOO_LARGE or TASK_QUEUE_FULL. */

@@ -263,7 +263,7 @@ export class TaskQueueRunner {
 
   /** Not cached, because building it is cheap, and a host has many idle actors. */
   get #forDraft(): TaskQueueDraftInit {
-    const { clock, makeRef, workflows, meshId, oldReleaseOf } = this.#services
+    const { clock, makeRef, workflows, meshId, oldReleaseOf, workVersion } = this.#services
     const { key, incarnation } = this.#init.entry
     return {
       taskQueue: this.#init.log.taskQueue,
@@ -275,6 +275,7 @@ export class TaskQueueRunner {
       actor: key,
       incarnation,
       oldReleaseOf,
+      workVersion,
       nameOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
   }

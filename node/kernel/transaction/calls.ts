@@ -16,7 +16,7 @@ import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { Bypass } from '../../api/bypass.ts'
 import { hasCode } from '../../api/errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
-import { hashOf } from '../call/keys.ts'
+import { seedBelow } from '../call/keys.ts'
 import { type NestedCall, Occurrences } from '../call/nested-calls.ts'
 import type { CallScopeInit, CallState, InTransaction, JoinedCall } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
@@ -271,7 +271,6 @@ export class TransactionCalls implements InTransaction {
     this.#counts ??= new Occurrences()
     // The seed does not depend on the arguments, so the called method draws the same random IDs in each attempt.
     const to = JSON.stringify([target.key, method, undefined])
-    const own = seed()
     return {
       identity: steps.identityIn(this.attempt),
       transaction: {
@@ -279,10 +278,7 @@ export class TransactionCalls implements InTransaction {
         writers: this.#writers,
         ...(this.holdsNothing && { holdsNothing: true }),
       },
-      seed: {
-        id: hashOf(`${own.id} ${own.throws ?? 0} ${this.#counts.next(to)} ${to}`),
-        at: own.at,
-      },
+      seed: seedBelow(seed(), `${this.#counts.next(to)} ${to}`),
       ended: (answer, error) => {
         const report = answer && 'report' in answer ? answer.report : undefined
         if (report !== undefined) this.#take(report, answer?.kind === 'error', error)

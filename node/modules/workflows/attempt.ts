@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto'
 import { encode } from '../../../checkpoint/records/codec.ts'
-import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { type Seed, under } from '../../../checkpoint/records/seed.ts'
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { emittingBehind } from '../../kernel/activation/answers/output-gate.ts'
@@ -265,8 +265,8 @@ export const keyOfStep = (meshId: string | undefined, key: string, name: string)
 /** The seed of a step or turn, made from its name and the workflow's `key`, so a restore keeps it [seed-outlasts-restore]. */
 export const seedOfName = (
   key: string,
-  { name, at, throws }: Pick<StepEntry, 'name' | 'at' | 'throws'>,
-): Seed => ({ id: hashOf(`name ${key} ${name}`), at: Math.floor(at), throws })
+  { name, at, throws, seedVersion }: Pick<StepEntry, 'name' | 'at' | 'throws' | 'seedVersion'>,
+): Seed => under(seedVersion, { id: hashOf(`name ${key} ${name}`), at: Math.floor(at), throws })
 
 const tooLong = (name: string, limitMs: number, hasCleanedUp: boolean): Error =>
   new MeshError(

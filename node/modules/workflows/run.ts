@@ -797,6 +797,9 @@ export class WorkflowRun {
     }
     if (!this.#hasSlot(open)) return false
     const n = stored?.n || this.#parts.taskQueue.takeNumber() // [interrupted-step-keeps-number]
+    const hasBegun = Boolean(stored?.attempts || stored?.n || stored?.throws)
+    const seedVersion = hasBegun ? undefined : this.#parts.services.taskQueue.workVersion()
+    if (seedVersion) this.#put(open, { seedVersion }) // [work-keeps-its-version]
     this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })
     return true
   }

@@ -82,6 +82,8 @@ export interface StepEntry {
   readonly lostAttempts?: number | undefined
   /** How many attempts have thrown, also before a retry of the workflow. */
   readonly throws?: number | undefined
+  /** The `version` of the step's seed, from its first attempt on [work-keeps-its-version]. */
+  readonly seedVersion?: number | undefined
   /** The task number that identifies the step's calls to actors [task-numbers-increase]. 0 while the step can make none. */
   readonly n: number
   /** The step's `n` when it was given up after an interruption. A retry of the workflow reuses it. */
@@ -130,6 +132,7 @@ const stepEntry = object<StepEntry>({
   attempts: count,
   lostAttempts: optional(count),
   throws: optional(count),
+  seedVersion: optional(count),
   n: number,
   interruptedN: optional(number),
   isRunning: flag,

@@ -76,7 +76,7 @@ const entryIdOf = (frame: CallFrame): string =>
 
 /** The seed of the entry's next run. */
 export const seedOfEntry = ({ seed, progress }: CallEntry): Seed =>
-  progress ? seedAt(seed, progress.seedId) : seed
+  progress ? seedAt(seed, progress.seedId, progress.stem) : seed
 
 export const trailIsGone = ({ actor, method }: CallFrame): Error =>
   new MeshError(

@@ -74,7 +74,7 @@ const notRetried = (work: string, effects: string, cause: ErrorFrame): ErrorFram
 export function callsOfRead(frame: CallFrame): NestedCalls {
   const seed = () => {
     const own = seedOf(frame)
-    return frame.key && own.key ? { ...own, id: own.key } : own // The repeats of a read share nothing but its key.
+    return frame.key && own.key ? { ...own, id: own.key, stem: undefined } : own // The repeats of a read share nothing but its key.
   }
   return new NestedCalls({ seed, sender: senderOf(frame), ofStep: frame.ofStep })
 }

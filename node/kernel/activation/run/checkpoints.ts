@@ -150,10 +150,12 @@ async function record(
     invariant(call.nested === calls, 'a checkpoint belongs to the newest run of its call')
     const { args } = must(checkpoint, 'the checkpoint of a run')
     const count = (call.checkpoints?.count ?? 0) + 1
+    const { id: seedId, stem } = afterCheckpoint(calls.init.seed())
     const progress = {
       count,
       at: Math.floor(clock.wall()),
-      seedId: afterCheckpoint(calls.init.seed()).id,
+      seedId,
+      ...(stem && { stem }),
       ofAlarm,
     }
     const stored = entered().store(call, { n: 0, progress, ...(args && { args, version: info.workVersion }) })

@@ -3,14 +3,18 @@
 //
 // - [first-success-creates] An actor exists from the record of its first call that returns. If that call throws, the
 //   provisional actor is deleted with all that `onActivate` did, and only the answer stays.
+// - [used-key-is-a-change] A nested call that has read its idempotency key and returned counts as a change, so its caller gets no
+//   retry. That caller may have refunded the payment in a `catch`. Its retry would pay under the same key, and the bank book nothing.
 // - [failure-after-record-ends-object] Once the log has a record, the object, its guards and its observers have to follow. If
 //   anything fails before they have, the object is given up, and its successor begins from the log.
 
+import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { SettledCall } from '../../../../checkpoint/records/call-table.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../../checkpoint/records/call-table.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { invariant } from '../../../../mesh/invariant.ts'
+import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { type MethodSuccess, versionOf } from '../../execute/executor.ts'
 import type { Answer, AnswerGate, CallFrame } from '../../messages/frames.ts'
 import { textOf } from '../../messages/remote-error.ts'
@@ -37,6 +41,16 @@ export function hasChanged({ checkpoints, nested, frame }: MethodCall): boolean 
   if (checkpoints !== undefined || nested?.effects !== undefined) return true
   // The keys of its writes may follow from `context.idempotencyKey`, which only a send or a keyed call keeps when it is retried.
   return nested?.hasKeyedEffects === true && frame.key === undefined && !isSend(frame.id)
+}
+
+/** Whether a retry of its caller may make the call again, after the call has returned without a change of the state. */
+export function isRepeatable(call: MethodCall, { absence, init }: ActorLog): boolean {
+  const { nested } = call
+  if (hasChanged(call)) return false
+  if (nested === undefined || nested.version === FIRST_VERSION) return absence !== 'provisional'
+  // An actor without constructor arguments is as if it had always existed. With arguments, a retry could find its own name taken.
+  if (absence === 'provisional' && init?.length) return false
+  return !nested.hasTakenKey // [used-key-is-a-change]
 }
 
 /** Whether another actor knows of the call, or will. Then its record has to be durable before its answer [relaxed-only-to-caller]. */

@@ -56,7 +56,7 @@ import { isSend } from '../shared/callers.ts'
 import { FullDiskWrite } from '../shared/full-disk.ts'
 import { type ActorModule, type SystemMethod, systemMethodOf } from './actor-module.ts'
 import { endedByAdmin, noteProgress } from './checkpoints.ts'
-import { type Changes, Endings, hasChanged, NOTHING } from './endings.ts'
+import { type Changes, Endings, isRepeatable, NOTHING } from './endings.ts'
 import { checkCall } from './guarded-changes.ts'
 import {
   entryOf,
@@ -390,10 +390,12 @@ export class Execution {
       return
     }
     const { result, patches, hasCalledOut } = outcome
-    if (patches !== undefined || tasks.length > 0 || log.absence === 'provisional')
-      return this.#endings.commit(call, outcome, tasks, label)
-    if (call.isEntered || ruleFor(kindOfCall(this.#init, call), 'returned').record === 'result')
-      return this.#endings.commit(call, outcome, tasks, label, call.frame.id.path !== '' && !hasChanged(call))
+    if (patches !== undefined || tasks.length > 0) return this.#endings.commit(call, outcome, tasks, label)
+    const isNew = log.absence === 'provisional'
+    if (isNew || call.isEntered || ruleFor(kindOfCall(this.#init, call), 'returned').record === 'result') {
+      const isUnchanged = call.frame.id.path !== '' && isRepeatable(call, log)
+      return this.#endings.commit(call, outcome, tasks, label, isUnchanged)
+    }
     const passed = hasCalledOut ? gate.whenConfirmed(base) : this.#unchanged(call, base)
     this.#endings.answerUnrecorded(call, { kind: 'result', result }, base, passed)
   }
