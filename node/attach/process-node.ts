@@ -25,9 +25,10 @@ import { CULPRITS, type Culprits } from '../kernel/activation/poison/culprits.ts
 import { throwHere } from '../kernel/call/call-errors.ts'
 import { DEFAULT_TIMEOUT_MS } from '../kernel/call/long-calls.ts'
 import { checkedOptions, makeRef } from '../kernel/call/ref.ts'
-import { asNode, currentScope, kvOfNode, QUERY_OF_NODE } from '../kernel/call/scope.ts'
+import { asNode, currentScope } from '../kernel/call/scope.ts'
 import { encodedWithin, makeTarget, type Target } from '../kernel/call/target.ts'
 import { indexThrough } from '../kernel/call/through.ts'
+import { guardMembers, kvOfNode, QUERY_OF_NODE } from '../kernel/call/untracked.ts'
 import { watchStrayErrors } from '../kernel/execute/stray-errors.ts'
 import { isBuiltIn, KV_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
 import { CLIENT_BYTES, memoryBudget } from '../limits/memory-budget.ts'
@@ -162,7 +163,7 @@ class ProcessNode {
         : (...args: unknown[]) => asNode(() => node.#method(name, args))
       setOperation(node, name, method)
     }
-    return node as ProcessNode & Operations
+    return guardMembers('node', node as ProcessNode & Operations)
   }
 
   private constructor(options: NodeOptions) {

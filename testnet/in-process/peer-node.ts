@@ -11,6 +11,7 @@ import type { MeshNode } from '../../node/api/node.ts'
 import type { TransactionOptions, TransactionWork } from '../../node/api/transactions.ts'
 import type { Invoke } from '../../node/kernel/call/ref.ts'
 import { asNode } from '../../node/kernel/call/scope.ts'
+import { guarded } from '../../node/kernel/call/untracked.ts'
 import type { KernelHarness } from '../../node/kernel/kernel.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
@@ -64,7 +65,10 @@ const missing = (method: string) => (): Promise<never> =>
     ),
   )
 
-/** As at a real node [node-is-never-undone]. `transaction` has to see the method that calls it, to refuse that. */
+/**
+ * As at a real node [node-is-never-undone], [unlisted-forbids-rerun]. `transaction` has to see the method that calls it, to
+ * refuse that.
+ */
 const besideTransactions = (node: PeerNode, admin: MeshNode['admin']): PeerNode =>
   new Proxy(node, {
     get(target, name) {
@@ -72,7 +76,8 @@ const besideTransactions = (node: PeerNode, admin: MeshNode['admin']): PeerNode 
       const member: unknown = Reflect.get(target, name)
       if (typeof member !== 'function' || name === 'constructor') return member
       if (name === 'transaction') return member.bind(target)
-      return (...args: unknown[]) => asNode(() => member.apply(target, args))
+      const method = (...args: unknown[]): unknown => asNode(() => member.apply(target, args))
+      return typeof name === 'string' ? guarded(`node.${name}`, method) : method
     },
   })
 
@@ -84,7 +89,7 @@ function drivenAdmin(wait: RunUntilDone, node: PeerNode): MeshNode['admin'] {
   const operations = {}
   for (const name of OPERATION_NAMES)
     setOperation(operations, name, (...args: unknown[]) => run(node, name, args))
-  return (operations as Operations).admin
+  return guarded('node.admin', (operations as Operations).admin)
 }
 
 export class PeerNode extends BaseNode implements MeshNode {

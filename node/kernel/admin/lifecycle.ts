@@ -86,6 +86,7 @@ export class Lifecycle {
             `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh actors delete --force ${key}" or { force: true }`,
             { executed: 'no' },
           )
+        await currentScope()?.besideTrail(`the deletion of ${key}`, true) // No call drops the shard, so no trail has that write.
         await this.#deadLetters.erase(key) // Before the drop, because nothing would erase them after a crash.
         const dropped = await mesh.command(
           { kind: 'occupy', shard: key, epoch: shard.epoch, by: 'nothing' },

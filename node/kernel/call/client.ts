@@ -53,6 +53,7 @@ import {
 } from './target.ts'
 import { through } from './through.ts'
 import type { TrailAnswer, TrailPlace } from './trail.ts'
+import { untracked } from './untracked.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type SendCall } from './window.ts'
 
@@ -581,7 +582,11 @@ const effectWith = (key: CallKey | undefined): WriteEffect => key === undefined 
 export const ofNode = (ref: AnyRef): AnyRef =>
   madeThrough(
     ref,
-    through((start, awaited) => (awaited === undefined ? withoutScope(start) : asNode(start))),
+    through((start, awaited) =>
+      awaited === undefined
+        ? (untracked(`a send to ${ref}`, true, () => withoutScope(start)) as never)
+        : asNode(start),
+    ),
   )
 
 const nothing = (): void => {}

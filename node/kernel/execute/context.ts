@@ -3,14 +3,15 @@
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
 import { CONNECTIONS, type Connections } from '../../api/connections.ts'
-import type { Change, ChangesOptions } from '../../api/indexes.ts'
+import type { Change, ChangesOptions, StatesOf } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL, type Strayed } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { madeThrough } from '../call/ref.ts'
-import { type CallScope, OWN_REF } from '../call/scope.ts'
+import { type CallScope, currentScope, OWN_REF, withoutScope } from '../call/scope.ts'
 import { indexThrough, kvThrough } from '../call/through.ts'
+import { guardMembers } from '../call/untracked.ts'
 import { idOf, signalOf, timeOf } from './instance.ts'
 import { callOf, namedCall, throughCall } from './open-calls.ts'
 
@@ -87,15 +88,21 @@ export class Context implements ActorContext, ContextData {
   }
 
   get states(): ActorContext['states'] {
-    return this.#reachable.states
+    const { request } = throughCall(this, namedCall(this))
+    return ((...args: Parameters<StatesOf>) => {
+      const isCallback = namedCall(this) === undefined
+      const read = () => this.#reachable.states(...args)
+      // Up to 0.6, no trail had the query of a callback, and a rerun of such work has to follow its stored trail.
+      return request(() => (isCallback && isOfVersion1(currentScope()) ? withoutScope(read) : read()))
+    }) as StatesOf
   }
 
   get changes(): ActorContext['changes'] {
-    return ((type: string, options?: ChangesOptions) =>
-      this.#reachable.changes(type, {
-        ...options,
-        follow: options?.follow ?? false,
-      })) as ActorContext['changes']
+    const { watch } = throughCall(this, namedCall(this))
+    return ((type: string, options?: ChangesOptions) => {
+      const feed = this.#reachable.changes(type, { ...options, follow: options?.follow ?? false })
+      return { [Symbol.asyncIterator]: () => watch(() => feed[Symbol.asyncIterator]()) }
+    }) as ActorContext['changes']
   }
 
   /** The context for a new object of the same activation, which gets its state from the log. */
@@ -158,3 +165,7 @@ export class Context implements ActorContext, ContextData {
     return idOf(this, this.meshId, 'idempotencyKey')
   }
 }
+
+guardMembers('context', Context.prototype) // [unlisted-forbids-rerun]
+
+const isOfVersion1 = (scope: CallScope | undefined): boolean => (scope?.seed?.().version ?? 1) === 1
