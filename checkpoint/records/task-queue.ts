@@ -146,6 +146,8 @@ export interface CallProgress {
   readonly ofAlarm?: TaskQueueChange | undefined
   /** A restore has replaced the state of the checkpoint, so the next run fails at once. */
   readonly isReplaced?: true | undefined
+  /** The method that goes on, and that the entry's `args` are for, if it is not the called one. Needs mesh version 2. */
+  readonly method?: string | undefined
 }
 
 /** Who waits for a stored call. Its actor resumes the call in that name, so that the caller's retry joins the rerun. */
@@ -186,6 +188,9 @@ export interface CallEntry {
   readonly hasLetter?: true | undefined
   readonly progress?: CallProgress | undefined
 }
+
+/** The method of the entry's next run. */
+export const nextMethodOf = ({ method, progress }: CallEntry): string => progress?.method ?? method
 
 /** The fields of an entry that can change. */
 export type CallUpdate = Partial<Omit<CallEntry, 'id' | 'by' | 'key' | 'ofStep' | 'method'>>
@@ -338,6 +343,7 @@ const progress = object<CallProgress>({
   stem: optional(text(MAX_SEED_ID)),
   ofAlarm: optional((value) => taskQueueChange(value)),
   isReplaced: trueIfSet,
+  method: optional(name),
 })
 const waiter = object<CallWaiter>({
   id: callId,

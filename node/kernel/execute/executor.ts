@@ -90,8 +90,18 @@ export interface MethodSuccess {
   readonly reads?: FootprintNode | undefined
   readonly patches: Bytes | undefined
   readonly hasCalledOut: boolean
-  /** Set if the method has returned a checkpoint, and no result. `args`: the encoded arguments of the next run, if they are new. */
-  readonly checkpoint?: { readonly args: Uint8Array | undefined }
+  /** Set if the method has returned a checkpoint, and no result. */
+  readonly checkpoint?: NextRun
+}
+
+/** What a checkpoint says about the run after it. */
+export interface NextRun {
+  /** The method that the checkpoint names, or else the one that has run. */
+  readonly method: string
+  /** Encoded. Undefined if the arguments stay the same. */
+  readonly args: Uint8Array | undefined
+  /** For a checkpoint that names no method: a second method that has returned it [checkpoint-repeats-no-caller]. */
+  readonly innerMethod: string | undefined
 }
 
 /** A method that threw has changed nothing. */

@@ -20,6 +20,7 @@ import { membersOf } from '../draft/inherited.ts'
 import { KeptArrays } from '../draft/kept-arrays.ts'
 import { checkTree } from '../draft/tree.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { watchMethods } from './inner-methods.ts'
 import { changedFrozen } from './method-errors.ts'
 import { callOf } from './open-calls.ts'
 import { ownInitial } from './own-state.ts'
@@ -32,6 +33,7 @@ export interface Instance {
 
 /** Throws the constructor's errors. */
 export function makeInstance(info: TypeInfo, context: ActorContext, make: () => AnyActor): Instance {
+  watchMethods(info)
   const actor: AnyActor = construct(context, make)
   if (info.ownState) return { actor, initial: () => ownInitial(info.name, actor) }
   const initial: unknown = Object.hasOwn(actor, 'state') && actor.state !== undefined ? actor.state : {}

@@ -1,8 +1,8 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
 //
 // - [checkpoint-ends-method] `this.checkpoint()` ends the draft, and the method has to return what it gets. The host stores that
-//   change and calls the method again, with or without a fault (activation/run/checkpoints.ts). So no variable outlives a checkpoint,
-//   and a crash there changes nothing.
+//   change and calls the method again, or the one that the checkpoint names, with or without a fault (activation/run/checkpoints.ts).
+//   So no variable outlives a checkpoint, and a crash there changes nothing.
 
 import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
@@ -35,8 +35,9 @@ import {
   type MethodOutcome,
   type StateVersion,
 } from './executor.ts'
+import { innerMethodOf, unwrapped } from './inner-methods.ts'
 import { type Instance, makeInstance } from './instance.ts'
-import { explain, refuseChange, tooLarge } from './method-errors.ts'
+import { cannotGoOn, explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
 
@@ -135,20 +136,33 @@ export class LocalExecutor implements Executor {
     }
   }
 
-  /** Gives `checkpoint` the change up to this moment, and the arguments of the next run. */
-  fill(checkpoint: Checkpoint, scope: CallScope, args: readonly unknown[]): void {
+  /** Gives `checkpoint` the change up to this moment, and the method and the arguments of the next run. */
+  fill(checkpoint: Checkpoint, scope: CallScope, given: readonly unknown[]): void {
     const { maxBytes } = this.#limits
-    if (args.length > 0)
+    const [first, ...rest] = given
+    const isNamed = typeof first === 'function'
+    const args = isNamed ? rest : given
+    if (isNamed) checkpoint.method = this.#nameOfNext(first)
+    if (isNamed || args.length > 0)
       checkpoint.args = kept(encodeArguments(args, `the checkpoint of ${this.#context.key}`))
     if (checkpoint.args && checkpoint.args.length > maxBytes)
       throw tooLarge('list of arguments', checkpoint.args.length, maxBytes)
     checkpoint.patches = scope.draft?.finish()
   }
 
+  /** Throws BAD_STATE_CHANGE unless `code` is a method that can go on after a checkpoint. */
+  #nameOfNext(code: unknown): string {
+    const { allMethods, hooks, readOnly, transactions } = this.#info
+    const isCode = (name: string): boolean => Reflect.get(this.#instance, name) === code
+    const name = allMethods.values().find(isCode) ?? hooks.values().find(isCode)
+    if (name !== undefined && !hooks.has(name) && !readOnly.has(name) && !transactions.has(name)) return name
+    throw cannotGoOn(this.#info, name)
+  }
+
   #returned(work: Invocation, scope: CallScope, draft: CallState, returned: unknown): MethodOutcome {
     if (scope.bypass?.error()) return this.#threw(work, scope, draft, undefined) // [bypassed-is-loud]
     if (scope.taken !== undefined || returned instanceof Checkpoint)
-      return this.#checkpointed(scope, returned)
+      return this.#checkpointed(work, scope, returned)
     const { kind, method } = work
     const { maxBytes } = this.#limits
     const isValue = kind === 'tracked' && draft instanceof Draft
@@ -164,11 +178,14 @@ export class LocalExecutor implements Executor {
     return { result, value, reads: draft.reads?.root, patches, hasCalledOut }
   }
 
-  #checkpointed(scope: CallScope, returned: unknown): MethodOutcome {
+  #checkpointed({ method }: Invocation, scope: CallScope, returned: unknown): MethodOutcome {
     const { taken, hasCalledOut } = scope
     if (taken === undefined || returned !== taken) throw checkpointNotReturned(this.#context.key)
+    const innerMethod =
+      taken.method === undefined ? innerMethodOf(taken, method, scope.innerPromises?.values()) : undefined
     closeCall(scope)
-    return { result: NOTHING, patches: taken.patches, hasCalledOut, checkpoint: { args: taken.args } }
+    const checkpoint = { method: taken.method ?? method, args: taken.args, innerMethod }
+    return { result: NOTHING, patches: taken.patches, hasCalledOut, checkpoint }
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): MethodOutcome {
@@ -251,7 +268,7 @@ export class LocalExecutor implements Executor {
         'UNKNOWN_METHOD',
         `${this.#info.name} has no method ${JSON.stringify(method)} any more, but an alarm calls it. Add it again, and the alarm runs. Or drop its dead letter, and end a repeating one with this.schedule.cancel(id)`,
       )
-    return call.apply(this.#instance, values)
+    return unwrapped(call).apply(this.#instance, values)
   }
 
   #extension(type: ExtensionType, { copy }: StateVersion): Extension {

@@ -37,6 +37,19 @@ export const changedFrozen = (what: string): Error =>
     `${what}. If the object is from the state that a constructor has set, that is frozen, because the stored state replaces it. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, as of a constant, use snapshot(value) from actor-mesh`,
   )
 
+/** For a checkpoint that names a read, a transaction or a hook. `method` is undefined for a function that is no method. */
+export function cannotGoOn({ name, readOnly, hooks }: TypeInfo, method: string | undefined): Error {
+  const kind = (of: string): string => (hooks.has(of) ? 'hook' : readOnly.has(of) ? 'read' : 'transaction')
+  const why =
+    method === undefined
+      ? 'a function that the mesh cannot find by its name, such as a #private method, a field, or a method of super'
+      : `${method}, which is a ${kind(method)}`
+  return new MeshError(
+    'BAD_STATE_CHANGE',
+    `a checkpoint of ${name} cannot go on with ${why}. Name an ordinary method: return this.checkpoint(this.train, steps). To hide that method from callers, begin its name with _`,
+  )
+}
+
 export const tooLarge = (what: string, size: number, most: number): MeshError<'TOO_LARGE'> =>
   new MeshError(
     'TOO_LARGE',

@@ -281,6 +281,8 @@ export class Outbox {
       after, // [send-names-predecessor]
       ...(this.#init.waits && { isLastSend: true as const }),
       ...((origin?.alarm ?? origin?.workflow) !== undefined && { alarm: true as const }),
+      // The checkpoint of a failed call may have named a method that only the actor itself can call.
+      ...(origin?.call !== undefined && method.startsWith('_') && { alarm: true as const }),
     }
     return services.deliver(call, () => this.#stopped || isAbandoned(), this.#init.waits)
   }

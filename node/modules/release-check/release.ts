@@ -5,6 +5,7 @@ import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import { nextMethodOf } from '../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { hasEnded, shardsOfType } from '../../../mesh/registry/migrations.ts'
@@ -257,7 +258,13 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: ReplayedActor):
   if (absence !== undefined) return // An actor that does not exist only delivers its last sends.
   const own = { target: actor, isOwn: true }
   for (const alarm of taskQueue.alarms()) yield { what: `the alarm "${alarm.id}"`, ...own, ...ofCall(alarm) }
-  for (const call of taskQueue.calls()) yield { what: 'an unfinished call', ...own, ...ofCall(call) }
+  for (const call of taskQueue.calls()) {
+    const unfinished = { what: 'an unfinished call', ...own }
+    const method = nextMethodOf(call)
+    yield { ...unfinished, ...ofCall({ ...call, method }) }
+    // The call keeps the name of the method that was called, and a host refuses a name that its class lacks.
+    if (method !== call.method) yield { ...unfinished, method: call.method, convert: () => {} }
+  }
   for (const { head, steps } of workflowsIn(taskQueue).all()) {
     const what = `the workflow "${head.id}"`
     yield { what, ...own, ...ofWorkflow(head, steps.values()) }
@@ -266,7 +273,7 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: ReplayedActor):
   if (actor !== DEAD_LETTERS) return
   for (const letter of lettersIn(state)) {
     const { id, target, origin } = letter
-    const isOwn = (origin.alarm ?? origin.workflow) !== undefined
+    const isOwn = (origin.alarm ?? origin.workflow ?? origin.call) !== undefined
     yield { what: `dead letter ${id}, for ${target},`, target, ...ofCall(letter), isOwn }
   }
 }

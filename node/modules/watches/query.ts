@@ -7,6 +7,7 @@ import { RECORD } from '../../api/watch.ts'
 import { about } from '../../kernel/call/call-errors.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { type Arguments, encodedWithin } from '../../kernel/call/target.ts'
+import { unwrapped } from '../../kernel/execute/inner-methods.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import { checkMethod, type TypeInfo } from '../../kernel/type/type-info.ts'
 import type { WatchQuery } from './watch-frames.ts'
@@ -36,7 +37,7 @@ export function checkWatchable(info: TypeInfo, method: string): void {
       `${info.name}.${method} can't be watched, nor called by a watched method, because it may change the state. If it only reads, give it read: true in ${info.name}.options.methods`,
     )
   const why = whyNoQuery(info, method)
-  if (why && types.isAsyncFunction(Reflect.get(info.type.prototype, method)))
+  if (why && types.isAsyncFunction(unwrapped(Reflect.get(info.type.prototype, method))))
     throw new MeshError('UNKNOWN_METHOD', why)
 }
 

@@ -31,11 +31,12 @@ import type { SettledCall } from '../../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf, type SettledKey } from '../../../../checkpoint/records/key-table.ts'
 import { afterThrow, type Seed } from '../../../../checkpoint/records/seed.ts'
-import type {
-  CallEntry,
-  CallUpdate,
-  CallWaiter,
-  TaskQueueChange,
+import {
+  type CallEntry,
+  type CallUpdate,
+  type CallWaiter,
+  nextMethodOf,
+  type TaskQueueChange,
 } from '../../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorCaller, actorOfCaller } from '../../../../mesh/ids.ts'
 import { MeshError } from '../../../api/errors.ts'
@@ -280,7 +281,7 @@ export class EnteredCalls {
 
   /** Makes the call's dead letter. Its retry resumes a paused call, and makes any other call anew. */
   #letter(call: CallEntry, error: ErrorFrame, isPaused: boolean): TaskQueueChange {
-    const { id, n, key, by, seed, method, args, version } = call
+    const { id, n, key, by, seed, args, version } = call
     const { entry, info, log, services } = this.#init
     // A throw discards a provisional actor [first-success-creates], so the retry must be able to create the actor anew.
     const isFirst = log.absence === 'provisional'
@@ -293,7 +294,7 @@ export class EnteredCalls {
       seed: isPaused ? seed : afterThrow(seedOfEntry(call)),
       target: entry.key,
       incarnation: isFirst ? undefined : entry.incarnation,
-      method,
+      method: nextMethodOf(call), // The stored arguments are those of the last checkpoint.
       args,
       version,
       init: isFirst && log.init ? withVersion(log.init, info.workVersion) : new Uint8Array(),

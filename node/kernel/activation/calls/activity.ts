@@ -61,7 +61,7 @@ export function activityOf(pending: PendingCalls): Activity | undefined {
   const now = pending.clock.now()
   const running = pending.running().map((call): RunningMethod => {
     const { frame, runsSince, waits, lock } = call
-    const run = { method: frame.method, forMs: now - runsSince }
+    const run = { method: call.nextMethod ?? frame.method, forMs: now - runsSince }
     const awaits = waits?.calls?.[0]?.actor
     return lock ? { ...run, lock } : { ...run, ...(awaits && { awaits }), ...progressOf(pending, call, now) }
   })
@@ -78,7 +78,8 @@ export function runsOf(pending: PendingCalls): readonly RunDetails[] {
   const runs = pending.running().map((call): RunDetails => {
     const { frame, runsSince, waits, lock } = call
     const caller = actorOfCaller(frame.id.caller)?.actor ?? peerOfBoot(frame.id.caller as BootId)
-    const run = { method: frame.method, forMs: now - runsSince, by: frame.chain.at(-1) ?? caller }
+    const method = call.nextMethod ?? frame.method
+    const run = { method, forMs: now - runsSince, by: frame.chain.at(-1) ?? caller }
     if (!lock) return { ...run, waitsFor: waits?.actors ?? [], ...progressOf(pending, call, now) }
     return { ...run, by: lock.root ? run.by : caller, waitsFor: lock.primary ? [lock.primary] : [], lock }
   })

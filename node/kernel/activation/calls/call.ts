@@ -85,6 +85,8 @@ interface ResumableFields {
   checkpoints?: { readonly count: number; readonly at: number }
   /** The arguments that a checkpoint has given the next run (checkpoints.ts). */
   nextArgs?: Uint8Array
+  /** The method of the next run, if a checkpoint has named one. The frame keeps the method that was called. */
+  nextMethod?: string
 }
 
 interface ReadFields {

@@ -9,6 +9,8 @@
 // alarms. It also enters the call into the task queue, or ends its trail there (entered-calls.ts). The call keeps its turn, and
 // method-runner.ts runs its method again, just as the next host would [checkpoint-ends-method].
 //
+// - [checkpoint-repeats-no-caller] A checkpoint that names no method is refused if a second method has returned it. The called
+//   method would otherwise repeat all that it has done before it used that second method (execute/inner-methods.ts).
 // - [checkpointed-call-outlives-caller] Such a call goes on if its caller dies. A cancellation, a time-out that the caller has
 //   set, or an admin call ends it, after its next checkpoint is stored. So does the end of its lease while the caller lives,
 //   because a cancellation can get lost in a failover.
@@ -18,15 +20,20 @@
 // - [progress-clears-blame] A checkpoint that changes the state ends the poison check of its call.
 // - [call-moves-at-checkpoint] While its shard is moving, a long call stops at a checkpoint, and the next owner resumes it.
 
-import type { CallProgress } from '../../../../checkpoint/records/task-queue.ts'
+import { type CallEntry, type CallProgress, nextMethodOf } from '../../../../checkpoint/records/task-queue.ts'
+import { isBoot } from '../../../../mesh/ids.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
+import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { MeshError } from '../../../api/errors.ts'
+import { registryOf } from '../../../driver/mesh-handle.ts'
 import { sleep } from '../../../ports/timing.ts'
 import { dropped } from '../../call/call-errors.ts'
 import { afterCheckpoint } from '../../call/keys.ts'
 import { GRACE_MS } from '../../call/nested-calls.ts'
-import type { MethodSuccess } from '../../execute/executor.ts'
+import type { MethodSuccess, NextRun } from '../../execute/executor.ts'
 import type { CallFrame } from '../../messages/frames.ts'
+import { UnfitWork } from '../../type/stored-work.ts'
+import type { TypeInfo } from '../../type/type-info.ts'
 import { release } from '../answers/output-gate.ts'
 import { type ResumableCall, takeOutputs } from '../calls/call.ts'
 import { advance, isRunning } from '../calls/stages.ts'
@@ -53,6 +60,11 @@ export const endedByAdmin = ({ actor, method }: CallFrame): Error =>
     'ACTOR_DIED',
     `${actor} is being restarted, restored or deleted, so ${method} has ended at a checkpoint. A new call finds the state of that checkpoint, unless it was replaced`,
     { executed: 'unknown' },
+  )
+
+export const lacksNextMethod = ({ name }: TypeInfo, entry: CallEntry): Error =>
+  new UnfitWork(
+    `a call of ${name}.${entry.method} has to go on with ${nextMethodOf(entry)}, as its checkpoint says, but the class has no such method any more. Deploy it with that method again`,
   )
 
 /** Shows `call` as a computation whose last checkpoint is `progress`. */
@@ -116,6 +128,34 @@ function nextStep(parts: CheckpointParts, call: ResumableCall): 'run' | 'cancel'
 
 const goesOn = ({ isOver }: WriteParts, call: ResumableCall): boolean => !isOver() && isRunning(call)
 
+/** Throws if the call must not go on as its checkpoint says. `called`: the method with which the call has begun. */
+function checkNextRun(
+  parts: WriteParts,
+  call: ResumableCall,
+  run: WriteRun,
+  next: NextRun,
+  called: string,
+): void {
+  const { method, innerMethod } = next
+  const { name } = parts.info
+  if (innerMethod !== undefined && !mayStemFromLastRelease(call, run))
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
+      `${name}.${method} has returned a checkpoint of ${innerMethod}, so ${method} would run again from its first line. The checkpoint is not stored. In ${innerMethod}, name the method that goes on, with all its arguments: return this.checkpoint(this.${innerMethod}, …), or this.checkpoint(this.${method}, …) if you mean that`,
+    ) // [checkpoint-repeats-no-caller]
+  if (method !== called && registryOf(parts.services.mesh).version === FIRST_VERSION)
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
+      `a checkpoint of ${name}.${called} cannot go on with ${method} yet, because a peer of 0.6 would call ${called} again. Once all peers run this release, run "mesh upgrade finalize". Until then, call ${method} itself`,
+    ) // [write-by-mesh-version]
+}
+
+/** Whether 0.6 may have stored the work. Such work ends under the rule of 0.6, which always calls the method again. */
+function mayStemFromLastRelease({ frame, checkpoints }: ResumableCall, { calls, lines }: WriteRun): boolean {
+  const isNewCallOfApp = isBoot(frame.id.caller) && checkpoints === undefined && lines.length === 0
+  return calls.version === FIRST_VERSION && !isNewCallOfApp
+}
+
 /** Shows the run's change to the guards, and records it unless the call was given up meanwhile. */
 async function record(
   parts: CheckpointParts,
@@ -127,6 +167,10 @@ async function record(
   const { clock, mesh } = services
   const { frame } = call
   const { draft, calls } = run
+  const next = must(checkpoint, 'the checkpoint of a run')
+  const { method, args } = next
+  const called = entered().entryOf(frame)?.method ?? frame.method
+  checkNextRun(parts, call, run, next, called)
   const { changes, ofAlarm } = draft.changesBeside(call.alarm?.id)
   if (changes.some(([kind]) => kind === 'deleted'))
     throw new MeshError(
@@ -148,7 +192,6 @@ async function record(
       '[checkpoint-ends-method]: the run has ended, and has followed its trail',
     )
     invariant(call.nested === calls, 'a checkpoint belongs to the newest run of its call')
-    const { args } = must(checkpoint, 'the checkpoint of a run')
     const count = (call.checkpoints?.count ?? 0) + 1
     const { id: seedId, stem } = afterCheckpoint(calls.init.seed())
     const progress = {
@@ -157,6 +200,7 @@ async function record(
       seedId,
       ...(stem && { stem }),
       ofAlarm,
+      ...(method !== called && { method }),
     }
     const stored = entered().store(call, { n: 0, progress, ...(args && { args, version: info.workVersion }) })
     parts.create()
@@ -169,6 +213,7 @@ async function record(
     entered().noteEntered(call)
     noteProgress(parts, call, progress)
     call.nested = undefined // A retry goes on from here, so it would repeat none of this run's writes.
+    call.nextMethod = method
     if (args !== undefined) call.nextArgs = args
   } finally {
     call.endClaim?.(log)

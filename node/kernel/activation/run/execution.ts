@@ -23,7 +23,11 @@
 import { decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../../checkpoint/records/large-value.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
-import type { CallEntry, PreparedEntry } from '../../../../checkpoint/records/task-queue.ts'
+import {
+  type CallEntry,
+  nextMethodOf,
+  type PreparedEntry,
+} from '../../../../checkpoint/records/task-queue.ts'
 import { InvariantError, invariant } from '../../../../mesh/invariant.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
@@ -55,7 +59,7 @@ import { advance, isConcluded, isRunning } from '../calls/stages.ts'
 import { isSend } from '../shared/callers.ts'
 import { FullDiskWrite } from '../shared/full-disk.ts'
 import { type ActorModule, type SystemMethod, systemMethodOf } from './actor-module.ts'
-import { endedByAdmin, noteProgress } from './checkpoints.ts'
+import { endedByAdmin, lacksNextMethod, noteProgress } from './checkpoints.ts'
 import { type Changes, Endings, isRepeatable, NOTHING } from './endings.ts'
 import { checkCall } from './guarded-changes.ts'
 import {
@@ -67,7 +71,7 @@ import {
 } from './method-runner.ts'
 import { endTrial, replacementIn, replacing, tasksOfRestore } from './system-calls.ts'
 import { failed, type ThrowParts, threw } from './throws.ts'
-import { convertFor, heldAnswer } from './work-conversion.ts'
+import { convertFor, heldAnswer, reportHeld } from './work-conversion.ts'
 
 const SKIPPED: Answer = { kind: 'retry', why: 'its companion has skipped it' }
 const ENDED: Answer = { kind: 'retry', why: 'a repeat has ended it' }
@@ -234,6 +238,7 @@ export class Execution {
     // Go on with the stored arguments. A checkpoint may have replaced them, and a repeat may come from another release.
     // Up to 0.5, an interrupted call has left its arguments to the repeat.
     if (entry?.args.length) replaceFrame(call, { ...call.frame, args: entry.args, version: entry.version })
+    if (entry?.progress !== undefined && !this.#findNextMethod(call, entry)) return undefined
     if (needsConversion(info, call.frame.version) && !this.#convert(call)) return undefined
     if (call.source === 'caller') return this.#runForCaller(call, entry)
     if (isWanted(log.taskQueue, call.alarm)) return this.#write(call, entry)
@@ -257,12 +262,26 @@ export class Execution {
     return info.transactions.has(frame.method) ? transact(call) : this.#read(call)
   }
 
+  /** Lets the call go on with the method that its checkpoint has named. False if the class lacks it: then the call has to wait. */
+  #findNextMethod(call: ResumableCall, stored: CallEntry): boolean {
+    const { info, entry, services } = this.#init
+    const method = nextMethodOf(stored)
+    if (method === call.frame.method) return true
+    call.nextMethod = method
+    if (info.allMethods.has(method)) return true
+    const why = services.elsewhere.moveFor(entry, info, method)
+    if (why !== undefined) this.#endings.refuse(call, { kind: 'retry', why })
+    else this.#endings.refuse(call, heldAnswer(reportHeld(services, entry, lacksNextMethod(info, stored))))
+    return false
+  }
+
   /** Converts the arguments that another release has stored. False if that fails: then the call is answered, and has to wait. */
   #convert(call: ResumableCall): boolean {
     const { info, entry, services } = this.#init
     const { frame } = call
     try {
-      const args = convertFor(services, entry, frame, () => argumentsFor(info, frame, services.makeRef))
+      const work = { ...frame, method: call.nextMethod ?? frame.method }
+      const args = convertFor(services, entry, frame, () => argumentsFor(info, work, services.makeRef))
       replaceFrame(call, { ...frame, args, version: undefined })
       return true
     } catch (error) {

@@ -348,7 +348,7 @@ export class MethodRunner {
     mark()
     const returned = executor.run({
       kind,
-      method,
+      method: call.nextMethod ?? method,
       args: call.nextArgs ?? frame.args,
       blamed: blamedFor(frame),
       overtakes: call.overtakes,

@@ -28,14 +28,21 @@ export function convertFor<Converted>(
   work: Omit<CodeOrigin, 'actor'>,
   convert: () => Converted,
 ): Converted {
-  const { reports, warn } = services
   try {
     return runMigrateWork(services, entry, work, convert)
   } catch (error) {
-    if (reports.held(entry, (error as Error).message))
-      warn(entry, 'stored work waits for another release', error)
-    throw error
+    throw reportHeld(services, entry, error as Error)
   }
+}
+
+/** Lets a warning and the actor's status say that `error` holds up stored work. Returns `error`. */
+export function reportHeld(
+  { reports, warn }: Pick<HostServices, 'reports' | 'warn'>,
+  entry: ActorEntry,
+  error: Error,
+): Error {
+  if (reports.held(entry, error.message)) warn(entry, 'stored work waits for another release', error)
+  return error
 }
 
 /** For work that cannot be converted, which waits for another release. */

@@ -67,7 +67,7 @@ export class WriteRun implements TrailStore {
   }
 
   get title(): string {
-    return `${this.#call.frame.actor}.${this.#call.frame.method}`
+    return `${this.#call.frame.actor}.${this.#call.nextMethod ?? this.#call.frame.method}`
   }
   get clock(): Clock {
     return this.#parts.services.clock
