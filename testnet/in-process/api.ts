@@ -23,7 +23,8 @@ export interface TestMeshOptions extends Pick<TestMeshPeerOptions, 'gateway' | '
   readonly now?: Date | number
   /**
    * Real milliseconds for which `advance` waits for a method that awaits something outside the mesh, such as a file or a
-   * timer. After that, time passes without the method, and the log says so. Default 2000.
+   * timer. After that, time passes without the method, and the log says so. A rerun that waits for a slow branch gets as
+   * much real time, whatever the test waits for. Default 2000.
    */
   readonly patienceMs?: number
   /** Meshes with the same seed make the same IDs, such as `context.callId`. Default 1. */

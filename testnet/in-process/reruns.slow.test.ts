@@ -119,7 +119,7 @@ async function start(by: string, code: typeof work, limits: StepOptions = {}, pe
   const until = async (holds: () => boolean): Promise<void> => {
     while (!holds()) await mesh.actor(Book, 'clock').add('')
   }
-  const end = async (wait: '2 minutes' | '10s' = '2 minutes') => {
+  const end = async (wait: '10 minutes' | '2 minutes' | '10s' = '2 minutes') => {
     await mesh.advance(wait)
     const errors = [...(await failure), ...(await mesh.node.admin.deadLetters.list()).map(({ code }) => code)]
     const [shop, lock] = await Promise.all(['shop', 'lock'].map((name) => mesh.actor(Book, name).lines()))
@@ -141,7 +141,7 @@ async function crashing(by: string, code: typeof work, peers = 3) {
   const host = mesh.hostOf(clerk)
   await mesh.crash(host)
   if (peers === 1) await mesh.restart(host)
-  return end()
+  return end(by === 'step' ? '10 minutes' : '2 minutes') // The rerun of a step may stand still for nine minutes.
 }
 
 describe.each(KINDS)('the rerun of a %s', (by) => {

@@ -1,5 +1,6 @@
 // Knows which methods of a test mesh are running, and whether they wait for the mesh or for something outside of it.
 
+import type { Standstill } from '../../node/kernel/call/trail-standstill.ts'
 import type { Invocation, MethodOutcome } from '../../node/kernel/execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from '../../node/kernel/execute/local-executor.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
@@ -29,6 +30,9 @@ export function waitsOutside({ work }: UnfinishedRun): boolean {
   if (interceptor instanceof WatchReading) return interceptor.waiting === 0
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
 }
+
+export const standstillsOf = ({ work }: UnfinishedRun): readonly Standstill[] =>
+  work.scope.calls?.standstills ?? []
 
 /** The mesh's own actors wait for nothing but its clock. */
 export const executorFor = (init: LocalExecutorInit, runs: Runs): LocalExecutor =>

@@ -5,6 +5,8 @@
 //   timer is set.
 // - [real-time-for-outside-work] While a method waits for something outside the mesh, time passes no faster than real
 //   time, so the method meets no time-out that it would not meet on a real peer.
+// - [standstill-is-not-sat-out] A rerun that has left its trail waits for minutes before it fails. It counts as waiting for
+//   something outside the mesh only for `patienceMs`, which is the time that a slow branch of it gets.
 // - [only-actor-clock-leaps] Only the actors' clock leaps. The protocol misses no heartbeat, so a leap makes no peer
 //   look lost.
 // - [leap-only-when-quiet] A leap begins when the mesh is quiet, and ends at the next alarm or beat at the latest. Other timers
@@ -24,7 +26,7 @@ import type { Invocation } from '../../node/kernel/execute/executor.ts'
 import type { Clock } from '../../node/ports/ports.ts'
 import { acts, rests } from './actor-date.ts'
 import { VirtualClock } from './clock.ts'
-import { type Runs, realMs, type UnfinishedRun, waitsOutside } from './runs.ts'
+import { type Runs, realMs, standstillsOf, type UnfinishedRun, waitsOutside } from './runs.ts'
 
 /** Taken now, because fake timers may replace them later. */
 const { setImmediate, setTimeout, clearTimeout } = timers
@@ -238,7 +240,7 @@ export class MeshTime implements Runs {
     const isBusy = isInFlight || this.#protocol.now + inMs <= this.#busyUntil
     if (!isBusy) this.#busyUntil = 0 // a leap may bring a timer into the rest of that time
     const { call, patient, fault, watch } = this.#needs
-    const isWanted = isBusy || call + patient + fault > 0
+    const isWanted = isBusy || call + patient + fault > 0 || (watch > 0 && this.#hasStuckRerun())
     if (!isWanted && watch === 0) {
       this.#pump = { kind: 'resting' } // [time-passes-on-demand]
       return
@@ -305,10 +307,21 @@ export class MeshTime implements Runs {
     if (leftMs <= 0 || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
     const mostMs = Math.min((this.#actors.now - this.#ranAt) / 2, this.#init.hasLeases() ? POLL_MS : Infinity)
     const beatAt = this.#beats.values().reduce((first, { at }) => Math.min(first, at), Infinity)
-    const strideMs = Math.min(leftMs, this.#alarmInMs, beatAt - this.#actors.now, mostMs) // [leap-only-when-quiet]
+    // A rerun that stands still has to fail before its caller's time is over, so its timer must not fire late.
+    const dueAt = Math.min(beatAt, ...[...this.running].flatMap(standstillsOf).map((each) => each.dueAt))
+    const strideMs = Math.min(leftMs, this.#alarmInMs, dueAt - this.#actors.now, mostMs) // [leap-only-when-quiet]
     this.#stepActors(Math.max(strideMs, this.#actors.nextInMs)) // [only-actor-clock-leaps]
     this.#init.leapt()
     return true
+  }
+
+  /** [standstill-is-not-sat-out]. Until a rerun is stuck, it holds the actors' clock to real time. */
+  #isStuck(run: UnfinishedRun): boolean {
+    return standstillsOf(run).some(({ since }) => this.#actors.now - since >= this.#init.patienceMs)
+  }
+
+  #hasStuckRerun(): boolean {
+    return this.running.values().some((run) => this.#isStuck(run))
   }
 
   #isHeld(): boolean {
@@ -316,7 +329,8 @@ export class MeshTime implements Runs {
     for (const run of this.running) {
       if (!waitsOutside(run)) continue
       if (fault > 0 && run.work.kind !== 'hook') continue
-      if (fault + patient === 0 || realMs() - run.since < this.#init.patienceMs) return true
+      const hasPatience = fault + patient === 0 || realMs() - run.since < this.#init.patienceMs
+      if (hasPatience && !this.#isStuck(run)) return true
       if (!this.#leftBehind.has(run)) this.#init.leftBehind(run)
       this.#leftBehind.add(run)
     }

@@ -28,6 +28,7 @@ import {
   type TrailStore,
 } from './trail.ts'
 import { NO_PART, TrailParts } from './trail-parts.ts'
+import type { Standstill } from './trail-standstill.ts'
 
 /** An aborted run has this long to clean up. Then its actor goes on without it. */
 export const GRACE_MS = 5000
@@ -130,6 +131,11 @@ export class NestedCalls {
   get mismatch(): ErrorFrame | undefined {
     const error = this.#trails?.mismatch
     return error && { ...toFrame(error), actor: undefined } // The error is about this run, whichever call has met it.
+  }
+
+  /** For a test mesh: `Trail.standstill` of each part that has one. */
+  get standstills(): readonly Standstill[] {
+    return this.#trails?.standstills ?? []
   }
 
   /** See `Trail.end`. Returns {@link mismatch}. */

@@ -32,6 +32,15 @@ const UNREPEATABLE_ADVICE =
 export const cannotRunAgain = (trail: FailedTrail, why: string): MeshError =>
   ambiguous(trail, `cannot run again, because ${why}`, UNREPEATABLE_ADVICE)
 
+/** The warning for a rerun that waits for its stored request with the title `missing` (trail-standstill.ts). */
+export const standsStill = (
+  { store }: FailedTrail,
+  missing: string,
+  waitedMs: number,
+  leftMs: number,
+): string =>
+  `${store.title} runs again, and has waited ${Math.round(waitedMs / 1000)} s for its own call of ${missing}, which its first run made next. Its other calls wait for that one, for up to ${Math.ceil(leftMs / 1000)} s more. If the call does not come, the rerun fails with AMBIGUOUS_RERUN`
+
 /** The rerun has not made the `stored` request. `held`: the requests that it has made instead [rerun-follows-trail]. */
 export function rerunDiffers(
   trail: FailedTrail,

@@ -10,6 +10,7 @@
 import type { TrailLine } from '../../../checkpoint/records/trails.ts'
 import type { MeshError } from '../../api/errors.ts'
 import { Trail, type TrailStore } from './trail.ts'
+import type { Standstill } from './trail-standstill.ts'
 
 /** The name of the trail for the requests outside of all parts. */
 export const NO_PART = ''
@@ -29,7 +30,8 @@ export class TrailParts {
       if (line[0] === 'part') part = line[1]
       else if (this.#stored.get(part)?.push(line) === undefined) this.#stored.set(part, [line])
     }
-    this.#main = new Trail(this.#storeOf(NO_PART))
+    // Without stored lines, the main trail needs no view of its own on the store.
+    this.#main = new Trail(store.lines.length === 0 ? store : this.#storeOf(NO_PART))
     this.#open.set(NO_PART, this.#main)
   }
 
@@ -41,6 +43,10 @@ export class TrailParts {
 
   get mismatch(): MeshError | undefined {
     return this.#open.values().find(({ mismatch }) => mismatch)?.mismatch
+  }
+
+  get standstills(): readonly Standstill[] {
+    return [...this.#open.values()].flatMap(({ standstill }) => standstill ?? [])
   }
 
   /** See `Trail.effects`. */
@@ -75,6 +81,8 @@ export class TrailParts {
       clock: store.clock,
       makeRef: store.makeRef,
       owner: store.owner,
+      timeFrom: (since) => store.timeFrom(since),
+      warn: (text) => store.warn(text),
       save: (lines) => store.save(part === NO_PART ? lines : [['part', part], ...lines, ['part', NO_PART]]),
       identify: (path, target) => store.identify(path, target),
     }

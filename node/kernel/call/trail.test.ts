@@ -9,11 +9,13 @@ import { Trail, type TrailAnswer, type TrailStore } from './trail.ts'
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** A run whose requests, records and time are in the test's hands. */
-function run(lines: readonly TrailLine[] = [], main?: Trail) {
+function run(lines: readonly TrailLine[] = [], main?: Trail, timeMs = 0) {
   const records: TrailLine[][] = []
   const sent = new Map<string, (answer: TrailAnswer) => void>()
   const heard: string[] = []
   const timers = new Set<() => void>()
+  const delays: number[] = []
+  const warnings: string[] = []
   const halt = vi.fn()
   const store: TrailStore = {
     owner: { fail: halt },
@@ -21,15 +23,21 @@ function run(lines: readonly TrailLine[] = [], main?: Trail) {
     lines,
     makeRef: (referent) => new Reference(referent),
     clock: {
-      now: () => 0,
+      now: () => delays.reduce((sum, ms) => sum + ms, 0),
       wall: () => 0,
-      setTimer(_, callback) {
+      setTimer(ms, fire) {
+        const callback = (): void => {
+          delays.push(ms)
+          fire()
+        }
         timers.add(callback)
         return { cancel: () => timers.delete(callback) }
       },
     },
     save: async (added) => void records.push([...added]),
     identify: () => undefined,
+    timeFrom: () => timeMs,
+    warn: (text) => void warnings.push(text),
   }
   const trail = new Trail(store, main)
   const ask = async (title: string, kind: RequestKind = 'write'): Promise<void> => {
@@ -45,7 +53,18 @@ function run(lines: readonly TrailLine[] = [], main?: Trail) {
     for (const callback of [...timers]) if (timers.delete(callback)) callback()
     return settled()
   }
-  return { trail, ask, answer, losePatience, halt, heard, records, left: () => [...sent.keys()] }
+  return {
+    trail,
+    ask,
+    answer,
+    losePatience,
+    halt,
+    heard,
+    records,
+    delays,
+    warnings,
+    left: () => [...sent.keys()],
+  }
 }
 
 test('[trail-before-write]: reads store nothing, and a write waits for their answers', async () => {
@@ -120,6 +139,30 @@ test('a rerun that needs an answer out of turn gets it late, and one that holds 
   await losePatience()
   expect([heard.at(-1), left()]).toEqual(['other MeshError', []])
   expect(trail.mismatch?.message).toContain('calls other() where its first run called b()')
+})
+
+test('a rerun warns after ten seconds, and waits for nine tenths of its time', async () => {
+  const { trail, ask, losePatience, delays, warnings } = run(await storedLines(), undefined, 30_000)
+  void ask('b')
+  await losePatience()
+  expect([trail.mismatch, trail.standstill?.dueAt]).toEqual([undefined, 27_000])
+  expect(warnings).toEqual([expect.stringMatching(/has waited 10 s for its own call of a, .* 17 s more/)])
+  await losePatience()
+  expect([trail.mismatch?.code, delays]).toEqual(['AMBIGUOUS_RERUN', [10_000, 17_000]])
+})
+
+test('[one-answer-at-a-time]: also across the parts of a run', async () => {
+  const main = run()
+  const part = run([], main.trail)
+  const order: string[] = []
+  void main.ask('a').then(async () => {
+    for (let n = 0; n < 20; n++) await null
+    order.push('a')
+  })
+  void part.ask('b').then(() => order.push('b'))
+  await settled()
+  await Promise.all([main.answer('a', 'first'), part.answer('b', 'second')])
+  expect(order).toEqual(['a', 'b'])
 })
 
 test('[throw-after-effect-is-final]: a rerun knows the effects of the first run, also of its unanswered write', async () => {

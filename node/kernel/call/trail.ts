@@ -16,10 +16,11 @@
 // The end of the run is no stage, because a call that the method has not awaited may still be added afterwards.
 //
 // - [trail-before-write] A write leaves only when it is in its caller's log, with all requests before it and the answers of the
-//   reads before it (`#readsBefore`). A run that only reads stores nothing.
-// - [rerun-follows-trail] A rerun has to make the stored requests in their order, and gets the stored answers in theirs. So
-//   parallel branches, a race and a pool of workers take the same turns again. A request that is not next waits, because another
-//   branch may be slower this time. Nothing new leaves before all stored requests are made. A rerun that differs fails.
+//   reads before it (trail-departures.ts). A run that only reads stores nothing.
+// - [rerun-follows-trail] A rerun has to make the stored requests in their order, and gets the stored answers in theirs, one at a
+//   time (trail-turns.ts). So parallel branches, a race and a pool of workers take the same turns again. A request that is not
+//   next waits, because another branch may be slower this time (trail-standstill.ts). Nothing new leaves before all stored
+//   requests are made. A rerun that differs fails.
 // - [unstored-input-forbids-rerun] What cannot be stored, such as a feed, ends the trail with a line that no rerun can follow.
 // - [void-trail-is-dropped] A run that an outage has ended before it changed anything binds no rerun. So work that an old release
 //   has begun, and whose first write a newer host has refused, goes on in the new release with the arguments of that.
@@ -30,29 +31,18 @@ import { hash } from 'node:crypto'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import {
-  type RequestKind,
-  type TrailLine,
-  type WriteEffect,
-  withoutData,
-} from '../../../checkpoint/records/trails.ts'
+import type { RequestKind, TrailLine, WriteEffect } from '../../../checkpoint/records/trails.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant, must, type Stoppable } from '../../../mesh/invariant.ts'
 import type { MeshError } from '../../api/errors.ts'
-import type { Clock } from '../../ports/ports.ts'
-import { sleep, within } from '../../ports/timing.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import type { CallIdentity } from './call-numbers.ts'
-import { cannotRunAgain, rerunDiffers } from './trail-errors.ts'
+import { Departures } from './trail-departures.ts'
+import { cannotRunAgain, rerunDiffers, standsStill } from './trail-errors.ts'
+import { type LineStore, NewLines } from './trail-lines.ts'
+import { Standstill, type TimedRun } from './trail-standstill.ts'
+import { AnswerTurns } from './trail-turns.ts'
 
-/** How long a rerun may stand still while a request waits for its turn. The time only chooses between going on and an error. */
-const PATIENCE_MS = 10_000
-/** How long a write waits for the answers of earlier reads of other actors. */
-const SLOW_READ_MS = 1000
-/** A trail is held in memory and in snapshots. A run that is told more than this cannot run again. */
-export const MAX_TRAIL_BYTES = 16 * 1024 * 1024
-/** What a line takes in memory besides its title and its bytes. */
-const LINE_BYTES = 128
 /** Larger arguments are stored as a hash, so an error cannot show them. */
 const SHOWN_BYTES = 256
 /** The most writes that an error lists. */
@@ -66,17 +56,14 @@ const EFFECT_WITHOUT_ANSWER: Readonly<Record<RequestKind, WriteEffect>> = {
 }
 
 /** Where a run keeps its trail. */
-export interface TrailStore {
+export interface TrailStore extends LineStore, TimedRun {
   /** For errors: the method or the step. */
   readonly title: string
-  /** The lines of earlier runs. */
-  readonly lines: readonly TrailLine[]
-  readonly clock: Clock
   readonly makeRef: MakeRef
   /** The actor, which a broken invariant halts. The error alone would only reach the app's code, which may catch it. */
   readonly owner: Stoppable | undefined
-  /** Resolves when the lines are durable. Stores nothing once the run has ended. Throws or rejects if no write may leave. */
-  save(lines: readonly TrailLine[]): Promise<void>
+  /** Writes a warning about the run into the peer's log. */
+  warn(text: string): void
   /** The ID and the low-water marks of a stored write. Undefined if the run has returned without waiting for that write. */
   identify(path: string, target: ActorKey): CallIdentity | undefined
 }
@@ -114,9 +101,6 @@ interface OpenRequest extends TrailRequest {
   readonly settle: (answer: TrailAnswer) => void
 }
 
-/** By the promise of its answer, the actor of each read. Undefined for a query. */
-type OpenReads = Map<Promise<unknown>, ActorKey | undefined>
-
 type AskedLine = Extract<TrailLine, { 0: 'asked' }>
 type AnsweredLine = Extract<TrailLine, { 0: 'answered' }>
 
@@ -131,8 +115,8 @@ interface Following {
   readonly held: OpenRequest[]
   /** By place, the requests that wait for the turn of their stored answer. */
   readonly answerable: Map<number, OpenRequest>
-  /** Runs while a request or an answer waits, and the cursor stands still. */
-  timer: { cancel(): void } | undefined
+  /** Defined while a request or an answer waits, and the cursor stands still. */
+  standstill: Standstill | undefined
 }
 
 /** `error`: the run ends with this error, even if its code catches it. */
@@ -177,28 +161,18 @@ export class Trail {
   #openWrites = 0
   /** Each function gives a new answer that the stage holds back. */
   readonly #heldAnswers: (() => void)[] = []
-
-  // The new lines of this run, and the order in which its requests leave
-  #unsaved: TrailLine[] = []
-  /** How many lines of this run are stored, or on their way to the log. */
-  #saved = 0
-  /** Resolves when those lines are durable. */
-  #durable: Promise<void> | undefined
-  #bytes = 0
-  #isUnrepeatable = false
-  /** How many requests of this run have failed. */
-  #errors = 0
-  /** Resolves when the latest write has left. Later requests wait for it, so that all leave in their order. */
-  #lastWrite: Promise<unknown> | undefined
-  /** The reads since the latest write that have no answer. */
-  #openReads: OpenReads = new Map()
-  /** The former `#openReads` that are not empty yet. */
-  readonly #awaitedReads = new Set<OpenReads>()
+  readonly #lines: NewLines
+  readonly #departures: Departures
+  /** The parts of a run share their turns, because their code shares its variables. */
+  readonly #turns: AnswerTurns
 
   /** `main`: if this is the trail of a part (trail-parts.ts), that of the code around it, whose reads have led to the part. */
   constructor(store: TrailStore, main?: Trail) {
     this.store = store
     this.#main = main
+    this.#lines = new NewLines(store)
+    this.#departures = new Departures(store, this.#lines, main ? main.#departures : undefined)
+    this.#turns = main ? main.#turns : new AnswerTurns()
     this.#state = store.lines.length === 0 ? ADDING : this.#readStoredLines()
   }
 
@@ -208,7 +182,6 @@ export class Trail {
     const storedAnswers = new Map<number, AnsweredLine>()
     let error: MeshError | undefined
     for (const line of this.store.lines) {
-      this.#bytes += bytesOf(line)
       if (line[0] === 'asked') {
         this.#noteEffect(titles.length, line[1], EFFECT_WITHOUT_ANSWER[line[3]])
         titles.push(line[1])
@@ -218,7 +191,14 @@ export class Trail {
       } else if (line[0] === 'unrepeatable') error = cannotRunAgain(this, line[1])
     }
     if (error) return { stage: 'failed', error } // [unstored-input-forbids-rerun]
-    return { stage: 'following', cursor: 0, storedAnswers, held: [], answerable: new Map(), timer: undefined }
+    return {
+      stage: 'following',
+      cursor: 0,
+      storedAnswers,
+      held: [],
+      answerable: new Map(),
+      standstill: undefined,
+    }
   }
 
   #noteEffect(place: number, title: string, hasEffect: WriteEffect): void {
@@ -239,6 +219,11 @@ export class Trail {
 
   get mismatch(): MeshError | undefined {
     return this.#state.stage === 'failed' ? this.#state.error : undefined
+  }
+
+  /** Defined while the rerun waits for its next stored request. */
+  get standstill(): Standstill | undefined {
+    return this.#state.stage === 'following' ? this.#state.standstill : undefined
   }
 
   /** The error for further requests. A part makes none either once the code around it has failed. */
@@ -268,18 +253,15 @@ export class Trail {
 
   /** Notes that the run has an input that cannot be stored. That matters only if a write follows [unstored-input-forbids-rerun]. */
   forbidRerun(why: string): void {
-    if (this.#isUnrepeatable) return
-    this.#isUnrepeatable = true
-    this.#unsaved = this.#unsaved.map(withoutData)
-    this.#unsaved.push(['unrepeatable', why])
+    this.#lines.forbidRerun(why)
   }
 
   /** Resolves when a write may leave that cannot be in the trail. Rejects like `TrailStore.save`. */
   async beforeUntracked(title: string, why: string): Promise<void> {
     if (this.#refusal) throw this.#refusal
-    this.#append(['asked', title, new Uint8Array(), 'write']) // For the error. The trail ends here, so the line needs no place.
+    this.#lines.append(['asked', title, new Uint8Array(), 'write']) // For the error. The trail ends here, so the line needs no place.
     this.forbidRerun(why)
-    await this.#beforeWrite(undefined)
+    await this.#departures.beforeWrite(undefined)
     this.#effects.set(UNTRACKED, title)
   }
 
@@ -291,7 +273,7 @@ export class Trail {
     const state = this.#state
     if (state.stage !== 'following') return
     if (!isAborted || state.held.length > 0) this.#failAsDifferent(state)
-    else stopTimer(state)
+    else endStandstill(state)
   }
 
   // The stages
@@ -306,7 +288,7 @@ export class Trail {
     this.#state = next
     this.#giveHeldAnswers()
     if (old.stage !== 'following') return
-    stopTimer(old)
+    endStandstill(old)
     const isFollowed = old.cursor === this.store.lines.length && old.answerable.size === 0
     this.#assert(isFollowed || next.stage === 'failed', '[rerun-follows-trail]: no stored line is left out')
     for (const request of [...old.held, ...old.answerable.values()]) this.#handle(request)
@@ -324,25 +306,29 @@ export class Trail {
     }
   }
 
-  /** Takes the new answer of a request that was made. Returns a promise if the stage holds the answer back. */
-  #hear(request: OpenRequest, place: number, answer: TrailAnswer): Promise<void> | void {
+  /**
+   * Takes the new answer of a request that was made. Returns a promise unless the answer is given at once. `mark`: for a write that
+   * has waited for its record, the `AnswerTurns.count` from before that wait.
+   */
+  #hear(request: OpenRequest, place: number, answer: TrailAnswer, mark?: number): Promise<void> | void {
     if (request.kind !== 'read') this.#openWrites--
     this.#assert(this.#openWrites >= 0, 'a write has one answer')
     this.#noteEffect(place, request.title, answer.hasEffect)
     const give = (): void => {
-      if ('error' in answer) this.#errors++
-      if (!this.#isUnrepeatable) this.#append(lineOf(place, answer))
+      if ('error' in answer) this.#departures.noteError()
+      if (!this.#lines.isUnrepeatable) this.#lines.append(lineOf(place, answer))
       request.settle(answer)
     }
-    if (STAGES[this.#state.stage].newAnswer === 'give') return give()
+    if (mark !== undefined && 'result' in answer && this.#turns.takeAtOnce(mark)) return give()
     const { promise: given, resolve } = Promise.withResolvers<void>()
     this.#heldAnswers.push(() => resolve(give()))
-    this.#follow()
+    if (STAGES[this.#state.stage].newAnswer === 'give') this.#giveHeldAnswers()
+    else this.#follow()
     return given
   }
 
   #giveHeldAnswers(): void {
-    for (const give of this.#heldAnswers.splice(0)) give()
+    for (const give of this.#heldAnswers.splice(0)) this.#turns.add(give) // [one-answer-at-a-time]
   }
 
   #assert(holds: boolean, rule: string): asserts holds {
@@ -359,14 +345,18 @@ export class Trail {
 
   /** Moves the cursor as far as the requests of the run allow. Called whenever a request or an answer begins to wait. */
   #follow(): void {
-    const { lines, clock } = this.store
+    const { lines } = this.store
     const following = this.#following
     while (this.#take(following, must(lines[following.cursor], 'a stored line'))) {
-      stopTimer(following)
+      endStandstill(following)
       if (++following.cursor === lines.length) return this.#enter(ADDING)
     }
     if (following.held.length + following.answerable.size + this.#heldAnswers.length > 0)
-      following.timer ??= clock.setTimer(PATIENCE_MS, () => this.#losePatience())
+      following.standstill ??= new Standstill(this.store, {
+        isLong: (waitedMs, leftMs) =>
+          this.store.warn(standsStill(this, this.#missing(following)[1], waitedMs, leftMs)),
+        isOver: () => this.#losePatience(),
+      })
   }
 
   /** False if the line is a request that the run has not made yet. */
@@ -389,126 +379,75 @@ export class Trail {
     this.#assert(place < this.#places, 'an answer is stored after its request')
     const [, , value, isError, hasEffect] = must(storedAnswers.get(place), 'a stored answer')
     const request = answerable.get(place) // Undefined if `#losePatience` has given the answer out of turn.
+    if (request === undefined) return
     answerable.delete(place)
-    if (!isError) request?.settle({ result: value, hasEffect })
-    else request?.settle({ error: fromFrame(decode(value) as ErrorFrame, this.store.makeRef), hasEffect })
+    const answer = isError
+      ? { error: fromFrame(decode(value) as ErrorFrame, this.store.makeRef), hasEffect }
+      : { result: value, hasEffect }
+    this.#turns.add(() => request.settle(answer)) // [one-answer-at-a-time]
   }
 
   /** An answer out of turn does no harm by itself, and the run may need one to go on. A request out of turn does. */
   #losePatience(): void {
     const following = this.#following
-    following.timer = undefined
+    endStandstill(following)
     if (following.held.length > 0) return this.#failAsDifferent(following)
     for (const place of [...following.answerable.keys()]) this.#giveStoredAnswer(following, place)
     this.#giveHeldAnswers()
   }
 
-  /** The rerun has not made the stored request at the cursor. */
-  #failAsDifferent({ cursor, held }: Following): void {
+  /** The stored request at the cursor, which the rerun has not made. */
+  #missing({ cursor }: Following): AskedLine {
     const stored = this.store.lines[cursor]
     this.#assert(stored?.[0] === 'asked', 'a rerun stands still only before a request')
-    const [, title, args, , version] = stored
-    this.failWith(rerunDiffers(this, { title, args, version }, held))
+    return stored
+  }
+
+  #failAsDifferent(following: Following): void {
+    const [, title, args, , version] = this.#missing(following)
+    this.failWith(rerunDiffers(this, { title, args, version }, following.held))
   }
 
   // Making requests
 
   #add(request: OpenRequest): void {
     const { title, args, kind, version } = request
-    this.#append(['asked', title, args, kind, version])
+    this.#lines.append(['asked', title, args, kind, version])
     this.#make(request, this.#places++, false)
   }
 
   #make(request: OpenRequest, place: number, isRepeat: boolean): void {
     const isRead = request.kind === 'read'
     // A repeat has its line from an earlier run.
-    const linesNeeded = isRead || isRepeat ? 0 : this.#saved + this.#unsaved.length
+    const linesNeeded = isRead || isRepeat ? 0 : this.#lines.count
+    const mark = linesNeeded > this.#lines.saved ? this.#turns.count : undefined
     const perform = (): Promise<TrailAnswer> => {
-      this.#assert(this.#saved >= linesNeeded, '[trail-before-write]')
+      this.#assert(this.#lines.saved >= linesNeeded, '[trail-before-write]')
       this.#noteEffect(place, request.title, EFFECT_WITHOUT_ANSWER[request.kind])
-      return request.perform({ place, isRepeat, isConfirmed: this.#saved > 0 })
+      return request.perform({ place, isRepeat, isConfirmed: this.#lines.saved > 0 })
     }
     const notSent = (error: unknown): TrailAnswer => ({
       error,
       hasEffect: isRepeat && EFFECT_WITHOUT_ANSWER[request.kind],
     })
     if (!isRead) this.#openWrites++
-    const turn = isRead ? this.#lastWrite : this.#beforeWrite(request.actor)
+    const turn = isRead ? this.#departures.lastWrite : this.#departures.beforeWrite(request.actor, place)
     const answered = (turn?.then(perform, notSent) ?? perform()).then((answer) =>
-      this.#hear(request, place, answer),
+      this.#hear(request, place, answer, mark),
     )
-    if (!isRead) return
-    const reads = this.#openReads.set(answered, request.actor)
-    void answered.then(() => reads.delete(answered))
-  }
-
-  /** [trail-before-write]. The save waits for a microtask, so that the writes of a `Promise.all` share one record. */
-  #beforeWrite(actor: ActorKey | undefined): Promise<void> {
-    const needed = this.#readsBefore(actor).then(() => this.#saved + this.#unsaved.length)
-    const errors = this.#errors
-    const ofMain = this.#main === undefined ? undefined : this.#main.#beforeWrite(actor)
-    const saved = Promise.all([needed, this.#lastWrite, ofMain]).then(([lines]) => {
-      if (this.#errors === errors) return this.#saveUpTo(lines)
-      // The new error may end the run. If it were stored, every retry would get it again, even after an outage is over.
-      return sleep(this.store.clock, 0).then(() => this.#saveUpTo(lines))
-    })
-    this.#lastWrite = saved.catch(() => {})
-    return saved
-  }
-
-  /**
-   * Resolves when a write to `actor` has waited for the open reads. A rerun would make an unanswered read again, and could see the
-   * effect of the write. But the method may have stopped waiting for a slow read, as in a race. So after `SLOW_READ_MS`, the write
-   * overtakes the reads of other actors: without a crash, too, it could reach those actors before the read does.
-   */
-  async #readsBefore(actor: ActorKey | undefined): Promise<void> {
-    const reads = this.#openReads
-    const earlier = this.#lastWrite
-    if (reads.size > 0) this.#awaitedReads.add(reads)
-    // Copied before any `await`. Reads that come later wait for this write, so waiting for them would never end.
-    const before = [...this.#awaitedReads]
-    if (reads.size > 0) {
-      this.#openReads = new Map()
-      const answered = Promise.all(reads.keys()).then(() => this.#awaitedReads.delete(reads))
-      await within(this.store.clock, answered, SLOW_READ_MS, false)
-    }
-    if (this.#awaitedReads.size === 0) return
-    await earlier
-    for (const slow of before)
-      for (const [answered, to] of slow) if (to !== undefined && to === actor) await answered
-  }
-
-  #saveUpTo(lines: number): Promise<void> | undefined {
-    if (lines <= this.#saved) return this.#durable
-    this.#durable = this.store.save(this.#unsaved) // First, because the lines stay unsaved if `save` throws.
-    this.#saved += this.#unsaved.length
-    this.#unsaved = []
-    return this.#durable
-  }
-
-  #append(line: TrailLine): void {
-    if (this.#isUnrepeatable) return
-    this.#bytes += bytesOf(line)
-    this.#unsaved.push(line)
-    if (this.#bytes > MAX_TRAIL_BYTES)
-      this.forbidRerun(
-        `its calls and their results have more than ${MAX_TRAIL_BYTES / 2 ** 20} MiB, which are not stored`,
-      )
+    if (isRead) this.#departures.addRead({ place, actor: request.actor, answered })
   }
 }
 
-function stopTimer(following: Following): void {
-  following.timer?.cancel()
-  following.timer = undefined
+function endStandstill(following: Following): void {
+  following.standstill?.end()
+  following.standstill = undefined
 }
 
 function lineOf(place: number, answer: TrailAnswer): AnsweredLine {
   if ('result' in answer) return ['answered', place, kept(answer.result), false, answer.hasEffect]
   return ['answered', place, encode(toFrame(answer.error)), true, answer.hasEffect]
 }
-
-const bytesOf = (line: TrailLine): number =>
-  LINE_BYTES + (line[2]?.length ?? 0) + (line[0] === 'asked' ? line[1].length : 0)
 
 const isSame = (request: TrailRequest, [, title, args, , version]: AskedLine): boolean =>
   request.title === title && request.version === version && Buffer.compare(request.args, args) === 0

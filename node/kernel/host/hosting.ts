@@ -103,8 +103,8 @@ export function makeHosting(init: HostingInit): Hosting {
     (actor) => host.wake(actor),
     (actor) => mesh.quota.isFull || isPausedFor(mesh.registry, actor),
   )
-  const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error: unknown): void =>
-    logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
+  const warn = ({ key }: Pick<ActorEntry, 'key'>, text: string, error?: unknown): void =>
+    logger.warn({ actor: key, ...(error !== undefined && { err: plainError(toFrame(error)) }) }, text)
   const turns = new ActorTurns(clock, init.pause)
   const host: Host = new Host(
     {

@@ -105,7 +105,15 @@ export class StepAttempt {
     const seed = (): Seed =>
       seedAtRoot(services.taskQueue, seedOfName(key, step), { caller: sender, n: step.n, path: '' })
     const waits = services.waits(entry.key)
-    const store = this.#trailOf(step, sender, waits)
+    const isTimed = timeoutMs !== undefined && timeoutMs < NO_LIMIT_MS
+    const begunAt = services.clock.now()
+    // The default limit starts again after each computation, and a step without a limit must not stand still for ever.
+    const timeFrom = (since: number): number => {
+      if (isTimed) return begunAt + timeoutMs - since
+      const restarts = timeoutMs !== undefined || info.isolation !== undefined
+      return restarts ? STEP_MS : Math.max(begunAt, waits.computedAt) + STEP_MS - since
+    }
+    const store = this.#trailOf(step, sender, waits, timeFrom)
     const calls = new NestedCalls({
       seed,
       sender,
@@ -151,7 +159,7 @@ export class StepAttempt {
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,
         isOver: () => this.#isOver,
-        isTimed: timeoutMs !== undefined && timeoutMs < NO_LIMIT_MS,
+        isTimed,
         waits,
         emit: (output) => (this.#isOver ? undefined : emit(output)),
         span: this.#span,
@@ -174,7 +182,12 @@ export class StepAttempt {
   }
 
   /** The trail is stored under the step's task number, and goes when the step gives that up. */
-  #trailOf({ name, n }: StepEntry, caller: CallerId, waits: Waits): TrailStore {
+  #trailOf(
+    { name, n }: StepEntry,
+    caller: CallerId,
+    waits: Waits,
+    timeFrom: TrailStore['timeFrom'],
+  ): TrailStore {
     const { entry, log, taskQueue, services } = this.#parts
     return {
       title: `the step "${name}" of ${entry.key}`,
@@ -182,6 +195,8 @@ export class StepAttempt {
       clock: services.clock,
       makeRef: services.makeRef,
       owner: log.owner,
+      timeFrom,
+      warn: (text) => services.warn(entry, text),
       save: async (lines) => {
         const changes = [['trail', n, lines]] as const
         if (!this.#isOver) await waits.leaving(taskQueue.record(changes, () => log.commitTaskQueue(changes)))

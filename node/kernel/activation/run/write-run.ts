@@ -11,6 +11,7 @@ import type { Stoppable } from '../../../../mesh/invariant.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { CallIdentity } from '../../call/call-numbers.ts'
 import { seedOf } from '../../call/keys.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
 import { NestedCalls } from '../../call/nested-calls.ts'
 import { seedAtRoot } from '../../call/old-work.ts'
 import type { TrailStore } from '../../call/trail.ts'
@@ -86,6 +87,18 @@ export class WriteRun implements TrailStore {
   /** Whether calls of this run may still leave. */
   get mayCall(): boolean {
     return this.isRunning || (this.stage === 'returned' && !this.#parts.isOver())
+  }
+
+  timeFrom(since: number): number {
+    const call = this.#call
+    const awaited = this.#parts.pending.awaited(call)
+    const ms = (awaited?.awaitedUntil ?? call.deadline) - since
+    // The run holds its actor's turn, so only a caller's own `timeoutMs` gives it more than the default.
+    return (awaited ?? call).frame.isTimed ? ms : Math.min(ms, DEFAULT_TIMEOUT_MS)
+  }
+
+  warn(text: string): void {
+    this.#parts.services.warn(this.#parts.entry, text)
   }
 
   save(lines: readonly TrailLine[]): Promise<void> {

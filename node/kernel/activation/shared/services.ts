@@ -40,7 +40,7 @@ export interface HostServices {
   readonly makeRef: MakeRef
   readonly clock: Clock
   /** Reports an error that no caller gets. */
-  readonly warn: (about: Pick<ActorEntry, 'key'>, text: string, error: unknown) => void
+  readonly warn: (about: Pick<ActorEntry, 'key'>, text: string, error?: unknown) => void
   /** Reports an uncaught error of the actor's code. */
   readonly strayed: (entry: ActorEntry, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context
