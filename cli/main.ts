@@ -80,7 +80,8 @@ function report(
   const view = viewError(error)
   // The message of a method's own error is printed unchanged.
   const line = flags.verbose || view.thrown ? view.line : withNames(view.line, shortId)
-  if (flags.json) io.err(`${JSON.stringify({ error: { code: view.code, message: view.line } })}\n`)
+  if (flags.json)
+    io.err(`${JSON.stringify({ error: { code: view.code, message: view.line, executed: view.executed } })}\n`)
   else if (io.isErrTty) io.err(wrap(line, '  ', 'mesh: '))
   else io.err(`mesh: ${printable(line)}\n`)
   if (view.code === 'NOT_RUNNING' && !flags.json && existsSync(resolve(io.cwd, TESTNET_DIR, 'peer-0')))

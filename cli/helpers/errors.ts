@@ -18,6 +18,8 @@ export interface ErrorView {
   readonly line: string
   /** A method threw the error, so its code comes from the app and not from the mesh. */
   readonly thrown: boolean
+  /** Set for the error of a call. */
+  readonly executed?: string
   readonly stack?: string
 }
 
@@ -39,6 +41,7 @@ export function viewError(error: unknown): ErrorView {
     code: wire.code,
     line,
     thrown: wire.className !== undefined,
+    ...(wire.executed !== undefined && { executed: wire.executed }),
     ...(stack !== undefined && { stack }),
   }
 }

@@ -230,7 +230,10 @@ export interface MeshErrorOptions {
 /** What `MeshError` and `ActorError` have in common. By itself, it carries the signals between peers that no app sees. */
 export class CodedError extends Error {
   readonly code: string
-  /** For errors of calls: `no` means that this call has not changed the actor's state, and never will. */
+  /**
+   * On each error of a call. `no`: neither this call nor one that it has made has changed anything, or ever will. `unknown`: the
+   * call may be done, half done, or still take effect.
+   */
   readonly executed?: Executed
   /** For errors of calls: the actor, as `type/name`. */
   actor?: string

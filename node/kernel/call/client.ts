@@ -35,6 +35,7 @@ import {
 } from './call-errors.ts'
 import type { CallServices, OutgoingCallInit } from './call-init.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
+import { withExecuted } from './executed.ts'
 import { type InternalOptions, ON_COST, STORED_FOR } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
@@ -216,7 +217,7 @@ export class CallClient {
         const failed = (error: unknown): void => {
           nested.bytes -= weight
           span?.end(typeOfError(error))
-          reject(about(target.key, error))
+          reject(about(target.key, withExecuted(error, 'unknown')))
         }
         if (scope?.transaction && isRefused) this.#refuseNested().then(failed)
         else if (scope?.transaction) this.#startJoined(scope, call, done, failed)
@@ -225,7 +226,7 @@ export class CallClient {
         else this.#start(scope, call, done, failed)
       })
     } catch (error) {
-      throw about(target.key, error)
+      throw about(target.key, withExecuted(error, executedBefore(currentScope())))
     }
   }
 
@@ -475,10 +476,17 @@ export class CallClient {
     }
     const identity = isWrite && seed && scope.calls?.identify(at, seed, target.key) // Only a write needs the same ID in each run.
     const call = identity ? { ...init, identity, isOrphan: scope.isOver } : init
+    const writer = !init.readsOnly && mayWrite(target, method) ? scope.calls : undefined
+    writer?.writeLeaves()
     return new Promise((resolve) => {
-      const returned: Resolve = ({ result, isUnchanged }) =>
+      const returned: Resolve = ({ result, isUnchanged, hasActed, writes }) => {
+        writer?.heard(init, !isUnchanged || hasActed === true, writes)
         resolve({ result, hasEffect: isWrite && !isUnchanged && effectWith(key) })
-      this.#start(scope, call, returned, (error, sent) => resolve(failure(error, sent?.failure)))
+      }
+      this.#start(scope, call, returned, (error, sent) => {
+        writer?.heard(init, !isNotExecuted(error), sent?.failure?.writes)
+        resolve(failure(error, sent?.failure))
+      })
     })
   }
 
@@ -572,8 +580,10 @@ function mayHaveEffect(
 ): WriteEffect {
   if (answer?.isInterrupted) return effectWith(key) // Even if nothing has changed so far: its actor may finish the call.
   if (answer !== undefined && !answer.isRefusal) return !answer.isUnchanged
-  return !(error instanceof CodedError && error.executed === 'no') && effectWith(key)
+  return !isNotExecuted(error) && effectWith(key)
 }
+
+const isNotExecuted = (error: unknown): boolean => error instanceof CodedError && error.executed === 'no'
 
 /** The effect of a write that may have changed its actor. */
 const effectWith = (key: CallKey | undefined): WriteEffect => key === undefined || 'keyed'

@@ -29,6 +29,7 @@ import {
 } from './trail.ts'
 import { NO_PART, TrailParts } from './trail-parts.ts'
 import type { Standstill } from './trail-standstill.ts'
+import { joinWrites, type Writes } from './writes.ts'
 
 /** An aborted run has this long to clean up. Then its actor goes on without it. */
 export const GRACE_MS = 5000
@@ -90,6 +91,10 @@ export class NestedCalls {
   #last: 'refused' | 'unanswered' | 'outage' | undefined
   /** An actor has refused a call for another reason than an outage. An earlier attempt may have left that call half done. */
   #wasRefused = false
+  /** How many writes have left, and may have an effect. Unlike `effects`, this counts those that a retry would not repeat. */
+  #actingWrites = 0
+  /** By the title of a write, the writes that its method has made in turn. Answers from a trail or a call table lack those. */
+  #writesBelow: Map<string, Writes> | undefined
 
   constructor(init: NestedCallsInit) {
     this.init = init
@@ -115,6 +120,36 @@ export class NestedCalls {
   get effects(): string | undefined {
     const written = this.#written && this.init.isOld ? [...this.#written.keys()].join(', ') : undefined
     return this.#trails?.effects ?? written // [old-work-never-begins-anew]
+  }
+
+  /** The writes that a run with new calls would repeat: first the run's own, then those deeper down. */
+  get writes(): Writes {
+    const own = joinWrites(
+      this.#trails?.writes,
+      this.init.isOld ? [...(this.#written?.keys() ?? [])] : undefined,
+    )
+    return own && this.#writesBelow
+      ? joinWrites(own, ...own.map((title) => this.#writesBelow?.get(title)))
+      : own
+  }
+
+  /** Whether this run or an earlier one may have changed anything outside its own actor [executed-is-about-own-call]. */
+  get hasActed(): boolean {
+    if (this.#actingWrites > 0 || this.hasTakenKey) return true
+    return this.init.isOld === true || Boolean(this.init.store?.lines.length) || this.effects !== undefined
+  }
+
+  writeLeaves(): void {
+    this.#actingWrites++
+  }
+
+  /** Notes what the answer to a write that has left says about its effects. */
+  heard({ target, method }: NestedCall, hasActed: boolean, below: Writes): void {
+    if (!hasActed) this.#actingWrites--
+    if (below === undefined) return
+    const title = `${target.key}.${method}`
+    this.#writesBelow ??= new Map()
+    this.#writesBelow.set(title, joinWrites(this.#writesBelow.get(title), below))
   }
 
   get hasKeyedEffects(): boolean {

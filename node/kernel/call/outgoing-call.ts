@@ -67,6 +67,7 @@ import { cancelled, halted, repeatedTooLate, retriesUsedUp, timedOut, unavailabl
 import { type CallServices, frameOf, type OutgoingCallInit } from './call-init.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { AnswerListener } from './exchange.ts'
+import { withExecuted } from './executed.ts'
 import { isQueuedForRoom, locate, notConnected } from './locate.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from './long-calls.ts'
 import { Outage, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './retries.ts'
@@ -391,7 +392,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   look(): void {
     if (this.#loop !== undefined) return this.#loop.raise()
     this.#loop = new Signal(this.#services.clock)
-    this.#run(this.#loop).catch((error: unknown) => this.#end(undefined, error))
+    this.#run(this.#loop).catch((error: unknown) => this.#end(undefined, withExecuted(error, this.#executed)))
   }
 
   async #run(loop: Signal): Promise<void> {

@@ -11,6 +11,7 @@ import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkDefined, checkOptions, FLAG, type OptionRule, SIGNAL, TIMEOUT } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
+import { withExecuted } from './executed.ts'
 import { refuseKey } from './keys.ts'
 import type { OwnerScope } from './through.ts'
 
@@ -128,8 +129,12 @@ export const CALL_OPTIONS: Readonly<Record<keyof CallOptions, OptionRule | true>
 
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BAD_INPUT. */
 export function checkedOptions(options: CallOptions = {}): CallOptions {
-  checkOptions(options, CALL_OPTIONS, 'options')
-  checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
+  try {
+    checkOptions(options, CALL_OPTIONS, 'options')
+    checkDefined(options, ['keyOwner'], 'options', 'for keys that all callers share')
+  } catch (error) {
+    throw withExecuted(error, 'no')
+  }
   return options
 }
 

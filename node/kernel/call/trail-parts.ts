@@ -54,6 +54,10 @@ export class TrailParts {
     return this.#all.find(({ effects }) => effects)?.effects
   }
 
+  get writes(): readonly string[] {
+    return this.#all.flatMap(({ writes }) => writes)
+  }
+
   get hasKeyedEffects(): boolean {
     return this.#all.some(({ hasKeyedEffects }) => hasKeyedEffects)
   }

@@ -231,6 +231,11 @@ export class Trail {
     return this.mismatch ?? this.#main?.mismatch
   }
 
+  /** The titles of the writes that a retry would repeat. */
+  get writes(): readonly string[] {
+    return [...this.#effects.values()]
+  }
+
   /** The titles of the first writes that a retry would repeat. Undefined if there is none [throw-after-effect-is-final]. */
   get effects(): string | undefined {
     const titles = [...new Set(this.#effects.values())]

@@ -18,6 +18,7 @@ import { registryOf } from '../../driver/mesh-handle.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 import { Debounce, within } from '../../ports/timing.ts'
 import { mark, markOwn } from '../../scheduling/blocked-loop.ts'
+import { entryIdOf } from '../activation/answers/entered-calls.ts'
 import { outcomeOf } from '../activation/branch/outcomes.ts'
 import { type Activity, type ActivityDetails, IDLE } from '../activation/calls/activity.ts'
 import { cancel, poll } from '../activation/calls/leases.ts'
@@ -31,7 +32,15 @@ import type { ActorModule, Companion } from '../activation/run/actor-module.ts'
 import { standingOf } from '../activation/shared/callers.ts'
 import { callerGone, inCycle, leavesWithCaller, noSuchActor } from '../call/call-errors.ts'
 import type { BlockingRun } from '../call/cycles.ts'
-import type { Answer, CallFrame, CancelFrame, PollFrame, RefuseFrame, Reply } from '../messages/frames.ts'
+import type {
+  Answer,
+  CallFrame,
+  CancelFrame,
+  ErrorAnswer,
+  PollFrame,
+  RefuseFrame,
+  Reply,
+} from '../messages/frames.ts'
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { ShardMember, ShardMemberRequest } from '../messages/member-requests.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
@@ -552,10 +561,19 @@ export class Host {
 
   #deliver(recipient: CallRecipient, frame: CallFrame, reply: Reply): void {
     this.#seen.add(frame) // From now on, a refusal must not say that the call never ran [new-id-only-if-unexecuted].
-    recipient.receive(frame, (answer) => {
+    recipient.receive(frame, (given) => {
+      const answer = given.kind === 'error' ? this.#admittingEarlierRuns(frame, given) : given
       if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)
       reply(answer)
     })
+  }
+
+  /** A retry may be turned away, as by a full mailbox, while an earlier run has left the call half done [executed-is-about-own-call]. */
+  #admittingEarlierRuns(frame: CallFrame, answer: ErrorAnswer): ErrorAnswer {
+    const taskQueue = this.taskQueueOf(frame.actor)
+    if (answer.error.executed !== 'no' || answer.isUnchanged || !taskQueue?.callCount) return answer
+    const isHalfDone = taskQueue.call(entryIdOf(frame)) !== undefined
+    return isHalfDone ? { ...answer, error: { ...answer.error, executed: 'unknown' } } : answer
   }
 
   #followRegistry(): void {

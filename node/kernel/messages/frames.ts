@@ -105,12 +105,16 @@ export type Answer =
   /**
    * `costMs`: for the call option `ON_COST`. `report`: for a call of a transaction. `isComputed`: a nested call was a
    * computation, which may have been too short for the answer `running`. `isUnchanged`: a retry of the calling work may make this
-   * nested write again, because it has changed nothing at any depth [throw-after-effect-is-final].
+   * nested write again, because it has changed nothing at any depth [throw-after-effect-is-final]. `hasActed`: such a write has
+   * had an effect all the same, which a retry would not repeat, as under a key [executed-is-about-own-call]. `writes`: those of the
+   * call's own calls that a new run would repeat, for a dead letter.
    */
   | {
       readonly kind: 'result'
       readonly result: Uint8Array
       readonly isUnchanged?: true
+      readonly hasActed?: true
+      readonly writes?: readonly string[]
       readonly isComputed?: true
       readonly costMs?: number
       readonly report?: ParticipantReport
@@ -129,6 +133,7 @@ export type Answer =
       /** The actor has kept the trail or the last checkpoint of a send or an alarm, from which a retry has to go on. */
       readonly isHalfDone?: true
       readonly isUnchanged?: true
+      readonly writes?: readonly string[]
       readonly isComputed?: true
       readonly costMs?: number
       readonly report?: ParticipantReport
@@ -269,9 +274,15 @@ function errorAt(depth: number): ShapeReader<ErrorFrame> {
 const executed = oneOf('no', 'unknown')
 export const errorFrame = errorAt(0)
 
-const extras = { costMs: optional(count), report: optional(report), isComputed: yes, isUnchanged: yes }
+const extras = {
+  costMs: optional(count),
+  report: optional(report),
+  isComputed: yes,
+  isUnchanged: yes,
+  writes: optional(list(name)),
+}
 const answer = variants<Answer, 'kind'>('kind', {
-  result: { result: bytes, ...extras },
+  result: { result: bytes, hasActed: yes, ...extras },
   error: {
     error: errorFrame,
     isRefusal: yes,

@@ -86,7 +86,7 @@ class ErrorFramer {
         isPublic && remoteStack === '' ? withSourceLines(textIn(thrown, 'stack')) : remoteStack,
       )
       const bytes = this.#copies.properties(data, Object.keys(data))
-      return { ...about, kind: 'user', name, stack, data: bytes, executed: undefined }
+      return { ...about, kind: 'user', name, stack, data: bytes, executed: thrown.executed }
     }
     return {
       ...about,
@@ -184,10 +184,10 @@ export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): CodedError {
 function withoutCauses(frame: ErrorFrame, makeRef: MakeRef): CodedError {
   const data = dataOf(frame, makeRef)
   const { code = 'ACTOR_ERROR', message, status, stack } = frame
-  if (isErrorStatus(status))
-    return Object.assign(new PublicError(code, message, { status, data }), { remoteStack: stack })
-  if (frame.kind === 'user') return new ActorError({ ...frame, data })
   const options = frame.executed === undefined ? {} : { executed: frame.executed }
+  if (isErrorStatus(status))
+    return Object.assign(new PublicError(code, message, { status, data }), { remoteStack: stack }, options)
+  if (frame.kind === 'user') return Object.assign(new ActorError({ ...frame, data }), options)
   if (!isErrorCode(code)) return new CodedError(code, message, options)
   return new MeshError(code, message, { ...options, ...detailsOf(code, data) })
 }

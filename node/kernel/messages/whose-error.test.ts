@@ -64,7 +64,7 @@ test('the caller of a dead actor gets its end as the error; callers further up g
       actor: 'Shop/s',
       cause: { code: 'ACTOR_DIED', actor: 'Shelf/x' },
     })
-    expect(error.executed).toBeUndefined()
+    expect(error.executed).toBe('no')
   }
   expect(await mesh.await(runtime.ref(Shop, 's').sold())).toBe(1)
 })

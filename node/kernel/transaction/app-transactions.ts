@@ -10,12 +10,13 @@ import { must } from '../../../mesh/invariant.ts'
 import { Actor } from '../../api/actor.ts'
 import { Bypass } from '../../api/bypass.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { hasCode, MeshError } from '../../api/errors.ts'
+import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { running } from '../../api/running-call.ts'
 import type { KeyedTransaction, TransactionOptions, TransactionWork } from '../../api/transactions.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { within } from '../../ports/timing.ts'
+import { executedOf } from '../call/executed.ts'
 import { hashOf, keyOf } from '../call/keys.ts'
 import { timeoutOf } from '../call/long-calls.ts'
 import { checkedOptions } from '../call/ref.ts'
@@ -235,6 +236,8 @@ export class AppTransactions {
       // The function may share variables with its next run, so the next attempt waits until this run's `finally` is over.
       if (returned && !transaction.verdict(failure)) await within(clock, returned, deadline - clock.now(), 0)
       const final = transaction.verdict(failure) ?? calls.objection
+      if (final?.error instanceof CodedError)
+        Object.assign(final.error, { executed: executedOf(final.error, calls.bypass.written !== undefined) })
       if (final !== undefined) throw final.error
       await transaction.retry(failure)
     }

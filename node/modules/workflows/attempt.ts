@@ -9,6 +9,7 @@ import { MeshError } from '../../api/errors.ts'
 import { emittingBehind } from '../../kernel/activation/answers/output-gate.ts'
 import type { CompanionParts } from '../../kernel/activation/run/actor-module.ts'
 import { Cancellation } from '../../kernel/call/cancellation.ts'
+import { executedOf } from '../../kernel/call/executed.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
 import { seedAtRoot } from '../../kernel/call/old-work.ts'
@@ -169,16 +170,19 @@ export class StepAttempt {
     this.#stopWaiting()
     if (this.#isOver) return
     if (hasTimedOut) return timeOut()
-    this.#conclude(calls, outcome)
+    this.#conclude(calls, outcome, attempt === 1 && !step.throws)
   }
 
-  #conclude(calls: NestedCalls, outcome: CodeOutcome): void {
+  #conclude(calls: NestedCalls, outcome: CodeOutcome, isFirst: boolean): void {
     const error =
       calls.end('error' in outcome && this.#cancellation.isCancelled) ?? ('error' in outcome && outcome.error)
     this.#outcome = error ? calls.outcomeOf(error) : 'returned'
     this.isVoid = this.#outcome === 'outage' && calls.isVoid
     if (this.#outcome === 'threw') this.effects = calls.effects
-    this.#end(error ? { error } : outcome)
+    if (!error) return this.#end(outcome)
+    // The step may pass on the error of a call, whose `executed` is not about the step [executed-is-about-own-call].
+    const executed = error.executed && executedOf(error, calls.hasActed || !isFirst)
+    this.#end({ error: { ...error, executed } })
   }
 
   /** The trail is stored under the step's task number, and goes when the step gives that up. */

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { actorKey } from '../../../mesh/ids.ts'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { MeshError } from '../../api/errors.ts'
+import { MeshError, PublicError } from '../../api/errors.ts'
 import { Actor } from '../../index.ts'
 import { about, passedOn } from '../../kernel/call/call-errors.ts'
 import { createGateway } from './index.ts'
@@ -59,7 +59,7 @@ test('a missing actor behind a method is a 404 that names no actor, over HTTP an
     status: 404,
     code: 'NOT_FOUND',
     detail: 'Something that this needs does not exist.',
-    executed: 'unknown',
+    executed: 'no',
   }
   expect([await post('join'), await post('joinNext')]).toEqual([missing, missing])
   expect(await post('wrap')).toMatchObject({ code: 'INTERNAL' })
@@ -70,7 +70,7 @@ test('a missing actor behind a method is a 404 that names no actor, over HTTP an
   client.send({ kind: 'call', type: 'Lobby', name: 'a', n: 0, floor: 0, method: 'join' }, [])
   expect(await client.next()).toMatchObject({ kind: 'failed', body: missing })
   client.send({ kind: 'watch', type: 'Lobby', name: 'a', id: 0, method: 'peek' }, [])
-  expect(await client.next()).toMatchObject({ kind: 'ended', body: { ...missing, executed: 'no' } })
+  expect(await client.next()).toMatchObject({ kind: 'ended', body: missing })
 })
 
 test.each([
@@ -87,3 +87,16 @@ test.each([
   expect(problem).toMatchObject({ code, status: CODES.get(code), executed: 'unknown' })
   expect([isPassing(problem), JSON.stringify(problem).includes('secret')]).toEqual([false, false])
 })
+
+test.each([
+  ['NO_FUNDS', 'no', 'no'],
+  ['NO_FUNDS', 'unknown', 'unknown'],
+  ['TOO_MANY_REQUESTS', 'no', 'unknown'],
+])(
+  "a method's %s with executed %s is shown with %s, and is not repeated by clients",
+  (code, executed, shown) => {
+    const error = Object.assign(new PublicError(code), { executed })
+    const problem = problemOf(error, 'unknown', actorKey('Lobby', 'a'))
+    expect([problem.executed, isPassing(problem)]).toEqual([shown, false])
+  },
+)

@@ -11,6 +11,7 @@ import {
 } from '../../api/errors.ts'
 import { STATUS_CODES } from '../../net/http/node-http.ts'
 import type { Problem } from './protocol.ts'
+import { isPassing as isResent } from './protocol.ts'
 
 const STATUSES = {
   BAD_REQUEST: 400,
@@ -85,10 +86,17 @@ export const CODES: ReadonlyMap<string, number> = new Map([
 export const isPassing = (status: number): boolean => status === 429 || status === 503
 
 /**
- * `executed`: `unknown` once the call was made. Even a method that throws may have called others before. So only an error
- * about `called`, the actor that the client has asked for, can say that nothing has changed.
+ * `executed`: `unknown` once the call was made, unless its error knows better. `called`: the actor that the client has asked for.
  */
 export function problemOf(error: unknown, executed: Executed, called?: string): Problem {
+  const shown = shownOf(error, executed, called)
+  if (!(error instanceof ActorError) || error.executed !== 'no') return shown
+  const unchanged = { ...shown, executed: error.executed }
+  // A client would resend such a call by itself, and get the method's error from its session each time.
+  return isResent(unchanged) ? shown : unchanged
+}
+
+function shownOf(error: unknown, executed: Executed, called: string | undefined): Problem {
   if (error instanceof RequestRefused) return { ...error.problem, executed }
   if (error instanceof PublicError) {
     const data = Object.keys(error.data).length > 0 ? error.data : undefined

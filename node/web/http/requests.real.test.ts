@@ -152,7 +152,7 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
       status: 500,
       code: 'INTERNAL',
       detail: expect.not.stringContaining('secret'),
-      executed: 'unknown',
+      executed: 'no',
     })
     expect(errors).toMatchObject([{ message: 'secret' }])
   })

@@ -72,7 +72,7 @@ interface EnteredCallsDelegate {
 }
 
 /** The call's ID in the task queue. The seed is used because the retry of an alarm or a dead letter has another call ID. */
-const entryIdOf = (frame: CallFrame): string =>
+export const entryIdOf = (frame: CallFrame): string =>
   frame.key ? `${placeOf(frame.key)} ${frame.key.digest}` : seedOf(frame).id
 
 /** The seed of the entry's next run. */

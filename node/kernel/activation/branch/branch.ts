@@ -19,6 +19,7 @@ import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import { Backoff } from '../../../ports/timing.ts'
 import { notFound } from '../../call/call-errors.ts'
+import { executedOf } from '../../call/executed.ts'
 import { seedOf } from '../../call/keys.ts'
 import type { RunOutput } from '../../call/scope.ts'
 import { NO_ARGUMENTS } from '../../call/target.ts'
@@ -492,10 +493,17 @@ export class Branch {
   }
 }
 
-const answerOf = (outcome: MethodOutcome, calls: TransactionCalls): Answer =>
-  'error' in outcome
-    ? { kind: 'error', error: outcome.error, report: calls.report() }
-    : { kind: 'result', result: outcome.result, report: calls.report() }
+function answerOf(outcome: MethodOutcome, calls: TransactionCalls): Answer {
+  const report = calls.report()
+  if ('result' in outcome) return { kind: 'result', result: outcome.result, report }
+  const hasWritten =
+    report.writtenBeside !== undefined || report.participants.some(({ writes }) => writes > 0)
+  return {
+    kind: 'error',
+    error: { ...outcome.error, executed: executedOf(outcome.error, hasWritten) },
+    report,
+  }
+}
 
 /** The answer for a call whose attempt cannot commit. */
 export function failed({ setback, obstacle, error }: AttemptFailure, calls?: TransactionCalls): Answer {
@@ -507,7 +515,12 @@ export function failed({ setback, obstacle, error }: AttemptFailure, calls?: Tra
     ...(obstacle && { obstacle }),
     ...(writtenBeside && { writtenBeside }),
   }
-  return { kind: 'error', error: toFrame(error ?? aborted()), report }
+  const frame = toFrame(error ?? aborted())
+  return {
+    kind: 'error',
+    error: { ...frame, executed: executedOf(frame, writtenBeside !== undefined) },
+    report,
+  }
 }
 
 const changedByRead = ({ root }: TransactionAttempt, actor: ActorKey, method: string): Error =>

@@ -243,7 +243,10 @@ export class Transactions {
       if (isDiskFull && final === undefined) return pending.answer(call, diskFullAnswer(services.mesh.quota))
       // The sender of a send would retry any other error [write-beside-forbids-retry].
       const reported = (final && isSend(call.frame.id) && calls.objection) || final
-      if (reported !== undefined) return execution.conclude(call, { error: frameOf(reported.error) })
+      if (reported !== undefined) {
+        call.writtenBeside = calls.bypass.written
+        return execution.conclude(call, { error: frameOf(reported.error) })
+      }
       if (call.stage !== 'retrying') advance(call, 'retrying') // The last attempt may have failed before its method began.
       await transaction.retry(failure, ({ waits }) => noteNextAttempt(call, waits))
     }

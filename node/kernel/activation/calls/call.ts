@@ -64,6 +64,8 @@ interface MethodFields {
   timer?: { cancel(): void } | undefined
   /** The calls of the method's latest run. A companion's run has none. */
   nested?: NestedCalls | undefined
+  /** Set if the call is a transaction that has failed after a write through the node: the target of that write. */
+  writtenBeside?: string | undefined
   /** What the method's latest run has emitted. */
   outputs?: RunOutput[]
   /**

@@ -57,6 +57,13 @@ export function isRepeatable(call: MethodCall, { absence, init }: ActorLog): boo
 const isVisibleToOthers = (call: MethodCall, { hasCalledOut }: MethodSuccess, added: Changes): boolean =>
   hasCalledOut || call.isEntered === true || added.length > 0 || call.endClaim !== undefined
 
+/** Tells a calling method what its write has done, which that method needs if it throws later. */
+function answerOfResult({ frame, nested }: MethodCall, result: Uint8Array, isUnchanged: boolean): Answer {
+  if (isUnchanged) return { kind: 'result', result, isUnchanged, ...(nested?.hasActed && { hasActed: true }) }
+  const writes = frame.id.path !== '' && nested?.hasCalled ? nested.writes : undefined
+  return writes ? { kind: 'result', result, writes } : { kind: 'result', result }
+}
+
 /** What the call table remembers of a call that has returned. */
 const settledOf = ({ id, lowWaterMarks, retryOf }: CallFrame, result: Uint8Array): SettledCall => ({
   caller: id.caller,
@@ -124,11 +131,7 @@ export class Endings {
     const record = log.sequence
     const opening = relaxed ? gate.defer(relaxed, source.takesGate) : gate.written(record)
     this.#freed?.reclaim(log)
-    this.answer(
-      call,
-      isUnchanged ? { kind: 'result', result, isUnchanged } : { kind: 'result', result: given },
-      opening,
-    )
+    this.answer(call, answerOfResult(call, given, isUnchanged), opening)
     if (key === undefined) return
     // Queued repeats with the same key get the same result, without running [repeats-share-answer].
     for (const repeat of pending.takeRepeats(call))

@@ -13,6 +13,7 @@
 //   halts the actor [bug-halts-one-actor].
 
 import { InvariantError, invariant } from '../../../../mesh/invariant.ts'
+import { executedOf } from '../../call/executed.ts'
 import { type RepeatRule, type RunOutcome, ruleFor } from '../../call/repeat-rules.ts'
 import { ExecutorLost } from '../../execute/executor.ts'
 import { explain } from '../../execute/method-errors.ts'
@@ -54,7 +55,7 @@ export function threw(
   const [outcome, error] = outcomeOfThrow(parts, call, thrown)
   const rule = ruleFor(kindOfCall(parts, call), outcome)
   invariant(rule.answer !== 'result', 'a call that has thrown has no result')
-  const answer = answerOfThrow(call, rule, error)
+  const answer = answerOfThrow(call, rule, error, mayHaveEffect(parts, call, rule))
 
   const ending = endingToRecord(parts, call, rule, answer)
   const record = ending === undefined ? base : endings.recordError(call, ending)
@@ -102,10 +103,26 @@ function halt({ log, lost, entry, services }: ThrowParts, error: unknown): void 
   lost(`it failed: ${textOf(error)}`)
 }
 
-function answerOfThrow(call: MethodCall, rule: RepeatRule, error: ErrorFrame): ErrorAnswer {
+/** Whether a call that has thrown has changed something, or may still take effect [executed-is-about-own-call]. */
+function mayHaveEffect(parts: ThrowParts, call: MethodCall, rule: RepeatRule): boolean {
+  if (call.checkpoints !== undefined || call.nested?.hasActed || call.writtenBeside !== undefined) return true
+  if (isRead(parts, call)) return false
+  // A retry or a dead letter runs these calls again, although their caller does not ask for that.
+  if (isSend(call.frame.id) || (call.isEntered && parts.pending.awaited(call) === undefined)) return true
+  return rule.answer === 'interrupted' && rule.retry !== 'none'
+}
+
+function answerOfThrow(
+  call: MethodCall,
+  rule: RepeatRule,
+  error: ErrorFrame,
+  hasEffect: boolean,
+): ErrorAnswer {
+  const writes = call.writtenBeside === undefined ? call.nested?.writes : [call.writtenBeside]
   return {
     kind: 'error',
-    error,
+    error: { ...error, executed: executedOf(error, hasEffect) },
+    ...(writes && { writes }),
     ...(rule.answer === 'interrupted' && { isInterrupted: true }),
     ...(!hasChanged(call) && { isUnchanged: true }),
     ...(isHalfDoneSend(call, rule) && { isHalfDone: true }),
@@ -146,7 +163,6 @@ const runsAgainUnderItsId = ({ id }: CallFrame, rule: RepeatRule): boolean =>
 const untilRerun = (answer: ErrorAnswer, outcome: RunOutcome): ErrorAnswer => ({
   ...answer,
   ...(outcome === 'outage' && { isPostponed: true }), // [outage-uses-no-attempt]
-  error: { ...answer.error, executed: 'unknown' },
 })
 
 /** Deletes a provisional actor whose creating call has thrown [first-success-creates]. */
