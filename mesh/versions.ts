@@ -19,7 +19,11 @@ export const NEWEST_VERSION = 2
 
 /** By mesh version, the features that need it, in a few words each. The status lists those that wait for finalization. */
 const FEATURES: Readonly<Record<number, readonly string[]>> = {
-  2: ['idempotency keys of nested calls that outlast a retry', 'checkpoints that name another method'],
+  2: [
+    'idempotency keys of nested calls that outlast a retry',
+    'writes that are finished although their method has not awaited them',
+    'checkpoints that name another method',
+  ],
 }
 
 export const featuresAbove = (version: number): readonly string[] =>

@@ -288,7 +288,7 @@ describe('a call that has entered the task queue', () => {
     },
   )
 
-  test('[throw-frees-key]: if it throws, its own retry gets the error at the next host, and a repeat is a new call', async () => {
+  test('[changed-call-keeps-key]: if it throws, its own retry and a repeat get the error at the next host', async () => {
     const { at, other, host, gateway, begin, call, end, throwOnce, tokens } = await stage()
     throwOnce('called')
     let isAnswered = false
@@ -301,10 +301,7 @@ describe('a call that has entered the task queue', () => {
     at.mesh.kill(host)
     at.onFrame = () => true
     expect([await end(first), await tokens('b')]).toEqual([THREW, ['x after 1']])
-    expect([await call(other, KEY, 'order', 'x'), await tokens('b')]).toEqual([
-      '2',
-      ['x after 1', 'x after 1'],
-    ])
+    expect([await call(other, KEY, 'order', 'x'), await tokens('b')]).toEqual([THREW, ['x after 1']])
   })
 
   test('runs in a worker as anywhere else', async () => {

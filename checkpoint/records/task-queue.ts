@@ -65,6 +65,11 @@ export interface CallIssuer {
   readonly send?: FirstSend | undefined
 }
 
+/** The ID of a nested write whose method or step has returned without waiting for it. The caller is the actor itself. */
+export interface OpenWrite extends Omit<CallId, 'caller'> {
+  readonly mustExist?: true | undefined
+}
+
 /** Optional fields of a send. */
 interface SendExtras {
   readonly trace?: TraceContext | undefined
@@ -75,6 +80,8 @@ interface SendExtras {
   /** The time of the next attempt, in wall-clock milliseconds. */
   readonly retryAt?: number | undefined
   readonly origin?: CallIssuer | undefined
+  /** The send finishes this write, and is delivered under that ID [open-write-is-stored]. */
+  readonly nested?: OpenWrite | undefined
   /** The version of the target's class for which the arguments are meant. Left out if they are right for every version. */
   readonly version?: number | undefined
 }
@@ -317,6 +324,7 @@ const sendExtras = optional(
     failures: optional(count),
     retryAt: optional(time),
     origin: optional(origin),
+    nested: optional(object<OpenWrite>({ n: count, path: name, mustExist: trueIfSet })),
     version: optional(count),
   }),
 )

@@ -23,7 +23,8 @@ export interface CallOptions {
   readonly durability?: 'synced'
   /**
    * Makes it safe to repeat the call, from any peer: for 24 hours, calls to this actor with the same key take effect
-   * once, with the calls that they make, and get the first result. A call that threw leaves no key. 1 to 2,048
+   * once, with the calls that they make, and get the first result. A call that threw leaves no key, unless it
+   * had changed another actor: then a repeat gets its error. 1 to 2,048
    * characters. Errors: `KEY_REUSED` for another method or other arguments, `TOO_MANY_KEYS`. Not for sends
    * (`BAD_INPUT`).
    */

@@ -56,8 +56,6 @@ interface Job {
   /** The dead letters with a warning that the operator has retried. */
   readonly warnings: Set<string>
   mishaps: number
-  /** How many of its runs have thrown an error of their own. */
-  throws: number
   hasEnded: boolean
   /** The mesh has confirmed that it has stored the job. */
   isStored: boolean
@@ -178,7 +176,6 @@ export class RerunWork {
   #ended(job: Job, { driver }: SimPeer, error: unknown): void {
     const isGone = (driver.registry?.boots.get(job.caller)?.status ?? 'dead') === 'dead'
     job.hasEnded = true
-    if (error instanceof Error && error.message === 'boom') job.throws++
     if (error !== undefined || isErratic(job.plan)) job.mayHaveTold ||= !isGone
     if (isGone && hasCaller(job.plan)) this.#count('run whose caller has died')
   }
@@ -219,7 +216,6 @@ export class RerunWork {
       errors: [],
       warnings: new Set(),
       mishaps: 0,
-      throws: 0,
       hasEnded: false,
       isStored: false,
       mayHaveTold: false,
@@ -295,15 +291,14 @@ const mayStayHalfDone = ({ plan, errors, mayHaveTold, isDropped }: Job): boolean
   isDropped || (hasCaller(plan) && (mayHaveTold || errors.some((text) => !text.includes(' letter: '))))
 
 function problemsOf(job: Job, states: readonly Books[]): string[] {
-  const { plan, answers, warnings, throws, isStored } = job
+  const { plan, answers, warnings, isStored } = job
   const items = itemsOf(plan)
   const bookings = states.flatMap((books) => books.bookings.filter(([item]) => items.includes(item)))
   const results = states.flatMap(({ finished }) =>
     finished.flatMap(([n, each]) => (n === plan.job ? [each] : [])),
   )
   const receipts = results.flat()
-  // A throw frees the key, so a client whose answer was lost repeats the job without having seen the error [throw-frees-key].
-  const repeats = warnings.size + (plan.start === 'key' ? throws : 0)
+  const repeats = warnings.size
   const most = plan.habit.endsWith('a key') ? 1 : 1 + repeats
   const has = (among: readonly Booking[]) => (one: Booking) => among.some((each) => `${each}` === `${one}`)
   const isWhole = results.length === 0 || repeats > 0 || bookings.every(has(receipts))

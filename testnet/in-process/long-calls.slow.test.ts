@@ -374,7 +374,7 @@ describe('through faults', () => {
     },
   )
 
-  test('[throw-frees-key] also if the call throws long after its first 30 s', async () => {
+  test('[changed-call-keeps-key] also if the call throws long after its first 30 s', async () => {
     const mesh = await start()
     const top = mesh.actor(Plain, 'top').with({ idempotencyKey: 'job' })
     gate('first').resolve()
@@ -385,7 +385,7 @@ describe('through faults', () => {
     expect(call.outcome).toBeDefined()
     gates.delete('long')
     gate('long').resolve()
-    await top.control(['first', 'long'])
-    expect(await mesh.actor(Threaded, 'worker').done()).toEqual(['first', 'first', 'long'])
+    await expect(top.control(['first', 'long'])).rejects.toThrow('diverged')
+    expect(await mesh.actor(Threaded, 'worker').done()).toEqual(['first'])
   })
 })

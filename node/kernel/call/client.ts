@@ -54,6 +54,7 @@ import {
 } from './target.ts'
 import { through } from './through.ts'
 import type { TrailAnswer, TrailPlace } from './trail.ts'
+import type { UnansweredCall } from './unanswered.ts'
 import { untracked } from './untracked.ts'
 import type { Waits } from './waits.ts'
 import { CallWindow, type SendCall } from './window.ts'
@@ -432,8 +433,9 @@ export class CallClient {
     const { target, method } = init
     const { calls } = scope
     const trail = calls?.trail
+    let unanswered: UnansweredCall | undefined
     const send = (call: OutgoingCallInit, place?: TrailPlace): Promise<TrailAnswer> =>
-      this.#sendNested(scope, call, place, isRefused)
+      this.#sendNested(scope, call, place, isRefused, unanswered)
     let answer: TrailAnswer
     // Up to 0.5, a call through the node was a nested call like any other [old-work-keeps-its-ids].
     if (target.isOfNode && !calls?.init.isOld) {
@@ -446,8 +448,13 @@ export class CallClient {
       const isTracked = trail !== undefined && request.kind !== 'read'
       const readsOnly = isTracked || init.system || isBookkeeping(target.type) ? undefined : true
       const call = { ...init, seed: calls?.begin(init, request), sender, ofStep, readsOnly } as const
-      answer = await (trail?.ask(request, (place) => send(call, place)) ?? send(call))
+      unanswered = trail && calls?.asked({ title: request.title, write: isTracked ? call : undefined })
+      answer = await (trail?.ask({ ...request, unanswered }, (place) => send(call, place)) ?? send(call))
+      if (unanswered) calls?.answered(unanswered)
     }
+    // The send that stands for the call may still succeed [open-write-is-stored].
+    if ('error' in answer && unanswered?.handedOver && answer.error instanceof CodedError)
+      Object.assign(answer.error, { executed: 'unknown' })
     if ('error' in answer) throw answer.error
     return answer
   }
@@ -458,6 +465,7 @@ export class CallClient {
     init: OutgoingCallInit,
     at: TrailPlace | undefined,
     isRefused: boolean,
+    unanswered: UnansweredCall | undefined,
   ): Promise<TrailAnswer> {
     const { target, method, signal, key, seed } = init
     const isWrite = at !== undefined && mayWrite(target, method)
@@ -468,14 +476,16 @@ export class CallClient {
     }
     if (isRefused) return failure(await this.#refuseNested(executed))
     try {
-      await unlessAborted(signal, scope.pass(at?.isConfirmed), () =>
+      await unlessAborted(signal, unanswered?.handedOver?.stored ?? scope.pass(at?.isConfirmed), () =>
         cancelled(target, method, signal, executed),
       )
     } catch (error) {
       return { error, hasEffect: executed === 'unknown' && effectWith(key) }
     }
-    const identity = isWrite && seed && scope.calls?.identify(at, seed, target.key) // Only a write needs the same ID in each run.
-    const call = identity ? { ...init, identity, isOrphan: scope.isOver } : init
+    // Only a write needs the same ID in each run.
+    const handedOver = unanswered?.handedOver
+    const identity = handedOver?.identity ?? (isWrite && seed && scope.calls?.identify(at, seed, target.key))
+    const call = identity ? { ...init, identity, isOrphan: handedOver ? undefined : scope.isOver } : init
     const writer = !init.readsOnly && mayWrite(target, method) ? scope.calls : undefined
     writer?.writeLeaves()
     return new Promise((resolve) => {
@@ -571,7 +581,7 @@ const executedBefore = (scope: CallScope | undefined): Executed =>
 
 /**
  * Whether a retry that makes a failed write again could change an actor twice. An unanswered write with a key is safe. One that
- * has thrown is not, because that has freed its key.
+ * has thrown after a change is not, because its key only gives that error again [changed-call-keeps-key].
  */
 function mayHaveEffect(
   error: unknown,

@@ -9,6 +9,7 @@ import { isOldPath } from '../../../checkpoint/old-formats/old-work.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
+import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { FIRST_VERSION } from '../../../mesh/versions.ts'
 import { CodedError } from '../../api/errors.ts'
 import type { CallFrame, ErrorAnswer } from '../messages/frames.ts'
@@ -29,6 +30,7 @@ import {
 } from './trail.ts'
 import { NO_PART, TrailParts } from './trail-parts.ts'
 import type { Standstill } from './trail-standstill.ts'
+import { handOver, type OpenWrites, type UnansweredCall } from './unanswered.ts'
 import { joinWrites, type Writes } from './writes.ts'
 
 /** An aborted run has this long to clean up. Then its actor goes on without it. */
@@ -80,6 +82,8 @@ export class NestedCalls {
   hasCleanedUp = false
   /** The run has read its idempotency key, or used `context.once`. So it may have changed something outside the mesh. */
   hasTakenKey = false
+  /** The requests that have no answer. Made on demand, and only in a run with a trail. */
+  #unanswered: Set<UnansweredCall> | undefined
   /** See `CurrentCall.splitTrail`. */
   partOf: (() => string | undefined) | undefined
   /** Made on demand, like the next two, because most methods call nobody. */
@@ -204,10 +208,42 @@ export class NestedCalls {
   }
 
   /** The identity of a write, which is the same in each run. Its seed is a part of the ID, so that no other call can get its result. */
-  identify({ place, isRepeat }: TrailPlace, seed: Seed, target: ActorKey): CallIdentity | undefined {
+  identify(
+    { place, isRepeat }: Pick<TrailPlace, 'place' | 'isRepeat'>,
+    seed: Seed,
+    target: ActorKey,
+  ): CallIdentity | undefined {
     if (seed.old) return oldIdentity(seed.old, this.init.outer)
     const stored = this.init.store?.identify(`${place}.${seed.id.slice(0, 8)}`, target)
     return stored && { ...stored, isNew: !isRepeat }
+  }
+
+  /** Counts `call` as open until {@link answered}. */
+  asked(call: UnansweredCall): UnansweredCall {
+    this.#unanswered ??= new Set()
+    this.#unanswered.add(call)
+    return call
+  }
+
+  answered(call: UnansweredCall): void {
+    this.#unanswered?.delete(call)
+  }
+
+  /** The oldest request without an answer. Work of mesh version 1 may leave any behind [work-keeps-its-version]. */
+  get firstUnanswered(): UnansweredCall | undefined {
+    if (!this.#unanswered?.size || this.version === FIRST_VERSION) return undefined
+    return this.#unanswered.values().next().value
+  }
+
+  /** Call it when the run of `actor` has returned, while its store still identifies writes [open-write-is-stored]. */
+  handOver(actor: ActorKey, registry: RegistryState | undefined): OpenWrites | undefined {
+    if (this.firstUnanswered === undefined) return undefined
+    return handOver(
+      this.#unanswered ?? [],
+      actor,
+      registry,
+      ({ seed, target }, place) => seed && this.identify({ place, isRepeat: true }, seed, target.key),
+    )
   }
 
   /** Notes how a nested call has failed, which {@link outcomeOf} needs. */

@@ -11,8 +11,10 @@
 //
 // A crash or a move has no column: the next owner finds the trail, and runs the call again with the same calls.
 //
-// - [throw-frees-key] A call that throws frees its key and its number. Retries under its call ID still get the error, at
-//   any owner. So do repeats in a session, which only a lost answer causes.
+// - [throw-frees-key] A call that throws before it has changed another actor frees its key and its number. Retries under its call ID
+//   still get the error, at any owner. So do repeats in a session, which only a lost answer causes.
+// - [changed-call-keeps-key] A call that throws after changing another actor keeps its key, with the error. Otherwise a client that
+//   has missed the error would repeat that change. Changes up to a checkpoint do not count, because a repeat goes on from there.
 // - [interrupted-call-keeps-number] Work that is repeated with the same calls keeps its trail, and the number of their IDs.
 // - [outage-uses-no-attempt] A send, an alarm or a step waits for an actor that the mesh cannot serve, however long that takes.
 // - [step-call-is-postponed] A step may get no further attempt, so the actor finishes an interrupted call below it.
@@ -38,6 +40,8 @@ export type CallKind =
 export type RunOutcome =
   | 'returned'
   | 'threw'
+  /** The code of a keyed call threw after it had changed another actor [changed-call-keeps-key]. */
+  | 'half done'
   /** The code threw, and nobody waits for the error. */
   | 'unheard'
   /** The code threw after the mesh had refused its last call, for example to end a deadlock. */
@@ -84,6 +88,7 @@ const _ = undefined
 export const OUTCOMES: readonly RunOutcome[] = [
   'returned',
   'threw',
+  'half done',
   'unheard',
   'refused',
   'unanswered',
@@ -96,15 +101,15 @@ export const OUTCOMES: readonly RunOutcome[] = [
 
 // biome-ignore format: a table
 export const RULES: Readonly<Record<CallKind, readonly (RepeatRule | undefined)[]>> = {
-  //                   returned   threw      unheard    refused    unanswered outage     gave up    aborted    overran    ambiguous
-  plain:              [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LOST,      LOST,      LOST,      _,         FAIL],
-  patient:            [CHANGE,    FAIL,      FAIL,      FAIL,      LOST,      LINGER,    LOST,      LOST,      _,         FAIL],
-  retried:            [RESULT,    ANEW,      ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     AGAIN,     AGAIN,     FAIL],
-  step:               [RESULT,    ANEW,      _,         AGAIN,     AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         FAIL],
-  unattended:         [RESULT,    ANEW,      ANEW,      ANEW,      FINISH,    FINISH,    AGAIN,     FINISH,    AGAIN,     FAIL],
-  keyed:              [RESULT,    FREE,      KEEP,      KEEP,      AGAIN,     AGAIN,     AGAIN,     AGAIN,     AGAIN,     FAIL],
-  'keyed below step': [RESULT,    FREE,      KEEP,      KEEP,      FINISH,    FINISH,    AGAIN,     FINISH,    AGAIN,     FAIL],
-  session:            [RESULT,    FAIL,      FAIL,      FAIL,      FAIL,      FAIL,      FAIL,      AGAIN,     AGAIN,     FAIL],
+  //                   returned   threw      half done  unheard    refused    unanswered outage     gave up    aborted    overran    ambiguous
+  plain:              [CHANGE,    FAIL,      _,         FAIL,      FAIL,      LOST,      LOST,      LOST,      LOST,      _,         FAIL],
+  patient:            [CHANGE,    FAIL,      _,         FAIL,      FAIL,      LOST,      LINGER,    LOST,      LOST,      _,         FAIL],
+  retried:            [RESULT,    ANEW,      _,         ANEW,      ANEW,      AGAIN,     WAIT,      AGAIN,     AGAIN,     AGAIN,     FAIL],
+  step:               [RESULT,    ANEW,      _,         _,         AGAIN,     AGAIN,     WAIT,      AGAIN,     AGAIN,     _,         FAIL],
+  unattended:         [RESULT,    ANEW,      _,         ANEW,      ANEW,      FINISH,    FINISH,    AGAIN,     FINISH,    AGAIN,     FAIL],
+  keyed:              [RESULT,    FREE,      FAIL,      KEEP,      KEEP,      AGAIN,     AGAIN,     AGAIN,     AGAIN,     AGAIN,     FAIL],
+  'keyed below step': [RESULT,    FREE,      FAIL,      KEEP,      KEEP,      FINISH,    FINISH,    AGAIN,     FINISH,    AGAIN,     FAIL],
+  session:            [RESULT,    FAIL,      _,         FAIL,      FAIL,      FAIL,      FAIL,      FAIL,      AGAIN,     AGAIN,     FAIL],
 }
 
 export function ruleFor(kind: CallKind, outcome: RunOutcome): RepeatRule {

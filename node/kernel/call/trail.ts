@@ -64,7 +64,7 @@ export interface TrailStore extends LineStore, TimedRun {
   readonly owner: Stoppable | undefined
   /** Writes a warning about the run into the peer's log. */
   warn(text: string): void
-  /** The ID and the low-water marks of a stored write. Undefined if the run has returned without waiting for that write. */
+  /** The ID and the low-water marks of a stored write. Undefined if the run has ended. */
   identify(path: string, target: ActorKey): CallIdentity | undefined
 }
 
@@ -77,6 +77,8 @@ export interface TrailRequest {
   readonly args: Uint8Array
   readonly kind: RequestKind
   readonly version?: number | undefined
+  /** Gets the place of a request that has to be made, at once, and not only when the request may leave. */
+  readonly unanswered?: { place?: number } | undefined
 }
 
 /** `hasEffect`: a retry of the run would change an actor again [throw-after-effect-is-final]. */
@@ -423,6 +425,7 @@ export class Trail {
 
   #make(request: OpenRequest, place: number, isRepeat: boolean): void {
     const isRead = request.kind === 'read'
+    if (request.unanswered) request.unanswered.place = place
     // A repeat has its line from an earlier run.
     const linesNeeded = isRead || isRepeat ? 0 : this.#lines.count
     const mark = linesNeeded > this.#lines.saved ? this.#turns.count : undefined

@@ -37,6 +37,8 @@ interface OpenSend {
   readonly own: Ascending
   readonly amongAll: AscendingNode
   readonly amongOwn: AscendingNode
+  /** The number of the run whose open write the send finishes. */
+  readonly run: number | undefined
 }
 
 export class OpenNumbers {
@@ -52,13 +54,16 @@ export class OpenNumbers {
   readonly #byTarget = new Map<ActorKey, Ascending>()
   readonly #sends = new Map<number, OpenSend>()
   #runs: Set<number> | undefined
+  /** By the number of a run, how many sends finish its writes. They keep that number open [open-write-is-stored]. */
+  #finishing: Map<number, number> | undefined
 
   /** `epoch` is that of the owner [task-numbers-increase]. */
   constructor(taskQueue: TaskQueue, services: NumberServices, epoch: number) {
     this.#taskQueue = taskQueue
     this.#services = services
     this.#epoch = epoch
-    for (const { n, target } of [...taskQueue.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
+    for (const { n, target, nested } of [...taskQueue.sends()].sort((a, b) => a.n - b.n))
+      this.openSend(n, target, nested?.n)
     for (const { n } of taskQueue.alarms()) this.openRun(n)
     for (const { n } of taskQueue.calls()) this.openRun(n)
     for (const n of taskQueue.sections.openNumbers) this.openRun(n)
@@ -72,12 +77,19 @@ export class OpenNumbers {
   }
 
   /** If `n` is open already, as when a send becomes a dead letter, it keeps its place in `#all` and changes its target. */
-  openSend(n: number, target: ActorKey): void {
+  openSend(n: number, target: ActorKey, run?: number): void {
     const known = this.#sends.get(n)
+    if (run !== undefined) this.#countFinishing(run, 1)
     if (known !== undefined) this.#leaveTarget(known)
     const own = this.#byTarget.get(target) ?? new Ascending()
     this.#byTarget.set(target, own)
-    this.#sends.set(n, { target, own, amongAll: known?.amongAll ?? this.#all.add(n), amongOwn: own.add(n) })
+    this.#sends.set(n, {
+      target,
+      own,
+      amongAll: known?.amongAll ?? this.#all.add(n),
+      amongOwn: own.add(n),
+      run: known?.run ?? run,
+    })
   }
 
   /** Opens the number of an alarm's run, of a stored call, or of a module's work. Ignores 0, which means "no number yet". */
@@ -94,7 +106,21 @@ export class OpenNumbers {
     this.#sends.delete(n)
     this.#all.remove(send.amongAll)
     this.#leaveTarget(send)
+    if (send.run !== undefined) this.#countFinishing(send.run, -1)
     invariant(this.#sends.size > 0 || this.#all.lowest === undefined, 'a closed number is in no list')
+  }
+
+  #countFinishing(run: number, change: 1 | -1): void {
+    this.#finishing ??= new Map()
+    const count = (this.#finishing.get(run) ?? 0) + change
+    if (count === 0) this.#finishing.delete(run)
+    else this.#finishing.set(run, count)
+  }
+
+  /** The numbers under which nested writes may be repeated. */
+  get #ofNested(): Iterable<number> {
+    const runs = this.#runs ?? []
+    return this.#finishing?.size ? [...runs, ...this.#finishing.keys()] : runs
   }
 
   #leaveTarget({ target, own, amongOwn }: OpenSend): void {
@@ -105,7 +131,7 @@ export class OpenNumbers {
 
   /** The lowest open number; if none is open, a number above all that were given. */
   lowest(): number {
-    return Math.min(this.#all.lowest ?? this.#aboveAll(), ...(this.#runs ?? []))
+    return Math.min(this.#all.lowest ?? this.#aboveAll(), ...this.#ofNested)
   }
 
   /**
@@ -119,7 +145,7 @@ export class OpenNumbers {
     const to = Math.min(n, ofSends) // The stored error of a send is confirmed by these marks too.
     let all = to
     let from = 0
-    for (const open of this.#runs ?? []) {
+    for (const open of this.#ofNested) {
       all = Math.min(all, open)
       if (open < to) from = Math.max(from, open + 1)
     }

@@ -24,11 +24,17 @@
 import type { CallLowWaterMarks } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { afterThrow } from '../../../checkpoint/records/seed.ts'
-import type { CallIssuer, SendEntry, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type {
+  CallIssuer,
+  OpenWrite,
+  SendEntry,
+  TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { failIfBug, must, type Stoppable } from '../../../mesh/invariant.ts'
 import { hasCode } from '../../api/errors.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../ports/timing.ts'
+import type { OutgoingCallInit } from '../call/call-init.ts'
 import type { DeliveryOutcome } from '../call/client.ts'
 import { seedAtRoot } from '../call/old-work.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -192,6 +198,8 @@ export class Outbox {
       if (seed && !keepsCalls) seed = afterThrow(seed)
       let pauseMs =
         target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
+      // The target makes this rule for a send itself, but takes an open write for a nested call [throw-after-effect-is-final].
+      if (entry.nested && hasThrownAfterChange(answer)) pauseMs = undefined
       // The target has called its deleted sender. No retry can succeed, and the sender's tombstone would wait for all of them.
       if (isForDeleted(actor, (error as Error).cause)) pauseMs = undefined
       // Two deleted actors wait for each other, and a retry would deadlock again [last-sends-have-no-deadline].
@@ -252,7 +260,8 @@ export class Outbox {
 
   readonly #attempt: Deliver = (entry, { after, isSuspect, onLost, isAbandoned }) => {
     const { services, actor, caller, open, deliveredUpTo } = this.#init
-    const { n, target, incarnation, method, args, init, version, trace, failures, origin, seed } = entry
+    const { n, target, incarnation, method, args, init, version, trace, failures, origin, seed, nested } =
+      entry
     // Dead letters are not numbered in order, so their mark is the lowest number of all [failed-send-is-dead-letter].
     const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target))
     const lowWaterMarks = (): CallLowWaterMarks => ({ own: own(), all: open.lowest() }) // [send-open-until-removed]
@@ -266,6 +275,7 @@ export class Outbox {
       version,
       chain: [],
       identity: { id: { caller, n, path: '' }, lowWaterMarks }, // [sender-is-incarnation]
+      ...(nested && asNestedWrite(this.#init, nested, target)),
       timeoutMs: NO_LIMIT_MS,
       retries: -1,
       needsKnownType: isAppOutbox(actor),
@@ -298,6 +308,20 @@ export class Outbox {
   }
 }
 
+/** Makes a delivery a repeat of the write that a method or a step has left open [open-write-is-stored]. */
+const asNestedWrite = (
+  { caller, open }: OutboxInit,
+  { n, path, mustExist }: OpenWrite,
+  target: ActorKey,
+): Pick<OutgoingCallInit, 'identity' | 'sender' | 'mustExist'> => ({
+  identity: { id: { caller, n, path }, lowWaterMarks: () => open.marksOfNested(n, target) },
+  sender: caller,
+  mustExist,
+})
+
+const hasThrownAfterChange = (answer: DeliveryOutcome['answer']): boolean =>
+  answer !== undefined && !answer.isRefusal && !answer.isInterrupted && !answer.isUnchanged
+
 /** Only changes a send of 0.5 or 0.4, or the retry of a dead letter that one of them has left half done [old-work-keeps-its-ids]. */
 function withOldRoot({ services, caller }: OutboxInit, entry: SendEntry): SendEntry {
   const { n, seed, origin } = entry
@@ -320,9 +344,12 @@ function deadLetterOf(
   const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
   // A method that has run says whether it is half done. After a refusal, the call is as it was before.
   const hasRun = answer !== undefined && !answer.isRefusal
-  const resumes = hasRun ? answer.isHalfDone : origin.resumes
+  const isPausedWrite = hasRun && entry.nested && answer.isInterrupted && !answer.isUnchanged
+  const resumes = hasRun ? isPausedWrite || answer.isHalfDone : origin.resumes
+  // Under its key, the retry would only get the error again [changed-call-keeps-key].
+  const key = hasThrownAfterChange(answer) && !resumes ? undefined : origin.key
   return deadLetter(n, {
-    origin: { ...origin, resumes },
+    origin: { ...origin, resumes, ...(origin.key && { key }) },
     seed,
     target,
     ...life,

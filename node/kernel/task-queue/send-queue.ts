@@ -95,8 +95,10 @@ export class SendQueue {
     while (this.#underWay.length > 0 && this.#underWay.length < this.#window) {
       const next = this.#entries[this.#underWay.length]
       if (next === undefined || next.retryAt !== undefined) return
+      const predecessor = must(this.#underWay.at(-1), 'the predecessor of a follower').entry
+      if (next.nested || predecessor.nested) return // The target knows an open write by another ID than its number.
       if (this.#bytes + next.args.length > MAX_UNDER_WAY_BYTES) return
-      this.#send(next, must(this.#underWay.at(-1), 'the predecessor of a follower').entry.n)
+      this.#send(next, predecessor.n)
     }
   }
 

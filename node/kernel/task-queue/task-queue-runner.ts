@@ -342,7 +342,7 @@ export class TaskQueueRunner {
       for (const n of ofSections) if (!open.has(n)) closing.push(n)
     }
     for (const change of changes) {
-      if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
+      if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2], change[7]?.nested?.n)
       else if (change[0] === 'begun') this.#neededNumbers.openRun(change[2])
       else if (change[0] === 'entered') this.#neededNumbers.openRun(change[1].n)
       else if (change[0] === 'updated') this.#neededNumbers.openRun(change[2].n ?? 0)

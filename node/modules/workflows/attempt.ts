@@ -15,6 +15,7 @@ import { GRACE_MS, NestedCalls } from '../../kernel/call/nested-calls.ts'
 import { seedAtRoot } from '../../kernel/call/old-work.ts'
 import { type RepeatRule, type RunOutcome, ruleFor } from '../../kernel/call/repeat-rules.ts'
 import type { TrailStore } from '../../kernel/call/trail.ts'
+import type { OpenWrites } from '../../kernel/call/unanswered.ts'
 import type { Waits } from '../../kernel/call/waits.ts'
 import { type ErrorFrame, toFrame, typeOfFrame } from '../../kernel/messages/remote-error.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
@@ -66,6 +67,8 @@ export class StepAttempt {
   missedCleanUp = false
   /** Set if the step has thrown after it has changed other actors: the writes that a retry would repeat. */
   effects: string | undefined
+  /** Set if the step has returned without waiting for its writes. */
+  openWrites: OpenWrites | undefined
   /** See `NestedCalls.isVoid`. */
   isVoid = false
   /** Unique among the attempts on the actor's current object. */
@@ -179,6 +182,7 @@ export class StepAttempt {
     this.#outcome = error ? calls.outcomeOf(error) : 'returned'
     this.isVoid = this.#outcome === 'outage' && calls.isVoid
     if (this.#outcome === 'threw') this.effects = calls.effects
+    if (!error) this.openWrites = calls.handOver(this.#parts.entry.key, this.#parts.services.mesh.registry)
     if (!error) return this.#end(outcome)
     // The step may pass on the error of a call, whose `executed` is not about the step [executed-is-about-own-call].
     const executed = error.executed && executedOf(error, calls.hasActed || !isFirst)

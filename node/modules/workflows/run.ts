@@ -55,6 +55,7 @@ import { Cancellation } from '../../kernel/call/cancellation.ts'
 import { postponedFor } from '../../kernel/call/retries.ts'
 import type { RunOutput } from '../../kernel/call/scope.ts'
 import { whyNotRetried } from '../../kernel/call/trail-errors.ts'
+import type { OpenWrites } from '../../kernel/call/unanswered.ts'
 import { Footprint, overlap } from '../../kernel/draft/footprint.ts'
 import { versionOf } from '../../kernel/execute/executor.ts'
 import { errorFrame } from '../../kernel/messages/frames.ts'
@@ -123,6 +124,8 @@ export class WorkflowRun {
   /** The slots that an earlier run has claimed. The first turn gives them to their steps, and frees the rest. */
   #inherited: readonly SemaphoreSlot[]
   #isUnfit = false
+  /** The sends for the open writes of the step that has just ended, until the next record. */
+  #openWrites: (OpenWrites & { readonly changes: readonly TaskQueueChange[] }) | undefined
   readonly #open = new Set<AwaitedName>()
   /** Attempts that have failed, as by a time-out, while their functions were still running. */
   #overdue: readonly StepAttempt[] = []
@@ -602,7 +605,7 @@ export class WorkflowRun {
     for (const { attempt, request } of cancelled) attempt?.cancel(this.#cancellationAt(request.name))
     const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
     if (ended?.attempt?.hasUpdates) return this.wake() // The attempt's updates must be stored before its outcome.
-    if (ended !== undefined) return this.#attemptEnded(ended, ended.attempt!.ending!) // [cancellation-keeps-results]
+    if (ended !== undefined) return this.#attemptEnded(ended, this.#withOpenWrites(ended.attempt!)) // [cancellation-keeps-results]
     for (const names of Map.groupBy(cancelled, ({ branch }) => this.#cancelledWith(branch)).values()) {
       if (names.some(({ attempt }) => attempt !== undefined)) continue
       for (const open of names) this.#end(open, 'cancelled', encode(this.#cancellationAt(open.request.name)))
@@ -708,6 +711,20 @@ export class WorkflowRun {
     const changed = new Footprint()
     changed.addPatch(versionOf(log).copy.state, decodePatch(patches, services.makeRef)!)
     return 'result' in look && overlap(look.reads, changed.root)
+  }
+
+  /** The attempt's ending. Its open writes become sends in the record of that ending [open-write-is-stored]. */
+  #withOpenWrites({ ending, openWrites }: StepAttempt): CodeOutcome {
+    if (openWrites === undefined) return ending!
+    const draft = this.#parts.taskQueue.draft(undefined)
+    try {
+      for (const send of openWrites.sends) draft.add(send)
+    } catch (full) {
+      openWrites.recorded()
+      return { error: toFrame(full), isMistake: true }
+    }
+    this.#openWrites = { ...openWrites, changes: draft.changes }
+    return ending!
   }
 
   /** Gives the step its outcome, or the time of its next attempt. Without `open.attempt`, an earlier object has lost that. */
@@ -926,7 +943,9 @@ export class WorkflowRun {
     const { id, method } = this.#head
     const { log } = this.#parts
     const { patches, taskQueue = [], outputs = [] } = this.#change ?? {}
-    const changes = [...storeSteps(id, [...this.#changedSteps.values()]), ...taskQueue, ...more]
+    const { changes: sends = [], recorded } = this.#openWrites ?? {}
+    this.#openWrites = undefined
+    const changes = [...storeSteps(id, [...this.#changedSteps.values()]), ...sends, ...taskQueue, ...more]
     const hasAdvanced = this.#changedSteps.values().some(({ end }) => end !== undefined)
     this.#changedSteps.clear()
     this.#change = undefined
@@ -934,6 +953,7 @@ export class WorkflowRun {
     for (const { attempt } of this.#open) if (attempt !== undefined) this.attempts.add(attempt)
     if (patches !== undefined || changes.length > 0)
       this.#parts.commit(patches, changes, `#workflow ${method}`)
+    recorded?.(log.whenDurable(log.sequence))
     release(outputs, () => log.whenDurable(log.sequence))
     if (hasAdvanced && this.#suspects.size === 0) this.#clearOfSuspicion()
   }

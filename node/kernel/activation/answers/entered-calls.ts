@@ -79,6 +79,10 @@ export const entryIdOf = (frame: CallFrame): string =>
 export const seedOfEntry = ({ seed, progress }: CallEntry): Seed =>
   progress ? seedAt(seed, progress.seedId, progress.stem) : seed
 
+/** Whether the retry of a call that has thrown goes on from its last checkpoint: that of a send, an alarm, or a key that is free again. */
+export const retriesFromCheckpoint = ({ id, key }: CallFrame, rule: RepeatRule): boolean =>
+  key === undefined ? isSend(id) : rule.record === 'error for ID'
+
 export const trailIsGone = ({ actor, method }: CallFrame): Error =>
   new MeshError(
     'AMBIGUOUS_RERUN',
@@ -228,7 +232,7 @@ export class EnteredCalls {
     return {
       keyEntry: keyEntry || undefined,
       call: settled,
-      changes: [...this.#end(entry, frame), ...letter],
+      changes: [...this.#end(entry, frame, rule), ...letter],
     }
   }
 
@@ -255,10 +259,10 @@ export class EnteredCalls {
     return !cancellation.isCancelled || this.#init.services.clock.now() >= call.deadline
   }
 
-  /** The retry of a send or an alarm goes on from its last checkpoint, so that entry only loses its trail. */
-  #end(entry: CallEntry | undefined, frame: CallFrame): Changes {
+  /** An entry whose checkpoint a retry may need only loses its trail. */
+  #end(entry: CallEntry | undefined, frame: CallFrame, rule: RepeatRule): Changes {
     if (entry === undefined) return []
-    const isRetried = entry.progress !== undefined && isSend(frame.id) && !frame.key
+    const isRetried = entry.progress !== undefined && retriesFromCheckpoint(frame, rule)
     return [isRetried ? ['updated', entry.id, { n: 0, isPaused: true }] : ['ended', entry.id]]
   }
 

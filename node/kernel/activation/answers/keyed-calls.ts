@@ -8,8 +8,8 @@
 //     gateway B   deposit(5), key k    two days later: it has forgotten k, and runs the call        110
 //
 // The key is in the same record as the change, so the second line is the same if the account has failed over in between.
-// Its answer waits until that record is acknowledged. Had the first call thrown, k would be free for another try: an error
-// is kept under a key that is made from the call's ID (`errorKeyOf`), where only a retry of that very call finds it.
+// Its answer waits until that record is acknowledged. Had the first call thrown before any change, k would be free for another
+// try: such an error is kept under a key that is made from the call's ID (`errorKeyOf`), where only a retry of that very call finds it.
 //
 // Each key takes room for a day. A *session* is cheaper: its client numbers its calls, and says below which number it has
 // all answers. The actor forgets those results, and answers a late repeat of one with CALL_EXPIRED.

@@ -53,7 +53,10 @@ export function outcomeOfThrow(
   if (services.clock.now() < call.deadline && !call.cancellation.isCancelled) {
     const effects = isSend(id) && (outcome === 'threw' || outcome === 'refused') && call.nested?.effects
     if (effects) return ['ambiguous', notRetried(`${actor}.${method}`, effects, thrown)] // [throw-after-effect-is-final]
-    return [outcome === 'threw' && pending.awaited(call) === undefined ? 'unheard' : outcome, thrown]
+    if (outcome !== 'threw') return [outcome, thrown]
+    if (pending.awaited(call) === undefined) return ['unheard', thrown]
+    const keepsKey = call.frame.key?.isSession === false && call.nested?.effects !== undefined
+    return [keepsKey ? 'half done' : 'threw', thrown]
   }
   const isComputation = call.checkpoints !== undefined
   if (isAlone || (isComputation && isInsistent(call.frame))) return ['overran', thrown]

@@ -360,6 +360,7 @@ export class Execution {
       const { run } = latest
       if ('error' in done) run.stage = 'failed'
       this.#hasWritten(call, run.base, done, run.draft.changes)
+      run.concluded()
     })
   }
 

@@ -239,8 +239,10 @@ export class MethodRunner {
     const ended = (outcome: MethodOutcome): MethodOutcome => {
       if (!run.isRunning) return outcome
       const mismatch = calls.end('error' in outcome && call.cancellation.isCancelled)
-      run.stage = mismatch || 'error' in outcome ? 'failed' : 'returned'
-      return mismatch ? { error: mismatch } : outcome
+      const refusal = mismatch || 'error' in outcome ? undefined : run.leaveCalls(isCheckpoint(outcome))
+      const error = refusal ? toFrame(refusal) : mismatch
+      run.stage = error || 'error' in outcome ? 'failed' : 'returned'
+      return error ? { error } : outcome
     }
     const returned = this.#invoke(call, 'write', versionOf(log), scope, span)
     return returned instanceof Promise ? returned.then(ended) : ended(returned)

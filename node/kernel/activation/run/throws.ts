@@ -20,7 +20,7 @@ import { explain } from '../../execute/method-errors.ts'
 import type { AnswerGate, CallFrame, ErrorAnswer } from '../../messages/frames.ts'
 import { type ErrorFrame, plainError, textOf, toFrame } from '../../messages/remote-error.ts'
 import { isA } from '../../messages/thrown.ts'
-import type { CallEnding } from '../answers/entered-calls.ts'
+import { type CallEnding, retriesFromCheckpoint } from '../answers/entered-calls.ts'
 import { isRead, kindOfCall, outcomeOfThrow } from '../answers/repeats.ts'
 import type { MethodCall } from '../calls/call.ts'
 import { sourceOf } from '../calls/sources.ts'
@@ -131,7 +131,7 @@ function answerOfThrow(
 
 /** Whether the call is a send whose entry stays, so that its retry goes on from its trail or from its last checkpoint. */
 function isHalfDoneSend({ isEntered, checkpoints, frame }: MethodCall, rule: RepeatRule): boolean {
-  const keepsCheckpoint = checkpoints !== undefined && frame.key === undefined
+  const keepsCheckpoint = checkpoints !== undefined && retriesFromCheckpoint(frame, rule)
   return isEntered === true && isSend(frame.id) && (rule.record === 'paused' || keepsCheckpoint)
 }
 

@@ -15,6 +15,7 @@ import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
 import { NestedCalls } from '../../call/nested-calls.ts'
 import { seedAtRoot } from '../../call/old-work.ts'
 import type { TrailStore } from '../../call/trail.ts'
+import { checkpointWithOpenCall, type OpenWrites } from '../../call/unanswered.ts'
 import type { TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import { type EnteredCalls, seedOfEntry } from '../answers/entered-calls.ts'
 import { kindOfCall } from '../answers/repeats.ts'
@@ -44,6 +45,7 @@ export class WriteRun implements TrailStore {
   /** The task number of the run's writes. 0 until the first is stored. */
   #n: number
   #seed: Seed | undefined
+  #openWrites: OpenWrites | undefined
 
   /** `entry`: that of the call, if an earlier run has stored one. */
   constructor(parts: WriteParts, call: ResumableCall, entry: CallEntry | undefined) {
@@ -119,8 +121,32 @@ export class WriteRun implements TrailStore {
 
   identify(path: string, target: ActorKey): CallIdentity | undefined {
     if (!this.isRunning) return undefined // Its number closes with the call's record, and no rerun follows.
+    this.#n ||= this.#parts.taskQueue.takeNumber() // Only a write that is handed over may have no stored line.
     const id = this.#idAt(path)
     return { id, lowWaterMarks: () => this.#parts.taskQueue.marksOfNested(id.n, target) }
+  }
+
+  /** Deals with the calls that are open when the method returns. Gives the error that replaces its outcome, if any. */
+  leaveCalls(isCheckpoint: boolean): unknown {
+    const open = this.calls.firstUnanswered
+    if (open === undefined) return undefined
+    if (isCheckpoint) return checkpointWithOpenCall(this.title, open) // [checkpoint-has-no-open-calls]
+    this.#openWrites = this.calls.handOver(this.#call.frame.actor, this.#parts.services.mesh.registry)
+    try {
+      for (const send of this.#openWrites?.sends ?? []) this.draft.add(send) // [open-write-is-stored]
+      return undefined
+    } catch (full) {
+      return full
+    }
+  }
+
+  /** Call it when the run's outcome is recorded or refused. The open writes that have not left yet wait for that. */
+  concluded(): void {
+    if (this.#openWrites === undefined) return
+    const { log, isOver } = this.#parts
+    const [kind, n] = this.draft.changes.at(-1) ?? []
+    const isStored = !isOver() && kind === 'send' && log.taskQueue.send(n as number) !== undefined
+    this.#openWrites.recorded(isStored ? log.whenDurable(log.sequence) : undefined)
   }
 
   #idAt(path: string): CallId {
