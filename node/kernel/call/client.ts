@@ -443,6 +443,7 @@ export class CallClient {
         await scope.besideTrail(`${target.key}.${method}`, mayWrite(target, method))
       answer = await send(init)
     } else {
+      scope.checkNotInWork('use the mesh')
       const request = requestOf(init)
       const { sender, ofStep } = calls?.init ?? {}
       const isTracked = trail !== undefined && request.kind !== 'read'

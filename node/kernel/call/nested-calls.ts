@@ -120,6 +120,11 @@ export class NestedCalls {
     return this.#trails?.open(this.partOf?.() ?? NO_PART)
   }
 
+  /** Like {@link trail}, but undefined as long as the run has asked nothing of the mesh. */
+  get begunTrail(): Trail | undefined {
+    return this.#trails && this.trail
+  }
+
   /** See `Trail.effects`. */
   get effects(): string | undefined {
     const written = this.#written && this.init.isOld ? [...this.#written.keys()].join(', ') : undefined

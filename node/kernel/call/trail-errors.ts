@@ -23,10 +23,10 @@ export const whyNotRetried = (work: string, effects: string): string =>
   `${work} has thrown after its call of ${effects}, so it is not retried: a retry would repeat that change. To have such work retried, give its calls an idempotencyKey that follows from this.context.idempotencyKey, make them with ref.send, or use a transaction`
 
 const MISMATCH_ADVICE =
-  'A rerun has to make the same calls with the same arguments. Take times and IDs from this.context.time and this.context.randomUUID(). Pass on what differs from run to run with ref.send, or fetch it before a checkpoint or in an earlier step'
+  'A rerun has to make the same calls with the same arguments. Take times and IDs from this.context.time and this.context.randomUUID(). Get what differs from run to run through this.context.once, or pass it on with ref.send'
 
 const UNREPEATABLE_ADVICE =
-  'Take references from this.context. Pass on what a feed or a watch gives with ref.send, or put it into this.state and return this.checkpoint() before the calls. A checkpoint also begins a new trail of calls'
+  'Take references from this.context, and read through the node inside this.context.once. Pass on what a feed or a watch gives with ref.send, or put it into this.state and return this.checkpoint() before the calls. A checkpoint also begins a new trail of calls'
 
 /** `why`: from the line `unrepeatable` [unstored-input-forbids-rerun]. */
 export const cannotRunAgain = (trail: FailedTrail, why: string): MeshError =>

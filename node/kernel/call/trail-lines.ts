@@ -45,6 +45,15 @@ export class NewLines {
     return this.#isUnrepeatable
   }
 
+  /** Whether an unsaved line has an answer, or says that the run has had one that cannot be stored. */
+  get hasUnsavedInputs(): boolean {
+    return this.#unsaved.some(([kind]) => kind !== 'asked')
+  }
+
+  get hasUnsavedError(): boolean {
+    return this.#unsaved.some((line) => line[0] === 'answered' && line[3])
+  }
+
   append(line: TrailLine): void {
     if (this.#isUnrepeatable) return
     this.#bytes += LINE_BYTES + bytesOf(line)

@@ -16,7 +16,8 @@
 // The end of the run is no stage, because a call that the method has not awaited may still be added afterwards.
 //
 // - [trail-before-write] A write leaves only when it is in its caller's log, with all requests before it and the answers of the
-//   reads before it (trail-departures.ts). A run that only reads stores nothing.
+//   reads before it (trail-departures.ts). A run that only reads stores nothing, unless it acts outside the mesh
+//   (outside-effects.ts).
 // - [rerun-follows-trail] A rerun has to make the stored requests in their order, and gets the stored answers in theirs, one at a
 //   time (trail-turns.ts). So parallel branches, a race and a pool of workers take the same turns again. A request that is not
 //   next waits, because another branch may be slower this time (trail-standstill.ts). Nothing new leaves before all stored
@@ -35,6 +36,7 @@ import type { RequestKind, TrailLine, WriteEffect } from '../../../checkpoint/re
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant, must, type Stoppable } from '../../../mesh/invariant.ts'
 import type { MeshError } from '../../api/errors.ts'
+import { sleep } from '../../ports/timing.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Departures } from './trail-departures.ts'
@@ -79,6 +81,8 @@ export interface TrailRequest {
   readonly version?: number | undefined
   /** Gets the place of a request that has to be made, at once, and not only when the request may leave. */
   readonly unanswered?: { place?: number } | undefined
+  /** A read that no actor answers (outside-effects.ts). No write can change its answer, so no write waits for it. */
+  readonly isOutside?: true
 }
 
 /** `hasEffect`: a retry of the run would change an actor again [throw-after-effect-is-final]. */
@@ -161,6 +165,7 @@ export class Trail {
   #places = 0
   /** How many writes of this run have no answer. Those that have not left yet are not in `#effects`. */
   #openWrites = 0
+  #isKept = false
   /** Each function gives a new answer that the stage holds back. */
   readonly #heldAnswers: (() => void)[] = []
   readonly #lines: NewLines
@@ -216,7 +221,28 @@ export class Trail {
 
   /** No write of any run has changed an actor, and none still can [void-trail-is-dropped]. */
   get isVoid(): boolean {
-    return this.#effects.size + this.#keyedEffects.size + this.#openWrites === 0
+    return !this.#isKept && this.#effects.size + this.#keyedEffects.size + this.#openWrites === 0
+  }
+
+  /** The run may act outside the mesh on its answers, so the trail is never void. */
+  keep(): void {
+    this.#isKept = true
+  }
+
+  /** Whether the run has asked anything of the mesh so far. */
+  get hasInputs(): boolean {
+    return this.#places > 0 || this.#lines.isUnrepeatable || this.#main?.hasInputs === true
+  }
+
+  /** Whether a rerun could be told something else than this run has been so far, and go on. */
+  get hasUnsavedInputs(): boolean {
+    return this.#lines.hasUnsavedInputs || this.#main?.hasUnsavedInputs === true
+  }
+
+  /** Begins to store all lines so far, and resolves when they are durable. Rejects like `TrailStore.save`. */
+  async saveAll(): Promise<void> {
+    if (this.#lines.hasUnsavedError) await sleep(this.store.clock, 0) // The error may end the run, as in `Departures.beforeWrite`.
+    await Promise.all([this.#lines.saveUpTo(this.#lines.count), this.#main?.saveAll()])
   }
 
   get mismatch(): MeshError | undefined {
@@ -443,7 +469,7 @@ export class Trail {
     const answered = (turn?.then(perform, notSent) ?? perform()).then((answer) =>
       this.#hear(request, place, answer, mark),
     )
-    if (isRead) this.#departures.addRead({ place, actor: request.actor, answered })
+    if (isRead && !request.isOutside) this.#departures.addRead({ place, actor: request.actor, answered })
   }
 }
 

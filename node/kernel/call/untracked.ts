@@ -26,7 +26,7 @@ export const USES: ReadonlyMap<string, Use> = new Map([
   ...all('harmless', 'context', ['meshId', 'key', 'type', 'name', 'peer', 'restarts', 'restored', 'epoch']),
   ...all('harmless', 'context', ['services', 'signal', 'lifetime', 'deleteSelf']),
   ...all('harmless', 'context', ['time', 'randomUUID', 'callId', 'idempotencyKey']),
-  ...all('tracked', 'context', ['actor', 'kv', 'index', 'states', 'changes']),
+  ...all('tracked', 'context', ['actor', 'kv', 'index', 'states', 'changes', 'once']),
 
   ...all('harmless', 'node', ['peerId', 'name', 'dataDir', 'dashboard', 'closed', 'services']),
   ...all('tracked', 'node', ['actor', 'call', 'transaction', 'kv', 'kv.watch', 'index', 'states', 'changes']),

@@ -28,6 +28,8 @@ export interface DraftContext {
   see(stored: object, parent: DraftPart, key: unknown): unknown
   /** If a module sets it, gets each value that the code puts into the state, and returns the value to put there instead. */
   readonly adopt: ((value: unknown) => unknown) | undefined
+  /** If set, runs before each change through a view, and may refuse it. */
+  readonly beforeChange: (() => void) | undefined
   /** Reports a `delete` on a stored object, so that `UnknownFields` does not keep the field. */
   noteDeleted(stored: object, key: unknown): void
   /** Runs `check` before each patch is made. For changes that no trap sees, such as those of a Date. */
@@ -99,6 +101,7 @@ export abstract class DraftPart<Stored extends object = object> implements Origi
 
   /** Marks this part and its ancestors as changed, and returns {@link touched}. Every change has to call it. */
   touch(): Set<unknown> {
+    this.whole.beforeChange?.()
     this.noteWhole() // A tracked read may make a change and undo it, so its result can depend on the whole container.
     if (this.touched === undefined) this.parent?.touch().add(this.key)
     this.touched ??= new Set()

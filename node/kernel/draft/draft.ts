@@ -69,6 +69,7 @@ export class Draft implements CallState, DraftContext {
   /** The method has got a copy of a Date or of binary data. `plain` misses changes of such a copy until `#checks` have run. */
   hasLeafCopies = false
   adopt: DraftContext['adopt']
+  beforeChange: DraftContext['beforeChange']
   /** If a module sets it, runs when the draft ends, after its change was checked and encoded. */
   onEnd: (() => void) | undefined
   /** The call to which the references in the state belong, and whose object may keep typed arrays. */

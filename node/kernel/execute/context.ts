@@ -13,6 +13,7 @@ import { type CallScope, currentScope, OWN_REF, withoutScope } from '../call/sco
 import { indexThrough, kvThrough } from '../call/through.ts'
 import { guardMembers } from '../call/untracked.ts'
 import { idOf, signalOf, timeOf } from './instance.ts'
+import { onceOf } from './once.ts'
 import { callOf, namedCall, throughCall } from './open-calls.ts'
 
 /** The part of a context that is plain data, and can be sent to a worker. */
@@ -146,6 +147,10 @@ export class Context implements ActorContext, ContextData {
   /** Like `lifetime.aborted`, without the cost of a signal. */
   static isOver(context: Context): boolean {
     return context.#life === 'over' || context.#life?.signal.aborted === true
+  }
+
+  get once(): ActorContext['once'] {
+    return onceOf(this)
   }
 
   get time(): Date {

@@ -12,6 +12,7 @@ import { KEPT_KEY, type Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { keySourceOf } from '../call/keys.ts'
+import { takeKey } from '../call/outside-effects.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import { isObject } from '../draft/diff.ts'
 import { Draft } from '../draft/draft.ts'
@@ -136,6 +137,8 @@ export function idOf(context: ActorContext, meshId: string, wanted: IdName): str
   const scope = scopeOf(context, wanted)
   if (wanted !== 'randomUUID') scope.supervisor?.check(wanted)
   const seed = seedIn(scope, wanted)
+  if (wanted === 'randomUUID') scope.checkNotInWork('use randomUUID')
+  if (wanted === 'idempotencyKey') takeKey(scope)
   const { id, key, throws = 0 } = seed
   scope.drawn ??= 0
   const attempt = wanted === 'callId' ? throws : 0
@@ -169,6 +172,7 @@ function draftOf(actor: AnyActor): Draft {
   const current = currentScope()
   const scope = current?.owner === actor ? current : callOf(actor.context)
   scope?.checkGoesOn()
+  scope?.checkNotInWork('use this.state')
   if (scope?.draft instanceof Draft) return scope.draft
   if (scope?.supervisor) throw scope.supervisor.cannot('use this.state')
   const { key, type, name } = actor.context

@@ -4,15 +4,17 @@
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
 import { actorKey } from '../../../mesh/ids.ts'
+import { must } from '../../../mesh/invariant.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { type AlarmTime, outside } from '../../api/running-call.ts'
 import type { Watch } from '../../api/watch.ts'
+import { answerOnce, takeKey } from '../../kernel/call/outside-effects.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import type { VersionedReferent } from '../../kernel/call/target.ts'
 import type { Context } from '../../kernel/execute/context.ts'
-import { toFrame } from '../../kernel/messages/remote-error.ts'
+import { type ErrorFrame, fromFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import type { RunConnections } from '../connections/run-connections.ts'
 import type { RelayedBatch } from '../queries/feed/changes.ts'
 import type { Selection } from '../queries/query-requests.ts'
@@ -57,6 +59,14 @@ export interface Calling extends Omit<Querying, 'type'> {
   readonly args: Uint8Array
 }
 
+type WorkOutcome = { readonly result: Uint8Array } | { readonly error: ErrorFrame }
+
+interface RunningWork {
+  readonly outcome: PromiseWithResolvers<Uint8Array>
+  /** Settles like `outcome`, once that is stored. */
+  readonly answer: Promise<Uint8Array>
+}
+
 const handle = (handlers: object, name: string, args: readonly unknown[]): unknown =>
   Reflect.get(handlers, name)(...args)
 
@@ -75,6 +85,8 @@ export class WorkerRequests {
   readonly #ownCalls = new Set<number>()
   readonly #watches = new Map<number, RelayedWatch>()
   readonly #feeds = new Map<number, AsyncIterator<RelayedBatch>>()
+  /** The works of `context.once` that the worker is running. */
+  readonly #works = new Map<number, RunningWork>()
   /** The number of requests that have no answer yet. */
   open = 0
 
@@ -130,6 +142,27 @@ export class WorkerRequests {
       if (scope?.open !== true) throw overText('a feed or a watch')
       return scope.pass().then(nothing)
     },
+    /** The stored result of `context.once`. Undefined if the worker has to run the work, and then to ask `endOnce`. */
+    beginOnce: async (once: number, run: number, name: string) => {
+      const scope = this.#init.scope(run)
+      if (scope?.open !== true) throw overText('this.context.once')
+      const wanted = Promise.withResolvers<undefined>()
+      const answer: Promise<Uint8Array> = answerOnce(scope, name, () => {
+        const outcome = Promise.withResolvers<Uint8Array>()
+        this.#works.set(once, { outcome, answer })
+        wanted.resolve(undefined)
+        return outcome.promise
+      })
+      return Promise.race([wanted.promise, answer])
+    },
+    /** `once`: the number of the request `beginOnce`. Resolves with the result when that is stored. */
+    endOnce: async (_: number, once: number, ended: WorkOutcome) => {
+      const { outcome, answer } = must(this.#works.get(once), 'the work that a worker has run')
+      this.#works.delete(once)
+      if ('result' in ended) outcome.resolve(ended.result)
+      else outcome.reject(fromFrame(ended.error, asReference))
+      return answer
+    },
     flow: (_: number, run: number, request: FlowRequest) =>
       outside(async () => flowOf(this.#init.scope(run))?.ask(request)),
   } satisfies Record<string, (call: number, ...args: never[]) => Promise<Uint8Array | undefined>>
@@ -148,6 +181,10 @@ export class WorkerRequests {
     /** The run has opened a feed or a watch, which the peer's thread follows outside of the run's scope. */
     unstorable: (run: number | undefined, what: string) =>
       (run === undefined ? undefined : this.#init.scope(run))?.usesUnstorable(what),
+    takeKey: (run: number) => {
+      const scope = this.#init.scope(run)
+      if (scope !== undefined) takeKey(scope)
+    },
     abort: (call: number) => this.#aborts.get(call)?.abort(),
   }
 

@@ -197,6 +197,7 @@ export class WorkerSide {
       // The peer's thread makes the calls of this run, and has their trail and time limits.
       scope: {
         seed: seed && (() => seed),
+        remoteTrail: this.#peer.trail(run),
         mayCheckpoint,
         chain: ofThisRun,
         deadline: NO_TIME_LIMIT,

@@ -88,7 +88,11 @@ export class FlowScope implements Supervisor {
       throw this.#refuse(
         `${actor} can't take a checkpoint in a workflow. Use update() in a step, or call a method of an actor that takes checkpoints`,
       )
-    if (action !== 'call')
+    if (action === 'once' && this.place !== 'step')
+      throw this.#refuse(
+        "a workflow can use once only in a step. Write await flow.step('a name', ({ key }) => …), which stores its result too",
+      )
+    if (action !== 'call' && action !== 'once')
       throw new MeshError(
         'BAD_STATE_CHANGE',
         `a workflow has no ${action}. Use the key of a step: flow.step('a name', ({ key }) => …)`,

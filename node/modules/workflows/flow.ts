@@ -20,6 +20,7 @@ import type {
   Workflow,
 } from '../../api/workflow-types.ts'
 import { unlessAborted } from '../../kernel/call/cancellation.ts'
+import { takeKey } from '../../kernel/call/outside-effects.ts'
 import { type CallScope, currentScope } from '../../kernel/call/scope.ts'
 import { Draft } from '../../kernel/draft/draft.ts'
 import type { Extension, ExtensionInit, Invocation } from '../../kernel/execute/executor.ts'
@@ -275,12 +276,21 @@ function attemptsOf(name: string, work: (step: Step) => unknown, updates: Update
     const scope = currentScope()!
     const updater = { id, name, scope, isOver: false }
     const update: Step['update'] = (change) => {
+      scope.checkNotInWork('use update')
       const checked = atOnce('update', change)
       const inside = currentScope()
       if (inside?.owner === scope.owner && flowOf(inside)?.place === 'update') checked()
       else updates.add(updater, checked)
     }
-    return work({ key, attempt, signal: scope.signal, update })
+    return work({
+      get key(): string {
+        takeKey(scope)
+        return key
+      },
+      attempt,
+      signal: scope.signal,
+      update,
+    })
   }
 }
 

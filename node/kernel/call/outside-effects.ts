@@ -1,0 +1,91 @@
+// What a run stores around an effect outside the mesh, such as a payment. This side is in the peer's thread, which has the trail
+// (trail.ts). execute/once.ts is the side of the method.
+//
+//     const price = await lamp.price()                   asked `price`, answered 40
+//     const receipt = await context.once('pay', work)    asked `once`. A record stores the three lines, and `work` runs
+//                                                        answered with the receipt, asked for the end of `once`. A second record
+//                                                        the end is answered, and the method gets the receipt
+//
+// The end is a request of its own, because the order of the answers in a trail has to be the order in which the method got them.
+// Other answers may reach the method while the second record is on its way.
+//
+// - [trail-before-outside] The work of `once` begins only when all answers so far are durable, so a rerun does the same work. A
+//   getter cannot wait, so reading the idempotency key only begins to store those answers.
+// - [once-answer-is-durable] The method gets the answer of `once` only when that is durable, and a rerun then skips the work.
+// - [abort-is-not-stored] An abort makes calls and works fail, and the retry of an aborted run must not get those errors again.
+//   So an aborted run stores no answer, and begins a work only to clean up [last-run-cleans-up].
+
+import { encode } from '../../../checkpoint/records/codec.ts'
+import { MeshError } from '../../api/errors.ts'
+import { fromFrame, toFrame } from '../messages/remote-error.ts'
+import type { CallScope, EncodedWork } from './scope.ts'
+import { fingerprint, type TrailAnswer, type TrailPlace } from './trail.ts'
+
+const ONCE = 'this.context.once'
+const END_OF_ONCE = `the end of ${ONCE}`
+const NOTHING = new Uint8Array()
+
+/** Call it when the code reads its idempotency key [trail-before-outside]. */
+export function takeKey(scope: CallScope): void {
+  const { calls, remoteTrail } = scope
+  if (remoteTrail) return remoteTrail.takeKey()
+  if (calls === undefined) return
+  calls.hasTakenKey = true
+  const trail = calls.begunTrail
+  if (!trail?.hasInputs) return
+  trail.keep()
+  if (!trail.hasUnsavedInputs || scope.signal.aborted) return
+  // The run goes on without the record if the disk is full. Its own record then meets that error.
+  trail.saveAll().catch(() => {})
+}
+
+/** Resolves with the stored result of `work`, which runs only if no earlier run has stored an answer. */
+export async function answerOnce(scope: CallScope, name: string, work: EncodedWork): Promise<Uint8Array> {
+  const { calls, remoteTrail } = scope
+  if (remoteTrail) return remoteTrail.answerOnce(name, work)
+  const trail = calls?.trail
+  if (calls === undefined || trail === undefined) throw hasNoTrail(scope, name)
+  const isCleanUp = scope.signal.aborted
+  if (isCleanUp && calls.init.isLast?.() !== true) throw cancelled(scope, name)
+  calls.hasTakenKey = true
+  trail.keep()
+
+  /** An earlier run has stored the lines of a repeat, so only the output gate shows that this peer still owns the actor. */
+  const store = async ({ isRepeat }: TrailPlace): Promise<Uint8Array> => {
+    if (scope.signal.aborted && !isCleanUp) return NOTHING // [abort-is-not-stored]
+    await trail.saveAll()
+    await scope.pass(!isRepeat)
+    return NOTHING
+  }
+  const storeAndWork = async (place: TrailPlace): Promise<Uint8Array> => {
+    if (scope.signal.aborted && !isCleanUp) throw cancelled(scope, name)
+    await store(place) // [trail-before-outside]
+    return work()
+  }
+  const ask = (title: string, perform: typeof store): Promise<TrailAnswer> =>
+    trail.ask({ title, args: fingerprint(encode([name])), kind: 'read', isOutside: true }, (place) =>
+      perform(place).then(
+        (result) => ({ result, hasEffect: false }),
+        // A rerun cannot get the error's class back, so the first run does not get that either.
+        (error: unknown) => ({ error: fromFrame(toFrame(error), trail.store.makeRef), hasEffect: false }),
+      ),
+    )
+
+  const answer = await ask(ONCE, storeAndWork)
+  const end = await ask(END_OF_ONCE, store) // [once-answer-is-durable]
+  if ('error' in end) throw end.error
+  if ('error' in answer) throw answer.error
+  return answer.result
+}
+
+const cancelled = ({ chain, signal }: CallScope, name: string): MeshError<'CALL_CANCELLED'> =>
+  new MeshError('CALL_CANCELLED', `a call of ${chain.at(-1)} was aborted, so once("${name}") has not begun`, {
+    cause: signal.reason,
+  })
+
+function hasNoTrail({ chain, transaction }: CallScope, name: string): MeshError<'BAD_STATE_CHANGE'> {
+  const why = transaction
+    ? 'a transaction, which may run again or be undone. Do that work before or after the transaction, or in a method that the transaction starts with ref.send'
+    : 'a read, a hook, an interval or a message of a connection, which store no answers. If the work may run any number of times, call it directly. Otherwise put it into an ordinary method, and call that or start it with ref.send'
+  return new MeshError('BAD_STATE_CHANGE', `${chain.at(-1)} used once("${name}") in ${why}`)
+}
