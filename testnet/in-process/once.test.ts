@@ -219,6 +219,17 @@ test('a call that has reached once is finished, although its caller dies with th
   })
 })
 
+test('[checkpoint-has-no-open-calls]: a checkpoint is refused while a work is open', async () => {
+  const { shop } = await stage((shop) => {
+    shop.context.once('pay', () => 'paid').catch(() => {})
+    return shop.nextRound()
+  })
+  await expect(shop.run()).rejects.toMatchObject({
+    code: 'BAD_STATE_CHANGE',
+    message: expect.stringContaining('once("pay")'),
+  })
+})
+
 test('a write does not wait for a work beside it', async () => {
   const { mesh, shop } = await stage(async ({ context, lamp }) => {
     const sold = Promise.withResolvers<void>()

@@ -71,8 +71,10 @@ export async function answerOnce(scope: CallScope, name: string, work: EncodedWo
       ),
     )
 
+  const open = calls.asked({ title: `once("${name}")`, write: undefined }) // [checkpoint-has-no-open-calls]
   const answer = await ask(ONCE, storeAndWork)
   const end = await ask(END_OF_ONCE, store) // [once-answer-is-durable]
+  calls.answered(open)
   if ('error' in end) throw end.error
   if ('error' in answer) throw answer.error
   return answer.result
