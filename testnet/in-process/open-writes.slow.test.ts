@@ -60,6 +60,9 @@ class Till extends Actor {
   one(method: 'note' | 'copy' = 'note') {
     leave(this.#ledger[method]('a'))
   }
+  async later(line: string) {
+    await this.#ledger.note(line)
+  }
   async other(line: string) {
     await this.context.actor(Ledger, 'other').note(line)
   }
@@ -128,6 +131,16 @@ describe('[open-write-is-stored]', () => {
     await till.other('y')
     await mesh.advance('1 minute')
     expect([await linesOf(mesh), await mesh.node.admin.deadLetters.list()]).toEqual([['a'], []])
+  })
+
+  test('the retry of a write does not expire although its caller has made later writes to the same actor', async () => {
+    const mesh = await start()
+    before = [() => Promise.reject(new Error('not yet'))]
+    await mesh.actor(Till, 'one').one()
+    await mesh.advance('10ms')
+    await mesh.actor(Till, 'one').later('x')
+    await mesh.advance('1 minute')
+    expect([await linesOf(mesh), await mesh.node.admin.deadLetters.list()]).toEqual([['x', 'a'], []])
   })
 
   test('a write may take longer than the call that has made it', async () => {

@@ -1,4 +1,4 @@
-// An app whose work stands still at a chosen point, for 0.5, for 0.4, and for the present code. Each piece of work has a name, such
+// An app whose work stands still at a chosen point, for 0.6, 0.5, 0.4, and for the present code. Each piece of work has a name, such
 // as `alarm deep`, and its own actors under that name:
 //
 //     Root      before · Log.add · pays · between · Middle.forward · after · Log.add · ends
@@ -9,7 +9,7 @@ import type { Workflow } from '../../../node/index.ts'
 
 export const POINTS = ['before', 'between', 'deep', 'after'] as const
 export type Point = (typeof POINTS)[number]
-export type Code = '0.4' | '0.5' | 'present'
+export type Code = '0.4' | '0.5' | '0.6' | 'present'
 
 /** The world outside of the mesh. */
 export interface Outside {
@@ -40,8 +40,9 @@ export function actorsFor(
   node: () => Library.MeshNode,
 ) {
   const isOld = code !== 'present'
-  const optionsOfLog: object = isOld ? { readOnly: ['all'] } : { methods: { all: { read: true } } }
-  const optionsOfRoot: object = isOld
+  const isBefore06 = code === '0.4' || code === '0.5'
+  const optionsOfLog: object = isBefore06 ? { readOnly: ['all'] } : { methods: { all: { read: true } } }
+  const optionsOfRoot: object = isBefore06
     ? { readOnly: ['all'], transactions: ['transact', 'copyAtOnce'] }
     : { methods: { all: { read: true }, transact: { transaction: true }, copyAtOnce: { transaction: true } } }
   /** How often each method has been tried in this process. */
@@ -121,7 +122,7 @@ export function actorsFor(
       if (this.state.checkpoints > 0) return this.run()
       this.state.checkpoints++
       await this.context.actor(Log, `${this.context.name}, early`).add('before the checkpoint')
-      if (!isOld) return this.checkpoint()
+      if (!isBefore06) return this.checkpoint()
       await this.checkpoint()
       return this.run()
     }

@@ -19,7 +19,7 @@ import { errorKeyOf } from '../../../node/kernel/activation/answers/keyed-calls.
 import { seedOfRun } from '../../../node/kernel/activation/calls/own-runs.ts'
 import { alarmOf } from '../../../node/kernel/admin/dead-letters.ts'
 import { type InternalOptions, SESSION } from '../../../node/kernel/call/internal-options.ts'
-import { afterCheckpoint, keyOf, nameOfCall, seedOf } from '../../../node/kernel/call/keys.ts'
+import { afterCheckpoint, keyOf, nameOfCall, seedBelow, seedOf } from '../../../node/kernel/call/keys.ts'
 import { type NestedCall, requestOf } from '../../../node/kernel/call/nested-calls.ts'
 import { digestOf as digestOfArguments } from '../../../node/kernel/call/retries.ts'
 import { outboxFor, type Target } from '../../../node/kernel/call/target.ts'
@@ -84,6 +84,7 @@ export const HASHES: Formats = {
   'name of a call': result(nameOfCall),
   'name of an attempt': result(nameOfAttempt),
   'seed of a call': result(seedOf),
+  'seed of a nested call': result(seedBelow),
   'seed after a checkpoint': result(afterCheckpoint),
   'seed of an own run': result(seedOfRun),
   'seed of an alarm': result(seedOfAlarm),
