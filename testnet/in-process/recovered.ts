@@ -6,8 +6,10 @@ import { placedIn } from '../../node/ops/observe/placed-actor.ts'
 import { copiesOf } from '../view.ts'
 import type { PeerNode } from './peer-node.ts'
 
+type RunningPeer = Pick<PeerNode, 'peer' | 'runtime' | 'admin'>
+
 /** Whether each peer of this partition sees exactly the partition as its mesh, and nothing is left to move or replicate. */
-export function isRecovered(side: readonly PeerNode[]): boolean {
+export function isRecovered(side: readonly RunningPeer[]): boolean {
   const drivers = side.map(({ peer }) => peer.driver)
   const head = drivers.find(({ isHead }) => isHead)
   if (head === undefined || head.recoveries().size > 0) return false
@@ -25,7 +27,7 @@ export function isRecovered(side: readonly PeerNode[]): boolean {
 }
 
 /** Actors that wait are left out: they have no owner that fits them, or do not start, and time does not change that. */
-function hasPlacedAll(node: PeerNode): boolean {
+function hasPlacedAll(node: RunningPeer): boolean {
   const members = node.admin.members.list()
   const able = members.filter(({ keep, liveness }) => keep && liveness === 'alive').length
   const { driver } = node.peer

@@ -1,0 +1,247 @@
+// The actor classes of all programs. Their methods get a script as an argument, carry it out, and store a note of it (note.ts).
+// The classes differ in their options, and in where they keep their state.
+
+import type { ActorClass } from '../../node/api/actor.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
+import type { Connection } from '../../node/api/connections.ts'
+import type { Workflow } from '../../node/api/workflow-types.ts'
+import { SIM_ISOLATION } from '../sim-thread.ts'
+import type { Library } from './library.ts'
+import { addTo, bytesOf, END, type Note, type Saw, SUM_BYTES, seenError } from './note.ts'
+import type { Op } from './program.ts'
+import { methodOf, refOf, Script } from './script.ts'
+import { stage } from './world.ts'
+
+export interface Data {
+  /** Empty until the first note. */
+  name: string
+  /** The argument of the constructor. */
+  init: number | undefined
+  notes: Note[]
+  /** By operation. The notes show work that has run twice, so these only show whether large changes are stored. */
+  blobs: Record<string, Uint8Array>
+  sum: Uint8Array | null
+}
+
+/** Keeps the notes of the actors that delete themselves. */
+export const ARCHIVE = 'Archive/all'
+export type Archived = [actor: string, notes: Note[]]
+
+type Result = [note: Note, padding: Uint8Array]
+type Classes = Readonly<Record<string, ActorClass>>
+
+const READS = { count: { read: true }, dump: { read: true } }
+const METHODS = { ...READS, transact: { transaction: true }, transactJob: { transaction: true } }
+
+const firstData = (init: number | undefined): Data => ({ name: '', init, notes: [], blobs: {}, sum: null })
+
+function scriptedOf({ Actor }: Library) {
+  abstract class Scripted extends Actor {
+    abstract dump(): Data
+
+    count(): number {
+      return this.dump().notes.length
+    }
+
+    /** A write, which shows that the actor is not stuck. */
+    ping(): void {}
+
+    /** Runs the script of `body` from the operation `from` up to its next checkpoint. */
+    async run(body: Op, given?: number, _padding?: Uint8Array, from = 0, before: Saw = {}): Promise<Result> {
+      const { id, ops = [] } = body
+      const stop = ops.findIndex(({ kind }, index) => index >= from && kind === 'checkpoint')
+      const saw = await this._perform(body, ops.slice(from, stop < 0 ? undefined : stop), before)
+      const input = body.creates ? this.dump().init : given
+      if (stop >= 0) {
+        const note = this._note({ id, part: stop + 1, input, saw })
+        return this.checkpoint(body, given, undefined, stop + 1, note.saw)
+      }
+      const note = this._note({ id, part: END, input, saw }, body.quiet)
+      if (Object.keys(saw).some((seen) => seen.startsWith('delete'))) {
+        await refOf(this.context, ARCHIVE).send['keep']!(this.context.key, this.dump().notes)
+        this.context.deleteSelf()
+      }
+      return [note, bytesOf(id, body.kb)]
+    }
+
+    runJob(): Promise<Result> {
+      return this.run(stage.world.around.job!)
+    }
+
+    protected override async onMessage(connection: Connection, message: unknown): Promise<void> {
+      const body = message as Op
+      connection.send(this._note({ id: body.id, part: END, saw: await this._perform(body, body.ops) }))
+    }
+
+    async _flow(flow: Workflow, { ops: steps = [] }: Op): Promise<void> {
+      for (const step of steps) {
+        const { id, timeoutMs, attempts } = step
+        const work = async ({ key }: { key: string }) => ({
+          saw: structuredClone(await this._perform(step, step.ops, {}, key)),
+        })
+        const ended = await flow
+          .step(id, work, { ...(timeoutMs && { timeoutMs }), ...(attempts && { attempts }) })
+          .catch((error: unknown) => {
+            if (!step.catches) throw error
+            return { saw: {}, error: seenError(error).error }
+          })
+        await flow.turn(`after ${id}`, () => void this._note({ id, part: END, ...ended }), {
+          cancellable: false,
+        })
+      }
+    }
+
+    async _perform(body: Op, ops: readonly Op[] | undefined, saw: Saw = {}, stepKey?: string): Promise<Saw> {
+      const { context } = this
+      const { world } = stage
+      const key = (): string => stepKey ?? context.idempotencyKey
+      const script = new Script({ mesh: context, context, key, saw, onItself: (op) => this._onItself(op) })
+      world.around.begins(body, context.key, context.peer)
+      try {
+        await script.perform(ops)
+        return script.saw
+      } catch (error) {
+        // The mesh ignores the throw of an object that it has dropped.
+        if (!context.lifetime.aborted) world.threw.add(body.id)
+        throw error
+      }
+    }
+
+    _onItself(op: Op): void {
+      if (op.kind === 'alarm')
+        this.schedule.with({ id: op.id }).after(op.ms ?? 0, methodOf(op) as never, ...([op] as never))
+      else if (op.kind === 'flow') this.workflows.start(op.id, this._flow, op)
+      else if (op.kind === 'big') this._grow(op)
+      else if (op.kind === 'cancel') {
+        for (const { id } of this.schedule.list()) this.schedule.cancel(id)
+        if (!('getState' in this)) for (const { id } of this.workflows.list()) this.workflows.cancel(id)
+      }
+    }
+
+    _grow({ id, kb }: Op): void {
+      const data = this.dump()
+      if (data.blobs[id]) return
+      const bytes = bytesOf(id, kb)
+      data.blobs[id] = bytes.slice()
+      data.sum ??= new Uint8Array(SUM_BYTES)
+      addTo(data.sum, bytes)
+    }
+
+    /** The state and the result get copies of their own, which the loser of a race cannot change afterwards. */
+    _note(fields: Omit<Note, 'place'>, isQuiet = false): Note {
+      const data = this.dump()
+      const text = JSON.stringify({ ...fields, place: data.notes.length })
+      if (!isQuiet) {
+        data.notes.push(JSON.parse(text))
+        data.name = this.context.name
+      }
+      return JSON.parse(text)
+    }
+  }
+  return Scripted
+}
+
+function firstClassesOf(library: Library): Classes {
+  const { Actor, index, unique } = library
+  const Scripted = scriptedOf(library)
+
+  class Plain extends Scripted {
+    static readonly options: ActorOptions = { methods: METHODS }
+    override state: Data
+
+    constructor(init?: number) {
+      super()
+      this.state = firstData(init)
+    }
+    dump(): Data {
+      return this.state
+    }
+    transact(body: Op, input?: number): Promise<Result> {
+      return this.run(body, input)
+    }
+    transactJob(): Promise<Result> {
+      return this.runJob()
+    }
+  }
+
+  class Relaxed extends Plain {
+    static override readonly options: ActorOptions = { durability: { everyMs: 500 } }
+  }
+
+  class Sleepy extends Plain {
+    static override readonly options: ActorOptions = { idleMs: 1 }
+  }
+
+  class Indexed extends Plain {
+    static readonly indexes = {
+      count: index(({ name, notes }: Data) => name !== '' && { key: name, value: notes.length }),
+      name: unique(({ name }: Data) => name || undefined),
+    }
+  }
+
+  class Isolated extends Scripted {
+    static readonly options: ActorOptions = { methods: READS, isolation: SIM_ISOLATION }
+    override state: Data
+
+    constructor(init?: number) {
+      super()
+      this.state = firstData(init)
+    }
+    dump(): Data {
+      return this.state
+    }
+  }
+
+  class Own extends Scripted {
+    static readonly options: ActorOptions = { methods: READS }
+    #data: Data
+
+    constructor(init?: number) {
+      super()
+      this.#data = firstData(init)
+    }
+    dump(): Data {
+      return this.#data
+    }
+    getState(): Data {
+      return this.#data
+    }
+    loadState(data: Data): void {
+      this.#data = data
+    }
+  }
+
+  class Archive extends Actor {
+    override state = { kept: [] as Archived[] }
+    keep(...archived: Archived): void {
+      this.state.kept.push(archived)
+    }
+    dump(): Archived[] {
+      return this.state.kept
+    }
+  }
+
+  return { Plain, Relaxed, Sleepy, Indexed, Isolated, Own, Archive }
+}
+
+/** A class that refuses the calls of the former release, and converts its stored work. */
+const nextRelease = (Former: ActorClass): ActorClass =>
+  class extends Former {
+    static override readonly version = 1
+    static override readonly migrateWork: NonNullable<ActorClass['migrateWork']> = { 0: (work) => work }
+    static override migrate(state: object): object {
+      return state
+    }
+  }
+
+const made = new Map<Library, Record<'first' | 'next', Classes>>()
+
+/** The classes of the app's two releases. */
+export function classesOf(library: Library): Record<'first' | 'next', Classes> {
+  if (!made.has(library)) {
+    const first = firstClassesOf(library)
+    const next = Object.fromEntries(Object.entries(first).map(([name, type]) => [name, nextRelease(type)]))
+    made.set(library, { first, next })
+  }
+  return made.get(library)!
+}

@@ -1,0 +1,94 @@
+// The app of a program: it makes the requests at the top of the tree, and remembers what it was told.
+
+import type { PeerId } from '../../mesh/ids.ts'
+import type { MeshNode } from '../../node/api/node.ts'
+import { CLIENT, type Cluster } from './cluster.ts'
+import { END, type Note, type Seen, seenError } from './note.ts'
+import type { Op } from './program.ts'
+import { callOnce, type Mesh, methodOf, refOf, Script, wantsRepeat } from './script.ts'
+import { stage } from './world.ts'
+
+/** How often the app repeats a keyed request. */
+const REPEATS = 3
+/** How often the app looks whether its peer is back. */
+const LOOK_MS = 500
+
+const DIED: Seen = { error: 'MESH_UNAVAILABLE', executed: 'died' }
+
+export interface Told extends Seen {
+  /** On the actors' clock. */
+  readonly at: number
+}
+
+export class App {
+  /** By operation. */
+  readonly told = new Map<string, Told>()
+  readonly #cluster: Cluster
+  /** The peers of the open requests, the oldest first. */
+  readonly #callers = new Map<Op, PeerId>()
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** The host through which the oldest open request was made. */
+  get caller(): PeerId | undefined {
+    return this.#callers.values().find((peer) => peer !== CLIENT)
+  }
+
+  async perform(op: Op): Promise<void> {
+    const { hosts, time } = this.#cluster
+    await time.sleep(op.ms ?? 0)
+    const via = op.via === undefined ? CLIENT : hosts[op.via % hosts.length]!
+    let seen = await this.#request(op, this.#cluster.process(via) ? via : CLIENT, op.timeoutMs)
+    for (let repeats = 0; repeats < REPEATS && wantsRepeat(op, seen); repeats++) {
+      stage.world.repeated.add(op.id)
+      seen = await this.#request(op, CLIENT, undefined)
+    }
+    this.told.set(op.id, { ...seen, at: time.now })
+  }
+
+  async #request(op: Op, via: PeerId, timeoutMs: number | undefined): Promise<Seen> {
+    while (!this.#cluster.process(via)) await this.#cluster.time.sleep(LOOK_MS)
+    const { node, ended } = this.#cluster.process(via)!
+    this.#callers.set(op, via)
+    const answer = ask(node, op, timeoutMs).catch(seenError)
+    const seen = await Promise.race([answer, ended.promise.then(() => DIED)])
+    this.#callers.delete(op)
+    return seen
+  }
+}
+
+async function ask(node: MeshNode, op: Op, timeoutMs: number | undefined): Promise<Seen> {
+  const idempotencyKey = op.key && op.id
+  switch (op.kind) {
+    case 'send':
+      await refOf(node, op.actor).send[methodOf(op)]!(op)
+      return {}
+    case 'message':
+      return converse(node, op)
+    case 'transaction': {
+      const options = idempotencyKey ? { idempotencyKey, name: 'script', args: [] } : {}
+      return { note: await node.transaction((tx) => transact(tx as unknown as Mesh, op), options) }
+    }
+    default:
+      return { note: await callOnce(node, op, 0, { timeoutMs, idempotencyKey }) }
+  }
+}
+
+async function transact(mesh: Mesh, { id, ops }: Op): Promise<Note> {
+  const script = new Script({ mesh, key: () => id })
+  await script.perform(ops)
+  return { id, part: END, place: 0, saw: script.saw }
+}
+
+/** Sends the script over a connection, and waits for the note. */
+async function converse(node: MeshNode, op: Op): Promise<Seen> {
+  using socket = refOf(node, op.actor).connect()
+  const reply = new Promise<Seen>((resolve) => socket.subscribe((note) => resolve({ note: note as Note })))
+  socket.send(op)
+  const closed = socket.ended.then(
+    ({ code }): Seen => ({ error: `closed with ${code}`, executed: 'unknown' }),
+  )
+  return await Promise.race([reply, closed])
+}

@@ -1,0 +1,68 @@
+// Runs a program, and says what is wrong with its outcome: the findings of the oracle, and whatever else no correct mesh does.
+
+import { setImmediate } from 'node:timers/promises'
+import { type Finding, judge, type Verdict } from './oracle.ts'
+import { type Outcome, play } from './play.ts'
+import type { Program } from './program.ts'
+import { shrink } from './shrink.ts'
+
+export interface Checked extends Verdict {
+  readonly program: Program
+  /** Undefined if the program has not come to its end. */
+  readonly outcome: Outcome | undefined
+}
+
+const BROKEN_RULE = /invariant|bug in/i
+
+/** The kind is the text without its IDs and numbers, so that it stays the same while a program shrinks. */
+const findingOf = (text: string): Finding => ({
+  kind: text
+    .split('\n', 1)[0]!
+    .replace(/\S*\d\S*/g, '…')
+    .slice(0, 100),
+  about: text,
+})
+
+/** The codes of all errors that the program has met. */
+function errorsOf({ told, states, archived, letters }: Outcome): string[] {
+  const notes = [...states.values()].map(({ notes }) => notes)
+  const seen = JSON.stringify([[...told.values()], notes, archived]).matchAll(/"error":"([^"]*)"/g)
+  // A connection may close at any fault.
+  const codes = [...seen].map(([, code]) => code!).filter((code) => !code.startsWith('closed'))
+  return [...new Set([...codes, ...letters.map(({ code }) => `a dead letter with ${code}`)])]
+}
+
+async function checkOnce(program: Program): Promise<Checked> {
+  const troubles: string[] = []
+  const unhandled = (error: unknown): void => void troubles.push(`nobody has handled ${error}`)
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0 // Errors are stored and sent with their stacks, so a run would depend on its folder.
+  process.on('unhandledRejection', unhandled)
+  const outcome = await play(program).catch(
+    (error: unknown) => void troubles.push(`the run has failed: ${error}`),
+  )
+  await setImmediate() // Only now does Node.js report the rejections.
+  process.off('unhandledRejection', unhandled)
+  Error.stackTraceLimit = stackTraceLimit
+  if (!outcome) return { program, outcome: undefined, findings: troubles.map(findingOf), excuses: [] }
+  troubles.push(...outcome.troubles, ...outcome.log.filter((line) => BROKEN_RULE.test(line)))
+  const { findings, excuses } = judge(outcome)
+  return { program, outcome, findings: [...troubles.map(findingOf), ...findings], excuses }
+}
+
+export async function check(program: Program): Promise<Checked> {
+  const checked = await checkOnce(program)
+  const errors = program.isTame && checked.outcome ? errorsOf(checked.outcome) : []
+  // Even a tame program can deadlock. Then the fault is not to blame.
+  const isDeadlock = errors.some((error) => error.endsWith('REENTRANT_CALL'))
+  if (errors.length > 0 && !isDeadlock)
+    checked.findings.push(findingOf(`a correct program fails: ${errors[0]}`))
+  return checked
+}
+
+/** The smallest form of a failed program that still has its first kind of finding. */
+export async function shrunk({ program, findings }: Checked): Promise<Checked> {
+  const hasSameKind = async (candidate: Program): Promise<boolean> =>
+    (await check(candidate)).findings.some(({ kind }) => kind === findings[0]?.kind)
+  return check(await shrink(program, hasSameKind))
+}

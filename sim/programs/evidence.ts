@@ -1,0 +1,78 @@
+// The questions that the oracle asks about the outcome of a program.
+
+import type { DeadLetter } from '../../node/api/dead-letters.ts'
+import type { Note } from './note.ts'
+import type { Outcome } from './play.ts'
+import { everyOp, type Op } from './program.ts'
+
+const isAbout = ({ args, workflow, job }: DeadLetter, { id }: Op): boolean =>
+  (args[0] as Op | undefined)?.id === id || workflow === id || job === id
+
+export class Evidence {
+  readonly outcome: Outcome
+  readonly #notes: ReadonlyMap<string, readonly Note[]>
+
+  constructor(outcome: Outcome) {
+    this.outcome = outcome
+    const archived = outcome.archived.flatMap(([, notes]) => notes)
+    const living = [...outcome.states.values()].flatMap(({ notes }) => notes)
+    this.#notes = Map.groupBy([...archived, ...living], ({ id }) => id)
+  }
+
+  /** One for each checkpoint of the method, and one for its end. */
+  notesOf({ id }: Op): readonly Note[] {
+    return this.#notes.get(id) ?? []
+  }
+
+  incrementsOf({ id }: Op): number {
+    return this.outcome.kv.get(id) ?? 0
+  }
+
+  /** Whether one of these operations, or one below them, has changed a state. */
+  hasEffect(ops: readonly Op[] | undefined): boolean {
+    return everyOp(ops).some((op) => this.#notes.has(op.id) || this.incrementsOf(op) > 0)
+  }
+
+  /** An erased letter has lost its arguments, so it may be that of any operation. */
+  hasLetter(op: Op): boolean {
+    return this.outcome.letters.some((letter) => isAbout(letter, op) || letter.code === 'ERASED')
+  }
+
+  /** An operator has retried its dead letter. */
+  wasRevived(op: Op): boolean {
+    return this.outcome.retried.some((letter) => isAbout(letter, op))
+  }
+
+  wasRepeated({ id }: Op): boolean {
+    return this.outcome.world.repeated.has(id)
+  }
+
+  hasThrown({ id }: Op): boolean {
+    return this.outcome.world.threw.has(id)
+  }
+
+  /** An operator has deleted the actor, perhaps with the notes of work that has ended. */
+  isWiped(actor: string | undefined): boolean {
+    return this.outcome.faults.wiped.has(actor!)
+  }
+
+  isDeleted(actor: string | undefined): boolean {
+    return this.isWiped(actor) || this.outcome.archived.some(([deleted]) => deleted === actor)
+  }
+
+  /** The actor may have ended its alarms and workflows on purpose. */
+  mayHaveDropped(actor: string | undefined): boolean {
+    const { app, faults } = this.outcome
+    const cancels = (op: Op): boolean => op.kind === 'cancel' && op.actor === actor && faults.begun.has(op.id)
+    return this.isDeleted(actor) || everyOp(app).some(cancels)
+  }
+
+  get wasRestored(): boolean {
+    return this.outcome.faults.undone.length > 0
+  }
+
+  /** Whether a restore has gone back to before the app got an answer at that time. */
+  mayBeUndone(at: number): boolean {
+    return this.outcome.faults.undone.some(({ from, to }) => from <= at && at <= to)
+  }
+}

@@ -1,0 +1,21 @@
+// The wrong results that the oracle lets pass, because docs/guarantees.md admits them. Each has the words of that page, and a test
+// finds them there. A fault of the product never gets an excuse: it is mended, or becomes a stated limit.
+
+export const EXCUSES = {
+  relaxed: 'Relaxed durability loses answered calls with their keys',
+  'send to a deleted actor': 'A send to a recently deleted actor leaves no dead letter',
+  'only the caller is told': 'If a deletion or an error ends a half-done call, only its caller is told',
+  'first arguments': 'A call with a key keeps its first arguments',
+  'restored copy': 'A restored copy still delivers sends, so it can repeat their mails',
+} as const
+
+/** Faults of the product that are being mended. They are counted apart, so that they hide no others. */
+export type OpenFault =
+  | 'OPEN: a throw frees its key'
+  | 'OPEN: the letters of a step and its call'
+  | 'OPEN: the retry of a letter repeats writes'
+  | "OPEN: executed is 'no' after an effect"
+  | 'OPEN: a thrown call is finished later'
+  | 'OPEN: a nested call gets a new key in a retry'
+
+export type Excuse = keyof typeof EXCUSES | OpenFault

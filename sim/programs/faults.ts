@@ -1,0 +1,173 @@
+// Makes the faults of a program. Each waits until its operation begins, strikes, and then repairs what it has broken.
+// Faults can overlap, but a peer suffers one at a time.
+
+import { AsyncResource } from 'node:async_hooks'
+import type { PeerId } from '../../mesh/ids.ts'
+import { takeBackup } from '../backup.ts'
+import { CLIENT, type Cluster } from './cluster.ts'
+import type { Fault, Op } from './program.ts'
+
+/** How often a fault that needs a peer looks whether another fault has let go of it. */
+const LOOK_MS = 500
+
+export interface FaultsInit {
+  readonly cluster: Cluster
+  readonly faults: readonly Fault[]
+  /** The host through which the app has its oldest open request. */
+  readonly caller: () => PeerId | undefined
+  /** Keeps the program from ending before `work` has. */
+  readonly track: (work: Promise<void>) => void
+  readonly log: (line: string) => void
+}
+
+export class Faults {
+  /** Those that have found a victim. */
+  readonly struck: Fault['kind'][] = []
+  /** The actors that an operator has tried to delete, and whose notes may be gone. */
+  readonly wiped = new Set<string>()
+  /** For each restore, from when to when the answers of the mesh may have been taken back. On the actors' clock. */
+  readonly undone: { readonly from: number; readonly to: number }[] = []
+  /** By operation, how often it has begun. */
+  readonly begun = new Map<string, number>()
+  readonly #init: FaultsInit
+  readonly #cluster: Cluster
+  readonly #taken = new Set<PeerId>()
+
+  constructor(init: FaultsInit) {
+    this.#init = init
+    this.#cluster = init.cluster
+  }
+
+  isSpared(peer: PeerId): boolean {
+    return !this.#taken.has(peer)
+  }
+
+  begins({ id }: Op, actor: string, host: PeerId): void {
+    const before = this.begun.get(id) ?? 0
+    this.begun.set(id, before + 1)
+    for (const fault of this.#init.faults)
+      if (fault.at === id && (fault.skips ?? 0) === before) this.#arm(fault, actor, host)
+  }
+
+  /** A fault is no code of the method that sets it off, so it must not inherit that method's asynchronous context. */
+  readonly #arm = AsyncResource.bind((fault: Fault, actor: string, host: PeerId): void => {
+    const due = this.#cluster.time.afterEvents(fault.events ?? 0)
+    this.#init.track(due.then(() => this.#strike(fault, actor, host)))
+  })
+
+  #strike(fault: Fault, actor: string, host: PeerId): Promise<void> | undefined {
+    const { hosts } = this.#cluster
+    const caller = this.#init.caller()
+    switch (fault.kind) {
+      case 'crash':
+        return this.#take(fault, [host], (peers) => this.#crash(fault, peers))
+      case 'crash with caller':
+        return this.#take(fault, [host, caller], (peers) => this.#crash(fault, peers))
+      case 'crash of caller':
+        return this.#take(fault, [caller], (peers) => this.#crash(fault, peers))
+      case 'crash of all':
+        return this.#take(fault, hosts, (peers) => this.#crash(fault, peers))
+      case 'partition':
+        return this.#take(fault, [host], (peers) => this.#partition(fault, peers))
+      case 'partition of caller':
+        return this.#take(fault, [caller], (peers) => this.#partition(fault, peers))
+      case 'leave':
+        return this.#take(fault, [host], (peers) => this.#deploy(peers))
+      case 'deployment':
+        return this.#take(fault, [host, ...hosts], (peers) => this.#deploy(peers))
+      case 'release':
+        return this.#release(fault)
+      case 'restore':
+        return this.#restore(fault)
+      case 'lost thread':
+        if (this.#cluster.process(host)?.threads.lose()) this.#note(fault, host)
+        return
+      case 'restart of actor':
+      case 'deletion of actor':
+        return this.#operate(fault, actor)
+    }
+  }
+
+  #note({ kind }: Fault, victim: string): void {
+    this.struck.push(kind)
+    this.#init.log(`FAULT: ${kind} (${victim})`)
+    this.#cluster.time.stirred()
+  }
+
+  /** Runs `work` on those of the wanted peers that no other fault has. */
+  async #take(
+    fault: Fault,
+    wanted: readonly (PeerId | undefined)[],
+    work: (peers: PeerId[]) => Promise<void>,
+  ): Promise<void> {
+    const peers = [...new Set(wanted)].filter(
+      (peer): peer is PeerId => peer !== undefined && this.isSpared(peer),
+    )
+    if (peers.length === 0) return
+    this.#note(fault, peers.join(', '))
+    for (const peer of peers) this.#taken.add(peer)
+    await work(peers)
+    for (const peer of peers) this.#taken.delete(peer)
+  }
+
+  async #crash({ downMs, losesPower }: Fault, peers: PeerId[]): Promise<void> {
+    for (const peer of peers) this.#cluster.kill(peer, losesPower)
+    if (downMs !== undefined) {
+      await this.#cluster.recovered()
+      await this.#cluster.time.sleep(downMs)
+    }
+    await this.#cluster.start(...peers)
+  }
+
+  async #partition({ downMs = 0 }: Fault, peers: PeerId[]): Promise<void> {
+    const heal = await this.#cluster.partition(peers)
+    await this.#cluster.time.sleep(downMs)
+    await heal()
+  }
+
+  async #deploy(peers: readonly PeerId[]): Promise<void> {
+    for (const peer of peers) {
+      await this.#cluster.leave(peer)
+      await this.#cluster.start(peer)
+    }
+  }
+
+  /** Like `#take`, but waits until it gets all the peers. */
+  async #takeAll(fault: Fault, peers: readonly PeerId[], work: () => Promise<void>): Promise<void> {
+    while (!peers.every((peer) => this.isSpared(peer))) await this.#cluster.time.sleep(LOOK_MS)
+    await this.#take(fault, peers, work)
+  }
+
+  /** The client gets the new classes last. */
+  #release(fault: Fault): Promise<void> {
+    this.#cluster.hasRelease = true
+    return this.#takeAll(fault, this.#cluster.all, () => this.#deploy(this.#cluster.all))
+  }
+
+  #restore(fault: Fault): Promise<void> {
+    const cluster = this.#cluster
+    return this.#takeAll(fault, cluster.all, async () => {
+      const from = cluster.time.now
+      const { runtime } = cluster.process(cluster.hosts[0]!)!
+      const backup = await cluster.time.withoutLeaps(takeBackup(cluster.sim, runtime))
+      if (backup.lacks.length > 0) return // Only a backup that names no lack is whole.
+      this.undone.push({ from, to: cluster.time.now })
+      await cluster.restore(backup)
+    })
+  }
+
+  async #operate(fault: Fault, actor: string): Promise<void> {
+    const client = this.#cluster.process(CLIENT)
+    if (client === undefined) return
+    const [type, name] = actor.split('/') as [string, string]
+    const options = { force: fault.force === true }
+    this.#note(fault, actor)
+    if (fault.kind === 'deletion of actor') this.wiped.add(actor)
+    const done =
+      fault.kind === 'deletion of actor'
+        ? client.node.deleteActor(type, name, options)
+        : client.node.admin.actors.restart(type, name, options)
+    // The actor may be gone already, or out of reach.
+    await Promise.race([done.catch(() => {}), client.ended.promise])
+  }
+}

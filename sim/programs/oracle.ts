@@ -1,0 +1,333 @@
+// Judges the outcome of a program by docs/guarantees.md: each result is right, or somebody was told that it is not.
+//
+// The oracle walks the program from the app's answers downwards. What a caller has seen of a call is a claim about that call, which
+// the notes of the called actor must bear out. The note of the run that counts then says what that run has seen of its own calls.
+//
+//     the app got the note of call1       call1 is `done`: its actor has that very note, and only once
+//       that note has an error of call2   call2 `threw`: its actor has no note of its end
+//         call2 would call call3          call3 is `unknown`: it may have happened, but not twice
+//         call2 would send send4          send4 must `never` happen, because a throw takes sends back
+
+import { isDeepStrictEqual } from 'node:util'
+import { Evidence } from './evidence.ts'
+import type { Excuse } from './excuses.ts'
+import { addTo, bytesOf, END, type Note, type Saw, type Seen, SUM_BYTES } from './note.ts'
+import type { Outcome } from './play.ts'
+import { type Op, typeOf } from './program.ts'
+
+export interface Finding {
+  /** The same words for all findings of one kind. */
+  readonly kind: string
+  /** The operation, or other details. */
+  readonly about: string
+}
+
+export interface Verdict {
+  readonly findings: Finding[]
+  readonly excuses: Excuse[]
+}
+
+type Claim =
+  /** Its caller has its result. */
+  | 'done'
+  /** It has to end, or to be a dead letter. */
+  | 'owed'
+  | 'unknown'
+  /** Its last part must not count. Its calls and its checkpoints may. */
+  | 'threw'
+  /** Its error says `executed: 'no'`, so neither it nor anything below it has an effect. */
+  | 'refused'
+  /** No run that counts has asked for it. */
+  | 'never'
+
+/** Which of the operations that the run that counts has not seen may still have an effect. */
+type Unseen = 'any' | 'calls' | 'keyed calls' | 'none'
+
+/** By actor, how many notes the running code knows it to have. Under `<actor> to <target>`, the place of the latest send's note. */
+type Known = Map<string, number>
+
+/** What the code above an operation means for it. */
+interface Above {
+  readonly actor?: string | undefined
+  readonly inStep?: boolean
+  readonly inTransaction?: boolean
+  /** Code above has thrown or timed out, and may have begun anew. */
+  readonly isRetried?: boolean
+  /** The same for the code above the running method. */
+  readonly isBelowRetry?: boolean
+  /** A call above has a key, so its effect may stem from an attempt that has failed. */
+  readonly isKeyed?: boolean
+  readonly isRefused?: boolean
+  /** Why an effect may happen twice. */
+  readonly mayRepeat?: Excuse | undefined
+}
+
+const claimOf = ({ error, executed }: Seen): Claim =>
+  error === undefined ? 'done' : executed === 'no' ? 'refused' : executed === 'threw' ? 'threw' : 'unknown'
+
+const ifRelaxed = ({ actor }: Op): Excuse | false => typeOf(actor) === 'Relaxed' && 'relaxed'
+
+const LOST = 'an answered call is lost'
+const TWICE = 'an effect has happened twice'
+const unasked = ({ isRefused }: Above): string =>
+  isRefused ? "executed is 'no', but there is an effect" : 'an effect that nobody has asked for'
+
+export const judge = (outcome: Outcome): Verdict => new Oracle(outcome).judge()
+
+class Oracle {
+  readonly #evidence: Evidence
+  readonly #verdict: Verdict = { findings: [], excuses: [] }
+
+  constructor(outcome: Outcome) {
+    this.#evidence = new Evidence(outcome)
+  }
+
+  judge(): Verdict {
+    const { app, told, states } = this.#evidence.outcome
+    for (const op of app) {
+      const seen = told.get(op.id)
+      if (op.kind === 'job') this.#method(op, 'owed', {}, new Map(), {})
+      else if (!seen || this.#evidence.mayBeUndone(seen.at)) this.#method(op, 'unknown', {}, new Map(), {})
+      else if (op.kind === 'send') this.#method(op, seen.error ? claimOf(seen) : 'owed', {}, new Map(), {})
+      else this.#method(op, claimOf(seen), seen, new Map(), {})
+    }
+    for (const [actor, { blobs, sum }] of states) {
+      if (sum === null) continue
+      const expected = new Uint8Array(SUM_BYTES)
+      for (const blob of Object.values(blobs)) addTo(expected, blob)
+      if (Buffer.compare(sum, expected) !== 0)
+        this.#verdict.findings.push({ kind: 'a large array differs from its changes', about: actor })
+    }
+    return this.#verdict
+  }
+
+  #blame(kind: string, { id }: Op, excuse?: Excuse | false): void {
+    if (excuse) this.#verdict.excuses.push(excuse)
+    else this.#verdict.findings.push({ kind, about: id })
+  }
+
+  // Methods, steps and transactions
+
+  #method(op: Op, claimed: Claim, seen: Seen, known: Known, outer: Above): void {
+    const evidence = this.#evidence
+    const notes = evidence.notesOf(op)
+    if (new Set(notes.map(({ part }) => part)).size < notes.length)
+      return this.#blame(TWICE, op, outer.mayRepeat)
+    const inner = this.#inside(op, outer)
+    const claim = this.#weakened(op, claimed, seen, outer, inner)
+    const last = notes.find(({ part }) => part === END)
+    const leavesNoNote = op.quiet === true || op.kind === 'transaction' || evidence.isWiped(op.actor)
+    this.#checkClaim(op, claim, seen, last, outer)
+    if (!leavesNoNote) this.#checkEnd(op, claim, seen, last)
+
+    const note = seen.note ?? last ?? notes.at(-1)
+    if (note && seen.input !== undefined && note.input !== seen.input && !outer.mayRepeat) {
+      const hasOlderKey = op.key !== undefined || (inner.isKeyed && outer.isRetried)
+      this.#blame('the argument is not that of the run that counts', op, hasOlderKey && 'first arguments')
+    }
+    if (note && op.actor) this.#learn(op, (notes[0] ?? note).place, new Map(known), outer)
+
+    const isWhole = note?.part === END && note.error === undefined
+    const isUndone = claim === 'never' || claim === 'refused'
+    const mayHaveEnded = leavesNoNote && !isUndone && (claim !== 'threw' || evidence.isWiped(op.actor))
+    // What an unfinished method has done to others may stand. What it has done to itself must not, nor anything of a transaction.
+    let unseen: Unseen = isUndone || inner.inTransaction ? 'none' : 'calls'
+    if (isWhole) unseen = inner.isRetried ? 'keyed calls' : 'none'
+    if (inner.mayRepeat || (mayHaveEnded && !isWhole)) unseen = 'any'
+    const isRefused = claim === 'refused' || outer.isRefused === true
+    this.#script(op.ops, note?.saw ?? {}, unseen, known, { ...inner, isRefused })
+    if (last && seen.note && !outer.isRetried) raise(known, op.actor!, last.place + 1)
+  }
+
+  #inside(op: Op, outer: Above): Above {
+    const evidence = this.#evidence
+    const isRepeated = evidence.wasRepeated(op)
+    const isRevived = evidence.wasRevived(op)
+    let { mayRepeat } = outer
+    if (op.key && evidence.hasThrown(op)) mayRepeat ??= 'OPEN: a throw frees its key'
+    if (isRevived && (op.kind === 'call' || evidence.isWiped(op.actor)))
+      mayRepeat ??= outer.isRetried
+        ? 'OPEN: the letters of a step and its call'
+        : 'OPEN: the retry of a letter repeats writes'
+    return {
+      actor: op.actor,
+      inStep: outer.inStep || op.kind === 'step',
+      inTransaction:
+        op.transaction || op.kind === 'transaction' || (outer.inTransaction === true && op.kind === 'call'),
+      isRetried: outer.isRetried || isRepeated || isRevived || op.kind === 'step' || evidence.hasThrown(op),
+      isBelowRetry: outer.isRetried === true,
+      isKeyed: outer.isKeyed || op.key !== undefined,
+      mayRepeat,
+    }
+  }
+
+  /** An error speaks only of its own attempt, and another one may have got further. */
+  #weakened(op: Op, claim: Claim, seen: Seen, outer: Above, inner: Above): Claim {
+    const evidence = this.#evidence
+    if (outer.mayRepeat || (op.kind === 'call' && evidence.wasRevived(op))) return 'unknown'
+    if (claim === 'done' || claim === 'owed') return claim
+    if ((claim === 'refused' && evidence.wasRepeated(op)) || (outer.isRetried && inner.isKeyed))
+      return 'unknown'
+    if (claim === 'refused' && seen.error === 'REENTRANT_CALL' && evidence.hasEffect([op])) {
+      this.#verdict.excuses.push("OPEN: executed is 'no' after an effect")
+      return 'threw'
+    }
+    return claim
+  }
+
+  /** The notes that must not be there. */
+  #checkClaim(op: Op, claim: Claim, seen: Seen, last: Note | undefined, outer: Above): void {
+    const hasNotes = this.#evidence.notesOf(op).length > 0
+    if (claim === 'never' && hasNotes) this.#blame(unasked(outer), op)
+    if (claim === 'refused' && hasNotes) this.#blame(unasked({ isRefused: true }), op)
+    if (claim === 'threw' && last)
+      this.#blame(
+        'a call has thrown, and still counts',
+        op,
+        outer.inStep && seen.error !== 'thrown' && 'OPEN: a thrown call is finished later',
+      )
+  }
+
+  /** The note that has to be there. */
+  #checkEnd(op: Op, claim: Claim, seen: Seen, last: Note | undefined): void {
+    const evidence = this.#evidence
+    if (claim === 'done' && !isDeepStrictEqual(last, seen.note))
+      this.#blame(last ? 'the answer is not that of the run that counts' : LOST, op, ifRelaxed(op))
+    if (last || evidence.hasLetter(op)) return
+    if (claim === 'owed')
+      this.#blame('work is lost in silence', op, evidence.isDeleted(op.actor) && 'send to a deleted actor')
+    if (seen.executed === 'died' && evidence.hasEffect(op.ops)) {
+      const hasEnded = evidence.hasThrown(op) || evidence.isDeleted(op.actor) || op.timeoutMs !== undefined
+      this.#blame('a call is half done in silence', op, hasEnded && 'only the caller is told')
+    }
+  }
+
+  /** The running code hears that the actor has `count` notes. It must not have known of more. */
+  #learn(op: Op, count: number, known: Known, { isRetried }: Above): void {
+    if (count < (known.get(op.actor!) ?? 0) && !isRetried && !this.#evidence.isDeleted(op.actor))
+      this.#blame('an answer goes back in time', op, ifRelaxed(op))
+    raise(known, op.actor!, count)
+  }
+
+  // The operations of a script
+
+  #script(ops: readonly Op[] | undefined, saw: Saw, unseen: Unseen, known: Known, above: Above): void {
+    for (const op of ops ?? []) {
+      const seen = saw[op.id]
+      const isCall = op.kind === 'call' || op.kind === 'kv'
+      const mayStand =
+        unseen === 'any' || (isCall && (unseen === 'calls' || (unseen === 'keyed calls' && op.key)))
+      const ifUnseen: Claim = mayStand ? 'unknown' : 'never'
+      switch (op.kind) {
+        case 'call':
+          this.#method(op, seen ? claimOf(seen) : ifUnseen, seen ?? {}, seen?.note ? known : new Map(), above)
+          break
+        case 'send':
+        case 'alarm':
+          this.#task(op, seen, ifUnseen, known, above)
+          break
+        case 'flow':
+          this.#flow(op, seen ? 'owed' : ifUnseen, above)
+          break
+        case 'kv':
+          this.#increment(op, seen ? 'done' : ifUnseen, above)
+          break
+        case 'big':
+          this.#largeChange(op, seen ? 'done' : ifUnseen, above)
+          break
+        case 'pay':
+          this.#payment(op, seen, above)
+          break
+        case 'all':
+        case 'race':
+          this.#branches(op, saw, unseen, known, above)
+          break
+        default:
+          if (seen?.count !== undefined) this.#learn(op, seen.count, known, above)
+          this.#script(op.ops, saw, unseen, known, above)
+      }
+    }
+  }
+
+  /** A send or an alarm. Its attempts are its own, so most of what is above it does not matter. */
+  #task(op: Op, seen: Seen | undefined, ifUnseen: Claim, known: Known, above: Above): void {
+    const evidence = this.#evidence
+    const place = evidence.notesOf(op)[0]?.place
+    const isOrdered = above.actor && !evidence.isDeleted(op.actor) && evidence.outcome.retried.length === 0
+    if (op.kind === 'send' && seen && place !== undefined && isOrdered) {
+      const line = `${above.actor} to ${op.actor}`
+      // A deleted actor comes back as another sender.
+      if (place < (known.get(line) ?? 0) && !evidence.isDeleted(above.actor))
+        this.#blame('a send has overtaken another', op)
+      known.set(line, place)
+    }
+    const mayBeDropped = op.kind === 'alarm' && evidence.mayHaveDropped(op.actor)
+    const isOlder = above.isRetried === true && above.isKeyed === true
+    this.#method(
+      op,
+      !seen ? ifUnseen : mayBeDropped ? 'unknown' : 'owed',
+      seen ?? {},
+      new Map(seen && known),
+      {
+        mayRepeat: above.mayRepeat,
+        isRefused: above.isRefused === true,
+        isRetried: isOlder,
+        isKeyed: isOlder,
+      },
+    )
+  }
+
+  #flow(op: Op, claimed: Claim, { mayRepeat, isRefused = false }: Above): void {
+    const evidence = this.#evidence
+    const mayEndEarly = evidence.hasLetter(op) || evidence.mayHaveDropped(op.actor)
+    const claim = claimed === 'owed' && mayEndEarly ? 'unknown' : claimed
+    for (const step of op.ops ?? []) {
+      const isRevived = evidence.wasRevived(op) && evidence.hasThrown(step)
+      const excuse = mayRepeat ?? (isRevived ? 'OPEN: the retry of a letter repeats writes' : undefined)
+      this.#method(step, claim, {}, new Map(), { mayRepeat: excuse, isRefused })
+    }
+  }
+
+  #increment(op: Op, claim: Claim, above: Above): void {
+    const count = this.#evidence.incrementsOf(op)
+    if (count > 1) this.#blame(TWICE, op, above.mayRepeat)
+    else if (claim === 'done' && count === 0) this.#blame(LOST, op)
+    else if (claim === 'never' && count === 1 && !(above.isRetried && above.isKeyed))
+      this.#blame(unasked(above), op)
+  }
+
+  #largeChange(op: Op, claim: Claim, above: Above): void {
+    const blob = this.#evidence.outcome.states.get(op.actor!)?.blobs[op.id]
+    if (blob === undefined) {
+      if (claim === 'done' && !this.#evidence.isDeleted(op.actor))
+        this.#blame('a large change is lost', op, ifRelaxed(op))
+    } else if (Buffer.compare(blob, bytesOf(op.id, op.kb)) !== 0) this.#blame('a large change is damaged', op)
+    else if (claim === 'never' && !above.isRetried) this.#blame(unasked(above), op)
+  }
+
+  #payment(op: Op, _seen: Seen | undefined, above: Above): void {
+    const { bank } = this.#evidence.outcome.world
+    if (bank.charges(op.id).length > 1)
+      this.#blame(
+        'a payment is made with two keys',
+        op,
+        above.mayRepeat ?? (above.isBelowRetry && 'OPEN: a nested call gets a new key in a retry'),
+      )
+  }
+
+  /** Each branch knows what was known before it. After `all`, the code knows what its branches have learnt. */
+  #branches(op: Op, saw: Saw, unseen: Unseen, known: Known, above: Above): void {
+    const hasLosers = op.kind === 'race' && saw[op.id] !== undefined && unseen !== 'any'
+    const learnt = (op.ops ?? []).map((branch) => {
+      const own = new Map(known)
+      this.#script([branch], saw, hasLosers ? 'calls' : unseen, own, above)
+      return own
+    })
+    if (op.kind === 'all')
+      for (const [actor, count] of learnt.flatMap((own) => [...own])) raise(known, actor, count)
+  }
+}
+
+function raise(known: Known, actor: string, count: number): void {
+  known.set(actor, Math.max(count, known.get(actor) ?? 0))
+}

@@ -1,0 +1,181 @@
+// Runs one program with its faults, waits until everything is repaired and quiet, and collects what is left for the oracle.
+
+import { type PeerId, peerId } from '../../mesh/ids.ts'
+import type { DeadLetter } from '../../node/api/dead-letters.ts'
+import type { Job } from '../../node/api/definition.ts'
+import type { MeshNode } from '../../node/api/node.ts'
+import { ARCHIVE, type Archived, type Data } from './actors.ts'
+import { App, type Told } from './app.ts'
+import { CLIENT, Cluster, JOB_CRON } from './cluster.ts'
+import { Faults } from './faults.ts'
+import { type Library, lastLibrary, PRESENT } from './library.ts'
+import { link } from './link.ts'
+import { seenError } from './note.ts'
+import { everyOp, type Op, type Program, typeOf } from './program.ts'
+import { refOf } from './script.ts'
+import { stage, World } from './world.ts'
+
+/** Longer than any pause before a retry, and than the wait of an interrupted call for its caller. */
+const QUIET_MS = 6 * 60_000
+/** No program needs this long, on the actors' clock… */
+const LONGEST_MS = 4 * 3600_000
+/** …or this many events. */
+const MOST_EVENTS = 1_000_000
+
+export interface Outcome {
+  /** With their actors. */
+  readonly app: readonly Op[]
+  readonly told: ReadonlyMap<string, Told>
+  /** By actor. */
+  readonly states: ReadonlyMap<string, Data>
+  /** The notes of the actors that have deleted themselves. */
+  readonly archived: readonly Archived[]
+  /** By operation, how often its increment counts. */
+  readonly kv: ReadonlyMap<string, number>
+  readonly letters: readonly DeadLetter[]
+  /** The letters that the mesh has agreed to retry without `force`. */
+  readonly retried: readonly DeadLetter[]
+  readonly world: World
+  readonly faults: Pick<Faults, 'struck' | 'wiped' | 'undone' | 'begun'>
+  /** What has not ended, or has ended with an error that nothing explains. */
+  readonly troubles: readonly string[]
+  /** What has begun, the faults, and the warnings of the peers. */
+  readonly log: readonly string[]
+  readonly events: number
+}
+
+export async function play(program: Program): Promise<Outcome> {
+  return new Play(program, program.upgrades ? await lastLibrary() : PRESENT).run()
+}
+
+function jobsOf(job: Op | undefined): Record<string, Job> {
+  if (job === undefined) return {}
+  const [actor, name] = job.actor!.split('/') as [string, string]
+  const method = job.transaction ? 'transactJob' : 'runJob'
+  return { [job.id]: { cron: JOB_CRON, timeZone: 'UTC', actor, name, method } }
+}
+
+class Play {
+  readonly #program: Program
+  readonly #ops: readonly Op[]
+  readonly #cluster: Cluster
+  readonly #app: App
+  readonly #faults: Faults
+  readonly #world: World
+  readonly #troubles: string[] = []
+  readonly #lines: string[] = []
+  /** The requests of the app and the faults that have not ended. */
+  #open = 0
+
+  constructor(program: Program, first: Library) {
+    this.#program = program
+    this.#ops = link(program)
+    const job = this.#ops.find(({ kind }) => kind === 'job')
+    const log = (line: string): void => void this.#lines.push(`${cluster.time.now.toFixed(1)} ${line}`)
+    const types = new Set([ARCHIVE, ...everyOp(this.#ops).map(({ actor }) => actor)].map(typeOf))
+    const cluster = new Cluster({ program, types, jobs: jobsOf(job), first, log })
+    const processOf = (peer: string) => cluster.process(peerId(peer))
+    this.#cluster = cluster
+    this.#app = new App(cluster)
+    this.#faults = new Faults({
+      cluster,
+      faults: program.faults,
+      caller: () => this.#app.caller,
+      track: (work) => this.#track(work),
+      log,
+    })
+    this.#world = new World({
+      job,
+      begins: (op, actor, peer) => {
+        log(`${peer}: ${actor} begins ${op.id}`)
+        cluster.time.stirred()
+        this.#faults.begins(op, actor, peer as PeerId)
+      },
+      nap: (ms, peer) => cluster.time.sleep(ms, peer === undefined ? undefined : processOf(peer)!.clock),
+      nodeOf: (peer) => processOf(peer)!.node,
+    })
+  }
+
+  get #node(): MeshNode {
+    return this.#cluster.process(CLIENT)!.node
+  }
+
+  async run(): Promise<Outcome> {
+    const { time, sim } = this.#cluster
+    stage.world = this.#world
+    const results = await time.run(this.#story(), MOST_EVENTS)
+    return {
+      ...results,
+      app: this.#ops,
+      told: this.#app.told,
+      world: this.#world,
+      faults: this.#faults,
+      troubles: [...this.#troubles, ...sim.failures],
+      log: this.#lines,
+      events: time.events,
+    }
+  }
+
+  async #story() {
+    await this.#cluster.found()
+    for (const op of this.#ops) if (op.kind !== 'job') this.#track(this.#app.perform(op))
+    await this.#quiet()
+    const retried = this.#program.retriesLetters ? await this.#retryLetters() : []
+    if (retried.length > 0) await this.#quiet()
+    return { retried, ...(await this.#cluster.time.withoutLeaps(this.#collect())) }
+  }
+
+  async #collect(): Promise<Pick<Outcome, 'archived' | 'states' | 'kv' | 'letters'>> {
+    const archived = (await refOf(this.#node, ARCHIVE)['dump']!()) as Archived[]
+    const [states, kv] = await Promise.all([this.#states(), this.#increments()])
+    return { archived, states, kv, letters: await this.#node.admin.deadLetters.list() }
+  }
+
+  #track(work: Promise<void>): void {
+    this.#open++
+    void work
+      .catch((error: unknown) => this.#troubles.push(`a request or a fault has failed: ${error}`))
+      .finally(() => {
+        this.#open--
+        this.#cluster.time.stirred()
+      })
+  }
+
+  async #quiet(): Promise<void> {
+    const { time } = this.#cluster
+    const end = time.now + LONGEST_MS
+    time.stirred()
+    while (this.#open > 0 || time.quietMs < QUIET_MS) {
+      if (time.now > end) return void this.#troubles.push('a request, a fault or some work never ends')
+      await time.idle(QUIET_MS - (time.quietMs % QUIET_MS) + 1)
+    }
+  }
+
+  async #retryLetters(): Promise<DeadLetter[]> {
+    const { deadLetters } = this.#node.admin
+    const letters = (await deadLetters.list()).filter(
+      ({ code, cause }) => code !== 'AMBIGUOUS_RERUN' && code !== 'ERASED' && !/repeat/.test(cause),
+    )
+    if (letters.length > 0) await deadLetters.retry(letters.map(({ id }) => id))
+    return letters
+  }
+
+  async #states(): Promise<Map<string, Data>> {
+    const states = new Map<string, Data>()
+    const read = async (actor: string): Promise<void> => {
+      const ref = refOf(this.#node, actor)
+      await ref['ping']!()
+      states.set(actor, (await ref['dump']!()) as Data)
+    }
+    const actors = new Set(everyOp(this.#ops).flatMap(({ actor }) => actor ?? []))
+    const stuck = (error: unknown): number => this.#troubles.push(`an actor stays ${seenError(error).error}`)
+    await Promise.all([...actors].map((actor) => read(actor).catch(stuck)))
+    return states
+  }
+
+  async #increments(): Promise<Map<string, number>> {
+    const read = async ({ id }: Op) => [id, Number((await this.#node.kv.get(id))?.value ?? 0)] as const
+    const increments = everyOp(this.#ops).filter(({ kind }) => kind === 'kv')
+    return new Map(await Promise.all(increments.map(read)))
+  }
+}

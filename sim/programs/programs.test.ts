@@ -1,0 +1,63 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { check } from './check.ts'
+import { EXCUSES } from './excuses.ts'
+import { programOf } from './grammar.ts'
+import { judge } from './oracle.ts'
+import { type Outcome, play } from './play.ts'
+import { everyOp, type Program } from './program.ts'
+import { runSeries } from './series.ts'
+import { shrink } from './shrink.ts'
+
+/** Always the same seeds. `npm run sim:programs` runs others. */
+const SEEDS = 15
+
+test(`${SEEDS} random programs under random faults keep the guarantees`, async () => {
+  const failures: string[] = []
+  const summary = await runSeries({ first: 1, count: SEEDS, report: (text) => failures.push(text) })
+  expect(failures.join('\n')).toBe('')
+  expect(summary.faults.size).toBeGreaterThan(3)
+})
+
+test('a program that is printed and read again has the same run', async () => {
+  const program = programOf(1)
+  const first = await check(program)
+  const second = await check(JSON.parse(JSON.stringify(program)))
+  expect(first.outcome?.log.length).toBeGreaterThan(5)
+  expect(second.outcome?.log).toEqual(first.outcome?.log)
+})
+
+test('shrinking leaves only what a failure needs', async () => {
+  const hasPayment = ({ app }: Program): boolean => everyOp(app).some(({ kind }) => kind === 'pay')
+  let seed = 1
+  while (!hasPayment(programOf(seed))) seed++
+  const { app, faults } = await shrink(programOf(seed), async (program) => hasPayment(program))
+  expect(faults).toEqual([])
+  expect(everyOp(app).length).toBeLessThan(5)
+  expect(everyOp(app).at(-1)).toEqual({ kind: 'pay', id: expect.any(String) })
+})
+
+test('the oracle notices a lost call, a repeated call, a lost send and a second payment', async () => {
+  const ops = [
+    { kind: 'call', id: 'call2' },
+    { kind: 'send', id: 'send3', to: 1 },
+    { kind: 'pay', id: 'pay4' },
+  ] as const
+  const outcome = await play({ seed: 1, peers: 1, app: [{ kind: 'call', id: 'call1', ops }], faults: [] })
+  const kindsOf = (judged: Outcome): string[] => judge(judged).findings.map(({ kind }) => kind)
+  const withCopies = (actor: string, copies: number): Outcome => {
+    const state = outcome.states.get(actor)!
+    const notes = Array.from({ length: copies }, () => state.notes).flat()
+    return { ...outcome, states: new Map(outcome.states).set(actor, { ...state, notes }) }
+  }
+  expect(kindsOf(outcome)).toEqual([])
+  expect(kindsOf(withCopies('Plain/1a', 0))).toEqual(['an answered call is lost'])
+  expect(kindsOf(withCopies('Plain/1a', 2))).toEqual(['an effect has happened twice'])
+  expect(kindsOf(withCopies('Plain/1b', 0))).toEqual(['work is lost in silence'])
+  outcome.world.bank.pay('pay4', 'another key')
+  expect(kindsOf(outcome)).toEqual(['a payment is made with two keys'])
+})
+
+test.each(Object.values(EXCUSES))('the guarantees state the limit "%s"', (words) => {
+  expect(readFileSync(new URL('../../docs/guarantees.md', import.meta.url), 'utf8')).toContain(words)
+})

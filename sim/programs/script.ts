@@ -1,0 +1,208 @@
+// Carries out the operations of one run of a method, a step or a transaction, as a user's code would, and collects what it sees.
+// Each call gets the latest answer as its argument, so a rerun that hears other answers makes other calls.
+
+import type { ActorContext, AnyRef } from '../../node/api/actor.ts'
+import type { CallOptions } from '../../node/api/call-options.ts'
+import { bytesOf, type Note, type Saw, type Seen, seenError, THROWN } from './note.ts'
+import type { Op } from './program.ts'
+import { stage, type World } from './world.ts'
+
+/** What a context, a node and a transaction have in common. */
+export type Mesh = Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states' | 'changes'>
+
+export interface ScriptInit {
+  readonly mesh: Mesh
+  /** Undefined in a transaction of the app. */
+  readonly context?: ActorContext
+  /** Asked only when an operation needs the key, because the mesh notes that a method has read it. */
+  readonly key: () => string
+  /** Carries out what an actor does to itself. */
+  readonly onItself?: (op: Op) => void
+  /** What the method has seen before its last checkpoint. */
+  readonly saw?: Saw
+}
+
+const UNANSWERED: readonly unknown[] = [
+  'CALL_TIMEOUT',
+  'ACTOR_UNAVAILABLE',
+  'MESH_UNAVAILABLE',
+  'CALL_EXPIRED',
+]
+
+export const wantsRepeat = ({ key, again }: Op, { error }: Seen): boolean =>
+  key !== undefined &&
+  error !== undefined &&
+  (again === 'failed' || (again !== undefined && UNANSWERED.includes(error)))
+
+export const methodOf = (op: Op): string => (op.transaction ? 'transact' : 'run')
+
+const nameOf = (actor: string | undefined): [type: string, name: string] =>
+  actor!.split('/') as [string, string]
+
+export const refOf = (mesh: Pick<Mesh, 'actor'>, actor: string | undefined, ...init: unknown[]): AnyRef =>
+  mesh.actor(...nameOf(actor), ...init)
+
+/** A call that `creates` passes its input only to the constructor, so that nothing else tells two such calls apart. */
+export async function callOnce(
+  mesh: Pick<Mesh, 'actor'>,
+  op: Op,
+  input: number,
+  options: { readonly timeoutMs: number | undefined; readonly idempotencyKey: string | undefined },
+): Promise<Note> {
+  const ref = op.creates ? refOf(mesh, op.actor, input) : refOf(mesh, op.actor)
+  const args = [op, op.creates ? undefined : input, bytesOf(op.id, op.kb)]
+  const [note] = (await ref.with(options as CallOptions)[methodOf(op)]!(...args)) as [Note]
+  return note
+}
+
+export class Script {
+  readonly saw: Saw
+  readonly #init: ScriptInit
+  readonly #world: World = stage.world
+
+  constructor(init: ScriptInit) {
+    this.#init = init
+    this.saw = { ...init.saw }
+  }
+
+  /** Runs the operations one after the other. */
+  async perform(ops: readonly Op[] = [], input = 0): Promise<void> {
+    const { context } = this.#init
+    for (const op of ops) {
+      if (context) this.#world.around.begins(op, context.key, context.peer)
+      const seen = await this.#performOne(op, input)
+      this.saw[op.id] = seen ?? {}
+      input = seen?.note ? seen.note.place + 1 : (seen?.count ?? input)
+    }
+  }
+
+  // biome-ignore lint/suspicious/noConfusingVoidType: most operations see nothing
+  #performOne(op: Op, input: number): Promise<Seen | void> | Seen | void {
+    switch (op.kind) {
+      case 'call':
+        return this.#call(op, op.varies ? this.#world.draw() : input)
+      case 'send':
+        return refOf(this.#init.mesh, op.actor).send[methodOf(op)]!(op, input).then(() => ({ input }))
+      case 'read':
+        return this.#read(op)
+      case 'kv':
+        return this.#increment(op)
+      case 'all':
+      case 'race':
+        return this.#fork(op, input)
+      case 'seq':
+        return this.perform(op.ops, input)
+      case 'helper':
+        return this.#help(op, input)
+      case 'nap':
+        return this.#world.around.nap(this.#varied(op, op.ms), this.#init.context?.peer)
+      case 'pay':
+        return this.#pay(op)
+      case 'throw':
+        if (op.failsOnce && !this.#world.failsFirst(op)) return
+        throw new Error(THROWN)
+      default:
+        return this.#init.onItself?.(op)
+    }
+  }
+
+  #meshOf({ throughNode }: Op): Mesh {
+    return throughNode ? this.#node : this.#init.mesh
+  }
+
+  get #node() {
+    return this.#world.around.nodeOf(this.#init.context!.peer)
+  }
+
+  #varied({ varies }: Op, length = 0): number {
+    return varies ? Math.floor((length * (this.#world.draw() % 3)) / 2) : length
+  }
+
+  async #call(op: Op, input: number): Promise<Seen> {
+    const mesh = this.#meshOf(op)
+    const idempotencyKey = op.key === 'derived' ? `${op.id} ${this.#init.key()}` : op.key && op.id
+    try {
+      const note = await callOnce(mesh, op, input, { timeoutMs: op.timeoutMs, idempotencyKey }).catch(
+        (error) => {
+          if (!wantsRepeat(op, seenError(error))) throw error
+          this.#world.repeated.add(op.id)
+          return callOnce(mesh, op, input, { timeoutMs: undefined, idempotencyKey })
+        },
+      )
+      return { note, input }
+    } catch (error) {
+      const seen = seenError(error)
+      if (op.refunds && seen.error === THROWN && this.#refund()) throw error
+      // The guide says to pass that error on, because the transaction is over.
+      if (!op.catches || seen.error === 'TRANSACTION_ABORTED') throw error
+      return { ...seen, input }
+    }
+  }
+
+  async #read(op: Op): Promise<Seen> {
+    const count = await this.#count(op)
+    const seen = op.by === 'hasActor' ? {} : { count }
+    this.saw[op.id] = seen
+    if (count === 0) await this.perform(op.ops)
+    return seen
+  }
+
+  async #count(op: Op): Promise<number> {
+    const mesh = this.#meshOf(op)
+    const [type, name] = nameOf(op.actor)
+    const countOf = (state: unknown): number => (state as { notes: Note[] } | undefined)?.notes.length ?? 0
+    switch (op.by) {
+      case 'states':
+        return countOf((await mesh.states(type, [name]))[0])
+      case 'index':
+        return Number((await mesh.index(type, 'count').get(name))?.value ?? 0)
+      case 'changes': {
+        let count = 0
+        for await (const change of mesh.changes(type, { follow: false }))
+          if (change.name === name) count = countOf(change.state)
+        return count
+      }
+      case 'watch':
+        for await (const count of refOf(mesh, op.actor).watch['count']!()) return Number(count)
+        throw new Error('the watch has ended without a value')
+      case 'hasActor':
+        return Number(await this.#node.hasActor(type, name))
+      default:
+        return Number(await refOf(mesh, op.actor)['count']!())
+    }
+  }
+
+  async #increment(op: Op): Promise<void> {
+    const { kv } = this.#meshOf(op)
+    await kv.put(op.id, Number((await kv.get(op.id))?.value ?? 0) + 1)
+  }
+
+  async #fork(op: Op, input: number): Promise<void> {
+    const branches = (op.ops ?? []).map((branch) => this.perform([branch], input))
+    if (op.kind === 'race' && branches.length > 0) return Promise.race(branches)
+    // With `catches`, the method lets all branches end before it throws.
+    if (op.catches) await Promise.allSettled(branches)
+    await Promise.all(branches)
+  }
+
+  async #help(op: Op, input: number): Promise<void> {
+    for (let hops = this.#varied(op, op.hops); hops > 0; hops--) await undefined
+    await this.perform(op.ops, input)
+  }
+
+  #pay(op: Op): Seen {
+    const key = this.#init.key()
+    this.#world.bank.pay(op.id, key)
+    if (op.failsOnce && this.#world.failsFirst(op)) throw new Error(THROWN)
+    return { key }
+  }
+
+  /** Refunds what the methods have paid that this run has called so far. False if that is nothing. */
+  #refund(): boolean {
+    const payments = Object.values(this.saw)
+      .flatMap(({ note }) => Object.entries(note?.saw ?? {}))
+      .filter(([, { key }]) => key !== undefined)
+    for (const [id, { key }] of payments) this.#world.bank.refund(id, key!)
+    return payments.length > 0
+  }
+}

@@ -1,0 +1,63 @@
+// What lies outside the mesh while a program runs: a bank, a source of values that differ in each run, and the hand that makes the
+// faults. The world also notes which code has thrown. The oracle uses that only to expect less, and never to prove a fault.
+
+import type { MeshNode } from '../../node/api/node.ts'
+import type { Op } from './program.ts'
+
+/** Books each key once, as a real payment service does. */
+export class Bank {
+  /** By the ID of the operation, the keys with which it has paid. */
+  readonly keys = new Map<string, Set<string>>()
+  /** Each is an operation's ID and a key. A further payment with that key books nothing. */
+  readonly refunded = new Set<string>()
+
+  pay(id: string, key: string): void {
+    this.keys.set(id, (this.keys.get(id) ?? new Set<string>()).add(key))
+  }
+
+  refund(id: string, key: string): void {
+    this.refunded.add(`${id} ${key}`)
+  }
+
+  /** The keys whose money the bank has kept. */
+  charges(id: string): string[] {
+    return [...(this.keys.get(id) ?? [])].filter((key) => !this.refunded.has(`${id} ${key}`))
+  }
+}
+
+/** What the code of a program needs of the simulator. `peer` is the one that runs the code. */
+export interface Surroundings {
+  /** The script of the program's job. */
+  readonly job: Op | undefined
+  begins(op: Op, actor: string, peer: string): void
+  nap(ms: number, peer: string | undefined): Promise<void>
+  nodeOf(peer: string): MeshNode
+}
+
+export class World {
+  readonly around: Surroundings
+  readonly bank = new Bank()
+  /** The methods and steps of which a run has thrown. */
+  readonly threw = new Set<string>()
+  /** The keyed calls that their callers have made again. */
+  readonly repeated = new Set<string>()
+  readonly #failed = new Set<string>()
+  #draws = 0
+
+  constructor(around: Surroundings) {
+    this.around = around
+  }
+
+  /** Another number at each use, like the time. */
+  draw(): number {
+    return 1000 + this.#draws++
+  }
+
+  /** True only at the first question about an operation. */
+  failsFirst({ id }: Op): boolean {
+    return !this.#failed.has(id) && Boolean(this.#failed.add(id))
+  }
+}
+
+/** The actor classes are made once, so they find the world of the running program here. One program runs at a time. */
+export const stage = { world: undefined as unknown as World }
