@@ -19,13 +19,17 @@ class Shop extends Actor {
     super()
   }
   /** Pays `depth` calls further down. */
-  async pay(depth: number): Promise<void> {
+  async pay(depth: number, _reference?: string): Promise<void> {
     if (depth > 0) await this.context.actor(Shop, `level ${depth}`).pay(depth - 1)
     else {
       requests.push(this.context.idempotencyKey)
       callIds.push(this.context.callId)
     }
     failAt(depth === 0 ? 'the bank' : `level ${depth}`)
+  }
+  async withReference(depth: number): Promise<void> {
+    const below = this.context.actor(Shop, `below ${depth}`)
+    await (depth > 0 ? below.withReference(depth - 1) : below.pay(0, this.context.randomUUID()))
   }
   atomically(depth: number) {
     return this.pay(depth)
@@ -123,6 +127,24 @@ describe.each([1, 3])('at depth %i', (depth) => {
       expect([await lettersOf(mesh), requests]).toEqual([[], [requests[0], requests[0]]])
     },
   )
+})
+
+describe('a payment whose argument is a random ID, and whose answer is lost', () => {
+  test('is retried under its key by a send, whose IDs stay', async () => {
+    const mesh = await start('the bank')
+    await mesh.actor(Shop, 'top').send.withReference(0)
+    expect([await lettersOf(mesh), requests]).toEqual([[], [requests[0], requests[0]]])
+  })
+
+  test('[drawn-id-ends-retries]: is not retried if a nested or a keyed call has drawn that ID', async () => {
+    const mesh = await start('the bank', 'the bank')
+    await mesh.actor(Shop, 'top').send.withReference(1)
+    expect(await lettersOf(mesh)).toHaveLength(1)
+    const shop = mesh.actor(Shop, 'top').with({ idempotencyKey: 'order' })
+    await expect(shop.withReference(0)).rejects.toThrow('the bank is down')
+    await expect(shop.withReference(0)).rejects.toThrow('the bank is down')
+    expect(requests).toHaveLength(2)
+  })
 })
 
 test('equal calls of one work have different keys, also between checkpoints', async () => {

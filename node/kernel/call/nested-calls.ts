@@ -82,6 +82,7 @@ export class NestedCalls {
   hasCleanedUp = false
   /** The run has read its idempotency key, or used `context.once`. So it may have changed something outside the mesh. */
   hasTakenKey = false
+  hasDrawnId = false
   /** The requests that have no answer. Made on demand, and only in a run with a trail. */
   #unanswered: Set<UnansweredCall> | undefined
   /** See `CurrentCall.splitTrail`. */
@@ -146,6 +147,11 @@ export class NestedCalls {
   get hasActed(): boolean {
     if (this.#actingWrites > 0 || this.hasTakenKey) return true
     return this.init.isOld === true || Boolean(this.init.store?.lines.length) || this.effects !== undefined
+  }
+
+  /** [drawn-id-ends-retries] */
+  get mayHaveSpentId(): boolean {
+    return this.hasDrawnId && this.#actingWrites > 0 && this.version > FIRST_VERSION
   }
 
   writeLeaves(): void {

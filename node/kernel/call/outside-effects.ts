@@ -12,6 +12,9 @@
 // - [trail-before-outside] The work of `once` begins only when all answers so far are durable, so a rerun does the same work. A
 //   getter cannot wait, so reading the idempotency key only begins to store those answers.
 // - [once-answer-is-durable] The method gets the answer of `once` only when that is durable, and a rerun then skips the work.
+// - [drawn-id-ends-retries] A nested or keyed call gets new random IDs in a retry. If it has passed one to a payment whose answer
+//   was lost, that payment would get another key. So a call that has drawn an ID, and whose writes may have acted, has changed
+//   something.
 // - [abort-is-not-stored] An abort makes calls and works fail, and the retry of an aborted run must not get those errors again.
 //   So an aborted run stores no answer, and begins a work only to clean up [last-run-cleans-up].
 
@@ -37,6 +40,12 @@ export function takeKey(scope: CallScope): void {
   if (!trail.hasUnsavedInputs || scope.signal.aborted) return
   // The run goes on without the record if the disk is full. Its own record then meets that error.
   trail.saveAll().catch(() => {})
+}
+
+/** Call it when the code draws its first random ID [drawn-id-ends-retries]. */
+export function drawId({ calls, remoteTrail }: CallScope): void {
+  if (remoteTrail) remoteTrail.drawId()
+  else if (calls) calls.hasDrawnId = true
 }
 
 /** Resolves with the stored result of `work`, which runs only if no earlier run has stored an answer. */

@@ -12,7 +12,7 @@ import { KEPT_KEY, type Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { keySourceOf } from '../call/keys.ts'
-import { takeKey } from '../call/outside-effects.ts'
+import { drawId, takeKey } from '../call/outside-effects.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import { isObject } from '../draft/diff.ts'
 import { Draft } from '../draft/draft.ts'
@@ -139,6 +139,7 @@ export function idOf(context: ActorContext, meshId: string, wanted: IdName): str
   const seed = seedIn(scope, wanted)
   if (wanted === 'randomUUID') scope.checkNotInWork('use randomUUID')
   if (wanted === 'idempotencyKey') takeKey(scope)
+  if (wanted === 'randomUUID' && !scope.drawn) drawId(scope)
   const { id, key, throws = 0 } = seed
   scope.drawn ??= 0
   const attempt = wanted === 'callId' ? throws : 0

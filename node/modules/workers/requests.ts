@@ -10,7 +10,7 @@ import { MeshError } from '../../api/errors.ts'
 import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { type AlarmTime, outside } from '../../api/running-call.ts'
 import type { Watch } from '../../api/watch.ts'
-import { answerOnce, takeKey } from '../../kernel/call/outside-effects.ts'
+import { answerOnce, drawId, takeKey } from '../../kernel/call/outside-effects.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import type { VersionedReferent } from '../../kernel/call/target.ts'
 import type { Context } from '../../kernel/execute/context.ts'
@@ -181,6 +181,10 @@ export class WorkerRequests {
     /** The run has opened a feed or a watch, which the peer's thread follows outside of the run's scope. */
     unstorable: (run: number | undefined, what: string) =>
       (run === undefined ? undefined : this.#init.scope(run))?.usesUnstorable(what),
+    drawId: (run: number) => {
+      const scope = this.#init.scope(run)
+      if (scope !== undefined) drawId(scope)
+    },
     takeKey: (run: number) => {
       const scope = this.#init.scope(run)
       if (scope !== undefined) takeKey(scope)

@@ -55,7 +55,8 @@ export function outcomeOfThrow(
     if (effects) return ['ambiguous', notRetried(`${actor}.${method}`, effects, thrown)] // [throw-after-effect-is-final]
     if (outcome !== 'threw') return [outcome, thrown]
     if (pending.awaited(call) === undefined) return ['unheard', thrown]
-    const keepsKey = call.frame.key?.isSession === false && call.nested?.effects !== undefined
+    const hasChanged = call.nested?.effects !== undefined || call.nested?.mayHaveSpentId === true
+    const keepsKey = hasChanged && call.frame.key?.isSession === false
     return [keepsKey ? 'half done' : 'threw', thrown]
   }
   const isComputation = call.checkpoints !== undefined

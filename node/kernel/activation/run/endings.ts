@@ -39,6 +39,7 @@ export type Changes = readonly TaskQueueChange[]
 /** Whether a call whose last run has stored nothing has changed something before: at a checkpoint, or in another actor. */
 export function hasChanged({ checkpoints, nested, frame }: MethodCall): boolean {
   if (checkpoints !== undefined || nested?.effects !== undefined) return true
+  if (nested?.mayHaveSpentId && !isSend(frame.id)) return true // [drawn-id-ends-retries]
   // The keys of its writes may follow from `context.idempotencyKey`, which only a send or a keyed call keeps when it is retried.
   return nested?.hasKeyedEffects === true && frame.key === undefined && !isSend(frame.id)
 }
