@@ -72,6 +72,8 @@ export interface Capability extends TypeEntry {
   readonly methods: readonly string[]
   /** The methods that create the actor if it does not exist. */
   readonly creates: readonly string[]
+  /** The methods with `replay: false`, for callers that lack the class. Left out if there are none. 0.6 drops the field. */
+  readonly notReplayed?: readonly string[]
   /** The definition of each index, by name, such as `2 unique`. Left out if it has none. */
   readonly indexes?: Readonly<Record<string, string>>
 }

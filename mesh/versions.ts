@@ -22,6 +22,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
   2: [
     'idempotency keys of nested calls that outlast a retry',
     'writes that are finished although their method has not awaited them',
+    "reruns that compare a constructor's arguments",
     'checkpoints that name another method',
   ],
 }

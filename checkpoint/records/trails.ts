@@ -17,9 +17,17 @@ export type WriteEffect = boolean | 'keyed'
 export type TrailLine =
   /**
    * A request. Its *place* is the number of requests before it. `title` names the actor and method, or the query. `args` tells
-   * it from others with that title. `version`: of the called class, for which the answer is meant.
+   * it from others with that title. `version`: of the called class, for which the answer is meant. `details`: the rest of the
+   * request, from mesh version 2 on (node/kernel/call/request-details.ts).
    */
-  | readonly ['asked', title: string, args: Uint8Array, kind: RequestKind, version?: number | undefined]
+  | readonly [
+      'asked',
+      title: string,
+      args: Uint8Array,
+      kind: RequestKind,
+      version?: number | undefined,
+      details?: string,
+    ]
   /** The encoded result or error of the request at `place`. */
   | readonly ['answered', place: number, value: Uint8Array, isError: boolean, hasEffect: WriteEffect]
   /** No rerun can follow this trail, which ends here. `why` completes the sentence "It cannot run again, because …". */
@@ -28,7 +36,7 @@ export type TrailLine =
   | readonly ['part', name: string]
 
 const LINES: { readonly [Kind in TrailLine[0]]: ShapeReader<TrailLine> } = {
-  asked: tuple(text(), text(), bytes, oneOf('read', 'write', 'keyed'), optional(count)),
+  asked: tuple(text(), text(), bytes, oneOf('read', 'write', 'keyed'), optional(count), optional(text())),
   answered: tuple(text(), count, bytes, flag, oneOf<WriteEffect>(true, false, 'keyed')),
   unrepeatable: tuple(text(), text()),
   part: tuple(text(), text()),
@@ -36,9 +44,21 @@ const LINES: { readonly [Kind in TrailLine[0]]: ShapeReader<TrailLine> } = {
 const anyLine = tuple<TrailLine>(oneOf(...Object.keys(LINES)))
 export const trailLine: ShapeReader<TrailLine> = (value) => LINES[anyLine(value)[0]](value)
 
+/** A request without details has the line that it has at mesh version 1. */
+export const askedLine = (
+  title: string,
+  args: Uint8Array,
+  kind: RequestKind,
+  version: number | undefined,
+  details: string | undefined,
+): TrailLine =>
+  details === undefined
+    ? ['asked', title, args, kind, version]
+    : ['asked', title, args, kind, version, details]
+
 /** A copy that does not keep the buffer of its record or frame alive. */
 export function keptLine(line: TrailLine): TrailLine {
-  if (line[0] === 'asked') return ['asked', line[1], kept(line[2]), line[3], line[4]]
+  if (line[0] === 'asked') return askedLine(line[1], kept(line[2]), line[3], line[4], line[5])
   return line[0] === 'answered' ? ['answered', line[1], kept(line[2]), line[3], line[4]] : line
 }
 

@@ -51,6 +51,12 @@ export interface MethodOptions {
    */
   readonly creates?: boolean
   /**
+   * `false` says that it does no harm if a rerun or a retry of the caller calls the method anew, or not at all. That suits a
+   * cached setting, a large catalogue and a rate limiter. Its calls are then in no trail, prevent no retry, and have a new
+   * `idempotencyKey` each time. In a transaction, they take part like any other call. Default `true`.
+   */
+  readonly replay?: boolean
+  /**
    * The method runs by itself at this interval in milliseconds, while the actor is in memory. It runs like a call, and gets
    * the milliseconds since its last run. Missed beats are skipped. An interval is not stored, and wakes no actor. It keeps
    * the actor awake only while that is watched. It can read other actors, but has to send to change them.

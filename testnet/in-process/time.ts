@@ -301,9 +301,10 @@ export class MeshTime implements Runs {
     return true
   }
 
-  /** Leaps towards the end of the first `advance`. False if that is not possible now. */
+  /** Leaps towards the end of the first `advance`, or else towards the end of a stuck rerun. False if that is not possible now. */
   #leaps(): boolean {
-    const leftMs = (this.#advances[0]?.end ?? 0) - this.#actors.now
+    const end = this.#advances[0]?.end ?? (this.#hasStuckRerun() ? Number.POSITIVE_INFINITY : 0)
+    const leftMs = end - this.#actors.now
     if (leftMs <= 0 || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
     const mostMs = Math.min((this.#actors.now - this.#ranAt) / 2, this.#init.hasLeases() ? POLL_MS : Infinity)
     const beatAt = this.#beats.values().reduce((first, { at }) => Math.min(first, at), Infinity)

@@ -39,7 +39,7 @@ import { withExecuted } from './executed.ts'
 import { type InternalOptions, ON_COST, STORED_FOR } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
-import { mayWrite, requestOf } from './nested-calls.ts'
+import { isReplayed, mayWrite, requestOf } from './nested-calls.ts'
 import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call.ts'
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
@@ -436,21 +436,27 @@ export class CallClient {
     let unanswered: UnansweredCall | undefined
     const send = (call: OutgoingCallInit, place?: TrailPlace): Promise<TrailAnswer> =>
       this.#sendNested(scope, call, place, isRefused, unanswered)
+    const isAnew = trail !== undefined && !isReplayed(target, method, this.#services.mesh.registry)
     let answer: TrailAnswer
     // Up to 0.5, a call through the node was a nested call like any other [old-work-keeps-its-ids].
     if (target.isOfNode && !calls?.init.isOld) {
-      if (!isBookkeeping(target.type))
+      if (!isBookkeeping(target.type) && !isAnew)
         await scope.besideTrail(`${target.key}.${method}`, mayWrite(target, method))
       answer = await send(init)
     } else {
       scope.checkNotInWork('use the mesh')
-      const request = requestOf(init)
+      const request = requestOf(init, calls)
       const { sender, ofStep } = calls?.init ?? {}
       const isTracked = trail !== undefined && request.kind !== 'read'
       const readsOnly = isTracked || init.system || isBookkeeping(target.type) ? undefined : true
       const call = { ...init, seed: calls?.begin(init, request), sender, ofStep, readsOnly } as const
-      unanswered = trail && calls?.asked({ title: request.title, write: isTracked ? call : undefined })
-      answer = await (trail?.ask({ ...request, unanswered }, (place) => send(call, place)) ?? send(call))
+      // A run that began before its release added `replay: false` has to make the stored calls, and old work has to keep its IDs.
+      const isInTrail = !isAnew || trail.hasStored(request.title) || calls?.init.isOld === true
+      unanswered =
+        trail && calls?.asked({ title: request.title, write: isTracked && isInTrail ? call : undefined })
+      if (trail === undefined) answer = await send(call)
+      else if (isInTrail) answer = await trail.ask({ ...request, unanswered }, (place) => send(call, place))
+      else answer = await trail.askAnew(() => send({ ...init, sender, readsOnly })) // [unreplayed-call-is-new]
       if (unanswered) calls?.answered(unanswered)
     }
     // The send that stands for the call may still succeed [open-write-is-stored].
@@ -473,6 +479,7 @@ export class CallClient {
     const executed = isWrite && (at.isRepeat || seed?.old) ? 'unknown' : 'no'
     const failure = (error: unknown, answer?: ErrorAnswer): TrailAnswer => {
       scope.calls?.failed(error, answer)
+      if (answer?.trailBytes) scope.calls?.init.store?.charge?.(answer.trailBytes)
       return { error: about(target.key, error), hasEffect: isWrite && mayHaveEffect(error, answer, key) }
     }
     if (isRefused) return failure(await this.#refuseNested(executed))
@@ -490,7 +497,8 @@ export class CallClient {
     const writer = !init.readsOnly && mayWrite(target, method) ? scope.calls : undefined
     writer?.writeLeaves()
     return new Promise((resolve) => {
-      const returned: Resolve = ({ result, isUnchanged, hasActed, writes }) => {
+      const returned: Resolve = ({ result, isUnchanged, hasActed, writes, trailBytes }) => {
+        if (trailBytes) scope.calls?.init.store?.charge?.(trailBytes)
         writer?.heard(init, !isUnchanged || hasActed === true, writes)
         resolve({ result, hasEffect: isWrite && !isUnchanged && effectWith(key) })
       }

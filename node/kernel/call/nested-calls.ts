@@ -8,6 +8,7 @@
 import { isOldPath } from '../../../checkpoint/old-formats/old-work.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
+import { capabilityAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { FIRST_VERSION } from '../../../mesh/versions.ts'
@@ -19,6 +20,7 @@ import type { CallIdentity } from './call-numbers.ts'
 import { seedBelow } from './keys.ts'
 import { doubtIn, type OuterCall, oldIdentity, oldSeedOf } from './old-work.ts'
 import type { RunOutcome } from './repeat-rules.ts'
+import { DETAILS_VERSION, detailsOfCall } from './request-details.ts'
 import type { Target } from './target.ts'
 import {
   fingerprint,
@@ -61,7 +63,8 @@ export interface NestedCallsInit {
   readonly isLast?: (() => boolean) | undefined
 }
 
-export interface NestedCall extends Pick<CallFrame, 'method' | 'args' | 'key' | 'system'> {
+export interface NestedCall
+  extends Pick<CallFrame, 'method' | 'args' | 'key' | 'system' | 'mustExist' | 'durability'> {
   readonly target: Target
 }
 
@@ -69,9 +72,26 @@ export interface NestedCall extends Pick<CallFrame, 'method' | 'args' | 'key' | 
 export const mayWrite = ({ info, type }: Target, method: string): boolean =>
   info?.readOnly.has(method) !== true && !isBookkeeping(type)
 
+/**
+ * Whether a caller's trail has the calls of the method, which is so unless it has `replay: false`. A peer without the class asks the
+ * `registry`, and goes by any host that declares a new call harmless.
+ */
+export function isReplayed(
+  { info, type }: Target,
+  method: string,
+  registry: RegistryState | undefined,
+): boolean {
+  if (info?.allMethods.has(method)) return !info.notReplayed.has(method)
+  return !registry?.peers.values().some((peer) => capabilityAt(peer, type)?.notReplayed?.includes(method))
+}
+
 /** A call with a key is known by that key, whatever its arguments are in a rerun. */
-export function requestOf({ target, method, args, key }: NestedCall): TrailRequest {
-  const request = { title: `${target.key}.${method}`, actor: target.key, version: target.versions?.[0] }
+export function requestOf(call: NestedCall, run?: Pick<NestedCalls, 'version'>): TrailRequest {
+  const { target, method, args, key } = call
+  const plain = { title: `${target.key}.${method}`, actor: target.key, version: target.versions?.[0] }
+  const details = detailsOfCall(target, call) // [whole-request-is-compared]
+  const request =
+    details !== undefined && run && run.version >= DETAILS_VERSION ? { ...plain, details } : plain
   if (!mayWrite(target, method)) return { ...request, kind: 'read', args: fingerprint(args) }
   if (key === undefined) return { ...request, kind: 'write', args: fingerprint(args) }
   return { ...request, kind: 'keyed', args: hashed(placeOf(key)) }
@@ -202,7 +222,7 @@ export class NestedCalls {
   }
 
   /** Notes the run's next call, and returns its seed. The seed does not depend on the order of other calls [seed-outlasts-restore]. */
-  begin(call: NestedCall, { title, args, kind }: TrailRequest): Seed {
+  begin(call: NestedCall, { title, args, kind, details }: TrailRequest): Seed {
     const { target, method } = call
     if (kind !== 'read') this.#last = undefined
     // A read can neither take a lock nor free one.
@@ -215,7 +235,8 @@ export class NestedCalls {
     const own = this.init.seed()
     if (own.old) return oldSeedOf(own, own.old, (text) => counts.next(text), call) // [old-work-keeps-its-ids]
     const what = `${this.partOf?.() ?? NO_PART}${title} ${Buffer.from(args).toString('base64')}`
-    return seedBelow(own, `${counts.next(what)} ${what}`)
+    const whole = details === undefined ? what : `${what} ${details}`
+    return seedBelow(own, `${counts.next(whole)} ${whole}`)
   }
 
   /** The identity of a write, which is the same in each run. Its seed is a part of the ID, so that no other call can get its result. */

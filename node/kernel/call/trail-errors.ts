@@ -4,6 +4,7 @@ import { inspect, isDeepStrictEqual } from 'node:util'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { MeshError } from '../../api/errors.ts'
+import { differingDetails } from './request-details.ts'
 
 /** The parts of a `Trail` that an error names. */
 interface FailedTrail {
@@ -16,14 +17,15 @@ interface ComparedRequest {
   readonly title: string
   readonly args: Uint8Array
   readonly version?: number | undefined
+  readonly details?: string | undefined
 }
 
 /** Why `work` gets no retry after it has thrown. `effects`: the writes that a retry would repeat. */
 export const whyNotRetried = (work: string, effects: string): string =>
-  `${work} has thrown after its call of ${effects}, so it is not retried: a retry would repeat that change. To have such work retried, give its calls an idempotencyKey that follows from this.context.idempotencyKey, make them with ref.send, or use a transaction`
+  `${work} has thrown after its call of ${effects}, so it is not retried: a retry would repeat that change. To have such work retried, give its calls an idempotencyKey that follows from this.context.idempotencyKey, make them with ref.send, or use a transaction. If a repeat does no harm, as at a rate limiter, give the called method replay: false`
 
 const MISMATCH_ADVICE =
-  'A rerun has to make the same calls with the same arguments. Take times and IDs from this.context.time and this.context.randomUUID(). Get what differs from run to run through this.context.once, or pass it on with ref.send'
+  'A rerun has to make the same calls with the same arguments. Take times and IDs from this.context.time and this.context.randomUUID(). Get what differs from run to run through this.context.once, or pass it on with ref.send. If it does no harm to call a method anew or not at all, as for a setting that is cached, give that method replay: false'
 
 const UNREPEATABLE_ADVICE =
   'Take references from this.context, and read through the node inside this.context.once. Pass on what a feed or a watch gives with ref.send, or put it into this.state and return this.checkpoint() before the calls. A checkpoint also begins a new trail of calls'
@@ -56,6 +58,11 @@ export function rerunDiffers(
       how,
       'Let running calls end before a release changes what a method takes or returns',
     )
+  }
+  const differing = made?.title === title ? differingDetails(stored.details, made.details) : []
+  if (differing.length > 0) {
+    const how = `has run again, but its call of ${title} differs from that of its first run in ${differing.join(' and ')}`
+    return ambiguous(trail, how, MISMATCH_ADVICE)
   }
   const first = shown(title, args, made?.title === title ? made.args : undefined)
   const now = made ? `calls ${shown(made.title, made.args, made.title === title ? args : undefined)}` : 'ends'

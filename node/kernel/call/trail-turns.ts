@@ -6,13 +6,10 @@
 //
 // - [one-answer-at-a-time] In every run, an answer is given only when no microtask is left. So the code that one answer wakes has
 //   come to rest before the next, and the order of the answers alone decides how the branches interleave. A worker thread gets each
-//   answer as a message of its own, and Node runs all microtasks between two messages.
+//   answer as a message of its own, and Node runs all microtasks between two messages (workers/answer-order.ts).
 
+import { afterMicrotasks } from '../../scheduling/after-microtasks.ts'
 import { Fifo } from '../../scheduling/fifo.ts'
-
-/** Taken now, because an app's fake timers may replace it later. */
-const { nextTick } = process
-const READY = Promise.resolve()
 
 export class AnswerTurns {
   /** Each function gives one answer. Made on demand, because a run that only awaits its writes needs no queue. */
@@ -28,7 +25,7 @@ export class AnswerTurns {
   add(give: () => void): void {
     this.#waiting ??= new Fifo()
     this.#waiting.push(give)
-    if (this.#waiting.size === 1) this.#awaitRest()
+    if (this.#waiting.size === 1) afterMicrotasks(() => this.#giveNext())
   }
 
   /**
@@ -41,14 +38,9 @@ export class AnswerTurns {
     return true
   }
 
-  /** A tick that a microtask asks for runs when no microtask is left. A tick that another tick asks for would run before them. */
-  #awaitRest(): void {
-    void READY.then(() => nextTick(() => this.#giveNext()))
-  }
-
   #giveNext(): void {
     const give = this.#waiting?.shift()
-    if (this.#waiting?.size) this.#awaitRest()
+    if (this.#waiting?.size) afterMicrotasks(() => this.#giveNext())
     this.#count++
     give?.()
   }

@@ -22,6 +22,8 @@
 //   time (trail-turns.ts). So parallel branches, a race and a pool of workers take the same turns again. A request that is not
 //   next waits, because another branch may be slower this time (trail-standstill.ts). Nothing new leaves before all stored
 //   requests are made. A rerun that differs fails.
+// - [unreplayed-call-is-new] A call of a method with `replay: false` has no line, no effect and no lasting ID. Each run makes it
+//   anew, or leaves it out.
 // - [unstored-input-forbids-rerun] What cannot be stored, such as a feed, ends the trail with a line that no rerun can follow.
 // - [void-trail-is-dropped] A run that an outage has ended before it changed anything binds no rerun. So work that an old release
 //   has begun, and whose first write a newer host has refused, goes on in the new release with the arguments of that.
@@ -32,7 +34,12 @@ import { hash } from 'node:crypto'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { RequestKind, TrailLine, WriteEffect } from '../../../checkpoint/records/trails.ts'
+import {
+  askedLine,
+  type RequestKind,
+  type TrailLine,
+  type WriteEffect,
+} from '../../../checkpoint/records/trails.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant, must, type Stoppable } from '../../../mesh/invariant.ts'
 import type { MeshError } from '../../api/errors.ts'
@@ -64,6 +71,8 @@ export interface TrailStore extends LineStore, TimedRun {
   readonly makeRef: MakeRef
   /** The actor, which a broken invariant halts. The error alone would only reach the app's code, which may catch it. */
   readonly owner: Stoppable | undefined
+  /** Adds the bytes that the trails of a nested call have stored to the cost of the run. Missing where no caller waits to pay. */
+  charge?(trailBytes: number): void
   /** Writes a warning about the run into the peer's log. */
   warn(text: string): void
   /** The ID and the low-water marks of a stored write. Undefined if the run has ended. */
@@ -83,6 +92,8 @@ export interface TrailRequest {
   readonly unanswered?: { place?: number } | undefined
   /** A read that no actor answers (outside-effects.ts). No write can change its answer, so no write waits for it. */
   readonly isOutside?: true
+  /** See request-details.ts. */
+  readonly details?: string | undefined
 }
 
 /** `hasEffect`: a retry of the run would change an actor again [throw-after-effect-is-final]. */
@@ -162,6 +173,7 @@ export class Trail {
   readonly #effects = new Map<number, string>()
   /** The places of the keyed writes that may have changed an actor, and are not in `#effects`. */
   readonly #keyedEffects = new Set<number>()
+  #storedTitles: ReadonlySet<string> | undefined
   #places = 0
   /** How many writes of this run have no answer. Those that have not left yet are not in `#effects`. */
   #openWrites = 0
@@ -197,6 +209,7 @@ export class Trail {
         storedAnswers.set(line[1], line)
       } else if (line[0] === 'unrepeatable') error = cannotRunAgain(this, line[1])
     }
+    this.#storedTitles = new Set(titles)
     if (error) return { stage: 'failed', error } // [unstored-input-forbids-rerun]
     return {
       stage: 'following',
@@ -277,6 +290,23 @@ export class Trail {
     const error = this.#refusal
     if (error) return Promise.resolve({ error, hasEffect: false })
     return new Promise((settle) => this.#handle({ ...request, perform, settle }))
+  }
+
+  /** Whether an earlier run has stored a request with this title. */
+  hasStored(title: string): boolean {
+    return this.#storedTitles?.has(title) === true
+  }
+
+  /**
+   * Makes a request that stays out of the trail, because its method has `replay: false`. It does not overtake the earlier writes,
+   * because the calls of one caller keep their order.
+   */
+  askAnew(perform: () => Promise<TrailAnswer>): Promise<TrailAnswer> {
+    const leave = (): Promise<TrailAnswer> => {
+      const error = this.#refusal
+      return error ? Promise.resolve({ error, hasEffect: false }) : perform()
+    }
+    return this.#departures.lastWrite?.then(leave) ?? leave()
   }
 
   /** Ends the run with `error`, even if its code catches that. Held and later requests get the error, and do not leave. */
@@ -437,15 +467,15 @@ export class Trail {
   }
 
   #failAsDifferent(following: Following): void {
-    const [, title, args, , version] = this.#missing(following)
-    this.failWith(rerunDiffers(this, { title, args, version }, following.held))
+    const [, title, args, , version, details] = this.#missing(following)
+    this.failWith(rerunDiffers(this, { title, args, version, details }, following.held))
   }
 
   // Making requests
 
   #add(request: OpenRequest): void {
-    const { title, args, kind, version } = request
-    this.#lines.append(['asked', title, args, kind, version])
+    const { title, args, kind, version, details } = request
+    this.#lines.append(askedLine(title, args, kind, version, details))
     this.#make(request, this.#places++, false)
   }
 
@@ -458,7 +488,8 @@ export class Trail {
     const perform = (): Promise<TrailAnswer> => {
       this.#assert(this.#lines.saved >= linesNeeded, '[trail-before-write]')
       this.#noteEffect(place, request.title, EFFECT_WITHOUT_ANSWER[request.kind])
-      return request.perform({ place, isRepeat, isConfirmed: this.#lines.saved > 0 })
+      // Only a write has waited until the saved lines are durable.
+      return request.perform({ place, isRepeat, isConfirmed: !isRead && this.#lines.saved > 0 })
     }
     const notSent = (error: unknown): TrailAnswer => ({
       error,
@@ -483,5 +514,8 @@ function lineOf(place: number, answer: TrailAnswer): AnsweredLine {
   return ['answered', place, encode(toFrame(answer.error)), true, answer.hasEffect]
 }
 
-const isSame = (request: TrailRequest, [, title, args, , version]: AskedLine): boolean =>
-  request.title === title && request.version === version && Buffer.compare(request.args, args) === 0
+const isSame = (request: TrailRequest, [, title, args, , version, details]: AskedLine): boolean =>
+  request.title === title &&
+  request.version === version &&
+  request.details === details &&
+  Buffer.compare(request.args, args) === 0

@@ -107,7 +107,8 @@ export type Answer =
    * computation, which may have been too short for the answer `running`. `isUnchanged`: a retry of the calling work may make this
    * nested write again, because it has changed nothing at any depth [throw-after-effect-is-final]. `hasActed`: such a write has
    * had an effect all the same, which a retry would not repeat, as under a key [executed-is-about-own-call]. `writes`: those of the
-   * call's own calls that a new run would repeat, for a dead letter.
+   * call's own calls that a new run would repeat, for a dead letter. `trailBytes`: what the trails of a nested call have stored at any
+   * depth, which its caller adds to its own cost.
    */
   | {
       readonly kind: 'result'
@@ -117,6 +118,7 @@ export type Answer =
       readonly writes?: readonly string[]
       readonly isComputed?: true
       readonly costMs?: number
+      readonly trailBytes?: number
       readonly report?: ParticipantReport
     }
   /**
@@ -136,6 +138,7 @@ export type Answer =
       readonly writes?: readonly string[]
       readonly isComputed?: true
       readonly costMs?: number
+      readonly trailBytes?: number
       readonly report?: ParticipantReport
     }
   /**
@@ -276,6 +279,7 @@ export const errorFrame = errorAt(0)
 
 const extras = {
   costMs: optional(count),
+  trailBytes: optional(count),
   report: optional(report),
   isComputed: yes,
   isUnchanged: yes,

@@ -68,8 +68,8 @@ export function pack(body: unknown): Uint8Array | undefined {
     return packFields(kind, texts, counts, args)
   }
   if (frame.kind !== 'answer' || frame.answer.kind !== 'result') return undefined
-  const { result, costMs, report, isComputed, isUnchanged, writes } = frame.answer
-  return costMs || report || isComputed || isUnchanged || writes
+  const { result, costMs, trailBytes, report, isComputed, isUnchanged, writes } = frame.answer
+  return costMs || trailBytes || report || isComputed || isUnchanged || writes
     ? undefined
     : packFields(RESULT, [frame.token], [], result)
 }

@@ -26,11 +26,12 @@ const METHOD_OPTIONS: Readonly<Record<keyof MethodOptions, true>> = {
   volatile: true,
   transaction: true,
   creates: true,
+  replay: true,
   everyMs: true,
   durability: true,
 }
 
-const FLAGS = ['read', 'volatile', 'transaction', 'creates'] as const
+const FLAGS = ['read', 'volatile', 'transaction', 'creates', 'replay'] as const
 
 /**
  * JavaScript replaces the `options` of a base class as a whole. But a subclass with `{ idleMs: 5000 }` has the same code,
@@ -82,6 +83,8 @@ export interface MethodKinds {
   readonly transactions: ReadonlySet<string>
   /** The methods that create an actor. */
   readonly creates: ReadonlySet<string>
+  /** The methods with `replay: false`. */
+  readonly notReplayed: ReadonlySet<string>
   /** The class names what creates its actors, so it expects them to exist in all other calls. */
   readonly namesCreators: boolean
 }
@@ -116,6 +119,7 @@ export function methodKindsOf(
     volatile: marked('volatile'),
     transactions: marked('transaction'),
     creates: new Set(writes.filter((method) => entries.get(method)?.creates ?? !namesCreators)),
+    notReplayed: new Set(entries.keys().filter((method) => entries.get(method)?.replay === false)),
     namesCreators,
   }
 }
@@ -126,7 +130,10 @@ function mistakeIn(entry: MethodOptions, method: string, isCallable: boolean): s
   if (notBoolean !== undefined)
     return `.${notBoolean} is ${inspect(entry[notBoolean])}, but must be true or false`
   const possible = isCallable ? Object.keys(METHOD_OPTIONS) : optionsOfUncallable(method)
-  const [useless] = Object.entries(entry).find(([option, value]) => value && !possible.includes(option)) ?? []
+  const isSet = (option: string, value: unknown): boolean =>
+    option === 'replay' ? value === false : Boolean(value)
+  const [useless] =
+    Object.entries(entry).find(([option, value]) => isSet(option, value) && !possible.includes(option)) ?? []
   if (useless !== undefined)
     return ` can't have ${useless}, because it is not a public method. It can have ${possible.join(', ') || 'no options'}`
   const { read, volatile, transaction, creates, everyMs } = entry

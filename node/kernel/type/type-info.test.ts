@@ -86,6 +86,8 @@ test.each([
   [{ methods: { close: { read: 'false' } } }, "methods.close.read is 'false', but must be true or false"],
   [{ methods: { close: { volatile: true } } }, 'methods.close is volatile, but not a read'],
   [{ methods: { open: { read: true } } }, 'methods.open is a read, so it cannot create'],
+  [{ methods: { close: { replay: 'never' } } }, "methods.close.replay is 'never', but must be true or false"],
+  [{ methods: { _tidy: { replay: false } } }, "methods._tidy can't have replay"],
   [{ methods: { _tidy: { read: true } } }, "methods._tidy can't have read"],
   [{ methods: { onActivate: { transaction: true } } }, "methods.onActivate can't have transaction"],
 ])('the options %j are refused with advice', (options, advice) => {

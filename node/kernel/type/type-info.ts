@@ -129,6 +129,7 @@ export const capabilityOf = (info: TypeInfo): Capability => ({
   ...(takesConnections(info) && { takesConnections: true }),
   methods: [...info.allMethods],
   creates: [...info.creates],
+  ...(info.notReplayed.size > 0 && { notReplayed: [...info.notReplayed] }),
   layout: info.layout,
   options: info.options,
 })

@@ -200,6 +200,7 @@ export const commands: Variants<Command, 'kind'> = {
             version: count,
             methods: types,
             creates: types,
+            notReplayed: optional(types),
             indexes: optional(labels),
             layout: oneOf('hashed', 'dedicated'),
             options: classOptions,

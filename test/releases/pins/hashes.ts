@@ -90,7 +90,9 @@ export const HASHES: Formats = {
   'seed of an alarm': result(seedOfAlarm),
   'key of a step': result(modules.keyOfStep),
   'IDs of runs': { write: idsOfRuns },
-  'request in a trail': result((call: NestedCall) => requestOf(call)),
+  'request in a trail': result((call: NestedCall, run?: { version: number }) =>
+    requestOf({ ...call, target: { ...call.target, init: call.target.init ?? new Uint8Array() } }, run),
+  ),
   'digest of arguments': result(digestOfArguments),
   'name of a dead letter': result(letterNameOf),
   'group of a dead letter': result(alarmOf),

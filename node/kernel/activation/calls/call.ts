@@ -49,6 +49,8 @@ export interface PendingWork {
   heldBytes: number
   /** The milliseconds that the method ran before it returned or awaited, plus the time of the guards. */
   costMs: number
+  /** The bytes that the trails of the call have stored, with those of its nested calls. A gateway's user pays for them. */
+  trailBytes?: number
   /** The calls for which the work waits, for the detection of deadlocks. Set once it has begun. */
   waits?: Waits
 }

@@ -21,6 +21,7 @@ import { textOf } from '../../messages/remote-error.ts'
 import { changesAlarms, changesSectionsVisibly } from '../../task-queue/task-queue-runner.ts'
 import type { RelaxedLimits } from '../../type/durability.ts'
 import { type AnsweredCalls, payloadOf } from '../answers/answered-calls.ts'
+import { withCost } from '../answers/costs.ts'
 import type { CallEnding } from '../answers/entered-calls.ts'
 import { isRead } from '../answers/repeats.ts'
 import { isComputation, isResumedAlone, type MethodCall } from '../calls/call.ts'
@@ -248,8 +249,7 @@ export class Endings {
       pending.addBytes(call, bytes)
       this.#largeMethods = (this.#largeMethods ?? new Set<string>()).add(call.frame.method)
     }
-    const costMs = Math.floor(call.costMs)
-    const timed = costMs > 0 ? { ...answer, costMs } : answer
+    const timed = withCost(answer, call)
     // Tell a calling method that it has waited for a computation. Thousands of such calls, each short, then keep its lease alive.
     const isComputed = call.frame.chain.length > 0 && isComputation(call, services.clock.now())
     const marked = isComputed ? { ...timed, isComputed } : timed

@@ -15,6 +15,7 @@ import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
 import { NestedCalls } from '../../call/nested-calls.ts'
 import { seedAtRoot } from '../../call/old-work.ts'
 import type { TrailStore } from '../../call/trail.ts'
+import { bytesOf } from '../../call/trail-lines.ts'
 import { checkpointWithOpenCall, type OpenWrites } from '../../call/unanswered.ts'
 import type { TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import { type EnteredCalls, seedOfEntry } from '../answers/entered-calls.ts'
@@ -99,6 +100,10 @@ export class WriteRun implements TrailStore {
     return (awaited ?? call).frame.isTimed ? ms : Math.min(ms, DEFAULT_TIMEOUT_MS)
   }
 
+  charge(trailBytes: number): void {
+    this.#call.trailBytes = (this.#call.trailBytes ?? 0) + trailBytes
+  }
+
   warn(text: string): void {
     this.#parts.services.warn(this.#parts.entry, text)
   }
@@ -114,6 +119,7 @@ export class WriteRun implements TrailStore {
       changes.push(entered().store(call, { n: this.#n })) // [enqueue-before-calling-out]
     }
     changes.push(['trail', this.#n, lines])
+    for (const line of lines) this.charge(bytesOf(line))
     const durable = taskQueue.record(changes, () => log.commitTaskQueue(changes))
     entered().noteEntered(call)
     return call.waits?.leaving(durable) ?? durable

@@ -9,6 +9,7 @@ import { outside } from '../../../api/running-call.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { anySignal, unlessAborted } from '../../../kernel/call/cancellation.ts'
 import { timeoutOf } from '../../../kernel/call/long-calls.ts'
+import { DETAILS_VERSION, type RequestDetails, textOfDetails } from '../../../kernel/call/request-details.ts'
 import { currentScope } from '../../../kernel/call/scope.ts'
 import { fingerprint } from '../../../kernel/call/trail.ts'
 import { Backoff, sleep, within } from '../../../ports/timing.ts'
@@ -28,17 +29,27 @@ interface Read<Result> {
   readonly isFinal?: (result: Result, waitedMs: number) => boolean
 }
 
-/** Makes a query as a request of the running method's trail, if it has one. `query` tells it from others with that `title`. */
+/**
+ * Makes a query as a request of the running method's trail, if it has one. `query` tells it from others with that `title`.
+ * `details`: what the result depends on in the asker's release [whole-request-is-compared].
+ */
 export async function inTrail<Result>(
   title: string,
   query: unknown,
   read: () => Promise<Result>,
+  details: () => RequestDetails = () => ({}),
 ): Promise<Result> {
-  const trail = currentScope()?.calls?.trail
-  if (trail === undefined) return read()
+  const calls = currentScope()?.calls
+  const trail = calls?.trail
+  if (calls === undefined || trail === undefined) return read()
   const inScope = AsyncResource.bind(read) // `perform` runs when the request has its turn, in another context.
   let fresh: { readonly value: Result } | undefined
-  const request = { title, args: fingerprint(encodeUser([query], 'the query')), kind: 'read' } as const
+  const request = {
+    title,
+    args: fingerprint(encodeUser([query], 'the query')),
+    kind: 'read',
+    details: calls.version < DETAILS_VERSION ? undefined : textOfDetails(details()),
+  } as const
   const answer = await trail.ask(request, async () => {
     try {
       fresh = { value: await inScope() }

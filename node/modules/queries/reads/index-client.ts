@@ -12,6 +12,7 @@ import type { Watch, WatchState } from '../../../api/watch.ts'
 import { checkCaller } from '../../../driver/rights.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { type InternalOptions, ON_COST } from '../../../kernel/call/internal-options.ts'
+import type { RequestDetails } from '../../../kernel/call/request-details.ts'
 import { currentScope, type InTransaction } from '../../../kernel/call/scope.ts'
 import { ATTEMPT_MS } from '../../../kernel/transaction/limits.ts'
 import { Backoff, Debounce, Signal, sleep } from '../../../ports/timing.ts'
@@ -67,7 +68,11 @@ export class IndexClient implements InvokeIndex {
   }
 
   select(selection: Selection, options: QueryOptions): Promise<unknown> {
-    return inTrail(this.#title, selection, () => this.#select(selection, options))
+    const details = (): RequestDetails => ({
+      definition: this.#definition,
+      classVersion: selection.states ? this.name.info?.version : undefined,
+    })
+    return inTrail(this.#title, selection, () => this.#select(selection, options), details)
   }
 
   async #select(selection: Selection, options: QueryOptions): Promise<unknown> {

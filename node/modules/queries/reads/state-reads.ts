@@ -64,7 +64,7 @@ export async function readStates(
   const attempt = () => attemptStates(parts, followed, actors, options)
   const reading = currentReading()
   const title = `${type}.states`
-  return inTrail(title, actors, async () => {
+  const read = async (): Promise<readonly (object | undefined)[]> => {
     const found = await (reading
       ? watchedStates(parts, reading, followed, actors)
       : persist(parts, { title, options, attempt }))
@@ -72,7 +72,10 @@ export async function readStates(
       if (unfit === undefined) return state
       throw unusable(actors[n]!, `cannot be converted: ${unfit}`)
     })
-  })
+  }
+  return inTrail(title, actors, read, () => ({
+    classVersion: followed.isUntyped ? undefined : followed.info?.version,
+  }))
 }
 
 /** In a live query, each state is an input (state-watch.ts). It stays the same during a run, so it needs no `record`. */
