@@ -40,4 +40,14 @@ test('dead-letters: lists them with their causes, and retries or drops those tha
   expect((await run('retry', '--like', '5')).out).toBe('retried 2 dead letters\n')
   expect((await run('retry', '--like', '9')).code).toBe(2)
   expect(node.asked).toEqual(['retry 3', 'drop 3,4', 'retry 3,5'])
+
+  node.currentLetters = [
+    { ...letter, id: 6, args: [], cause: 'Error: 503', repeats: ['Account/ada.debit'] },
+    { ...letter, id: 7, args: [], cause: 'Error: 503' },
+  ]
+  expect(await run('retry', '6', '7')).toMatchObject({
+    code: 1,
+    out: 'retried 1 dead letter\nleft 6: its retry would repeat Account/ada.debit\n',
+  })
+  expect(await run('retry', '6', '--force')).toMatchObject({ code: 0, out: 'retried 1 dead letter\n' })
 })

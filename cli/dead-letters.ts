@@ -5,6 +5,7 @@ import type { AnswerOf } from '../node/ops/control/routes.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
+import { EXIT } from './helpers/exit-codes.ts'
 import { count, wrap } from './helpers/output.ts'
 import { parseActor, parseCount } from './helpers/parse.ts'
 
@@ -30,16 +31,21 @@ const retryCommand: CommandSpec = {
   usage: 'retry [ids...]',
   summary: 'Run dead letters again.',
   details:
-    'One that fails again returns with another ID. A send that later ones have overtaken returns without having run. A workflow continues at its failed step.',
+    'One that fails again returns with another ID. A send that later ones have overtaken returns without having run. A workflow continues at its failed step. One whose retry would repeat a write stays, and the exit code is then 1.',
   options: (command) => {
-    choiceOptions(command).option('--force', 'also sends that later ones have overtaken')
+    choiceOptions(command).option(
+      '--force',
+      'also those that repeat writes, and sends that later ones have overtaken',
+    )
   },
   async run(run) {
     const { dataDir, force } = run.options<Options>()
     const ids = await chosenIds(run)
-    await run.services.control(dataDir).send('POST /v1/dead-letters/retry', { ids, force })
-    run.print({ retried: ids }, () => `retried ${count(ids.length, 'dead letter')}\n`)
-    return undefined
+    const answer = await run.services.control(dataDir).send('POST /v1/dead-letters/retry', { ids, force })
+    const { retried = ids, refused = [] } = answer ?? {} // A peer of 0.6 answers with nothing.
+    const left = refused.map(({ id, why }) => wrap(`left ${id}: ${why}`, '  ', ''))
+    run.print({ retried, refused }, () => `retried ${count(retried.length, 'dead letter')}\n${left.join('')}`)
+    return refused.length > 0 ? EXIT.failed : undefined
   },
 }
 

@@ -307,7 +307,7 @@ describe.each<[string, ActorOptions]>([
     await mesh.clock.run(2000)
     const letters = await mesh.await(runtime.deadLetters.list())
     expect([await tokens('a'), letters]).toMatchObject([['x'], [{ kind: 'alarm' }]]) // [restored-work-is-parked]
-    await mesh.await(runtime.deadLetters.end('retry', [letters[0]!.id]))
+    await mesh.await(runtime.deadLetters.retry([letters[0]!.id]))
     await mesh.clock.run(2000)
     expect(await tokens('a')).toEqual(['x', 'x.rung'])
   })

@@ -84,9 +84,9 @@ async function stage(isIsolated = false) {
   const { mesh } = at
   const deadLetters = () => at.runtimes.get(app)!.deadLetters // `app` has a new runtime after a restart.
   const letters = () => mesh.await(deadLetters().list())
-  const retry = async (): Promise<void> => {
+  const retry = async (force = false): Promise<void> => {
     const ids = (await letters()).map(({ id }) => id)
-    await mesh.await(deadLetters().end('retry', ids))
+    await mesh.await(deadLetters().retry(ids, { force }))
     await mesh.clock.run(5000)
   }
   /** Ends the peer, and starts it again. */
@@ -335,6 +335,6 @@ test('the dead letter of a first call creates its actor when it is retried, with
   expect(await letters()).toMatchObject([{ kind: 'call', name: 'new' }])
   expect(await at.exists('new')).toBe(false)
   world.afterWrite = () => {}
-  await retry()
+  await retry(true)
   expect(await at.tokens(app, 'new')).toEqual(['given', 'x'])
 })

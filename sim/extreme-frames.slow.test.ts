@@ -38,7 +38,7 @@ async function stage() {
   await at.mesh.await(
     at.runtimes
       .get(honest)!
-      .deadLetters.end('drop', [0])
+      .deadLetters.drop([0])
       .catch(() => {}),
   )
   const shardOf = (actor: ActorKey) => at.registry().shards.of(actor)!

@@ -61,6 +61,10 @@ export interface CallIssuer {
    * the ID from which those of the call's nested calls followed.
    */
   readonly resumes?: true | CallId | undefined
+  /** The writes of failed attempts that a retry would make again, each as `<type>/<name>.<method>`. */
+  readonly repeats?: readonly string[] | undefined
+  /** The writes in the trail that the target has kept. A retry repeats them only if that trail is lost. */
+  readonly keptWrites?: readonly string[] | undefined
   /** The first sender and its task number, if the call was a send of an actor. */
   readonly send?: FirstSend | undefined
 }
@@ -314,6 +318,8 @@ const origin = object<CallIssuer>({
   isRequested: optional(flag),
   key: optional(callKey),
   resumes: optional((value) => value === true || callId(value)),
+  repeats: optional(list(name)),
+  keptWrites: optional(list(name)),
   send: optional(firstSend),
   workflow: optional(tuple<readonly [string, string]>(name, name)),
 })

@@ -54,6 +54,7 @@ export type {
   DeadLetterGroup,
   DeadLetterQuery,
   DeadLetterRetryOptions,
+  DeadLetterRetryResult,
 } from '../api/dead-letters.ts'
 export type { JobStatus } from '../api/definition.ts'
 export type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../api/history.ts'

@@ -7,7 +7,13 @@ import type { ActorClass, AnyActor, StateOf } from './actor.ts'
 import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { RestartOptions } from './actor-options.ts'
 import type { ArchiveGap, ArchiveStatus, ArchiveVerified, Lack, Progress } from './archive.ts'
-import type { DeadLetter, DeadLetterGroup, DeadLetterQuery, DeadLetterRetryOptions } from './dead-letters.ts'
+import type {
+  DeadLetter,
+  DeadLetterGroup,
+  DeadLetterQuery,
+  DeadLetterRetryOptions,
+  DeadLetterRetryResult,
+} from './dead-letters.ts'
 import type { JobStatus } from './definition.ts'
 import type { ActorHistory, HistoryOptions } from './history.ts'
 import type { ActorExplained, ActorState, ImportedActor, ImportOptions, StateOptions } from './inspection.ts'
@@ -195,9 +201,9 @@ export interface Admin {
     /**
      * Sends these dead letters again, with new attempts. Resolves when that is durable. One that fails again returns with
      * another ID. So does an actor's send that later ones have overtaken, with the code OVERTAKEN and without having run.
-     * Rejects with BAD_INPUT, and does nothing, if an ID is unknown.
+     * Without `force`, a letter with `repeats` stays, and is listed in `refused`. Rejects with BAD_INPUT, and does nothing, if an ID is unknown.
      */
-    retry(ids: readonly number[], options?: DeadLetterRetryOptions): Promise<void>
+    retry(ids: readonly number[], options?: DeadLetterRetryOptions): Promise<DeadLetterRetryResult>
     /** Deletes these dead letters. Rejects like `admin.deadLetters.retry`. */
     drop(ids: readonly number[]): Promise<void>
   }

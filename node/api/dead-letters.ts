@@ -21,6 +21,11 @@ export interface DeadLetter extends ActorName {
   /** The name and the message of the last error, and its code. `ERASED`: its sender was deleted, and it cannot be retried. */
   readonly cause: string
   readonly code: string | undefined
+  /**
+   * The writes that a retry would make a second time, such as `Account/ada.debit`, at most 20. Each includes the calls of its own
+   * method. Left out if there are none. Otherwise a retry needs `force`.
+   */
+  readonly repeats?: readonly string[]
   readonly attempts: number
   /** How many runs of an alarm or a job it stands for. A retry makes the last one. */
   readonly runs: number
@@ -35,6 +40,8 @@ export interface DeadLetterGroup {
   /** What their causes have in common, with `…` for the rest. */
   readonly cause: string
   readonly code: string | undefined
+  /** The first 20 of their `repeats`. Either all letters of a group have some, or none has. */
+  readonly repeats?: readonly string[]
   /** Of all its letters, the oldest first: for `admin.deadLetters.retry`, `admin.deadLetters.drop` and `deadLetters`. */
   readonly ids: readonly number[]
   /** When the first and the last of them became dead letters, in milliseconds since 1970. */
@@ -54,6 +61,17 @@ export interface DeadLetterQuery {
 
 /** Options of `admin.deadLetters.retry`. */
 export interface DeadLetterRetryOptions {
-  /** An actor's send runs although later ones to its target have taken effect, or that actor was deleted. Default false. */
+  /**
+   * A letter runs although it has `repeats`. An actor's send also runs although later ones to its target have taken effect, or
+   * that actor was deleted. Default false.
+   */
   readonly force?: boolean | undefined
+}
+
+/** What `admin.deadLetters.retry` has done. */
+export interface DeadLetterRetryResult {
+  /** The IDs of the letters that are on their way again. */
+  readonly retried: readonly number[]
+  /** The letters that stay as they are, each with the reason and what to do. */
+  readonly refused: readonly { readonly id: number; readonly why: string }[]
 }

@@ -214,12 +214,12 @@ export const OF_ANY_PEER = {
   },
   'admin.deadLetters.retry': {
     kind: 'once',
-    run: ({ runtime }, ids, options) => runtime.deadLetters.end('retry', ids, options),
+    run: ({ runtime }, ids, options) => runtime.deadLetters.retry(ids, options),
     route: ['POST /v1/dead-letters/retry', ids, force],
   },
   'admin.deadLetters.drop': {
     kind: 'once',
-    run: ({ runtime }, ids) => runtime.deadLetters.end('drop', ids),
+    run: ({ runtime }, ids) => runtime.deadLetters.drop(ids),
     route: ['POST /v1/dead-letters/drop', ids],
   },
   'admin.workflows.list': {

@@ -283,8 +283,7 @@ class ReleasesRun extends Fleet {
       await this.ask((runtime) =>
         unless(
           'BAD_INPUT',
-          runtime.deadLetters.end(
-            'retry',
+          runtime.deadLetters.retry(
             letters.map(({ id }) => id),
             { force: true },
           ),

@@ -276,7 +276,7 @@ export class RerunWork {
       if (WARNING.test(letter.cause)) job.warnings.add(name)
       // A retry with new calls cannot give its key the arguments of the first ones.
       job.isDropped ||= letter.cause.includes('other arguments')
-      await deadLetters.end(job.isDropped ? 'drop' : 'retry', [letter.id], { force: true })
+      await (job.isDropped ? deadLetters.drop([letter.id]) : deadLetters.retry([letter.id], { force: true }))
     }
     return letters.length
   }

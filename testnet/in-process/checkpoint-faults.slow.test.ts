@@ -244,7 +244,7 @@ test.each(STARTS)('%s: its retry goes on from its checkpoint, with new calls and
     await mesh.advance('1 minute')
     const letters = await mesh.node.admin.deadLetters.list()
     expect(letters).toMatchObject([{ method: '_ask' }])
-    await mesh.node.admin.deadLetters.retry([letters[0]!.id])
+    await mesh.node.admin.deadLetters.retry([letters[0]!.id], { force: true })
   }
   await expectDone()
 })

@@ -20,6 +20,9 @@ class Account extends Actor {
   async addAtBank() {
     await this.context.actor(Account, 'bank').with({ idempotencyKey: 'fee' }).add(1)
   }
+  payByCard(): void {
+    throw new Error(`the answer for ${this.context.idempotencyKey} is lost`)
+  }
   async wait() {
     await world.slowService
   }
@@ -36,6 +39,8 @@ const WAYS = {
   'a keyed write below a keyed write': 'unknown',
   'a write through the node': 'unknown',
   'a checkpoint': 'unknown',
+  'its key': 'unknown',
+  'a key below': 'unknown',
 } as const
 type Way = keyof typeof WAYS
 
@@ -58,6 +63,8 @@ class Shop extends Actor {
       await account.with({ idempotencyKey: 'sale' }).addAtBank()
     if (way === 'a write through the node') await world.mesh!.node.actor(Account, 'other').add(1)
     if (way === 'a checkpoint') return this.checkpoint('nothing', ending)
+    if (way === 'its key') this.state.told = this.context.idempotencyKey
+    if (way === 'a key below') await account.payByCard().catch(() => {})
     if (ending === 'nested') await this.context.actor(Account, 'empty').refuse()
     if (ending === 'cycle') await this.context.actor(Shop, this.context.name).sell('nothing', 'own')
     throw new Error('the shop is closed')

@@ -118,7 +118,10 @@ describe('[checkpoint-ends-method]: only the step since the last checkpoint runs
       await expectDone(4, 5)
       const letters = await mesh.node.admin.deadLetters.list()
       expect(letters).toMatchObject([{ code: 'AMBIGUOUS_RERUN' }])
-      await mesh.node.admin.deadLetters.retry(letters.map(({ id }) => id))
+      await mesh.node.admin.deadLetters.retry(
+        letters.map(({ id }) => id),
+        { force: true },
+      )
       await expectDone(6, 7)
       expect(ran).toEqual([0, 1, 2, 2, 3, 4, 4, 5])
     },

@@ -80,7 +80,10 @@ test.each(['step', 'alarm', 'send'])(
     }
     await mesh.actor(Account, 'order').begin(by)
     expect(await balances(mesh)).toEqual([-30, 30])
-    await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
+    await mesh.node.admin.deadLetters.retry(
+      (await mesh.node.admin.deadLetters.list()).map(({ id }) => id),
+      { force: true },
+    )
     expect(await balances(mesh)).toEqual([-60, 60])
   },
 )

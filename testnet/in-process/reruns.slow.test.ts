@@ -258,7 +258,10 @@ test('the retry of an ambiguous step makes all its calls anew', async () => {
     { timeoutMs: 2000 },
   )
   expect(await end('10s')).toMatchObject({ shop: 'run 1', errors: ['AMBIGUOUS_RERUN'] })
-  await mesh.node.admin.deadLetters.retry((await mesh.node.admin.deadLetters.list()).map(({ id }) => id))
+  await mesh.node.admin.deadLetters.retry(
+    (await mesh.node.admin.deadLetters.list()).map(({ id }) => id),
+    { force: true },
+  )
   expect(await end('10s')).toMatchObject({ shop: 'run 1,run 3', errors: [] })
 })
 
@@ -426,9 +429,9 @@ describe('a time limit', () => {
       { attempts: 1 },
     )
     await mesh.advance('10 minutes')
-    expect(await mesh.node.admin.deadLetters.list()).toContainEqual(
-      expect.objectContaining({ kind: 'call', method: 'askSlow' }),
-    )
+    expect(await mesh.node.admin.deadLetters.list()).toMatchObject([
+      { kind: 'workflow', cause: expect.stringContaining('Its call of Book/between.askSlow has failed too') },
+    ])
   })
 
   test.each(TASKS)('of a call doubles nothing if that %s then frees a lock', async (by) => {

@@ -151,7 +151,10 @@ test.for([
     const letters = await deadLetters.list()
     expect(letters).toMatchObject([{ method: 'failAfterWrite' }])
     world.isBroken = false
-    await deadLetters.retry(letters.map(({ id }) => id))
+    await deadLetters.retry(
+      letters.map(({ id }) => id),
+      { force: lines.length > 1 },
+    )
     await mesh.advance('1s')
     expect([await desk.done(), await ledger.lines(), await deadLetters.list()]).toEqual([1, lines, []])
   },

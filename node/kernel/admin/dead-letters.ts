@@ -6,6 +6,8 @@
 //
 // - [letters-go-with-actor] A deletion removes the letters for its actor. Of those from it, a stub stays: it says that a send
 //   was lost, and has nothing of the sender but its type. The tombstone waits for that, so no crash can skip it.
+// - [step-and-call-share-letter] A step times out, and its call fails later, when nobody waits. Two letters would invite two retries
+//   of one piece of work. So the call's letter becomes a part of the workflow's, whichever of them arrives first.
 
 import { createHash } from 'node:crypto'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
@@ -20,6 +22,7 @@ import type {
   DeadLetterGroup,
   DeadLetterQuery,
   DeadLetterRetryOptions,
+  DeadLetterRetryResult,
 } from '../../api/dead-letters.ts'
 import { hasCode, MeshError } from '../../api/errors.ts'
 import { checkOptions, FLAG, TEXT } from '../../api/option-names.ts'
@@ -33,8 +36,9 @@ import { Debounce, sleep, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { currentScope } from '../call/scope.ts'
 import { argumentsIn, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
+import { nameWrites } from '../call/writes.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
-import { DEAD_LETTERS, type FailedWork } from '../task-queue/failed-work.ts'
+import { BEFORE_REPEATS, DEAD_LETTERS, type FailedWork } from '../task-queue/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
@@ -51,6 +55,8 @@ const ERASE_MS = 5000
 const ERASED = 'ERASED'
 /** The pause before a deletion tries again to erase its letters. */
 const ERASE_AGAIN_MS = 1000
+/** The most characters to which a cause grows with the errors of its letter's calls. */
+const SHARED_CAUSE_LENGTH = 3000
 
 interface StoredLetter extends FailedWork {
   readonly id: number
@@ -68,6 +74,8 @@ interface State {
   alarms: Map<string, number>
   /** The seed IDs of the retries that were under way when their senders were deleted. If one fails, only a stub is kept. */
   orphans?: Set<string>
+  /** Some letter may have `madeBy`. Without this, each letter of a workflow would have to search all others. */
+  hasCallsOfSteps?: boolean
 }
 
 interface DeadLetterParts {
@@ -93,6 +101,24 @@ const stubOf = ({ origin: { from }, target, method, attempts, code }: FailedWork
   cause: `this send of a deleted ${typeOfActor(must(from, 'the sender of an erased letter'))} has failed${code ? ` with ${code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
   code: ERASED,
 })
+
+/** The letter `whole`, which now also stands for the call that it has made [step-and-call-share-letter]. */
+function withCall<Work extends FailedWork>(whole: Work, call: FailedWork): Work {
+  const error = call.cause.split(BEFORE_REPEATS)[0]
+  const cause = `${whole.cause}. Its call of ${call.target}.${call.method} has failed too, and may be half done: ${error}`
+  return {
+    ...snapshot(whole),
+    cause: cause.slice(0, Math.max(whole.cause.length, SHARED_CAUSE_LENGTH)).toWellFormed(),
+    failedRuns: [...(whole.failedRuns ?? []), ...(call.failedRuns ?? [])],
+  }
+}
+
+/** Why the letter cannot be retried. Undefined if it can. */
+function whyRefused({ code, origin: { repeats } }: FailedWork, force: boolean): string | undefined {
+  if (code === ERASED) return 'its arguments were erased with its sender, so it can only be dropped'
+  if (force || repeats === undefined) return undefined // [repeat-needs-force]
+  return `its retry would repeat ${nameWrites(repeats)}. Undo those writes, or check that they may happen twice. Then use "mesh dead-letters retry --force" or node.admin.deadLetters.retry(ids, { force: true }). Or finish the work by hand, and drop the letter`
+}
 
 /** The draft of the store's own task queue. The store never runs in a worker, so the scope has the draft itself. */
 const ownTasks = (): TaskQueueDraft =>
@@ -134,6 +160,12 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       if (work.origin.from !== work.target) this.keep(stubOf(work))
       return
     }
+    const { madeBy } = work
+    const whole = madeBy && this.#all().find(({ failedRuns }) => failedRuns?.includes(madeBy))
+    if (whole) {
+      state.letters.set(whole.id, withCall(whole, this.#withItsCalls(work)))
+      return this.#updateNotice()
+    }
     const alarm = alarmOf(work)
     const before = alarm === undefined ? undefined : state.letters.get(state.alarms.get(alarm) ?? 0)
     if (before !== undefined) this.#remove(before)
@@ -143,10 +175,23 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
         `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
       )
     const id = before?.id ?? ++state.lastId
-    state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#peer.clock.wall() })
+    const runs = (before?.runs ?? 0) + 1
+    state.letters.set(id, { ...this.#withItsCalls(work), id, runs, at: this.#peer.clock.wall() })
+    if (madeBy !== undefined) state.hasCallsOfSteps = true
     if (alarm !== undefined) state.alarms.set(alarm, id)
     state.bytes += sizeOf(work)
     this.#updateNotice(id)
+  }
+
+  /** Takes the letters of the calls that `work` has made out of the store, and into `work` [step-and-call-share-letter]. */
+  #withItsCalls(work: FailedWork): FailedWork {
+    if (!work.failedRuns?.length || !this.state.hasCallsOfSteps) return work
+    const ofSteps = this.#all().filter(({ madeBy }) => madeBy !== undefined)
+    const own = ofSteps.filter(({ madeBy = '' }) => work.failedRuns?.includes(madeBy))
+    const whole = own.reduce(withCall, work)
+    for (const letter of own) this.#remove(letter)
+    this.state.hasCallsOfSteps = ofSteps.length > own.length
+    return whole
   }
 
   list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly StoredLetter[] {
@@ -158,13 +203,30 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   /** The store makes the groups, so that the arguments of thousands of letters need not travel. */
   groups(query: DeadLetterQuery): readonly DeadLetterGroup[] {
-    return groupLetters(this.list(query))
+    return groupLetters(
+      this.list(query).map(({ id, at, target, method, cause, code, origin: { repeats } }) => ({
+        id,
+        at,
+        target,
+        method,
+        cause,
+        code,
+        repeats,
+      })),
+    )
   }
 
-  retry(ids: readonly number[], force: boolean): void {
-    const whole = ids.filter((id) => this.state.letters.get(id)?.code !== ERASED)
-    for (const letter of toRetry(this.#take(whole), force)) this.#send(letter)
+  /** Returns the letters that stay. */
+  retry(ids: readonly number[], force: boolean): DeadLetterRetryResult['refused'] {
+    const refused = [...new Set(ids)].flatMap((id) => {
+      const letter = this.state.letters.get(id)
+      const why = letter && whyRefused(letter, force)
+      return why === undefined ? [] : [{ id, why }]
+    })
+    const staying = new Set(refused.map(({ id }) => id))
+    for (const letter of toRetry(this.#take(ids.filter((id) => !staying.has(id))), force)) this.#send(letter)
     this.#updateNotice()
+    return refused
   }
 
   drop(ids: readonly number[]): void {
@@ -220,7 +282,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     // An interrupted call is left out, because its caller may be about to repeat it.
     const hasMethodAgain = ({ origin, code, target, method }: StoredLetter): boolean =>
       origin.call === undefined && code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
-    const sent = toRetry(this.#all().filter(hasMethodAgain), false).filter((letter) => this.#trySend(letter))
+    const ready = this.#all().filter((letter) => hasMethodAgain(letter) && !whyRefused(letter, false))
+    const sent = toRetry(ready, false).filter((letter) => this.#trySend(letter))
     for (const letter of sent) this.#remove(letter)
     this.#updateNotice()
   }
@@ -384,6 +447,7 @@ export class DeadLetters {
         ...(origin.workflow && { workflow: origin.workflow[0] }),
         cause,
         code,
+        ...(origin.repeats && { repeats: origin.repeats }),
         attempts,
         runs,
         at,
@@ -409,15 +473,30 @@ export class DeadLetters {
     return (await this.#call(method, [query], timeoutMs)) as readonly Item[]
   }
 
-  async end(
-    how: 'retry' | 'drop',
-    ids: readonly number[],
-    options: DeadLetterRetryOptions = {},
-  ): Promise<void> {
+  async retry(ids: readonly number[], options: DeadLetterRetryOptions = {}): Promise<DeadLetterRetryResult> {
     checkOptions(options, { force: FLAG }, 'options')
+    // A store at a peer of 0.6 returns nothing.
+    const refused = ((await this.#end('retry', ids, options.force === true)) ??
+      []) as DeadLetterRetryResult['refused']
+    const [first] = refused
+    // A caller that ignores the result must not believe that the work is under way.
+    if (first)
+      this.#init.logger.warn(
+        { refused: refused.length },
+        `dead letter ${first.id} was not retried: ${first.why}`,
+      )
+    const staying = new Set(refused.map(({ id }) => id))
+    return { retried: [...new Set(ids)].filter((id) => !staying.has(id)), refused }
+  }
+
+  async drop(ids: readonly number[]): Promise<void> {
+    await this.#end('drop', ids, false)
+  }
+
+  async #end(how: 'retry' | 'drop', ids: readonly number[], force: boolean): Promise<unknown> {
     if (!Array.isArray(ids))
       throw new MeshError('BAD_INPUT', 'give a list of the IDs of dead letters, such as [letter.id]')
-    if (ids.length > 0) await this.#call(how, [ids, options.force === true])
+    return ids.length > 0 ? await this.#call(how, [ids, force]) : undefined
   }
 
   /** Erases the letters of an actor or type before its deletion [letters-go-with-actor]. Rejects if the store is out of reach. */

@@ -3,11 +3,13 @@
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import type { DeadLetterGroup } from '../../api/dead-letters.ts'
-import type { FailedWork } from '../task-queue/failed-work.ts'
+import { joinWrites, type Writes } from '../call/writes.ts'
+import { BEFORE_REPEATS, type FailedWork } from '../task-queue/failed-work.ts'
 
 type GroupedLetter = Pick<FailedWork, 'target' | 'method' | 'cause' | 'code'> & {
   readonly id: number
   readonly at: number
+  readonly repeats?: Writes
 }
 
 /** A word, which may be a UUID, an address or a host name. Splitting by it leaves the words at the odd places. */
@@ -25,7 +27,8 @@ const RARE = 0.05
 export function groupLetters(letters: readonly GroupedLetter[]): readonly DeadLetterGroup[] {
   const byMethod = Map.groupBy(
     letters,
-    ({ target, method, code }) => `${typeOfActor(target)} ${method} ${code}`,
+    ({ target, method, code, repeats }) =>
+      `${typeOfActor(target)} ${method} ${code} ${repeats === undefined}`,
   )
   return [...byMethod.values()]
     .flatMap(byCause)
@@ -45,7 +48,8 @@ function byCause(letters: readonly GroupedLetter[]): readonly (readonly GroupedL
 /** The cause, with gaps for IDs and the actor's name. The first word always stays, because it is the class of the error. */
 function patternOf({ cause, target }: GroupedLetter): string {
   const name = nameOfActor(target)
-  return cause
+  const [error = ''] = cause.split(BEFORE_REPEATS) // The writes name other actors, which differ from letter to letter.
+  return error
     .split(WORD, MOST_PARTS)
     .map((part, n) => (n > 1 && (part === name || ID.test(part)) ? GAP : part))
     .join('')
@@ -54,11 +58,13 @@ function patternOf({ cause, target }: GroupedLetter): string {
 function groupOf(letters: readonly GroupedLetter[]): DeadLetterGroup {
   const { target, method, code } = must(letters[0], 'the first letter of a group')
   const times = letters.map(({ at }) => at)
+  const repeats = joinWrites(...letters.map((letter) => letter.repeats))
   return {
     type: typeOfActor(target),
     method,
     cause: commonText([...new Set(letters.map(({ cause }) => cause))]),
     code,
+    ...(repeats && { repeats }),
     ids: letters.toSorted((a, b) => a.at - b.at).map(({ id }) => id),
     firstAt: Math.min(...times),
     lastAt: Math.max(...times),

@@ -163,6 +163,14 @@ export class NestedCalls {
       : own
   }
 
+  /** Like {@link writes}, with the keyed ones too: their keys may be random IDs, which a retry draws anew [drawn-id-ends-retries]. */
+  get writesWithKeys(): Writes {
+    const called = [...(this.#written ?? [])].flatMap(([actor, methods]) =>
+      [...methods].map((method) => `${actor}.${method}`),
+    )
+    return joinWrites(this.writes, called)
+  }
+
   /** Whether this run or an earlier one may have changed anything outside its own actor [executed-is-about-own-call]. */
   get hasActed(): boolean {
     if (this.#actingWrites > 0 || this.hasTakenKey) return true

@@ -30,11 +30,13 @@ import { MeshError } from '../../api/errors.ts'
 import { hashOf } from '../call/keys.ts'
 import { type OldNumbers, seedAtRoot } from '../call/old-work.ts'
 import { postponedFor } from '../call/retries.ts'
+import { writesIn } from '../call/writes.ts'
 import { type Answer, attemptOf, type ErrorAnswer, errorAnswer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import { UNFIT_WORK } from '../type/stored-work.ts'
 import {
+  afterAttempt,
   broughtBack,
   causeOf,
   deadLetter,
@@ -207,7 +209,10 @@ export class Alarms {
     if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
     const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
     const own = seedOfRun(this.#init.services, this.#init, alarm)
-    const origin = { from: actor, alarm: id, ...(answer.isHalfDone && { resumes: true as const }) }
+    const origin = afterAttempt(
+      { from: actor, alarm: id, ...(answer.isHalfDone && { resumes: true }) },
+      answer,
+    )
     const seed = answer.isInterrupted || keepsSeed(own, error) ? own : afterThrow(own)
     return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
@@ -253,13 +258,15 @@ export function halfDoneWork(
   const { id, n, method, args, version, failures } = alarm
   if (n === 0) return undefined
   const seed = seedOfRun(owner, owner, alarm)
-  const hasTrail = Boolean(taskQueue.call(seed.id)?.n)
+  const trailN = taskQueue.call(seed.id)?.n ?? 0
+  const hasTrail = trailN > 0
   if (!hasTrail && seed.old === undefined) return undefined
   const error = new MeshError(
     'AMBIGUOUS_RERUN',
     'this alarm was interrupted after it had called other actors, and was then cancelled or replaced. Check those actors, because a new alarm makes its calls anew. Then retry the dead letter, which finishes the interrupted run, or drop it',
   )
-  const origin = { from: actor, alarm: id, ...(hasTrail && { resumes: true as const }) }
+  const kept = hasTrail && { resumes: true as const, keptWrites: writesIn(taskQueue.trail(trailN)) }
+  const origin = { from: actor, alarm: id, ...kept }
   const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
   return { origin, seed, ...call, attempts: Math.max(failures, 1), ...causeOf(error) }
 }

@@ -3,6 +3,8 @@
 //
 // - [retry-keeps-order] Unless it is forced, the retry of an actor's send never runs after a later send from there to the
 //   same target. The target decides that in the retry's turn, so no send can come in between.
+// - [repeat-needs-force] A letter lists the writes that its retry would make a second time, and is then retried only by force. The
+//   list travels with the retry, so a letter that comes back still has it.
 
 import type { CallTable, FirstSend } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
@@ -11,6 +13,8 @@ import type { CallIssuer, Rhythm, TaskQueueChange } from '../../../checkpoint/re
 import { type ActorKey, actorKey, type CallerId } from '../../../mesh/ids.ts'
 import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
+import { joinWrites, nameWrites, repeatsAfter } from '../call/writes.ts'
+import type { ErrorAnswer } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { DEAD_LETTERS_TYPE, JOBS_TYPE } from '../type/reserved.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
@@ -39,10 +43,39 @@ export interface FailedWork {
   /** The text of the last error, and below it the code. */
   readonly cause: string
   readonly code: string | undefined
+  /** Set for a call that stems from a step: the run that has made the call, by {@link runName} [step-and-call-share-letter]. */
+  readonly madeBy?: string | undefined
+  /** The failed runs whose calls a retry takes up or makes anew. */
+  readonly failedRuns?: readonly string[] | undefined
+}
+
+/** Names a run of a step or a method by what the IDs of its calls have in common. */
+export const runName = (caller: CallerId, n: number): string => `${n} ${caller}`
+
+/** In the cause of a letter, this stands between the error and the writes. */
+export const BEFORE_REPEATS = '. A retry needs force, because it repeats '
+
+/** The origin for the dead letter of an attempt that has got `answer` [repeat-needs-force]. */
+export function afterAttempt(origin: CallIssuer, answer: ErrorAnswer | undefined): CallIssuer {
+  if (answer === undefined || answer.isRefusal) return origin
+  const { writes, isInterrupted, error } = answer
+  if (isInterrupted)
+    return { ...origin, repeats: repeatsAfter(origin.repeats, writes, true), keptWrites: writes }
+  // The target cannot name the writes of a trail that it has lost, or that has ended with an error in its key table.
+  const isTrailGone =
+    error.code === 'AMBIGUOUS_RERUN' || (origin.key !== undefined && error.executed === 'unknown')
+  const made = joinWrites(writes, isTrailGone ? origin.keptWrites : undefined)
+  return made
+    ? { ...origin, repeats: repeatsAfter(origin.repeats, made, false), keptWrites: undefined }
+    : origin
 }
 
 /** The change that adds send number `n`, which carries the work to the dead letters' actor. */
-export const deadLetter = (n: number, work: FailedWork): TaskQueueChange => toDeadLetters(n, 'keep', work)
+export function deadLetter(n: number, work: FailedWork): TaskQueueChange {
+  const { repeats } = work.origin
+  const cause = repeats ? work.cause.replace(/\.$/, '') + BEFORE_REPEATS + nameWrites(repeats) : work.cause
+  return toDeadLetters(n, 'keep', { ...work, cause })
+}
 
 /** The change that removes the dead letter of the work with that key. */
 export const withdrawLetter = (n: number, key: string): TaskQueueChange => toDeadLetters(n, 'withdraw', key)

@@ -43,6 +43,7 @@ import { attemptOf } from '../messages/frames.ts'
 import { isAppOutbox } from '../type/reserved.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import {
+  afterAttempt,
   causeOf,
   DEAD_LETTERS,
   deadLetter,
@@ -349,7 +350,7 @@ function deadLetterOf(
   // Under its key, the retry would only get the error again [changed-call-keeps-key].
   const key = hasThrownAfterChange(answer) && !resumes ? undefined : origin.key
   return deadLetter(n, {
-    origin: { ...origin, resumes, ...(origin.key && { key }) },
+    origin: { ...afterAttempt(origin, answer), resumes, ...(origin.key && { key }) },
     seed,
     target,
     ...life,

@@ -17,6 +17,7 @@ import { type RepeatRule, type RunOutcome, ruleFor } from '../../kernel/call/rep
 import type { TrailStore } from '../../kernel/call/trail.ts'
 import type { OpenWrites } from '../../kernel/call/unanswered.ts'
 import type { Waits } from '../../kernel/call/waits.ts'
+import type { Writes } from '../../kernel/call/writes.ts'
 import { type ErrorFrame, toFrame, typeOfFrame } from '../../kernel/messages/remote-error.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../ports/tracing.ts'
@@ -56,6 +57,7 @@ export class StepAttempt {
   readonly #updated: () => void
   #timer: { cancel(): void } | undefined
   #span: RunSpan | undefined
+  #calls: NestedCalls | undefined
   #isOver = false
   ending: CodeOutcome | undefined
   /** The step's function has begun and not returned. Also false once it has outlived its time limit by `OVERTIME_MS`. */
@@ -82,6 +84,11 @@ export class StepAttempt {
     this.#parts = parts
     this.#wake = wake
     this.#updated = updated
+  }
+
+  /** See `NestedCalls.writes`. */
+  get writes(): Writes {
+    return this.#calls?.writes
   }
 
   get retry(): RepeatRule['retry'] {
@@ -126,6 +133,7 @@ export class StepAttempt {
       store,
       isLast: () => this.#mayCleanUp(isLast()),
     })
+    this.#calls = calls
     if (calls.mismatch) {
       this.#outcome = 'ambiguous'
       return this.fail({ error: calls.mismatch })

@@ -46,6 +46,7 @@ import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import { actorCaller } from '../../../mesh/ids.ts'
 import { MeshError, PublicError } from '../../api/errors.ts'
 import { release } from '../../kernel/activation/answers/output-gate.ts'
 import { workOf } from '../../kernel/activation/poison/poison-checks.ts'
@@ -56,11 +57,12 @@ import { postponedFor } from '../../kernel/call/retries.ts'
 import type { RunOutput } from '../../kernel/call/scope.ts'
 import { whyNotRetried } from '../../kernel/call/trail-errors.ts'
 import type { OpenWrites } from '../../kernel/call/unanswered.ts'
+import { repeatsAfter } from '../../kernel/call/writes.ts'
 import { Footprint, overlap } from '../../kernel/draft/footprint.ts'
 import { versionOf } from '../../kernel/execute/executor.ts'
 import { errorFrame } from '../../kernel/messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../../kernel/messages/remote-error.ts'
-import { broughtBack, causeOf, deadLetter } from '../../kernel/task-queue/failed-work.ts'
+import { broughtBack, causeOf, deadLetter, runName } from '../../kernel/task-queue/failed-work.ts'
 import { MOVE_PAUSE_MS } from '../../kernel/task-queue/limits.ts'
 import { pauseAfter } from '../../kernel/type/retry-policy.ts'
 import { needsConversion, UNDEFINED } from '../../kernel/type/stored-work.ts'
@@ -84,7 +86,7 @@ import {
   winnerIsGone,
 } from './run-errors.ts'
 import type { SemaphoreSlot, StepSlots } from './slots.ts'
-import { begunAmong, failedAfter, reopened } from './workflow-retry.ts'
+import { begunAmong, failedAfter, outlookOf, reopened } from './workflow-retry.ts'
 import type { StepEnd, StepEntry, WorkflowEntry, WorkflowErrorNote, WorkflowHead } from './workflow-table.ts'
 import { headIn, MAX_NAMES, MAX_RESULT_BYTES, storeHead, storeSteps, workflowsIn } from './workflow-table.ts'
 import { checkRunnable, endOf, WorkflowsDraft } from './workflows-draft.ts'
@@ -132,6 +134,8 @@ export class WorkflowRun {
   /** Set while the code handles the error of a name: the steps that were open when it got that error. */
   #stepsAtError: readonly AwaitedName[] | undefined
   #hasThrown = false
+  /** The ticks of the errors that the code has got while no other name was open. */
+  readonly #soleErrors: number[] = []
   readonly #branches = new Branches()
   /** The name whose outcome the code has got last. */
   #last: AwaitedName | undefined
@@ -565,7 +569,7 @@ export class WorkflowRun {
     return fork.branches.values().some((branch) => !branch.hasLost && !branch.isOver)
   }
 
-  #give(open: AwaitedName, { how, value }: StepEnd): void {
+  #give(open: AwaitedName, { how, value, tick }: StepEnd): void {
     const { request, branch } = open
     if (request.kind === 'until') open.wait = request
     if (branch.isSequential) open.wait = undefined
@@ -573,6 +577,7 @@ export class WorkflowRun {
     this.#last = open
     if (how !== 'done') this.#stepsAtError = this.#stepsBeside(open)
     this.#hasThrown ||= how === 'failed'
+    if (how === 'failed' && this.#open.size === 0) this.#soleErrors.push(tick)
     if (how === 'done' || request.kind === 'race') return open.resolve(value)
     const error = errorFrame(decode(value))
     open.reject(this.#errorOf(error))
@@ -737,7 +742,9 @@ export class WorkflowRun {
     open.attempt = undefined
     if (attempt?.isExecuting)
       this.#overdue = [...this.#overdue.filter(({ isExecuting }) => isExecuting), attempt]
-    if ((retry === 'new calls' || retry === 'none') && 'error' in ending)
+    const endsTrail = (retry === 'new calls' || retry === 'none') && 'error' in ending
+    if (attempt !== undefined) this.#noteWrites(open, attempt, endsTrail)
+    if (endsTrail)
       this.#put(open, { n: 0, throws: throws + 1 }) // [interrupted-step-keeps-number]
     else if (attempt?.isVoid) this.#put(open, { n: 0 }) // [void-trail-is-dropped]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
@@ -761,6 +768,17 @@ export class WorkflowRun {
           : pauseAfter(request.retry, attempts - lostAttempts)
     this.#noteError(open, ending.error, this.#now + pauseMs)
     if (attempt !== undefined) this.#warn(`the step "${request.name}" failed, and will be retried`, error)
+  }
+
+  /** Stores what another attempt would repeat, because the workflow may fail only at a later owner [repeat-needs-force]. */
+  #noteWrites(open: AwaitedName, attempt: StepAttempt, endsTrail: boolean): void {
+    const { n, repeats } = this.#stored(open)!
+    if (!endsTrail && repeats === undefined) return
+    const { writes } = attempt
+    this.#put(open, {
+      repeats: repeatsAfter(repeats, writes, !endsTrail),
+      ...(endsTrail && writes && { thrownN: n }),
+    })
   }
 
   #hasAttemptsLeft(open: AwaitedName): boolean {
@@ -897,8 +915,10 @@ export class WorkflowRun {
         this.#changedSteps.set(step.name, { ...step, n: 0, interruptedN: step.n })
     const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
+    const { repeats, numbers } = outlookOf(steps, this.#soleErrors, this.#isUnfit)
     const letter = deadLetter(taskQueue.takeNumber(), {
-      origin: { from: actor, workflow: [id, key] },
+      origin: { from: actor, workflow: [id, key], repeats },
+      failedRuns: numbers.map((n) => runName(actorCaller(actor, incarnation), n)),
       target: actor,
       incarnation,
       method,

@@ -6,6 +6,7 @@
 // The records show only that a name has begun after an error. It may also belong to another branch, which simply went
 // on. A dry run tells them apart (./run.ts): it withholds the errors, and sees which names the code still reaches.
 
+import { joinWrites, type Writes } from '../../kernel/call/writes.ts'
 import type { StepEntry } from './workflow-table.ts'
 
 /** The names that may have had an effect, in the order of their beginnings. */
@@ -19,6 +20,42 @@ export function failedAfter(steps: readonly StepEntry[], tick: number): readonly
   const failed = ended('failed', tick)
   const races = failed.flatMap(({ kind, end }) => (kind === 'race' && end ? end.tick : []))
   return [...failed, ...ended('cancelled', Math.min(...races))]
+}
+
+/** The steps that a retry runs again, if it forgets the errors after `tick`. */
+const rerunAfter = (steps: readonly StepEntry[], tick: number): readonly StepEntry[] => [
+  ...failedAfter(steps, tick),
+  ...steps.filter(({ end }) => end === undefined),
+]
+
+/** What the dead letter of a workflow says about its retry. */
+interface RetryOutlook {
+  /** The writes that the retry may repeat [repeat-needs-force]. */
+  readonly repeats: Writes
+  /** The task numbers of the failed attempts whose steps are sure to run again. */
+  readonly numbers: readonly number[]
+}
+
+/**
+ * Only the dry run knows which errors the retry keeps, so `repeats` has the writes of each step that may run again. `soleErrors`:
+ * the ticks of the errors that the code has got while it awaited nothing else. Such an error stays if a name has begun after it.
+ */
+export function outlookOf(
+  steps: readonly StepEntry[],
+  soleErrors: readonly number[],
+  isUnfit: boolean,
+): RetryOutlook {
+  const lastBegun = isUnfit ? Infinity : (begunAmong(steps).at(-1)?.tick ?? 0)
+  const lastKept = isUnfit ? Infinity : Math.max(0, ...soleErrors.filter((tick) => tick < lastBegun))
+  const numbers = rerunAfter(steps, lastBegun).flatMap(({ n, interruptedN, thrownN }) => [
+    n,
+    interruptedN,
+    thrownN,
+  ])
+  return {
+    repeats: joinWrites(...rerunAfter(steps, lastKept).map(({ repeats }) => repeats)),
+    numbers: numbers.flatMap((n) => n || []),
+  }
 }
 
 /** Resets a name for a retry. An interrupted step gets its number back, to find its calls [interrupted-step-keeps-number]. */

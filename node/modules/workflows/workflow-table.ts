@@ -88,6 +88,10 @@ export interface StepEntry {
   readonly n: number
   /** The step's `n` when it was given up after an interruption. A retry of the workflow reuses it. */
   readonly interruptedN?: number | undefined
+  /** The writes of attempts that have thrown, which another attempt would make again [repeat-needs-force]. */
+  readonly repeats?: readonly string[] | undefined
+  /** The `n` of the last attempt that has thrown after such writes. Some of its calls may still be running. */
+  readonly thrownN?: number | undefined
   /** The last attempt has no outcome. */
   readonly isRunning: boolean
   /** When the step's next attempt begins, or when the wait ends. */
@@ -135,6 +139,8 @@ const stepEntry = object<StepEntry>({
   seedVersion: optional(count),
   n: number,
   interruptedN: optional(number),
+  repeats: optional(list(name)),
+  thrownN: optional(number),
   isRunning: flag,
   dueAt: optional(number),
   errors: list(setback),

@@ -42,9 +42,10 @@ import { type ActorKey, actorCaller, actorOfCaller } from '../../../../mesh/ids.
 import { MeshError } from '../../../api/errors.ts'
 import { hashOf, seedAt, seedOf } from '../../call/keys.ts'
 import type { RepeatRule } from '../../call/repeat-rules.ts'
+import { type Writes, writesIn } from '../../call/writes.ts'
 import type { CallFrame, ErrorAnswer } from '../../messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../../messages/remote-error.ts'
-import { causeOf, deadLetter, withdrawLetter } from '../../task-queue/failed-work.ts'
+import { causeOf, deadLetter, runName, withdrawLetter } from '../../task-queue/failed-work.ts'
 import { FINISH_MS, Finisher, type ResumeCall } from '../../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../../task-queue/task-queue-runner.ts'
 import { withVersion } from '../../type/stored-work.ts'
@@ -95,7 +96,8 @@ export function failEnteredCalls(actor: ActorKey, log: ActorLog, wall: number): 
     if (n === 0 && progress === undefined) continue // [void-trail-is-dropped]
     const message = `${actor}.${method} was half done when its actor was deleted. Check its effects on other actors, because a new call repeats them`
     const error = toFrame(new MeshError('AMBIGUOUS_RERUN', message, { executed: 'unknown' }))
-    const result = encode({ kind: 'error', error } satisfies ErrorAnswer)
+    const writes = writesIn(log.taskQueue.trail(n))
+    const result = encode({ kind: 'error', error, ...(writes && { writes }) } satisfies ErrorAnswer)
     const call = { ...finalErrorIdOf(waiter.id), lowWaterMarks: { own: 0, all: 0 }, result }
     const keyEntry = key && { ...key, until: expiryOf(key, wall), result: encode(error), isError: true }
     log.commit(undefined, call, [['ended', id]], false, `#threw ${method}`, keyEntry)
@@ -216,7 +218,9 @@ export class EnteredCalls {
     // A session's client will ask for the error, so it needs no dead letter. `isUnchanged` is no reason to leave the letter out,
     // because it ignores keyed writes, and those can leave a call half done too.
     const hasLetter = entry && (isUnheard || isMissed) && !key?.isSession && rule.record === 'error'
-    const letter = hasLetter ? [this.#letter(entry, answer.error, false)] : []
+    // A step that asks again gets the error, and makes a new call. The retry of a letter would be a second one.
+    const isLeftToStep = entry?.ofStep && answer.isUnchanged && !call.nested?.hasKeyedEffects
+    const letter = hasLetter && !isLeftToStep ? [this.#letter(entry, answer.error, false, answer.writes)] : []
     const errorKey = key && (rule.record === 'error' ? key : errorKeyOf(waiting ?? frame, key))
     const keyEntry = errorKey &&
       (entry || key.isSession) && {
@@ -284,7 +288,7 @@ export class EnteredCalls {
   }
 
   /** Makes the call's dead letter. Its retry resumes a paused call, and makes any other call anew. */
-  #letter(call: CallEntry, error: ErrorFrame, isPaused: boolean): TaskQueueChange {
+  #letter(call: CallEntry, error: ErrorFrame, isPaused: boolean, repeats?: Writes): TaskQueueChange {
     const { id, n, key, by, seed, args, version } = call
     const { entry, info, log, services } = this.#init
     // A throw discards a provisional actor [first-success-creates], so the retry must be able to create the actor anew.
@@ -293,8 +297,11 @@ export class EnteredCalls {
       origin: {
         from: by && actorOfCaller(by.caller)?.actor,
         call: this.#letterName(id),
-        ...(isPaused && { key, resumes: n > 0 || undefined }),
+        ...(isPaused && { key, resumes: n > 0 || undefined, keptWrites: writesIn(log.taskQueue.trail(n)) }),
+        repeats,
       },
+      madeBy: call.ofStep && by && runName(by.caller, by.n),
+      failedRuns: call.ofStep && [runName(actorCaller(entry.key, entry.incarnation), n)],
       seed: isPaused ? seed : afterThrow(seedOfEntry(call)),
       target: entry.key,
       incarnation: isFirst ? undefined : entry.incarnation,

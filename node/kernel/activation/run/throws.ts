@@ -15,6 +15,7 @@
 import { InvariantError, invariant } from '../../../../mesh/invariant.ts'
 import { executedOf } from '../../call/executed.ts'
 import { type RepeatRule, type RunOutcome, ruleFor } from '../../call/repeat-rules.ts'
+import type { Writes } from '../../call/writes.ts'
 import { ExecutorLost } from '../../execute/executor.ts'
 import { explain } from '../../execute/method-errors.ts'
 import type { AnswerGate, CallFrame, ErrorAnswer } from '../../messages/frames.ts'
@@ -112,13 +113,19 @@ function mayHaveEffect(parts: ThrowParts, call: MethodCall, rule: RepeatRule): b
   return rule.answer === 'interrupted' && rule.retry !== 'none'
 }
 
+/** The writes that a run with new calls would repeat. */
+function writesOf({ writtenBeside, nested, frame }: MethodCall): Writes {
+  if (writtenBeside !== undefined) return [writtenBeside]
+  return nested?.mayHaveSpentId && !isSend(frame.id) ? nested.writesWithKeys : nested?.writes
+}
+
 function answerOfThrow(
   call: MethodCall,
   rule: RepeatRule,
   error: ErrorFrame,
   hasEffect: boolean,
 ): ErrorAnswer {
-  const writes = call.writtenBeside === undefined ? call.nested?.writes : [call.writtenBeside]
+  const writes = writesOf(call)
   return {
     kind: 'error',
     error: { ...error, executed: executedOf(error, hasEffect) },

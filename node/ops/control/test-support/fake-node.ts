@@ -309,7 +309,12 @@ export class FakeNode implements MeshNode {
         groupLetters(
           this.currentLetters.map((letter) => ({ ...letter, target: actorKey(letter.type, letter.name) })),
         ),
-      retry: async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`),
+      retry: async (ids, { force } = {}) => {
+        this.asked.push(`retry ${ids}`)
+        const staying = this.currentLetters.filter(({ id, repeats }) => ids.includes(id) && repeats && !force)
+        const refused = staying.map(({ id, repeats }) => ({ id, why: `its retry would repeat ${repeats}` }))
+        return { retried: ids.filter((id) => !staying.some((letter) => letter.id === id)), refused }
+      },
       drop: async (ids: readonly number[]): Promise<void> => void this.asked.push(`drop ${ids}`),
     },
     workflows: {

@@ -36,19 +36,30 @@ export function DeadLetters({ letters: [groups, look] }) {
 }
 
 /** They act on the letters that were shown, and on none that arrives while the question is open. */
-function Buttons({ ids, what, which = '', force = false, setAsked }) {
-  const confirm = (how, text, options) => () =>
-    setAsked({ text, act: () => ask(`dead-letters/${how}`, { ids, ...options }) })
-  const note = force
-    ? 'Later sends have taken effect, so an old value may replace a new one.'
-    : 'A workflow continues at its failed step.'
-  return html`<button onClick=${confirm('retry', `Retry ${what}? ${note}`, { force })}>Retry${which}</button>
-    <button onClick=${confirm('drop', `Delete ${what}? That work will never run.`)}>Drop${which}</button>`
+function Buttons({ ids, what, which = '', code, repeats, setAsked }) {
+  const force = code === 'OVERTAKEN' || repeats !== undefined
+  const retry = async () => {
+    const { retried, refused } = await ask('dead-letters/retry', { ids, force })
+    if (refused.length === 0) return
+    throw new Error(
+      `${plural(retried.length, 'dead letter')} retried, and ${refused.length} left. For ${refused[0].id}, ${refused[0].why}.`,
+    )
+  }
+  const drop = () => ask('dead-letters/drop', { ids })
+  return html`<button onClick=${() => setAsked({ text: `Retry ${what}? ${noteOf(code, repeats)}`, act: retry })}>Retry${which}${repeats && ' anyway'}</button>
+    <button onClick=${() => setAsked({ text: `Delete ${what}? That work will never run.`, act: drop })}>Drop${which}</button>`
 }
 
-function Group({ type, method, cause, code, ids, firstAt, lastAt, setAsked }) {
+function noteOf(code, repeats) {
+  if (repeats)
+    return `These writes happen a second time, unless you have undone them: ${repeats.join(', ')}. A send also runs if later ones have overtaken it.`
+  if (code === 'OVERTAKEN') return 'Later sends have taken effect, so an old value may replace a new one.'
+  return 'A workflow continues at its failed step.'
+}
+
+function Group({ type, method, cause, code, repeats, ids, firstAt, lastAt, setAsked }) {
   const [isOpen, setOpen] = useState(false)
-  const actions = { setAsked, force: code === 'OVERTAKEN' }
+  const actions = { setAsked, code, repeats }
   const span = [...new Set([time(firstAt), time(lastAt)])].join(' to ')
   return html`<li class="cause">
     ${badge('bad', ids.length.toLocaleString('en'))}
@@ -76,15 +87,17 @@ function Examples({ ids, actions }) {
   }, [ids.join()])
   if (error) return html`<p class="bad" role="alert">${error.message}</p>`
   return html`<ul class="lines">
-    ${letters.toReversed().map(({ id, kind, type, name, method, args, from, cause, attempts, runs, at }) => {
-      const sender = kind === 'send' && ` from ${from ? `${from.type}/${from.name}` : 'the app'}`
-      return html`<li key=${id} class="example">
+    ${letters
+      .toReversed()
+      .map(({ id, kind, type, name, method, args, from, cause, repeats, attempts, runs, at }) => {
+        const sender = kind === 'send' && ` from ${from ? `${from.type}/${from.name}` : 'the app'}`
+        return html`<li key=${id} class="example">
         <div>
           <code>${actorLink({ type, name })}.${method}(${args})</code>
           <p class="soft">${kind}${sender}, ${plural(attempts, 'attempt')}${runs > 1 && `, ${runs} runs`}, ${time(at)}: ${cause}</p>
         </div>
-        <${Buttons} ids=${[id]} what=${`${type}/${name}.${method}(${args})`} ...${actions} />
+        <${Buttons} ids=${[id]} what=${`${type}/${name}.${method}(${args})`} ...${actions} repeats=${repeats} />
       </li>`
-    })}
+      })}
   </ul>`
 }
