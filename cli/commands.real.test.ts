@@ -158,6 +158,15 @@ test.each([
   })
 })
 
+test('call: with --json, an error says whether the call was executed', async () => {
+  const node = await fakeNode()
+  node.onCall = () => {
+    throw Object.assign(new Error('declined'), { code: 'NO_FUNDS', executed: 'unknown' })
+  }
+  const { err } = await cli(['call', 'A/a', 'm', '--json'], { node })
+  expect(JSON.parse(err)).toEqual({ error: { code: 'NO_FUNDS', message: 'declined', executed: 'unknown' } })
+})
+
 test('restart', async () => {
   const node = await fakeNode()
   expect((await cli(['actors', 'restart', 'Counter/a'], { node })).out).toBe(

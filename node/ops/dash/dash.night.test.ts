@@ -31,6 +31,10 @@ class Note extends Actor<{ text: string; edits: number }> {
   remind(): void {
     this.schedule.after(3_600_000, this.fail)
   }
+  async copy(): Promise<void> {
+    await this.context.actor(Note, 'a').write(this.state.text)
+    this.fail()
+  }
   publish(): void {
     this.workflows.start('publish', this._publish)
   }
@@ -269,6 +273,31 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       )
       expect(await node.admin.deadLetters.list()).toEqual([])
       expect(wrong).toEqual([])
+    },
+  )
+
+  test(
+    'a dead letter whose retry repeats a write is retried only after a question that names it',
+    PATIENCE,
+    async () => {
+      const letterIds = async () => (await node.admin.deadLetters.list()).map(({ id }) => id)
+      await node.actor(Note, 'a').send.fail()
+      await node.actor(Note, 'original').send.copy()
+      await open('Overview')
+      await page.getByRole('button', { name: 'Retry everything' }).click()
+      await page.getByRole('button', { name: 'Yes' }).click()
+      await page
+        .getByRole('alert')
+        .getByText(/1 dead letter retried, and 1 left.*repeat Note\/a\.write/)
+        .waitFor()
+      await page.getByRole('button', { name: 'No', exact: true }).click()
+      const { id } = (await node.admin.deadLetters.list()).find(({ repeats }) => repeats)!
+      await page.getByRole('button', { name: 'Retry anyway' }).click()
+      await see('unless you have undone them: Note/a.write')
+      await page.getByRole('button', { name: 'Yes' }).click()
+      await expect.poll(letterIds).not.toContain(id)
+      await expect.poll(letterIds).toHaveLength(2)
+      await node.admin.deadLetters.drop(await letterIds())
     },
   )
 

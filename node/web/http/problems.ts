@@ -90,7 +90,8 @@ export const isPassing = (status: number): boolean => status === 429 || status =
  */
 export function problemOf(error: unknown, executed: Executed, called?: string): Problem {
   const shown = shownOf(error, executed, called)
-  if (!(error instanceof ActorError) || error.executed !== 'no') return shown
+  // An internal error is a bug, so nothing is promised about the call.
+  if (!(error instanceof ActorError) || error.executed !== 'no' || shown.code === INTERNAL) return shown
   const unchanged = { ...shown, executed: error.executed }
   // A client would resend such a call by itself, and get the method's error from its session each time.
   return isResent(unchanged) ? shown : unchanged

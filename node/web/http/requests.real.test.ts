@@ -146,13 +146,14 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
       code: 'RUDE',
       detail: 'Be kind.',
       data: { words: ['rude'] },
+      executed: 'no',
     })
     expect(await json(SAY, '["bug"]')).toEqual({
       title: 'Internal Server Error',
       status: 500,
       code: 'INTERNAL',
       detail: expect.not.stringContaining('secret'),
-      executed: 'no',
+      executed: 'unknown',
     })
     expect(errors).toMatchObject([{ message: 'secret' }])
   })
