@@ -6,7 +6,7 @@ import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { Connection } from '../../node/api/connections.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
-import type { Library } from './library.ts'
+import { type Library, PRESENT } from './library.ts'
 import { addTo, bytesOf, END, type Note, type Saw, SUM_BYTES, seenError } from './note.ts'
 import type { Op } from './program.ts'
 import { methodOf, refOf, Script } from './script.ts'
@@ -18,6 +18,7 @@ export interface Data {
   /** The argument of the constructor. */
   init: number | undefined
   notes: Note[]
+  tallies: number
   /** By operation. The notes show work that has run twice, so these only show whether large changes are stored. */
   blobs: Record<string, Uint8Array>
   sum: Uint8Array | null
@@ -27,13 +28,34 @@ export interface Data {
 export const ARCHIVE = 'Archive/all'
 export type Archived = [actor: string, notes: Note[]]
 
+/** The last two come from a checkpoint. */
+type RunArguments = [
+  body: Op,
+  input?: number | undefined,
+  padding?: Uint8Array | undefined,
+  from?: number | undefined,
+  before?: Saw | undefined,
+]
 type Result = [note: Note, padding: Uint8Array]
 type Classes = Readonly<Record<string, ActorClass>>
 
-const READS = { count: { read: true }, dump: { read: true } }
-const METHODS = { ...READS, transact: { transaction: true }, transactJob: { transaction: true } }
+const TRANSACTIONS = { transact: { transaction: true }, transactJob: { transaction: true } }
 
-const firstData = (init: number | undefined): Data => ({ name: '', init, notes: [], blobs: {}, sum: null })
+/** The last release would refuse `replay`. */
+const methodsIn = (library: Library): NonNullable<ActorOptions['methods']> => ({
+  count: { read: true },
+  dump: { read: true },
+  ...(library === PRESENT && { cache: { read: true, replay: false }, tally: { replay: false } }),
+})
+
+const firstData = (init: number | undefined): Data => ({
+  name: '',
+  init,
+  notes: [],
+  tallies: 0,
+  blobs: {},
+  sum: null,
+})
 
 function scriptedOf({ Actor }: Library) {
   abstract class Scripted extends Actor {
@@ -43,18 +65,44 @@ function scriptedOf({ Actor }: Library) {
       return this.dump().notes.length
     }
 
+    cache(): void {}
+
+    tally(): void {
+      this.dump().tallies++
+    }
+
     /** A write, which shows that the actor is not stuck. */
     ping(): void {}
 
+    run(...args: RunArguments): Promise<Result> {
+      return this.#run(...args)
+    }
+
+    /** A job gets only its time, until a checkpoint replaces its arguments. */
+    runJob(...args: RunArguments | [Date]): Promise<Result> {
+      return args[0] instanceof Date
+        ? this.#run(stage.world.around.job!)
+        : this.#run(...(args as RunArguments))
+    }
+
+    /** What a checkpoint names. */
+    _resume(...args: RunArguments): Promise<Result> {
+      return this.#run(...args)
+    }
+
     /** Runs the script of `body` from the operation `from` up to its next checkpoint. */
-    async run(body: Op, given?: number, _padding?: Uint8Array, from = 0, before: Saw = {}): Promise<Result> {
+    async #run(...[body, given, , from = 0, before = {}]: RunArguments): Promise<Result> {
       const { id, ops = [] } = body
       const stop = ops.findIndex(({ kind }, index) => index >= from && kind === 'checkpoint')
       const saw = await this._perform(body, ops.slice(from, stop < 0 ? undefined : stop), before)
       const input = body.creates ? this.dump().init : given
       if (stop >= 0) {
         const note = this._note({ id, part: stop + 1, input, saw })
-        return this.checkpoint(body, given, undefined, stop + 1, note.saw)
+        const next: RunArguments = [body, given, undefined, stop + 1, note.saw]
+        stage.world.around.begins(ops[stop]!, this.context.key, this.context.peer)
+        // The mesh refuses such a checkpoint, which is like a throw.
+        if (Object.values(saw).some(({ isOpen }) => isOpen)) stage.world.threw.add(id)
+        return ops[stop]!.named ? this.checkpoint(this._resume, ...next) : this.checkpoint(...next)
       }
       const note = this._note({ id, part: END, input, saw }, body.quiet)
       if (Object.keys(saw).some((seen) => seen.startsWith('delete'))) {
@@ -62,10 +110,6 @@ function scriptedOf({ Actor }: Library) {
         this.context.deleteSelf()
       }
       return [note, bytesOf(id, body.kb)]
-    }
-
-    runJob(): Promise<Result> {
-      return this.run(stage.world.around.job!)
     }
 
     protected override async onMessage(connection: Connection, message: unknown): Promise<void> {
@@ -98,11 +142,10 @@ function scriptedOf({ Actor }: Library) {
       const script = new Script({ mesh: context, context, key, saw, onItself: (op) => this._onItself(op) })
       world.around.begins(body, context.key, context.peer)
       try {
-        await script.perform(ops)
-        return script.saw
+        return await script.run(ops)
       } catch (error) {
         // The mesh ignores the throw of an object that it has dropped.
-        if (!context.lifetime.aborted) world.threw.add(body.id)
+        if (!context.lifetime.aborted && world.around.isUp(context.peer)) world.threw.add(body.id)
         throw error
       }
     }
@@ -144,9 +187,10 @@ function scriptedOf({ Actor }: Library) {
 function firstClassesOf(library: Library): Classes {
   const { Actor, index, unique } = library
   const Scripted = scriptedOf(library)
+  const methods = methodsIn(library)
 
   class Plain extends Scripted {
-    static readonly options: ActorOptions = { methods: METHODS }
+    static readonly options: ActorOptions = { methods: { ...methods, ...TRANSACTIONS } }
     override state: Data
 
     constructor(init?: number) {
@@ -160,7 +204,7 @@ function firstClassesOf(library: Library): Classes {
       return this.run(body, input)
     }
     transactJob(): Promise<Result> {
-      return this.runJob()
+      return this.run(stage.world.around.job!)
     }
   }
 
@@ -180,7 +224,7 @@ function firstClassesOf(library: Library): Classes {
   }
 
   class Isolated extends Scripted {
-    static readonly options: ActorOptions = { methods: READS, isolation: SIM_ISOLATION }
+    static readonly options: ActorOptions = { methods, isolation: SIM_ISOLATION }
     override state: Data
 
     constructor(init?: number) {
@@ -193,7 +237,7 @@ function firstClassesOf(library: Library): Classes {
   }
 
   class Own extends Scripted {
-    static readonly options: ActorOptions = { methods: READS }
+    static readonly options: ActorOptions = { methods }
     #data: Data
 
     constructor(init?: number) {

@@ -77,9 +77,7 @@ async function ask(node: MeshNode, op: Op, timeoutMs: number | undefined): Promi
 }
 
 async function transact(mesh: Mesh, { id, ops }: Op): Promise<Note> {
-  const script = new Script({ mesh, key: () => id })
-  await script.perform(ops)
-  return { id, part: END, place: 0, saw: script.saw }
+  return { id, part: END, place: 0, saw: await new Script({ mesh, key: () => id }).run(ops) }
 }
 
 /** Sends the script over a connection, and waits for the note. */

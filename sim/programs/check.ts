@@ -10,6 +10,7 @@ export interface Checked extends Verdict {
   readonly program: Program
   /** Undefined if the program has not come to its end. */
   readonly outcome: Outcome | undefined
+  readonly log: readonly string[]
 }
 
 const BROKEN_RULE = /invariant|bug in/i
@@ -34,20 +35,21 @@ function errorsOf({ told, states, archived, letters }: Outcome): string[] {
 
 async function checkOnce(program: Program): Promise<Checked> {
   const troubles: string[] = []
+  const log: string[] = []
   const unhandled = (error: unknown): void => void troubles.push(`nobody has handled ${error}`)
   const { stackTraceLimit } = Error
   Error.stackTraceLimit = 0 // Errors are stored and sent with their stacks, so a run would depend on its folder.
   process.on('unhandledRejection', unhandled)
-  const outcome = await play(program).catch(
+  const outcome = await play(program, log).catch(
     (error: unknown) => void troubles.push(`the run has failed: ${error}`),
   )
   await setImmediate() // Only now does Node.js report the rejections.
   process.off('unhandledRejection', unhandled)
   Error.stackTraceLimit = stackTraceLimit
-  if (!outcome) return { program, outcome: undefined, findings: troubles.map(findingOf), excuses: [] }
-  troubles.push(...outcome.troubles, ...outcome.log.filter((line) => BROKEN_RULE.test(line)))
+  if (!outcome) return { program, log, outcome: undefined, findings: troubles.map(findingOf), excuses: [] }
+  troubles.push(...outcome.troubles, ...log.filter((line) => BROKEN_RULE.test(line)))
   const { findings, excuses } = judge(outcome)
-  return { program, outcome, findings: [...troubles.map(findingOf), ...findings], excuses }
+  return { program, log, outcome, findings: [...troubles.map(findingOf), ...findings], excuses }
 }
 
 export async function check(program: Program): Promise<Checked> {

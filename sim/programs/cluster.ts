@@ -5,6 +5,7 @@
 
 import { openMemoryStore } from '../../checkpoint/store/memory-store.ts'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
+import { NEWEST_VERSION } from '../../mesh/versions.ts'
 import type { Job } from '../../node/api/definition.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { resumeMesh } from '../../node/kernel/task-queue/pause.ts'
@@ -34,6 +35,9 @@ const DISK_SLOWNESS = 0.05
 const TICK_MS = 100
 /** The longest wait for a recovery. Each timeout of the protocol on the way to it is less than half of this. */
 const RECOVERY_MS = 10_000
+
+/** The registry ignores a finalization until each peer has told it of its release, which takes a few seconds at most. */
+const FINALIZATIONS = 10
 
 /** One start of a peer. */
 export interface Process {
@@ -141,6 +145,17 @@ export class Cluster {
   async partition(ids: readonly PeerId[]): Promise<() => Promise<void>> {
     await this.#moveTo(++this.#partitions, ids)
     return () => this.#moveTo(0, ids)
+  }
+
+  /** Raises the mesh version. `admin.upgrade.finalize` would wait in real time. */
+  async finalize(): Promise<void> {
+    const { driver } = this.process(CLIENT)!.peer
+    const hasRisen = (): boolean => driver.registry?.version === NEWEST_VERSION
+    for (let tries = 0; !hasRisen(); tries++) {
+      if (tries === FINALIZATIONS) throw new Error('the mesh version does not rise')
+      await this.time.withoutLeaps(driver.command({ kind: 'noop', finalize: NEWEST_VERSION }))
+      await this.time.holdLeaps(hasRisen, 1000)
+    }
   }
 
   /** Destroys all peers with their disks, and founds a new mesh from the backup. */

@@ -21,10 +21,9 @@ const treeOf = (ops: readonly Op[] = [], indent = '  '): string[] =>
 const letterOf = ({ kind, args, cause }: DeadLetter): string =>
   `${kind} ${(args[0] as Op | undefined)?.id}: ${cause}`
 
-function storyOf({ log, told, states, archived, retried, letters, world }: Outcome): string[] {
+function storyOf({ told, states, archived, retried, letters, world }: Outcome): string[] {
   const notes = [...archived, ...[...states].map(([actor, state]) => [actor, state.notes] as const)]
   return [
-    ...log,
     ...[...told].map(([id, seen]) => `told of ${id}: ${JSON.stringify(seen)}`),
     ...notes.flatMap(([actor, own]) => own.map((note) => `note of ${actor}: ${JSON.stringify(note)}`)),
     ...[...world.bank.keys].map(([id, keys]) => `paid by ${id}: ${[...keys].join(', ')}`),
@@ -35,7 +34,7 @@ function storyOf({ log, told, states, archived, retried, letters, world }: Outco
 }
 
 /** `withStory`: also all that has happened, and all that is left. */
-export function describe({ program, findings, excuses, outcome }: Checked, withStory = false): string {
+export function describe({ program, findings, excuses, outcome, log }: Checked, withStory = false): string {
   const { app, faults, types, ...settings } = program
   return [
     ...findings.map(({ kind, about }) => (/^\S+$/.test(about) ? `${kind}: ${about}` : about)),
@@ -43,6 +42,7 @@ export function describe({ program, findings, excuses, outcome }: Checked, withS
     `  ${fieldsOf(settings)}`,
     ...treeOf(link(program)),
     ...faults.map(({ kind, ...fields }) => `  ${kind} ${fieldsOf(fields)}`),
+    ...(withStory ? log : []),
     ...(withStory && outcome ? storyOf(outcome) : []),
     `node sim/programs/main.ts --replay '${JSON.stringify(program)}'\n`,
   ].join('\n')

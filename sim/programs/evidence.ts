@@ -47,6 +47,11 @@ export class Evidence {
     return this.outcome.world.repeated.has(id)
   }
 
+  /** The call's error has reached its caller's run, which could have reported it. */
+  wasHeard({ id }: Op): boolean {
+    return this.outcome.world.heard.has(id)
+  }
+
   hasThrown({ id }: Op): boolean {
     return this.outcome.world.threw.has(id)
   }

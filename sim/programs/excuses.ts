@@ -11,11 +11,7 @@ export const EXCUSES = {
 
 /** Faults of the product that are being mended. They are counted apart, so that they hide no others. */
 export type OpenFault =
-  | 'OPEN: a throw frees its key'
   | 'OPEN: the letters of a step and its call'
   | 'OPEN: the retry of a letter repeats writes'
-  | "OPEN: executed is 'no' after an effect"
-  | 'OPEN: a thrown call is finished later'
-  | 'OPEN: a nested call gets a new key in a retry'
 
 export type Excuse = keyof typeof EXCUSES | OpenFault

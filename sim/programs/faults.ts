@@ -79,6 +79,8 @@ export class Faults {
         return this.#release(fault)
       case 'restore':
         return this.#restore(fault)
+      case 'finalization':
+        return this.#finalize(fault)
       case 'lost thread':
         if (this.#cluster.process(host)?.threads.lose()) this.#note(fault, host)
         return
@@ -142,6 +144,15 @@ export class Faults {
   #release(fault: Fault): Promise<void> {
     this.#cluster.hasRelease = true
     return this.#takeAll(fault, this.#cluster.all, () => this.#deploy(this.#cluster.all))
+  }
+
+  /** All peers crash and get the present code, so that the work of the last release is still open when the version rises. */
+  #finalize(fault: Fault): Promise<void> {
+    const cluster = this.#cluster
+    return this.#takeAll(fault, cluster.all, async () => {
+      await this.#crash({ ...fault, downMs: undefined }, [...cluster.all])
+      await cluster.finalize()
+    })
   }
 
   #restore(fault: Fault): Promise<void> {

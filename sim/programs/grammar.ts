@@ -34,16 +34,35 @@ const FEATURES = [
   'varies',
   'creates',
   'throughNode',
+  'unawaited',
+  'once',
+  'named',
+  'cache',
+  'tally',
 ] as const
 type Feature = (typeof FEATURES)[number]
 
 /** With these, even a correct mesh gives errors. */
-const WILD: readonly Feature[] = ['cancel', 'delete', 'race', 'throw', 'varies', 'throughNode']
+const WILD: readonly Feature[] = ['cancel', 'delete', 'race', 'throw', 'varies', 'throughNode', 'unawaited']
+
+/** The last release lacks these. */
+const NEW: readonly Feature[] = ['once', 'named', 'cache', 'tally']
 
 const TAME_FAULTS: readonly Fault['kind'][] = ['crash', 'crash', 'leave', 'deployment', 'lost thread']
-/** A crash is the fault that reruns are about. A restore costs as much as a whole program. */
-const WILD_FAULTS: readonly Fault['kind'][] = [...FAULTS, ...Array(5).fill('crash'), 'crash with caller']
-const UPGRADE_FAULTS: readonly Fault['kind'][] = ['crash', 'crash', 'crash of all', 'leave', 'deployment']
+/** A crash is the fault that reruns are about. */
+const WILD_FAULTS: readonly Fault['kind'][] = [
+  ...FAULTS.filter((kind) => kind !== 'finalization'),
+  ...Array(6).fill('crash'),
+  'crash with caller',
+]
+const UPGRADE_FAULTS: readonly Fault['kind'][] = [
+  'crash',
+  'crash',
+  'crash of all',
+  'leave',
+  'deployment',
+  'finalization',
+]
 
 export interface Style {
   readonly isTame: boolean
@@ -96,7 +115,12 @@ class Grammar {
   }
 
   #has(feature: Feature): boolean {
-    return this.#style.features.includes(feature) && !(this.#style.isTame && WILD.includes(feature))
+    const { features, isTame, upgrades } = this.#style
+    return (
+      features.includes(feature) &&
+      !(isTame && WILD.includes(feature)) &&
+      !(upgrades && NEW.includes(feature))
+    )
   }
 
   #wild<const T>(n: number, ...values: T[]): fc.Arbitrary<T | undefined> {
@@ -127,6 +151,7 @@ class Grammar {
       varies: this.#flag('varies', 3),
       creates: this.#flag('creates', 4),
       throughNode: this.#flag('throughNode', 6),
+      unawaited: this.#flag('unawaited', 4),
       quiet: oneIn(5, true),
       kb: oneIn(30, 10, 300),
     }
@@ -151,8 +176,10 @@ class Grammar {
       this.#choice(3, 'kv', { throughNode: this.#flag('throughNode', 4) }),
       this.#choice(1, 'big', { kb: fc.constantFrom(140, 300, 1200) }),
       this.#choice(5, 'nap', { ms: fc.constantFrom(...naps), varies: oneIn(3, true) }),
-      this.#choice(4, 'checkpoint'),
-      this.#choice(5, 'pay', { failsOnce: this.#wild(4, true) }),
+      this.#choice(4, 'checkpoint', { named: this.#flag('named', 2) }),
+      this.#choice(5, 'pay', { failsOnce: this.#wild(4, true), once: this.#flag('once', 2) }),
+      this.#choice(2, 'cache', { to: this.#target().to }),
+      this.#choice(1, 'tally', { to: this.#target().to }),
       this.#choice(3, 'delete'),
       this.#choice(2, 'cancel'),
     ]

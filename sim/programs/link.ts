@@ -15,7 +15,7 @@ interface Place {
 }
 
 const COLUMNS = 'abc'
-const REQUESTS: readonly OpKind[] = ['call', 'send', 'read', 'message', 'job']
+const REQUESTS: readonly OpKind[] = ['call', 'send', 'read', 'cache', 'tally', 'message', 'job']
 
 const canTransact = (actor: string | undefined): boolean =>
   typeOf(actor) !== 'Own' && typeOf(actor) !== 'Isolated'
@@ -52,6 +52,7 @@ function isAllowed({ kind }: Op, { code, actor, inTransaction, isTop }: Place): 
   switch (kind) {
     case 'call':
     case 'kv':
+    case 'tally':
       return code !== 'hook'
     case 'send':
       return code !== 'step'
@@ -74,7 +75,7 @@ function isAllowed({ kind }: Op, { code, actor, inTransaction, isTop }: Place): 
   }
 }
 
-function withAllowedFields(op: Op, { code, actor, inTransaction }: Place): Op {
+function withAllowedFields(op: Op, { code, actor, inTransaction, isTop }: Place): Op {
   const hasNode = (code === 'method' || code === 'step') && !inTransaction && typeOf(actor) !== 'Isolated'
   const canAsk =
     op.by === 'index'
@@ -86,6 +87,9 @@ function withAllowedFields(op: Op, { code, actor, inTransaction }: Place): Op {
     ...op,
     transaction: canTransact(op.actor) ? op.transaction : undefined,
     throughNode: hasNode ? op.throughNode : undefined,
+    unawaited: code === 'app' || inTransaction ? undefined : op.unawaited,
+    // A method that refunds has to throw, and so must be in no branch whose error a race could swallow.
+    refunds: isTop && !op.catches && !op.unawaited ? op.refunds : undefined,
     by: canAsk ? op.by : undefined,
     key: inTransaction ? undefined : op.key,
   }
@@ -103,7 +107,7 @@ function placeInside(op: Op, row: number, outer: Place): Place {
     case 'message':
       return { code: 'hook', row, actor }
     case 'step':
-      return { code: 'step', row, actor }
+      return { code: 'step', row, actor, isTop: true }
     case 'transaction':
       return { code: 'app', row, inTransaction: true }
     default:

@@ -13,10 +13,14 @@ export interface Seen {
   readonly error?: string
   /** What that error says about the call. `died`: its caller has died, and heard nothing. */
   readonly executed?: 'no' | 'threw' | 'unknown' | 'died'
+  /** The call had no answer yet when its caller's run ended. */
+  readonly isOpen?: true
   /** How many notes a read has found. */
   readonly count?: number
   /** The key of a payment. */
   readonly key?: string
+  /** The bank's answer to a payment. */
+  readonly receipt?: number
 }
 
 /** By the IDs of a script's operations. */

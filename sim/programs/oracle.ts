@@ -49,12 +49,10 @@ type Known = Map<string, number>
 /** What the code above an operation means for it. */
 interface Above {
   readonly actor?: string | undefined
-  readonly inStep?: boolean
+
   readonly inTransaction?: boolean
   /** Code above has thrown or timed out, and may have begun anew. */
   readonly isRetried?: boolean
-  /** The same for the code above the running method. */
-  readonly isBelowRetry?: boolean
   /** A call above has a key, so its effect may stem from an attempt that has failed. */
   readonly isKeyed?: boolean
   readonly isRefused?: boolean
@@ -114,10 +112,10 @@ class Oracle {
     if (new Set(notes.map(({ part }) => part)).size < notes.length)
       return this.#blame(TWICE, op, outer.mayRepeat)
     const inner = this.#inside(op, outer)
-    const claim = this.#weakened(op, claimed, seen, outer, inner)
+    const claim = this.#weakened(op, claimed, outer, inner)
     const last = notes.find(({ part }) => part === END)
     const leavesNoNote = op.quiet === true || op.kind === 'transaction' || evidence.isWiped(op.actor)
-    this.#checkClaim(op, claim, seen, last, outer)
+    this.#checkClaim(op, claim, last, outer)
     if (!leavesNoNote) this.#checkEnd(op, claim, seen, last)
 
     const note = seen.note ?? last ?? notes.at(-1)
@@ -144,48 +142,39 @@ class Oracle {
     const isRepeated = evidence.wasRepeated(op)
     const isRevived = evidence.wasRevived(op)
     let { mayRepeat } = outer
-    if (op.key && evidence.hasThrown(op)) mayRepeat ??= 'OPEN: a throw frees its key'
+
     if (isRevived && (op.kind === 'call' || evidence.isWiped(op.actor)))
       mayRepeat ??= outer.isRetried
         ? 'OPEN: the letters of a step and its call'
         : 'OPEN: the retry of a letter repeats writes'
     return {
       actor: op.actor,
-      inStep: outer.inStep || op.kind === 'step',
+
       inTransaction:
         op.transaction || op.kind === 'transaction' || (outer.inTransaction === true && op.kind === 'call'),
       isRetried: outer.isRetried || isRepeated || isRevived || op.kind === 'step' || evidence.hasThrown(op),
-      isBelowRetry: outer.isRetried === true,
+
       isKeyed: outer.isKeyed || op.key !== undefined,
       mayRepeat,
     }
   }
 
   /** An error speaks only of its own attempt, and another one may have got further. */
-  #weakened(op: Op, claim: Claim, seen: Seen, outer: Above, inner: Above): Claim {
+  #weakened(op: Op, claim: Claim, outer: Above, inner: Above): Claim {
     const evidence = this.#evidence
     if (outer.mayRepeat || (op.kind === 'call' && evidence.wasRevived(op))) return 'unknown'
     if (claim === 'done' || claim === 'owed') return claim
     if ((claim === 'refused' && evidence.wasRepeated(op)) || (outer.isRetried && inner.isKeyed))
       return 'unknown'
-    if (claim === 'refused' && seen.error === 'REENTRANT_CALL' && evidence.hasEffect([op])) {
-      this.#verdict.excuses.push("OPEN: executed is 'no' after an effect")
-      return 'threw'
-    }
     return claim
   }
 
   /** The notes that must not be there. */
-  #checkClaim(op: Op, claim: Claim, seen: Seen, last: Note | undefined, outer: Above): void {
+  #checkClaim(op: Op, claim: Claim, last: Note | undefined, outer: Above): void {
     const hasNotes = this.#evidence.notesOf(op).length > 0
     if (claim === 'never' && hasNotes) this.#blame(unasked(outer), op)
     if (claim === 'refused' && hasNotes) this.#blame(unasked({ isRefused: true }), op)
-    if (claim === 'threw' && last)
-      this.#blame(
-        'a call has thrown, and still counts',
-        op,
-        outer.inStep && seen.error !== 'thrown' && 'OPEN: a thrown call is finished later',
-      )
+    if (claim === 'threw' && last) this.#blame('a call has thrown, and still counts', op)
   }
 
   /** The note that has to be there. */
@@ -220,7 +209,7 @@ class Oracle {
       const ifUnseen: Claim = mayStand ? 'unknown' : 'never'
       switch (op.kind) {
         case 'call':
-          this.#method(op, seen ? claimOf(seen) : ifUnseen, seen ?? {}, seen?.note ? known : new Map(), above)
+          this.#call(op, seen, ifUnseen, known, above)
           break
         case 'send':
         case 'alarm':
@@ -236,7 +225,7 @@ class Oracle {
           this.#largeChange(op, seen ? 'done' : ifUnseen, above)
           break
         case 'pay':
-          this.#payment(op, seen, above)
+          this.#payment(op, above)
           break
         case 'all':
         case 'race':
@@ -247,6 +236,18 @@ class Oracle {
           this.#script(op.ops, saw, unseen, known, above)
       }
     }
+  }
+
+  #call(op: Op, seen: Seen | undefined, ifUnseen: Claim, known: Known, above: Above): void {
+    // A write that is open at the end of its caller's run is finished like a send. One through the node is no part of that run.
+    const ifOpen = op.throughNode || this.#evidence.wasHeard(op) ? 'unknown' : 'owed'
+    const claim = !seen ? ifUnseen : seen.isOpen ? ifOpen : claimOf(seen)
+    const isInOrder = seen?.note !== undefined && !op.unawaited
+    this.#method(op, claim, seen ?? {}, isInOrder ? known : new Map(), above)
+    const { bank } = this.#evidence.outcome.world
+    for (const [id, { key }] of Object.entries(seen?.note?.saw ?? {}))
+      if (key !== undefined && bank.hasRefunded(id, key))
+        this.#blame('a payment counts, but was refunded', op)
   }
 
   /** A send or an alarm. Its attempts are its own, so most of what is above it does not matter. */
@@ -305,14 +306,9 @@ class Oracle {
     else if (claim === 'never' && !above.isRetried) this.#blame(unasked(above), op)
   }
 
-  #payment(op: Op, _seen: Seen | undefined, above: Above): void {
+  #payment(op: Op, above: Above): void {
     const { bank } = this.#evidence.outcome.world
-    if (bank.charges(op.id).length > 1)
-      this.#blame(
-        'a payment is made with two keys',
-        op,
-        above.mayRepeat ?? (above.isBelowRetry && 'OPEN: a nested call gets a new key in a retry'),
-      )
+    if (bank.charges(op.id).length > 1) this.#blame('a payment is made with two keys', op, above.mayRepeat)
   }
 
   /** Each branch knows what was known before it. After `all`, the code knows what its branches have learnt. */

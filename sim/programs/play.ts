@@ -15,12 +15,12 @@ import { everyOp, type Op, type Program, typeOf } from './program.ts'
 import { refOf } from './script.ts'
 import { stage, World } from './world.ts'
 
-/** Longer than any pause before a retry, and than the wait of an interrupted call for its caller. */
-const QUIET_MS = 6 * 60_000
+/** More than twice the time of a step, for most of which its rerun may wait in silence. */
+const QUIET_MS = 25 * 60_000
 /** No program needs this long, on the actors' clock… */
-const LONGEST_MS = 4 * 3600_000
+const LONGEST_MS = 12 * 3600_000
 /** …or this many events. */
-const MOST_EVENTS = 1_000_000
+const MOST_EVENTS = 200_000
 
 export interface Outcome {
   /** With their actors. */
@@ -39,13 +39,12 @@ export interface Outcome {
   readonly faults: Pick<Faults, 'struck' | 'wiped' | 'undone' | 'begun'>
   /** What has not ended, or has ended with an error that nothing explains. */
   readonly troubles: readonly string[]
-  /** What has begun, the faults, and the warnings of the peers. */
-  readonly log: readonly string[]
   readonly events: number
 }
 
-export async function play(program: Program): Promise<Outcome> {
-  return new Play(program, program.upgrades ? await lastLibrary() : PRESENT).run()
+/** `log` gets a line for each operation that begins, each fault, and each warning of a peer. */
+export async function play(program: Program, log: string[] = []): Promise<Outcome> {
+  return new Play(program, program.upgrades ? await lastLibrary() : PRESENT, log).run()
 }
 
 function jobsOf(job: Op | undefined): Record<string, Job> {
@@ -63,15 +62,15 @@ class Play {
   readonly #faults: Faults
   readonly #world: World
   readonly #troubles: string[] = []
-  readonly #lines: string[] = []
+
   /** The requests of the app and the faults that have not ended. */
   #open = 0
 
-  constructor(program: Program, first: Library) {
+  constructor(program: Program, first: Library, lines: string[]) {
     this.#program = program
     this.#ops = link(program)
     const job = this.#ops.find(({ kind }) => kind === 'job')
-    const log = (line: string): void => void this.#lines.push(`${cluster.time.now.toFixed(1)} ${line}`)
+    const log = (line: string): void => void lines.push(`${cluster.time.now.toFixed(1)} ${line}`)
     const types = new Set([ARCHIVE, ...everyOp(this.#ops).map(({ actor }) => actor)].map(typeOf))
     const cluster = new Cluster({ program, types, jobs: jobsOf(job), first, log })
     const processOf = (peer: string) => cluster.process(peerId(peer))
@@ -92,6 +91,8 @@ class Play {
         this.#faults.begins(op, actor, peer as PeerId)
       },
       nap: (ms, peer) => cluster.time.sleep(ms, peer === undefined ? undefined : processOf(peer)!.clock),
+      isUp: (peer) => processOf(peer) !== undefined,
+      events: () => cluster.time.events,
       nodeOf: (peer) => processOf(peer)!.node,
     })
   }
@@ -111,7 +112,7 @@ class Play {
       world: this.#world,
       faults: this.#faults,
       troubles: [...this.#troubles, ...sim.failures],
-      log: this.#lines,
+
       events: time.events,
     }
   }

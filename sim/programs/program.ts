@@ -16,6 +16,9 @@ export type OpKind =
   | 'send'
   | 'read'
   | 'kv'
+  // A read that only every other run makes, and a write with another argument in each run. Both have `replay: false`.
+  | 'cache'
+  | 'tally'
   // What an actor does to itself
   | 'alarm'
   | 'flow'
@@ -70,6 +73,12 @@ export interface Op {
   readonly refunds?: true | undefined
   /** The call makes a new actor, and passes its input to the constructor. */
   readonly creates?: true | undefined
+  /** The method goes on without waiting for the call. */
+  readonly unawaited?: true | undefined
+  /** A payment is made in `context.once`, and the next call passes on its receipt, which differs at each request. */
+  readonly once?: true | undefined
+  /** A checkpoint names the method that goes on. */
+  readonly named?: true | undefined
   /** The method leaves no note, so it does not change its own state. */
   readonly quiet?: true | undefined
   /** The method uses the node in place of `this.context`. */
@@ -104,6 +113,7 @@ export const FAULTS = [
   'restart of actor',
   'deletion of actor',
   'restore',
+  'finalization',
 ] as const
 
 /** A fault strikes the actor that begins the operation `at`, or its host. */

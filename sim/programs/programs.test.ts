@@ -23,8 +23,8 @@ test('a program that is printed and read again has the same run', async () => {
   const program = programOf(1)
   const first = await check(program)
   const second = await check(JSON.parse(JSON.stringify(program)))
-  expect(first.outcome?.log.length).toBeGreaterThan(5)
-  expect(second.outcome?.log).toEqual(first.outcome?.log)
+  expect(first.log.length).toBeGreaterThan(5)
+  expect(second.log).toEqual(first.log)
 })
 
 test('shrinking leaves only what a failure needs', async () => {

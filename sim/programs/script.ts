@@ -56,23 +56,38 @@ export async function callOnce(
 }
 
 export class Script {
-  readonly saw: Saw
+  readonly #saw: Saw
   readonly #init: ScriptInit
   readonly #world: World = stage.world
+  /** The results of this run's calls that have no key. A retry would make those calls anew. */
+  readonly #refundable: Note[] = []
+  /** The event of the simulator in which the run has ended. */
+  #endedIn = Number.POSITIVE_INFINITY
 
   constructor(init: ScriptInit) {
     this.#init = init
-    this.saw = { ...init.saw }
+    this.#saw = { ...init.saw }
+  }
+
+  async run(ops: readonly Op[] | undefined): Promise<Saw> {
+    await this.#perform(ops)
+    // The host of a thread hears of the end a little later, and takes an error until then as told.
+    if (this.#init.context?.type !== 'Isolated') this.#endedIn = this.#world.around.events()
+    return this.#saw
   }
 
   /** Runs the operations one after the other. */
-  async perform(ops: readonly Op[] = [], input = 0): Promise<void> {
+  async #perform(ops: readonly Op[] = [], input = 0): Promise<void> {
     const { context } = this.#init
     for (const op of ops) {
       if (context) this.#world.around.begins(op, context.key, context.peer)
-      const seen = await this.#performOne(op, input)
-      this.saw[op.id] = seen ?? {}
-      input = seen?.note ? seen.note.place + 1 : (seen?.count ?? input)
+      if (op.unawaited) {
+        this.#call(op, input).catch(() => {})
+        continue
+      }
+      const seen = (await this.#performOne(op, input)) ?? {}
+      this.#saw[op.id] = seen
+      input = seen.note ? seen.note.place + 1 : (seen.count ?? seen.receipt ?? input)
     }
   }
 
@@ -80,18 +95,21 @@ export class Script {
   #performOne(op: Op, input: number): Promise<Seen | void> | Seen | void {
     switch (op.kind) {
       case 'call':
-        return this.#call(op, op.varies ? this.#world.draw() : input)
+        return this.#call(op, input)
       case 'send':
         return refOf(this.#init.mesh, op.actor).send[methodOf(op)]!(op, input).then(() => ({ input }))
       case 'read':
         return this.#read(op)
       case 'kv':
         return this.#increment(op)
+      case 'cache':
+      case 'tally':
+        return this.#besideTrail(op)
       case 'all':
       case 'race':
         return this.#fork(op, input)
       case 'seq':
-        return this.perform(op.ops, input)
+        return this.#perform(op.ops, input)
       case 'helper':
         return this.#help(op, input)
       case 'nap':
@@ -106,6 +124,12 @@ export class Script {
     }
   }
 
+  get #isRunning(): boolean {
+    const { around } = this.#world
+    const { context } = this.#init
+    return around.events() <= this.#endedIn && (context === undefined || around.isUp(context.peer))
+  }
+
   #meshOf({ throughNode }: Op): Mesh {
     return throughNode ? this.#node : this.#init.mesh
   }
@@ -118,32 +142,41 @@ export class Script {
     return varies ? Math.floor((length * (this.#world.draw() % 3)) / 2) : length
   }
 
-  async #call(op: Op, input: number): Promise<Seen> {
+  async #call(op: Op, given: number): Promise<Seen> {
+    const input = op.varies ? this.#world.draw() : given
+    this.#saw[op.id] = { input, isOpen: true }
+    try {
+      const note = await this.#callAndRepeat(op, input)
+      if (!op.key) this.#refundable.push(note)
+      this.#saw[op.id] = { note, input }
+    } catch (error) {
+      const seen = seenError(error)
+      this.#saw[op.id] = { ...seen, input }
+      if (this.#isRunning) this.#world.heard.add(op.id)
+      if (op.refunds && seen.error === THROWN) this.#refund()
+      // The guide says to pass that error on, because the transaction is over.
+      if (!op.catches || seen.error === 'TRANSACTION_ABORTED') throw error
+    }
+    return this.#saw[op.id]!
+  }
+
+  async #callAndRepeat(op: Op, input: number): Promise<Note> {
     const mesh = this.#meshOf(op)
     const idempotencyKey = op.key === 'derived' ? `${op.id} ${this.#init.key()}` : op.key && op.id
     try {
-      const note = await callOnce(mesh, op, input, { timeoutMs: op.timeoutMs, idempotencyKey }).catch(
-        (error) => {
-          if (!wantsRepeat(op, seenError(error))) throw error
-          this.#world.repeated.add(op.id)
-          return callOnce(mesh, op, input, { timeoutMs: undefined, idempotencyKey })
-        },
-      )
-      return { note, input }
+      return await callOnce(mesh, op, input, { timeoutMs: op.timeoutMs, idempotencyKey })
     } catch (error) {
-      const seen = seenError(error)
-      if (op.refunds && seen.error === THROWN && this.#refund()) throw error
-      // The guide says to pass that error on, because the transaction is over.
-      if (!op.catches || seen.error === 'TRANSACTION_ABORTED') throw error
-      return { ...seen, input }
+      if (!wantsRepeat(op, seenError(error))) throw error
+      this.#world.repeated.add(op.id)
+      return callOnce(mesh, op, input, { timeoutMs: undefined, idempotencyKey })
     }
   }
 
   async #read(op: Op): Promise<Seen> {
     const count = await this.#count(op)
     const seen = op.by === 'hasActor' ? {} : { count }
-    this.saw[op.id] = seen
-    if (count === 0) await this.perform(op.ops)
+    this.#saw[op.id] = seen
+    if (count === 0) await this.#perform(op.ops)
     return seen
   }
 
@@ -172,13 +205,18 @@ export class Script {
     }
   }
 
+  async #besideTrail({ kind, actor }: Op): Promise<void> {
+    const drawn = this.#world.draw()
+    if (kind === 'tally' || drawn % 2 === 0) await refOf(this.#init.mesh, actor)[String(kind)]!(drawn)
+  }
+
   async #increment(op: Op): Promise<void> {
     const { kv } = this.#meshOf(op)
     await kv.put(op.id, Number((await kv.get(op.id))?.value ?? 0) + 1)
   }
 
   async #fork(op: Op, input: number): Promise<void> {
-    const branches = (op.ops ?? []).map((branch) => this.perform([branch], input))
+    const branches = (op.ops ?? []).map((branch) => this.#perform([branch], input))
     if (op.kind === 'race' && branches.length > 0) return Promise.race(branches)
     // With `catches`, the method lets all branches end before it throws.
     if (op.catches) await Promise.allSettled(branches)
@@ -187,22 +225,24 @@ export class Script {
 
   async #help(op: Op, input: number): Promise<void> {
     for (let hops = this.#varied(op, op.hops); hops > 0; hops--) await undefined
-    await this.perform(op.ops, input)
+    await this.#perform(op.ops, input)
   }
 
-  #pay(op: Op): Seen {
+  async #pay(op: Op): Promise<Seen> {
     const key = this.#init.key()
-    this.#world.bank.pay(op.id, key)
-    if (op.failsOnce && this.#world.failsFirst(op)) throw new Error(THROWN)
+    const pay = (): number => {
+      this.#world.bank.pay(op.id, key)
+      if (op.failsOnce && this.#world.failsFirst(op)) throw new Error(THROWN)
+      return this.#world.draw()
+    }
+    if (op.once) return { key, receipt: await this.#init.context!.once(op.id, pay) }
+    pay()
     return { key }
   }
 
-  /** Refunds what the methods have paid that this run has called so far. False if that is nothing. */
-  #refund(): boolean {
-    const payments = Object.values(this.saw)
-      .flatMap(({ note }) => Object.entries(note?.saw ?? {}))
-      .filter(([, { key }]) => key !== undefined)
-    for (const [id, { key }] of payments) this.#world.bank.refund(id, key!)
-    return payments.length > 0
+  /** Refunds what the methods have paid that this run has called so far. */
+  #refund(): void {
+    for (const { saw } of this.#refundable)
+      for (const [id, { key }] of Object.entries(saw)) if (key !== undefined) this.#world.bank.refund(id, key)
   }
 }

@@ -19,9 +19,13 @@ export class Bank {
     this.refunded.add(`${id} ${key}`)
   }
 
+  hasRefunded(id: string, key: string): boolean {
+    return this.refunded.has(`${id} ${key}`)
+  }
+
   /** The keys whose money the bank has kept. */
   charges(id: string): string[] {
-    return [...(this.keys.get(id) ?? [])].filter((key) => !this.refunded.has(`${id} ${key}`))
+    return [...(this.keys.get(id) ?? [])].filter((key) => !this.hasRefunded(id, key))
   }
 }
 
@@ -32,6 +36,10 @@ export interface Surroundings {
   begins(op: Op, actor: string, peer: string): void
   nap(ms: number, peer: string | undefined): Promise<void>
   nodeOf(peer: string): MeshNode
+  /** False for the code that still gets the errors of a peer that has just been killed. */
+  isUp(peer: string): boolean
+  /** How many events the simulator has run. */
+  events(): number
 }
 
 export class World {
@@ -41,6 +49,8 @@ export class World {
   readonly threw = new Set<string>()
   /** The keyed calls that their callers have made again. */
   readonly repeated = new Set<string>()
+  /** The calls whose error has reached their caller before that had ended. */
+  readonly heard = new Set<string>()
   readonly #failed = new Set<string>()
   #draws = 0
 
