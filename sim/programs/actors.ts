@@ -36,6 +36,10 @@ type RunArguments = [
   from?: number | undefined,
   before?: Saw | undefined,
 ]
+interface StepInput {
+  readonly key: string
+  readonly signal: AbortSignal
+}
 type Result = [note: Note, padding: Uint8Array]
 type Classes = Readonly<Record<string, ActorClass>>
 
@@ -120,8 +124,8 @@ function scriptedOf({ Actor }: Library) {
     async _flow(flow: Workflow, { ops: steps = [] }: Op): Promise<void> {
       for (const step of steps) {
         const { id, timeoutMs, attempts } = step
-        const work = async ({ key }: { key: string }) => ({
-          saw: structuredClone(await this._perform(step, step.ops, {}, key)),
+        const work = async (given: StepInput) => ({
+          saw: structuredClone(await this._perform(step, step.ops, {}, given)),
         })
         const ended = await flow
           .step(id, work, { ...(timeoutMs && { timeoutMs }), ...(attempts && { attempts }) })
@@ -135,11 +139,19 @@ function scriptedOf({ Actor }: Library) {
       }
     }
 
-    async _perform(body: Op, ops: readonly Op[] | undefined, saw: Saw = {}, stepKey?: string): Promise<Saw> {
+    async _perform(body: Op, ops: readonly Op[] | undefined, saw: Saw = {}, step?: StepInput): Promise<Saw> {
       const { context } = this
       const { world } = stage
-      const key = (): string => stepKey ?? context.idempotencyKey
-      const script = new Script({ mesh: context, context, key, saw, onItself: (op) => this._onItself(op) })
+      const key = (): string => step?.key ?? context.idempotencyKey
+      const isAborted = (): boolean => body.kind !== 'message' && (step ?? context).signal.aborted
+      const script = new Script({
+        mesh: context,
+        context,
+        key,
+        isAborted,
+        saw,
+        onItself: (op) => this._onItself(op),
+      })
       world.around.begins(body, context.key, context.peer)
       try {
         return await script.run(ops)

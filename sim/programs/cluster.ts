@@ -217,7 +217,7 @@ export class Cluster {
     driver.settledWall = () => clock.wall()
     const warn = (fields: object, text: string): void => log(`${id}: ${text} ${JSON.stringify(fields)}`)
     const events = new NodeEventSource(id, (other) => peerRef(driver, other), warn)
-    const threads = new SimThreads(types, clock, seededRandom(program.seed))
+    const threads = new SimThreads(types, this.time.clockOfThreads(clock), seededRandom(program.seed))
     const runtime = new Runtime({
       mesh: driver,
       store,

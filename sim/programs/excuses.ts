@@ -9,9 +9,4 @@ export const EXCUSES = {
   'restored copy': 'A restored copy still delivers sends, so it can repeat their mails',
 } as const
 
-/** Faults of the product that are being mended. They are counted apart, so that they hide no others. */
-export type OpenFault =
-  | 'OPEN: the letters of a step and its call'
-  | 'OPEN: the retry of a letter repeats writes'
-
-export type Excuse = keyof typeof EXCUSES | OpenFault
+export type Excuse = keyof typeof EXCUSES

@@ -56,8 +56,6 @@ interface Above {
   /** A call above has a key, so its effect may stem from an attempt that has failed. */
   readonly isKeyed?: boolean
   readonly isRefused?: boolean
-  /** Why an effect may happen twice. */
-  readonly mayRepeat?: Excuse | undefined
 }
 
 const claimOf = ({ error, executed }: Seen): Claim =>
@@ -109,8 +107,7 @@ class Oracle {
   #method(op: Op, claimed: Claim, seen: Seen, known: Known, outer: Above): void {
     const evidence = this.#evidence
     const notes = evidence.notesOf(op)
-    if (new Set(notes.map(({ part }) => part)).size < notes.length)
-      return this.#blame(TWICE, op, outer.mayRepeat)
+    if (new Set(notes.map(({ part }) => part)).size < notes.length) return this.#blame(TWICE, op)
     const inner = this.#inside(op, outer)
     const claim = this.#weakened(op, claimed, outer, inner)
     const last = notes.find(({ part }) => part === END)
@@ -119,7 +116,7 @@ class Oracle {
     if (!leavesNoNote) this.#checkEnd(op, claim, seen, last)
 
     const note = seen.note ?? last ?? notes.at(-1)
-    if (note && seen.input !== undefined && note.input !== seen.input && !outer.mayRepeat) {
+    if (note && seen.input !== undefined && note.input !== seen.input) {
       const hasOlderKey = op.key !== undefined || (inner.isKeyed && outer.isRetried)
       this.#blame('the argument is not that of the run that counts', op, hasOlderKey && 'first arguments')
     }
@@ -131,7 +128,7 @@ class Oracle {
     // What an unfinished method has done to others may stand. What it has done to itself must not, nor anything of a transaction.
     let unseen: Unseen = isUndone || inner.inTransaction ? 'none' : 'calls'
     if (isWhole) unseen = inner.isRetried ? 'keyed calls' : 'none'
-    if (inner.mayRepeat || (mayHaveEnded && !isWhole)) unseen = 'any'
+    if (mayHaveEnded && !isWhole) unseen = 'any'
     const isRefused = claim === 'refused' || outer.isRefused === true
     this.#script(op.ops, note?.saw ?? {}, unseen, known, { ...inner, isRefused })
     if (last && seen.note && !outer.isRetried) raise(known, op.actor!, last.place + 1)
@@ -141,12 +138,6 @@ class Oracle {
     const evidence = this.#evidence
     const isRepeated = evidence.wasRepeated(op)
     const isRevived = evidence.wasRevived(op)
-    let { mayRepeat } = outer
-
-    if (isRevived && (op.kind === 'call' || evidence.isWiped(op.actor)))
-      mayRepeat ??= outer.isRetried
-        ? 'OPEN: the letters of a step and its call'
-        : 'OPEN: the retry of a letter repeats writes'
     return {
       actor: op.actor,
 
@@ -155,14 +146,13 @@ class Oracle {
       isRetried: outer.isRetried || isRepeated || isRevived || op.kind === 'step' || evidence.hasThrown(op),
 
       isKeyed: outer.isKeyed || op.key !== undefined,
-      mayRepeat,
     }
   }
 
   /** An error speaks only of its own attempt, and another one may have got further. */
   #weakened(op: Op, claim: Claim, outer: Above, inner: Above): Claim {
     const evidence = this.#evidence
-    if (outer.mayRepeat || (op.kind === 'call' && evidence.wasRevived(op))) return 'unknown'
+    if (op.kind === 'call' && evidence.wasRevived(op)) return 'unknown'
     if (claim === 'done' || claim === 'owed') return claim
     if ((claim === 'refused' && evidence.wasRepeated(op)) || (outer.isRetried && inner.isKeyed))
       return 'unknown'
@@ -225,7 +215,7 @@ class Oracle {
           this.#largeChange(op, seen ? 'done' : ifUnseen, above)
           break
         case 'pay':
-          this.#payment(op, above)
+          this.#payment(op)
           break
         case 'all':
         case 'race':
@@ -270,7 +260,6 @@ class Oracle {
       seen ?? {},
       new Map(seen && known),
       {
-        mayRepeat: above.mayRepeat,
         isRefused: above.isRefused === true,
         isRetried: isOlder,
         isKeyed: isOlder,
@@ -278,20 +267,16 @@ class Oracle {
     )
   }
 
-  #flow(op: Op, claimed: Claim, { mayRepeat, isRefused = false }: Above): void {
+  #flow(op: Op, claimed: Claim, { isRefused = false }: Above): void {
     const evidence = this.#evidence
     const mayEndEarly = evidence.hasLetter(op) || evidence.mayHaveDropped(op.actor)
     const claim = claimed === 'owed' && mayEndEarly ? 'unknown' : claimed
-    for (const step of op.ops ?? []) {
-      const isRevived = evidence.wasRevived(op) && evidence.hasThrown(step)
-      const excuse = mayRepeat ?? (isRevived ? 'OPEN: the retry of a letter repeats writes' : undefined)
-      this.#method(step, claim, {}, new Map(), { mayRepeat: excuse, isRefused })
-    }
+    for (const step of op.ops ?? []) this.#method(step, claim, {}, new Map(), { isRefused })
   }
 
   #increment(op: Op, claim: Claim, above: Above): void {
     const count = this.#evidence.incrementsOf(op)
-    if (count > 1) this.#blame(TWICE, op, above.mayRepeat)
+    if (count > 1) this.#blame(TWICE, op)
     else if (claim === 'done' && count === 0) this.#blame(LOST, op)
     else if (claim === 'never' && count === 1 && !(above.isRetried && above.isKeyed))
       this.#blame(unasked(above), op)
@@ -306,9 +291,9 @@ class Oracle {
     else if (claim === 'never' && !above.isRetried) this.#blame(unasked(above), op)
   }
 
-  #payment(op: Op, above: Above): void {
+  #payment(op: Op): void {
     const { bank } = this.#evidence.outcome.world
-    if (bank.charges(op.id).length > 1) this.#blame('a payment is made with two keys', op, above.mayRepeat)
+    if (bank.charges(op.id).length > 1) this.#blame('a payment is made with two keys', op)
   }
 
   /** Each branch knows what was known before it. After `all`, the code knows what its branches have learnt. */

@@ -154,11 +154,10 @@ class Play {
 
   async #retryLetters(): Promise<DeadLetter[]> {
     const { deadLetters } = this.#node.admin
-    const letters = (await deadLetters.list()).filter(
-      ({ code, cause }) => code !== 'AMBIGUOUS_RERUN' && code !== 'ERASED' && !/repeat/.test(cause),
-    )
-    if (letters.length > 0) await deadLetters.retry(letters.map(({ id }) => id))
-    return letters
+    const letters = await deadLetters.list()
+    if (letters.length === 0) return []
+    const { retried } = await deadLetters.retry(letters.map(({ id }) => id))
+    return letters.filter(({ id }) => retried.includes(id))
   }
 
   async #states(): Promise<Map<string, Data>> {

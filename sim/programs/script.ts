@@ -16,6 +16,7 @@ export interface ScriptInit {
   readonly context?: ActorContext
   /** Asked only when an operation needs the key, because the mesh notes that a method has read it. */
   readonly key: () => string
+  readonly isAborted?: () => boolean
   /** Carries out what an actor does to itself. */
   readonly onItself?: (op: Op) => void
   /** What the method has seen before its last checkpoint. */
@@ -71,6 +72,8 @@ export class Script {
 
   async run(ops: readonly Op[] | undefined): Promise<Saw> {
     await this.#perform(ops)
+    // An abort reaches the open calls, and the run could have awaited their errors.
+    if (this.#init.isAborted?.()) for (const id of Object.keys(this.#saw)) this.#world.heard.add(id)
     // The host of a thread hears of the end a little later, and takes an error until then as told.
     if (this.#init.context?.type !== 'Isolated') this.#endedIn = this.#world.around.events()
     return this.#saw

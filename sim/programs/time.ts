@@ -7,6 +7,7 @@
 // The program's own sleeps are exact.
 
 import { POLL_MS } from '../../node/kernel/call/long-calls.ts'
+import type { Clock } from '../../node/ports/ports.ts'
 import { PeerClock, TooManyEvents, VirtualClock } from '../../testnet/in-process/clock.ts'
 
 /** The longest time that a message takes. A timeout of one or two milliseconds then ends a call in its middle. */
@@ -57,6 +58,18 @@ export class Time {
   /** The actors' clock for one process, which begins at the wall-clock time `startAt`. */
   clockOfProcess(startAt: number): PeerClock {
     return new PeerClock(this.#actors, (run) => run(), startAt)
+  }
+
+  /** Each message of a simulated thread is a timer, which must not wait for a whole leap. */
+  clockOfThreads(clock: PeerClock): Clock {
+    return {
+      now: () => clock.now(),
+      wall: () => clock.wall(),
+      setTimer: (ms, callback) => {
+        if (ms < this.#init.busyMs) this.busy()
+        return clock.setTimer(ms, callback)
+      },
+    }
   }
 
   busy(): void {
