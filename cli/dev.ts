@@ -4,7 +4,6 @@ import { createServer } from 'node:http'
 import { resolve } from 'node:path'
 import { AppPeer } from '../node/adapters/app-peer.ts'
 import { AppSource } from '../node/adapters/app-source.ts'
-import { LEAVE_TIMEOUT_MS } from '../node/adapters/environment.ts'
 import { asDevServer } from '../node/api/as-server.ts'
 import { CLOSE } from '../node/api/close.ts'
 import { whyNotImported } from '../node/kernel/type/actors-module.ts'
@@ -49,7 +48,6 @@ export const devCommand: CommandSpec = {
         dataDir: resolve(io.cwd, options.dataDir),
         control: true,
         logger: library,
-        settings: { leaveTimeoutMs: LEAVE_TIMEOUT_MS },
       }),
     )
     const server = createServer(servePage(page))

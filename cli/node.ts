@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import { Option } from 'commander'
 import { checkAddress } from '../checkpoint/archive/address.ts'
-import { archiveIn, inviteIn, LEAVE_TIMEOUT_MS, parseBytes } from '../node/adapters/environment.ts'
+import { archiveIn, inviteIn, parseBytes } from '../node/adapters/environment.ts'
 import { readSecret } from '../node/adapters/secret-files.ts'
 import type { ArchiveOptions } from '../node/api/archive.ts'
 import { asServer } from '../node/api/as-server.ts'
@@ -125,7 +125,7 @@ Ctrl-C (or SIGTERM) closes the port of --http, finishes its requests and calls, 
       )
       .option(
         '--leave-timeout <duration>',
-        'when the peer stops: time for the requests of --http, and again for running calls and the hand-over (default: 5s)',
+        'when the peer stops: time for the requests of --http, and again for running calls and the hand-over (default: 30s)',
         (text) => parseDuration(text, '--leave-timeout'),
       )
       .option(
@@ -287,7 +287,7 @@ function nodeOptions(options: Options, log: NodeLog, { cwd, env }: Io): PlainNod
     }),
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
     settings: {
-      leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS,
+      ...(options.leaveTimeout !== undefined && { leaveTimeoutMs: options.leaveTimeout }),
       ...(options.busyTimeout !== undefined && { busyTimeoutMs: options.busyTimeout }),
     },
     ...(options.secretFile !== undefined && {

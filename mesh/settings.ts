@@ -83,7 +83,10 @@ export interface MeshSettings {
   readonly rebalanceMoves: number
   /** The shortest time between two rounds of moves. Callers of a moving shard wait briefly, so few should move at once. */
   readonly rebalanceEveryMs: number
-  /** The time for running calls and the hand-over when a peer leaves. `mesh node` and the adapters default to 5,000. */
+  /**
+   * The longest time that a peer takes to leave. Running methods and steps get 80% of it, also when their actor has to move. The
+   * default leaves an interrupted call some of its 30 seconds for the next host.
+   */
   readonly leaveTimeoutMs: number
   /**
    * If one sync takes this long, the disk counts as failed, and its peer stops. Far more than a slow disk needs, and
@@ -122,6 +125,6 @@ export const defaultMeshSettings: MeshSettings = {
   catchUpBytes: 1024 * 1024,
   rebalanceMoves: 4,
   rebalanceEveryMs: 1000,
-  leaveTimeoutMs: 15_000,
+  leaveTimeoutMs: 30_000,
   diskTimeoutMs: 15_000,
 }

@@ -169,7 +169,7 @@ test.each([300, 1500, 3000])(
     watch(at.send(app, 'a', 'work', [50_000]))
     await mesh.clock.run(1000)
     await beginMove()
-    for (let n = 0; n < 12_000 / ms; n++) await mesh.await(at.send(app, 'b', 'work', [ms]), 2 * ms + 500)
+    for (let n = 0; n < 26_000 / ms; n++) await mesh.await(at.send(app, 'b', 'work', [ms]), 2 * ms + 500)
     expect(at.owner('b')).not.toBe(before)
   },
 )

@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { defaultMeshSettings } from '../mesh/settings.ts'
 import { Actor, type ActorOptions } from '../node/index.ts'
 import { meshWarnings } from '../node/ops/observe/mesh-warnings.ts'
 import { leave } from '../node/peer/leave.ts'
@@ -262,7 +263,7 @@ test('work without an end leaves time for the hand-over, and is no crash', async
   const [zero] = at.ids as [PeerId]
   await place('stuck', zero)
   watch(ref(zero, 'stuck').with({ timeoutMs: 100_000 }).untilAborted())
-  expect(await at.mesh.await(stop(at, zero, 'leave'))).toBeLessThan(19_000)
+  expect(await at.mesh.await(stop(at, zero, 'leave'))).toBeLessThan(defaultMeshSettings.leaveTimeoutMs)
   await expectUntouched()
   expect(at.entry('stuck')!.restarts).toBe(0)
 })

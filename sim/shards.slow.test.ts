@@ -383,7 +383,7 @@ test('[bounded-drain] a method that hangs holds up no neighbour, and runs again 
   await at.mesh.clock.run(100)
   const { key: shard, epoch } = at.entry('a')!
   await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', shard, epoch, to: two }))
-  for (let n = 0; n < 60; n++) {
+  for (let n = 0; n < 125; n++) {
     expect(await at.mesh.await(at.send(zero, 'a', 'add', ['x']), 500)).toMatchObject({ size: n + 2 })
     await at.mesh.clock.run(200)
   }

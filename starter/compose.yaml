@@ -20,8 +20,8 @@ services:
       - data:/data
       - ${ARCHIVE_DIR:-archive}:/archive
     restart: unless-stopped
-    # A peer takes up to 6 s for its requests, and 9 s to leave. The last one waits up to 15 s for its archive.
-    stop_grace_period: 35s
+    # A peer takes up to 31 s for its requests, and 34 s to leave. The last one waits up to 15 s for its archive.
+    stop_grace_period: 90s
     init: true
     read_only: true
     tmpfs: [/tmp]

@@ -13,7 +13,8 @@ import { notForIpc, type PeerMessage } from './ipc.ts'
 import { guardChild } from './orphans.ts'
 import type { PeerHandlers } from './peer-process.ts'
 
-const CLOSE_MS = 30_000
+/** A leave with the default settings, the close, and the last upload to an archive. */
+const CLOSE_MS = 60_000
 const DEFAULT_REQUEST_MS = 60_000
 
 const PROGRAM = fileURLToPath(entryUrl('peer-process'))

@@ -149,7 +149,7 @@ const ecosystem = (folder: string, port: number): string => `module.exports = {
     instances: ${WORKERS},
     wait_ready: true,
     listen_timeout: 60_000,
-    kill_timeout: 15_000,
+    kill_timeout: 90_000,
     disable_source_map_support: true,
     pmx: false,
     env: {

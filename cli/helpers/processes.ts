@@ -217,7 +217,11 @@ export async function joinPrimary(io: Io): Promise<OwnWorker> {
     up(node, log) {
       const stopping = next<StopOrder>('stop').then(({ stop }) =>
         // The others have that time for their requests, and again for their actors.
-        untilLast(node, stop, 2 * order.options.settings!.leaveTimeoutMs!),
+        untilLast(
+          node,
+          stop,
+          2 * (order.options.settings?.leaveTimeoutMs ?? defaultMeshSettings.leaveTimeoutMs),
+        ),
       )
       node.on('warning', ({ code }) => code === 'DATA_DIR_GONE' && tell('gone'))
       tell('up')

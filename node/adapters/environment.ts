@@ -9,9 +9,6 @@ import { readKey, readSecret } from './secret-files.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** Process managers kill a process after 10 s to 90 s, and a node takes up to 4 s more to close. */
-export const LEAVE_TIMEOUT_MS = 5000
-
 export const SECRET_VARIABLES = ['MESH_SECRET', 'MESH_INVITE']
 
 export const dataDirIn = (env: Environment): string => env['MESH_DATA_DIR'] || './mesh-data'

@@ -15,7 +15,7 @@ import type { ExposedActors, ExposedLists } from '../web/http/expose.ts'
 import type { Gateway } from '../web/http/gateway.ts'
 import { AppPeer } from './app-peer.ts'
 import { AppSource, notLoaded, type Reporter } from './app-source.ts'
-import { isBuild, LEAVE_TIMEOUT_MS, optionsIn, SECRET_VARIABLES } from './environment.ts'
+import { isBuild, optionsIn, SECRET_VARIABLES } from './environment.ts'
 import { isInNext, peerOfNext, stayDynamic } from './in-next.ts'
 import { AppRequests, closeServer, QUIET_MS, WORKER_QUIET_MS } from './requests.ts'
 
@@ -46,7 +46,7 @@ export interface Mesh<Definition = unknown> {
   attach(server: Server): void
   /**
    * Closes the attached servers, lets their requests finish, and leaves the mesh. Requests and leaving
-   * each get `settings.leaveTimeoutMs`, which is 5,000 here. Never rejects.
+   * each get up to `settings.leaveTimeoutMs`. Never rejects.
    */
   leave(): Promise<void>
 }
@@ -166,12 +166,10 @@ function start(
     for (const signal of SIGNALS) process.off(signal, onSignal)
   }
   const starting = (async () => {
-    const leaveTimeoutMs = given.settings?.leaveTimeoutMs ?? LEAVE_TIMEOUT_MS
     const { peer, meet } = await open({
       control: true,
       joinTimeoutMs: Number.POSITIVE_INFINITY,
       ...optionsIn(process.env, given),
-      settings: { ...given.settings, leaveTimeoutMs },
     })
     // Programs that the server starts must not inherit them.
     for (const name of SECRET_VARIABLES) delete process.env[name]

@@ -30,6 +30,7 @@ import { encodedWithin, makeTarget, type Target } from '../kernel/call/target.ts
 import { indexThrough } from '../kernel/call/through.ts'
 import { guardMembers, kvOfNode, QUERY_OF_NODE } from '../kernel/call/untracked.ts'
 import { watchStrayErrors } from '../kernel/execute/stray-errors.ts'
+import { LAST_CALLS_MS } from '../kernel/kernel.ts'
 import { isBuiltIn, KV_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
 import { CLIENT_BYTES, memoryBudget } from '../limits/memory-budget.ts'
 import { defaultLimits } from '../limits/runtime-limits.ts'
@@ -81,6 +82,8 @@ const LAST_SOCKETS_MS = 1000
  * fail for this long first, while the servers go on.
  */
 const LAME_DUCK_MS = 1000
+/** The default time for requests that wait for no call. Docker kills a container after ten seconds. */
+const REQUESTS_MS = 5000
 /** Every peer of a process sees these, and the app should hear of each once. */
 const EVENTS_OF_MESH: ReadonlySet<keyof NodeEvents> = new Set([
   'peer:joined',
@@ -261,7 +264,22 @@ class ProcessNode {
     this.#closesPort = !(cluster.isWorker && scope === 'process' && hasOthers)
     if (this.#closesPort && this.#isPolled) await sleep(realClock, LAME_DUCK_MS)
     const drains = Promise.allSettled(this.#drains.map((drain) => drain(scope)))
-    await within(realClock, drains, checked.settings.leaveTimeoutMs, undefined)
+    await this.#awaitRequests(drains, checked.settings.leaveTimeoutMs)
+  }
+
+  /**
+   * An event stream of the app never ends, and must not keep the process until its manager kills it. So unless the app has chosen
+   * its time, requests get more than `REQUESTS_MS` only while the app makes calls, for which they may be waiting.
+   */
+  async #awaitRequests(requests: Promise<unknown>, timeoutMs: number): Promise<void> {
+    let haveEnded = false
+    void requests.then(() => (haveEnded = true))
+    let endsAt = performance.now() + (this.#tenancy.hasOwnLeaveTimeout ? timeoutMs : REQUESTS_MS)
+    await until(() => {
+      const now = performance.now()
+      if (this.#current.newest?.runtime.hasOwnCalls) endsAt = Math.max(endsAt, now + LAST_CALLS_MS)
+      return haveEnded || now >= endsAt
+    }, timeoutMs)
   }
 
   /** Undefined if no socket has to be closed. */

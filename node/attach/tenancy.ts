@@ -191,6 +191,10 @@ export class Tenancy {
     return pages?.answer(path) ?? unavailablePage(this.#end ? 'this process is ending' : NOT_ADMITTED)
   }
 
+  get hasOwnLeaveTimeout(): boolean {
+    return this.#options.settings?.leaveTimeoutMs !== undefined
+  }
+
   async leave(): Promise<LeaveOutcome> {
     const { current } = this.#init
     // Requests that wait for the next peer are open work, too.

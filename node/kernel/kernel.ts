@@ -101,6 +101,8 @@ export interface KernelInit {
 
 /** How long a leaving peer goes on making calls for an app that always has some open. */
 export const LAST_CALLS_MS = 1000
+/** A leave that has waited this long for calls, reads and steps begins to move its actors meanwhile. A busy app needs less. */
+const MOVE_AHEAD_MS = 2 * LAST_CALLS_MS
 
 type TimeoutOption = Pick<CallOptions, 'timeoutMs'>
 
@@ -364,11 +366,13 @@ export class Kernel {
     const ofApp = (): readonly object[] => [...this.client.ofApp(), ...this.transactions.open]
     const open = (): readonly object[] => [...ofApp(), ...this.host.reads()]
     const first = new Set(open())
+    const moving = this.#clock.setTimer(MOVE_AHEAD_MS, () => void (this.#closed || this.host.moveAhead()))
     await until(() => !open().some((work) => first.has(work)))
     const isIdle = () => this.transactions.open.size === 0 && !this.hasOwnCalls
     await until(isIdle, LAST_CALLS_MS)
     this.client.shut()
     await until(() => ofApp().length === 0)
+    moving.cancel()
     // From the last module to the first, so that a module such as the archive gets what those that build on it have written.
     for (const module of this.#modules.toReversed()) await module.beforeHandOver?.()
   }

@@ -47,8 +47,8 @@ spec:
     metadata:
       labels: { app: mesh }
     spec:
-      # After preStop, a peer takes up to 6 s for its requests, and 9 s to leave. The last one waits up to 15 s for its archive.
-      terminationGracePeriodSeconds: 40
+      # After preStop, a peer takes up to 31 s for its requests, and 34 s to leave. The last one waits up to 15 s for its archive.
+      terminationGracePeriodSeconds: 90
       # These would be variables such as MESH_PORT.
       enableServiceLinks: false
       automountServiceAccountToken: false

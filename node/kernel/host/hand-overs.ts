@@ -1,8 +1,9 @@
 // Hands over the shards that the registry wants elsewhere: their actors leave, and `handedOver` is repeated to whoever is head
 // until the registry shows it [seal-or-hand-over]. Actors that sleep stay where they are, in the shard's segments.
 //
-// - [bounded-drain] A shard's actors leave together, once no call runs (drain.ts). Calls that outlast `PATIENCE_MS` are
-//   interrupted, and run again at the next owner. A move that only spreads workers waits for their calls instead.
+// - [bounded-drain] A shard's actors leave together, once no call or step runs (drain.ts). The next owner may have other code,
+//   under which a rerun fails. So any move waits as long as a leave would. Work that takes longer is interrupted, and runs again
+//   at the next owner. A move that only spreads workers waits for their calls instead.
 // - [no-wait-for-ownerless] A shard does not wait for a call that needs an actor which no peer can run. When the last host
 //   leaves, its idle shards go first, and to nobody. A call to one of them would hold up the leave until its deadline.
 // - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
@@ -19,13 +20,13 @@ import { Batches } from '../../scheduling/command-batches.ts'
 import type { PendingCall } from '../activation/calls/call.ts'
 import { awaitsMove } from '../activation/calls/stages.ts'
 import type { Departure } from '../activation/life/activation.ts'
-import { Drain, LONG_CALL_MS, tenureKey } from '../activation/shared/drain.ts'
+import { Drain, LONG_CALL_MS, MethodTimes, tenureKey, WORK_SHARE } from '../activation/shared/drain.ts'
 import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
 import { DUE } from '../storage/inventory/journal-requests.ts'
 import type { HostParts } from './residents.ts'
 
-/** How long a hashed shard waits for its long calls. A leaving peer uses its own deadline instead. */
-const PATIENCE_MS = 10_000
+/** A peer that stays waits at least this long for the work in a moving shard, however short its `leaveTimeoutMs` is. */
+const LEAST_PATIENCE_MS = 10_000
 /** How long calls may go on once the shard is shut. It is short, because all callers of the shard wait meanwhile. */
 const LAST_CALLS_MS = 1000
 /** The pause after a hand-over has failed, usually because the head did not answer. */
@@ -42,6 +43,8 @@ const GROWTH = 0.25
 const WARM_UP_MS = 100
 /** A turn ends after this long. A shard that takes longer is waiting for something else, and must not hold up the others. */
 const TURN_MS = 250
+/** In a leave, all turns begin within this time, however long the peer may stay. The rest of its time is for running calls. */
+const ALL_TURNS_MS = 4000
 /** A journal with fewer blocks is inventoried within a round trip, so its replicas need no notice. */
 const FEW_BLOCKS = 64
 const INVENTORY_MS = 3000
@@ -53,7 +56,10 @@ interface HandedOver extends ShardEpoch {
 
 export class HandOvers {
   /** When a leaving peer interrupts the remaining calls, on the monotonic clock. */
-  deadline: number | undefined
+  #deadline: number | undefined
+  /** The reads and steps that ran when the leave began. They get all of its time, unlike later reads. */
+  #firstWork = new WeakSet<object>()
+  #methodTimes = new MethodTimes()
   readonly #init: HostParts
   readonly #underWay = new Set<string>()
   /** By shard: the epoch in which it moves only to spread its workers. Such a move interrupts no call. */
@@ -67,6 +73,8 @@ export class HandOvers {
   #actorsInTurn = 0
   /** The number of actors whose turn is over, since the last time when no shard was moving. */
   #actorsMoved = 0
+  /** When the first of the shards that are moving began to move. */
+  #movingSince = 0
   /** The longest call that a leaving peer has waited for. The last turn has to begin that long before the deadline. */
   #longestMs = 0
   readonly #turnEnded: Signal
@@ -81,7 +89,11 @@ export class HandOvers {
   async add(shard: ShardEntry): Promise<void> {
     const key = tenureKey(shard.key, shard.epoch)
     if (this.#underWay.has(key)) return
-    if (this.#underWay.add(key).size === 1) this.#actorsMoved = 0
+    if (this.#underWay.add(key).size === 1) {
+      this.#actorsMoved = 0
+      this.#movingSince = this.#init.clock.now()
+      this.#methodTimes = new MethodTimes()
+    }
     while (this.#isPending(shard))
       await this.#handOverInTurn(shard).catch(() =>
         this.#isPending(shard) ? sleep(this.#init.clock, RETRY_MS) : undefined,
@@ -94,6 +106,13 @@ export class HandOvers {
   /** The shard's next move interrupts no call, unless this peer leaves [bounded-drain]. */
   spareCalls({ key, epoch }: ShardEntry): void {
     this.#gentleMoves.set(key, epoch)
+  }
+
+  /** This peer begins to leave. `work`: the reads and steps that are running. */
+  leaveBy(deadline: number, work: Iterable<object>): void {
+    this.#deadline = deadline
+    this.#movingSince = this.#init.clock.now()
+    this.#firstWork = new WeakSet(work)
   }
 
   stop(): void {
@@ -123,14 +142,17 @@ export class HandOvers {
 
   /** The number of actors in a turn. It is raised if the remaining turns would not fit before the deadline. */
   get #turnSize(): number {
-    const turnsLeft = (this.#leftMs - this.#longestMs) / (2 * TURN_MS)
+    const pacedMs = this.#movingSince + ALL_TURNS_MS - this.#init.clock.now()
+    const leftMs =
+      this.#deadline === undefined ? this.#leftMs : Math.min(this.#leftMs - this.#longestMs, pacedMs)
+    const turnsLeft = leftMs / (2 * TURN_MS)
     if (turnsLeft <= 1) return Number.POSITIVE_INFINITY
     const wanted = Math.min(ACTORS_AT_A_TIME, FIRST_ACTORS + GROWTH * this.#actorsMoved)
     return Math.max(wanted, this.#init.residents.awake.size / turnsLeft)
   }
 
   get #leftMs(): number {
-    return (this.deadline ?? Number.POSITIVE_INFINITY) - this.#init.clock.now()
+    return (this.#deadline ?? Number.POSITIVE_INFINITY) - this.#init.clock.now()
   }
 
   /** Makes the replicas inventory the open journal, by asking for due times, which need all headers. Ignores the answers. */
@@ -169,7 +191,7 @@ export class HandOvers {
       reason: registryOf(mesh).peers.get(mesh.self)?.leaving ? 'leaving' : 'moving',
       isHandOver: true,
     }
-    await Promise.all(residents.awakeIn(shard).map(({ live }) => live?.finishCompanions()))
+    for (const { live } of residents.awakeIn(shard)) void live?.finishCompanions() // No further step begins.
     const isLate = await (isHashed(shard.key) ? this.#drain(shard) : this.#awaitOnlyActor(shard, departure))
     if (!this.#isPending(shard)) return
     residents.shut(shard)
@@ -185,12 +207,30 @@ export class HandOvers {
     await this.#handOver(shard, older === this.#downgradeOf(shard) ? older : undefined)
   }
 
+  /** Whether the shard has work that no drain holds back: a step, or a read that was running when the leave began. */
+  #hasLongWork(shard: ShardEntry): boolean {
+    return this.#init.residents
+      .awakeIn(shard)
+      .some(({ live }) =>
+        this.#deadline === undefined
+          ? live?.hasRunningCompanion
+          : live?.reads().some((work) => this.#firstWork.has(work)),
+      )
+  }
+
+  /** When a move that begins now interrupts running work, unless this peer leaves [bounded-drain]. */
+  #patientUntil(): number {
+    const { clock, mesh } = this.#init
+    return clock.now() + Math.max(LEAST_PATIENCE_MS, WORK_SHARE * mesh.settings.leaveTimeoutMs)
+  }
+
   /** Waits until no call runs in the hashed shard [bounded-drain]. Resolves with true if the deadline has come first. */
   async #drain(shard: ShardEntry): Promise<boolean> {
     const { residents, drains, mesh, clock } = this.#init
-    const drain = new Drain(clock, (actor) => registryOf(mesh).shards.of(actor)?.status.kind === 'moving')
+    const isMoving = (actor: ActorKey): boolean => registryOf(mesh).shards.of(actor)?.status.kind === 'moving'
+    const drain = new Drain(clock, isMoving, this.#methodTimes)
     const isGentle = this.#gentleMoves.get(shard.key) === shard.epoch
-    const patientUntil = isGentle ? Number.POSITIVE_INFINITY : clock.now() + PATIENCE_MS
+    const patientUntil = isGentle ? Number.POSITIVE_INFINITY : this.#patientUntil()
     drains.set(tenureKey(shard.key, shard.epoch), drain)
     // Some short calls may still begin, and might never cease. So the loop also ends when no call has been slow for a while.
     for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
@@ -201,16 +241,17 @@ export class HandOvers {
           .filter((call) => !awaitsMove(call) && !this.#needsOwnerless(call))
           .map(({ frame, runsSince }) => ({ frame, since: runsSince }))
           .filter(({ frame, since }) => !info.readOnly.has(frame.method) || drain.leftForRead(since) > 0)
-          .map(({ frame, since }) => [frame.actor, clock.now() - since] as const),
+          .map(({ frame, since }) => ({ frame, forMs: clock.now() - since })),
       )
-      if (runs.length === 0) break
-      const deadline = this.deadline ?? patientUntil
+      const hasLongWork = this.#hasLongWork(shard)
+      if (runs.length === 0 && !hasLongWork) break
+      const deadline = this.#deadline ?? patientUntil
       if (clock.now() >= deadline) return true
-      if (runs.some(([, forMs]) => forMs > LONG_CALL_MS)) slowAt = clock.now()
+      if (hasLongWork || runs.some(({ forMs }) => forMs > LONG_CALL_MS)) slowAt = clock.now()
       // Ignore a call that is longer than the time left, because no earlier turn could save another one like it.
-      for (const [, forMs] of this.deadline === undefined ? [] : runs)
+      for (const { forMs } of this.#deadline === undefined ? [] : runs)
         if (forMs < this.#leftMs) this.#longestMs = Math.max(this.#longestMs, forMs)
-      drain.observe(runs, deadline)
+      drain.observe(runs, deadline, hasLongWork)
       for (const { live } of awake) live?.pump()
     }
     return false
@@ -219,10 +260,13 @@ export class HandOvers {
   /** Like `#drain`, for a dedicated shard. It holds up no other actors, so only the deadline of a leave ends the wait. */
   async #awaitOnlyActor(shard: ShardEntry, departure: Departure): Promise<boolean> {
     const { residents, clock } = this.#init
+    const patientUntil = this.#patientUntil()
+    while (this.#hasLongWork(shard) && clock.now() < (this.#deadline ?? patientUntil))
+      await sleep(clock, LOOK_MS)
     const [actor] = residents.awakeIn(shard)
     if (!actor?.pending.running().length) return false
     void actor.leave(departure)
-    while (actor.live && clock.now() < (this.deadline ?? Number.POSITIVE_INFINITY)) {
+    while (actor.live && clock.now() < (this.#deadline ?? Number.POSITIVE_INFINITY)) {
       const runs = actor.pending.running()
       if (runs.length > 0 && runs.every((call) => this.#needsOwnerless(call))) return false
       await sleep(clock, LOOK_MS)
@@ -233,7 +277,7 @@ export class HandOvers {
   /** In a leave: whether the call awaits an actor that no peer can run, even by way of others [no-wait-for-ownerless]. */
   #needsOwnerless({ waits }: PendingCall, seen = new Set<ActorKey>()): boolean {
     const { residents, mesh } = this.#init
-    if (this.deadline === undefined || waits === undefined) return false
+    if (this.#deadline === undefined || waits === undefined) return false
     return waits.actors.some((actor) => {
       if (seen.has(actor)) return false
       seen.add(actor)

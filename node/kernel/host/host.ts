@@ -10,6 +10,7 @@ import type { TransferProgress } from '../../../checkpoint/records/transfers.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { type ActorKey, isBoot, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
+import type { HostCandidate } from '../../../mesh/placement/fit.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
@@ -69,7 +70,7 @@ const SAVE_MS = 1000
 /** The delay between a change of the registry and `#followRegistry`. Changes within it share one pass over all shards. */
 const SCAN_DELAY_MS = 10
 
-/** The actors' time to end when a peer closes. With a leave before, that is below the 10 s after which process managers kill. */
+/** The actors' time to end when a peer closes. That is well below the 10 s after which process managers kill. */
 const CLOSE_MS = 4000
 /** The part of {@link CLOSE_MS} for actors with `onDeactivate`. */
 const CLOSE_HOOKS_MS = 3000
@@ -302,8 +303,21 @@ export class Host {
 
   /** This peer is leaving. Calls that still run at `deadline`, a time of the monotonic clock, are interrupted. */
   leaveBy(deadline: number): void {
-    this.#handOvers.deadline = deadline
+    this.#handOvers.leaveBy(deadline, this.reads())
     void this.written() // [stop-defers-nothing]
+  }
+
+  /**
+   * For a leave that waits for slow work: has the shards moved already, if a peer that stays can take each of them. Otherwise the
+   * app's next call might find its actor without an owner [slow-work-holds-only-its-shard].
+   */
+  moveAhead(): void {
+    const { mesh, boot } = this.#init
+    const { boots } = registryOf(mesh)
+    const stays = (host: HostCandidate): boolean => host.boot !== boot && !boots.get(host.boot)?.planned
+    const shards = [...this.residents.running()]
+    if (shards.length === 0 || shards.some(({ key }) => mesh.ownerWith(key, stays) === undefined)) return
+    mesh.command({ kind: 'leaving', peer: mesh.self, boot }).catch(() => {}) // The hand-over announces the leave again.
   }
 
   /** Migrates the actor's stored state to the version of its class here. Rejects if the shard is not here, or moves meanwhile. */

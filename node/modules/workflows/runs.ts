@@ -17,7 +17,7 @@ import { SemaphoreSlot, type StepSlots } from './slots.ts'
 import { UpdateWriter } from './update-writer.ts'
 import { type WorkflowEntry, workflowsIn } from './workflow-table.ts'
 
-/** How long an actor that has to move waits for its running steps. An optional move does not begin while a step runs. */
+/** How long an actor that restarts waits for its running steps. A move has its own limit (host/hand-overs.ts). */
 const LAST_STEPS_MS = 5000
 /** About the memory of one run (bench/waiting.ts). */
 const RUN_BYTES = 10_000
@@ -213,7 +213,7 @@ export class WorkflowRuns implements Companion {
     for (const run of this.#runs.values()) if (run.dueAt <= now) run.wake()
   }
 
-  /** Before a move: begins no more steps, and waits for the running ones. A leaving peer has waited already, so it does not. */
+  /** Before a move or a restart: begins no more steps, and waits for the running ones, unless the peer leaves. */
   async finish(): Promise<void> {
     const { clock, isLeaving } = this.#parts.services.taskQueue
     this.#isMoving = true

@@ -23,7 +23,7 @@ const WAIT_MS: Partial<Record<ControlRoute, number>> = {
   'POST /v1/trials': ANSWER_MS,
   'POST /v1/restore-progress': ANSWER_MS,
   'POST /v1/import': 2 * afterCall(), // a look-up, and then an admin call
-  'POST /v1/leave': 60_000, // the hand-over of actors waits for other peers
+  'POST /v1/leave': COPY_MS, // the peer's `leaveTimeoutMs` limits the leave, and may be minutes
   'POST /v1/role': GIVE_UP_MS,
   'POST /v1/expel': GIVE_UP_MS,
   'POST /v1/archive/take-over': GIVE_UP_MS,

@@ -5,8 +5,10 @@
 //   shards would wait for each other.
 // - [hold-in-proportion] An actor goes on serving beside a call that takes much longer than its own. So it does not wait for
 //   one that hangs, nor for one that needs it by way of a third actor's mailbox.
+// - [slow-methods-begin-elsewhere] A method that is slow at two actors is held at all others too. Each checkout may have a cart
+//   of its own, so the shard would otherwise never be quiet, and its deadline would interrupt the checkouts that began last.
 
-import type { ActorKey } from '../../../../mesh/ids.ts'
+import { type ActorKey, typeOfActor } from '../../../../mesh/ids.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 
@@ -15,29 +17,68 @@ export const LAST_READS_MS = 1000
 /** A call that runs longer than this keeps its shard from optional moves. */
 export const LONG_CALL_MS = 200
 
+/** The share of `leaveTimeoutMs` for running work. The rest is for the hand-over, which usually needs less. */
+export const WORK_SHARE = 0.8
+
 export const tenureKey = (shard: ActorKey, epoch: number): string => `${epoch} ${shard}`
+
+/** A call that a shard waits for, and for how many milliseconds it has run. */
+export interface ObservedRun {
+  readonly frame: CallFrame
+  readonly forMs: number
+}
+
+const methodKey = ({ actor, method }: CallFrame): string => `${typeOfActor(actor)} ${method}`
+
+/** How long methods take, as all drains of a host have seen it [slow-methods-begin-elsewhere]. */
+export class MethodTimes {
+  /** By `methodKey`: the longest run with its actor, and the longest at any other actor. */
+  readonly #longest = new Map<string, { actor: ActorKey; firstMs: number; secondMs: number }>()
+
+  observe({ frame, forMs }: ObservedRun): void {
+    const { actor } = frame
+    const known = this.#longest.get(methodKey(frame)) ?? { actor, firstMs: 0, secondMs: 0 }
+    if (actor !== known.actor) known.secondMs = Math.max(known.secondMs, Math.min(known.firstMs, forMs))
+    if (forMs > known.firstMs) Object.assign(known, { actor, firstMs: forMs })
+    this.#longest.set(methodKey(frame), known)
+  }
+
+  /** The second longest run, because the longest may hang. */
+  takesMs(frame: CallFrame): number {
+    return this.#longest.get(methodKey(frame))?.secondMs ?? 0
+  }
+}
 
 export class Drain {
   readonly #clock: Clock
   readonly #isMoving: (actor: ActorKey) => boolean
+  readonly #methods: MethodTimes
   readonly #since: number
   /** For each actor, the longest run that `observe` has seen, in milliseconds. */
   readonly #takesMs = new Map<ActorKey, number>()
   #oldestMs = 0
   #deadline = Number.POSITIVE_INFINITY
 
-  constructor(clock: Clock, isMoving: (actor: ActorKey) => boolean) {
+  constructor(clock: Clock, isMoving: (actor: ActorKey) => boolean, methods: MethodTimes) {
     this.#clock = clock
+    this.#methods = methods
     this.#isMoving = isMoving
     this.#since = clock.now()
   }
 
-  /** Notes the runs that the shard waits for, as actors with ages in milliseconds. They are interrupted at `deadline`. */
-  observe(runs: readonly (readonly [ActorKey, number])[], deadline: number): void {
+  /**
+   * Notes the runs that the shard waits for, which are interrupted at `deadline`. `hasLongWork`: it also waits for work that may
+   * take any time, such as a step, and so only calls that would be interrupted are held.
+   */
+  observe(runs: readonly ObservedRun[], deadline: number, hasLongWork: boolean): void {
     this.#deadline = deadline
-    this.#oldestMs = runs.reduce((most, [, forMs]) => Math.max(most, forMs), 0)
-    for (const [actor, forMs] of runs)
-      this.#takesMs.set(actor, Math.max(forMs, this.#takesMs.get(actor) ?? 0))
+    const oldestMs = runs.reduce((most, { forMs }) => Math.max(most, forMs), 0)
+    this.#oldestMs = hasLongWork ? Number.POSITIVE_INFINITY : oldestMs
+    for (const run of runs) {
+      const { actor } = run.frame
+      this.#takesMs.set(actor, Math.max(run.forMs, this.#takesMs.get(actor) ?? 0))
+      this.#methods.observe(run)
+    }
   }
 
   /** How much longer a read may run. Reads need a limit, because a long poll never ends by itself. */
@@ -45,10 +86,12 @@ export class Drain {
     return Math.max(runsSince, this.#since) + LAST_READS_MS - this.#clock.now()
   }
 
-  holds({ actor, chain }: CallFrame): boolean {
-    if (chain.some(this.#isMoving)) return false // [needed-calls-pass]
-    const takesMs = this.#takesMs.get(actor) ?? 0
-    const wouldBeInterrupted = this.#clock.now() + takesMs + LONG_CALL_MS >= this.#deadline
-    return wouldBeInterrupted || this.#oldestMs <= Math.max(LONG_CALL_MS, 2 * takesMs) // [hold-in-proportion]
+  holds(frame: CallFrame): boolean {
+    if (frame.chain.some(this.#isMoving)) return false // [needed-calls-pass]
+    const actorMs = this.#takesMs.get(frame.actor) ?? 0
+    const methodMs = this.#methods.takesMs(frame) // [slow-methods-begin-elsewhere]
+    const endsAt = this.#clock.now() + Math.max(actorMs, methodMs) + LONG_CALL_MS
+    // A method's time holds up many actors, so that time has the smaller margin [hold-in-proportion].
+    return endsAt >= this.#deadline || this.#oldestMs <= Math.max(LONG_CALL_MS, 2 * actorMs, 1.5 * methodMs)
   }
 }
