@@ -232,8 +232,7 @@ export class HandOvers {
     const isGentle = this.#gentleMoves.get(shard.key) === shard.epoch
     const patientUntil = isGentle ? Number.POSITIVE_INFINITY : this.#patientUntil()
     drains.set(tenureKey(shard.key, shard.epoch), drain)
-    // Some short calls may still begin, and might never cease. So the loop also ends when no call has been slow for a while.
-    for (let slowAt = clock.now(); clock.now() - slowAt < 2 * LONG_CALL_MS; await sleep(clock, LOOK_MS)) {
+    for (let slowAt = clock.now(); ; await sleep(clock, LOOK_MS)) {
       const awake = residents.awakeIn(shard)
       const runs = awake.flatMap(({ pending, info }) =>
         pending
@@ -244,17 +243,19 @@ export class HandOvers {
           .map(({ frame, since }) => ({ frame, forMs: clock.now() - since })),
       )
       const hasLongWork = this.#hasLongWork(shard)
-      if (runs.length === 0 && !hasLongWork) break
+      if (runs.length === 0 && !hasLongWork) return false
       const deadline = this.#deadline ?? patientUntil
       if (clock.now() >= deadline) return true
       if (hasLongWork || runs.some(({ forMs }) => forMs > LONG_CALL_MS)) slowAt = clock.now()
+      // Short calls may still begin, and might never cease. So the drain also ends when no call has been slow for a while. This check
+      // follows the look at the runs, or one stall of the event loop would end the drain in the midst of a slow call.
+      if (clock.now() - slowAt >= 2 * LONG_CALL_MS) return false
       // Ignore a call that is longer than the time left, because no earlier turn could save another one like it.
       for (const { forMs } of this.#deadline === undefined ? [] : runs)
         if (forMs < this.#leftMs) this.#longestMs = Math.max(this.#longestMs, forMs)
       drain.observe(runs, deadline, hasLongWork)
       for (const { live } of awake) live?.pump()
     }
-    return false
   }
 
   /** Like `#drain`, for a dedicated shard. It holds up no other actors, so only the deadline of a leave ends the wait. */
