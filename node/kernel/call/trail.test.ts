@@ -5,6 +5,7 @@ import type { RequestKind, TrailLine } from '../../../checkpoint/records/trails.
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { Trail, type TrailAnswer, type TrailStore } from './trail.ts'
+import { NO_PART, TrailParts } from './trail-parts.ts'
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
@@ -179,6 +180,24 @@ test('a trail that fails gives its first error to the requests that wait, and to
   trail.end(false)
   expect([heard, left()]).toEqual([['new MeshError', 'a MeshError', 'b MeshError'], []])
   expect(trail.mismatch).toBe(DOUBT)
+})
+
+test('[trail-before-write]: the write of a part also stores the reads around that part', async () => {
+  const { trail, records } = run()
+  const parts = new TrailParts(trail.store)
+  const ask = (part: string, kind: RequestKind) =>
+    parts
+      .open(part)
+      .ask({ title: kind, kind, args: encode([]) }, async () => ({ result: encode(0), hasEffect: false }))
+  await ask(NO_PART, 'read')
+  await ask('task', 'write')
+  expect(records.flat().map(([kind, about]) => `${kind} ${about}`)).toEqual([
+    'asked read',
+    'answered 0',
+    'part task',
+    'asked write',
+    'part ',
+  ])
 })
 
 test('no write leaves a part once the main trail has failed, not even a write through the node', async () => {
