@@ -23,7 +23,7 @@ export interface DeadLetter extends ActorName {
   readonly code: string | undefined
   /**
    * The writes that a retry would make a second time, such as `Account/ada.debit`, at most 20. Each includes the calls of its own
-   * method. Left out if there are none. Otherwise a retry needs `force`.
+   * method. An entry in words stands for writes that the mesh could not note. Left out if there are none. Otherwise a retry needs `force`.
    */
   readonly repeats?: readonly string[]
   readonly attempts: number

@@ -6,7 +6,12 @@ import { Actor, type Workflow } from '../../node/index.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 /** What the methods see of the world outside the mesh. */
-const world = { isDown: true, failsEarly: false, halfway: async (): Promise<void> => {} }
+const world = {
+  node: undefined as TestMesh['node'] | undefined,
+  isDown: true,
+  failsEarly: false,
+  halfway: async (): Promise<void> => {},
+}
 
 class Account extends Actor {
   static readonly options: ActorOptions = { methods: { debits: { read: true } } }
@@ -44,6 +49,10 @@ class Order extends Actor {
     await this.context.actor(Account, 'ada').with({ idempotencyKey: this.context.idempotencyKey }).debit()
     this.mail()
   }
+  async lookAndPay() {
+    await world.node!.hasActor(Account, 'ada')
+    await this.pay()
+  }
   async payAndAsk() {
     await this.context.actor(Account, 'ada').debit()
     await this.context.actor(Order, 'slow').with({ timeoutMs: 1000 }).ask()
@@ -77,6 +86,7 @@ async function meshOf() {
   Object.assign(world, { isDown: true, failsEarly: false, halfway: async () => {} })
   const jobs = { billing: { cron: '0 0 1 1 *', timeZone: 'UTC', actor: 'Order', name: 'one', method: 'pay' } }
   const mesh = await createTestMesh({ actors: { Account, Till, Order }, jobs, patienceMs: 0, log() {} })
+  world.node = mesh.node
   onTestFinished(() => mesh.close())
   const letters = async () => {
     await mesh.advance('20 seconds')
@@ -216,9 +226,21 @@ test('a step keeps its writes for a letter that only the next host makes', async
   await order.begin('late')
   await reached
   expect(await letters()).toEqual([])
-  await mesh.crash(await mesh.hostOf(order))
+  await mesh.crash(mesh.hostOf(order))
   release()
   expect(await letters()).toMatchObject([{ repeats: DEBIT }])
+})
+
+test('a letter needs force if its trail has ended before its writes', async () => {
+  const { mesh, order, letters } = await meshOf()
+  const { reached, release } = hold()
+  await order.send.lookAndPay()
+  await reached
+  await mesh.crash(mesh.hostOf(order))
+  release()
+  expect(await letters()).toMatchObject([
+    { code: 'AMBIGUOUS_RERUN', repeats: ['any writes that were not stored'] },
+  ])
 })
 
 test('[step-and-call-share-letter]', async () => {

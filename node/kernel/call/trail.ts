@@ -51,6 +51,7 @@ import { cannotRunAgain, rerunDiffers, standsStill } from './trail-errors.ts'
 import { type LineStore, NewLines } from './trail-lines.ts'
 import { Standstill, type TimedRun } from './trail-standstill.ts'
 import { AnswerTurns } from './trail-turns.ts'
+import { UNSTORED_WRITES } from './writes.ts'
 
 /** Larger arguments are stored as a hash, so an error cannot show them. */
 const SHOWN_BYTES = 256
@@ -210,6 +211,8 @@ export class Trail {
       } else if (line[0] === 'unrepeatable') error = cannotRunAgain(this, line[1])
     }
     this.#storedTitles = new Set(titles)
+    // The first run has gone on without lines. A retry with new calls would repeat whatever it has written.
+    if (error) this.#effects.set(UNTRACKED, UNSTORED_WRITES)
     if (error) return { stage: 'failed', error } // [unstored-input-forbids-rerun]
     return {
       stage: 'following',

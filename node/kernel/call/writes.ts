@@ -7,6 +7,9 @@ export const MAX_WRITES = 20
 /** The most writes that a message names. */
 const NAMED_WRITES = 5
 
+/** Stands in a list for the writes after the end of a trail that no rerun can follow [unstored-input-forbids-rerun]. */
+export const UNSTORED_WRITES = 'any writes that were not stored'
+
 /** The titles of writes, each `<type>/<name>.<method>`. Undefined instead of an empty list. */
 export type Writes = readonly string[] | undefined
 
@@ -37,6 +40,7 @@ export function writesIn(lines: readonly TrailLine[]): Writes {
     const requests = requestsByPart.get(part) ?? []
     requestsByPart.set(part, requests)
     if (line[0] === 'asked') requests.push({ title: line[1], hasEffect: line[3] === 'write' })
+    if (line[0] === 'unrepeatable') requests.push({ title: UNSTORED_WRITES, hasEffect: true })
     const answered = line[0] === 'answered' ? requests[line[1]] : undefined
     if (answered) answered.hasEffect = line[4] === true
   }
