@@ -3,6 +3,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, expectTypeOf, test } from 'vitest'
+import { defaultMeshSettings } from '../../mesh/settings.ts'
 import { Actor, defineMesh } from '../index.ts'
 import { defineGateway } from '../web/http/index.ts'
 import { isBuild, optionsIn } from './environment.ts'
@@ -46,6 +47,30 @@ test('at SIGTERM a running request still uses its actor, and the peer leaves bef
   await server.prints(/deactivated at 1/)
   expect(await server.ended).toBe(0)
   expect(readFileSync(join(folder, 'here/.gitignore'), 'utf8')).toBe('*\n')
+})
+
+test('at SIGTERM a request waits for its slow call, and an endless stream does not use up the time', async () => {
+  const { run } = project({
+    'main.js': `${PRELUDE}
+      class Cart extends Actor { async checkout() { console.log('asked'); await sleep(8000); return 'paid' } }
+      const mesh = await startMesh(defineMesh({ actors: { Cart } }))
+      const server = createServer(async ({ url }, response) => {
+        if (url === '/stream') response.write('open')
+        else response.end(await mesh.node.actor(Cart, 'a').checkout())
+      }).listen(0, '127.0.0.1', () => console.log('http://127.0.0.1:' + server.address().port))
+      mesh.attach(server)`,
+  })
+  const server = run(['main.js'], { MESH_DATA_DIR: 'here' })
+  const origin = await server.origin()
+  const stream = await fetch(`${origin}/stream`)
+  const streamed = stream.text().catch(() => 'cut')
+  const answer = fetch(origin)
+  await server.prints(/asked/)
+  const began = performance.now()
+  server.child.kill('SIGTERM')
+  expect(await (await answer).text()).toBe('paid')
+  expect([await server.ended, await streamed]).toEqual([0, 'cut'])
+  expect(performance.now() - began).toBeLessThan(defaultMeshSettings.leaveTimeoutMs)
 })
 
 test('at SIGTERM a server that is not attached ends in order, too, and the health checks answer meanwhile', async () => {
