@@ -7,8 +7,11 @@ import type { Detector } from './mutant.ts'
 import type { Sandbox } from './sandbox.ts'
 import type { FailedSeed } from './seeds.ts'
 
-/** The one test, or the seed, that failed. */
-export type Witness = Required<Detector> | number
+/** The one test, the seed of the simulator, or the seed of a random program that failed. */
+export type Witness = Required<Detector> | number | { readonly program: number }
+
+export const isTest = (witness: Witness): witness is Required<Detector> =>
+  typeof witness !== 'number' && 'file' in witness
 
 export type Seen =
   | { readonly kind: 'nothing'; readonly after: string }
@@ -82,6 +85,25 @@ async function runSeeds(sandbox: Sandbox, first: number, last: number) {
   return { failed: lines.map((line) => JSON.parse(line) as FailedSeed), ended: code === 0 }
 }
 
+/** The first random program with a finding (sim/programs/). */
+export async function tryPrograms(sandbox: Sandbox, count: number, first = 1): Promise<Seen> {
+  const range = ['--first', String(first), '--seeds', String(count)]
+  const args = [...EXEC_ARGV, 'sim/programs/main.ts', ...range, '--no-shrink', '--upgrade-every', '0']
+  const { code, output } = await sandbox.node(args, 30_000 + SEED_TIMEOUT_MS * count)
+  if (code === 0) return { kind: 'nothing', after: `${count} programs` }
+  const [, seed, what = output] = /^seed (\d+): (.*)/m.exec(output) ?? []
+  if (seed === undefined || FELL_OVER.test(what))
+    return { kind: 'crash', by: `program ${seed ?? 'unknown'}`, what }
+  const after = `${Number(seed) - first + 1} programs`
+  return {
+    kind: 'violation',
+    witness: { program: Number(seed) },
+    by: `program ${seed}: ${what}`,
+    after,
+    what,
+  }
+}
+
 /** Runs the tests that a mutant names, up to the first failure. */
 export async function runTests(sandbox: Sandbox, { file, title = '' }: Detector): Promise<Seen> {
   const { tests, errors } = await sandbox.test(
@@ -109,7 +131,12 @@ export async function passing(
     const { failed, ended } = await runSeeds(sandbox, seed, seed)
     if (ended && failed.length === 0) passed.add(seed)
   }
-  const named = witnesses.filter((each) => typeof each !== 'number')
+  for (const witness of witnesses)
+    if (typeof witness !== 'number' && 'program' in witness) {
+      const { kind } = await tryPrograms(sandbox, 1, witness.program)
+      if (kind === 'nothing') passed.add(witness)
+    }
+  const named = witnesses.filter(isTest)
   for (const group of Map.groupBy(named, ({ file }) => sandbox.hasMocks(file)).values()) {
     const files = [...new Set(group.map(({ file }) => file))]
     const request = { files, pattern: group.map(({ title }) => `${pattern(title)}$`).join('|'), bail: 0 }

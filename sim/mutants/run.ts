@@ -3,6 +3,7 @@
 //
 //   --only a,b   these mutants only
 //   --seeds n    random seeds for each bug that its tests miss (default 0)
+//   --programs n only random programs, up to n for each bug, in place of its tests
 //   --json       one JSON document instead of the table
 //   --workers n  copies to work in at a time (default 2)
 //
@@ -11,7 +12,7 @@
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { MUTANTS } from './catalogue.ts'
-import { loads, passing, runTests, type Seen, trySeeds, type Witness } from './detect.ts'
+import { isTest, loads, passing, runTests, type Seen, tryPrograms, trySeeds, type Witness } from './detect.ts'
 import { isNightly, type Mutant } from './mutant.ts'
 import { Sandbox } from './sandbox.ts'
 import { type Row, table } from './table.ts'
@@ -22,6 +23,7 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string' },
     seeds: { type: 'string', default: '0' },
+    programs: { type: 'string', default: '0' },
     json: { type: 'boolean', default: false },
     workers: { type: 'string', default: '2' },
   },
@@ -32,6 +34,7 @@ const unknown = wanted?.filter((name) => !MUTANTS.some((mutant) => mutant.name =
 if (unknown.length > 0) throw new Error(`no such mutant: ${unknown.join(', ')}`)
 const chosen = MUTANTS.filter(({ name }) => wanted?.includes(name) ?? true)
 const seeds = Number(values.seeds)
+const programs = Number(values.programs)
 
 const say = (text: string): void => void process.stderr.write(`${text}\n`)
 const sandboxes = Array.from({ length: Math.max(1, Number(values.workers)) }, () => new Sandbox(PROJECT))
@@ -86,14 +89,17 @@ async function hunt(mutant: Mutant, sandbox: Sandbox): Promise<Finding> {
     const broken = await loads(sandbox, [...new Set(mutant.patch.map(({ file }) => file))])
     if (broken !== undefined) return row({ why: `the patched source does not load: ${broken}` })
     const tests = mutant.tests.toSorted((a, b) => Number(isNightly(a)) - Number(isNightly(b)))
-    const attempts = tests.map((test) => () => runTests(sandbox, test))
+    const attempts =
+      programs > 0
+        ? [() => tryPrograms(sandbox, programs)]
+        : tests.map((test) => () => runTests(sandbox, test))
     if (beyondSeeds === undefined && seeds > 0) attempts.push(() => trySeeds(sandbox, seeds))
     const seen: Seen[] = []
     for (const attempt of attempts) {
       const result = await attempt()
       if (result.kind === 'violation') {
         const { witness, by, after, what } = result
-        return row({ witness, by, after, what, isNightly: typeof witness === 'number' || isNightly(witness) })
+        return row({ witness, by, after, what, isNightly: !isTest(witness) || isNightly(witness) })
       }
       seen.push(result)
     }

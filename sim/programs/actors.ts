@@ -268,6 +268,7 @@ function firstClassesOf(library: Library): Classes {
   }
 
   class Archive extends Actor {
+    static readonly options: ActorOptions = { methods: { dump: { read: true } } }
     override state = { kept: [] as Archived[] }
     keep(...archived: Archived): void {
       this.state.kept.push(archived)

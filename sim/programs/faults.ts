@@ -42,7 +42,7 @@ export class Faults {
     return !this.#taken.has(peer)
   }
 
-  begins({ id }: Op, actor: string, host: PeerId): void {
+  begins({ id }: Op, actor: string | undefined, host: PeerId | undefined): void {
     const before = this.begun.get(id) ?? 0
     this.begun.set(id, before + 1)
     for (const fault of this.#init.faults)
@@ -50,14 +50,17 @@ export class Faults {
   }
 
   /** A fault is no code of the method that sets it off, so it must not inherit that method's asynchronous context. */
-  readonly #arm = AsyncResource.bind((fault: Fault, actor: string, host: PeerId): void => {
-    const due = this.#cluster.time.afterEvents(fault.events ?? 0)
-    this.#init.track(due.then(() => this.#strike(fault, actor, host)))
-  })
+  readonly #arm = AsyncResource.bind(
+    (fault: Fault, actor: string | undefined, host: PeerId | undefined): void => {
+      const due = this.#cluster.time.afterEvents(fault.events ?? 0)
+      this.#init.track(due.then(() => this.#strike(fault, actor, host)))
+    },
+  )
 
-  #strike(fault: Fault, actor: string, host: PeerId): Promise<void> | undefined {
+  #strike(fault: Fault, actor: string | undefined, running: PeerId | undefined): Promise<void> | undefined {
     const { hosts } = this.#cluster
     const caller = this.#init.caller()
+    const host = running ?? caller
     switch (fault.kind) {
       case 'crash':
         return this.#take(fault, [host], (peers) => this.#crash(fault, peers))
@@ -82,11 +85,11 @@ export class Faults {
       case 'finalization':
         return this.#finalize(fault)
       case 'lost thread':
-        if (this.#cluster.process(host)?.threads.lose()) this.#note(fault, host)
+        if (host && this.#cluster.process(host)?.threads.lose()) this.#note(fault, host)
         return
       case 'restart of actor':
       case 'deletion of actor':
-        return this.#operate(fault, actor)
+        return actor === undefined ? undefined : this.#operate(fault, actor)
     }
   }
 

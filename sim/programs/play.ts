@@ -63,6 +63,8 @@ class Play {
   readonly #world: World
   readonly #troubles: string[] = []
 
+  /** Those that have run code. No other can have a note. */
+  readonly #actors = new Set<string>()
   /** The requests of the app and the faults that have not ended. */
   #open = 0
 
@@ -86,9 +88,10 @@ class Play {
     this.#world = new World({
       job,
       begins: (op, actor, peer) => {
-        log(`${peer}: ${actor} begins ${op.id}`)
+        log(`${actor ? `${peer}: ${actor}` : 'the app'} begins ${op.id}`)
         cluster.time.stirred()
-        this.#faults.begins(op, actor, peer as PeerId)
+        if (actor) this.#actors.add(actor)
+        this.#faults.begins(op, actor ?? op.actor, peer as PeerId | undefined)
       },
       nap: (ms, peer) => cluster.time.sleep(ms, peer === undefined ? undefined : processOf(peer)!.clock),
       isUp: (peer) => processOf(peer) !== undefined,
@@ -167,15 +170,17 @@ class Play {
       await ref['ping']!()
       states.set(actor, (await ref['dump']!()) as Data)
     }
-    const actors = new Set(everyOp(this.#ops).flatMap(({ actor }) => actor ?? []))
+
     const stuck = (error: unknown): number => this.#troubles.push(`an actor stays ${seenError(error).error}`)
-    await Promise.all([...actors].map((actor) => read(actor).catch(stuck)))
+    await Promise.all([...this.#actors].map((actor) => read(actor).catch(stuck)))
     return states
   }
 
   async #increments(): Promise<Map<string, number>> {
     const read = async ({ id }: Op) => [id, Number((await this.#node.kv.get(id))?.value ?? 0)] as const
-    const increments = everyOp(this.#ops).filter(({ kind }) => kind === 'kv')
+    const increments = everyOp(this.#ops).filter(
+      ({ kind, id }) => kind === 'kv' && this.#faults.begun.has(id),
+    )
     return new Map(await Promise.all(increments.map(read)))
   }
 }

@@ -83,7 +83,7 @@ export class Script {
   async #perform(ops: readonly Op[] = [], input = 0): Promise<void> {
     const { context } = this.#init
     for (const op of ops) {
-      if (context) this.#world.around.begins(op, context.key, context.peer)
+      this.#world.around.begins(op, context?.key, context?.peer)
       if (op.unawaited) {
         this.#call(op, input).catch(() => {})
         continue

@@ -33,7 +33,8 @@ export class Bank {
 export interface Surroundings {
   /** The script of the program's job. */
   readonly job: Op | undefined
-  begins(op: Op, actor: string, peer: string): void
+  /** Without an actor, a transaction of the app begins the operation. */
+  begins(op: Op, actor: string | undefined, peer: string | undefined): void
   nap(ms: number, peer: string | undefined): Promise<void>
   nodeOf(peer: string): MeshNode
   /** False for the code that still gets the errors of a peer that has just been killed. */
