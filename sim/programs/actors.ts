@@ -48,6 +48,7 @@ const TRANSACTIONS = { transact: { transaction: true }, transactJob: { transacti
 /** The last release would refuse `replay`. */
 const methodsIn = (library: Library): NonNullable<ActorOptions['methods']> => ({
   count: { read: true },
+  price: { read: true },
   dump: { read: true },
   ...(library === PRESENT && { cache: { read: true, replay: false }, tally: { replay: false } }),
 })
@@ -71,8 +72,13 @@ function scriptedOf({ Actor }: Library) {
 
     cache(): void {}
 
-    tally(): void {
+    price(): number {
+      return stage.world.draw()
+    }
+
+    tally(): number {
       this.dump().tallies++
+      return this.count()
     }
 
     /** A write, which shows that the actor is not stuck. */
@@ -101,12 +107,9 @@ function scriptedOf({ Actor }: Library) {
       const saw = await this._perform(body, ops.slice(from, stop < 0 ? undefined : stop), before)
       const input = body.creates ? this.dump().init : given
       if (stop >= 0) {
-        const note = this._note({ id, part: stop + 1, input, saw })
-        const next: RunArguments = [body, given, undefined, stop + 1, note.saw]
-        stage.world.around.begins(ops[stop]!, this.context.key, this.context.peer)
-        // The mesh refuses such a checkpoint, which is like a throw.
-        if (Object.values(saw).some(({ isOpen }) => isOpen)) stage.world.threw.add(id)
-        return ops[stop]!.named ? this.checkpoint(this._resume, ...next) : this.checkpoint(...next)
+        const part = stop + 1
+        const note = this._note({ id, part, input, saw })
+        return this.#checkpoint(ops[stop]!, [body, given, undefined, part, note.saw])
       }
       const note = this._note({ id, part: END, input, saw }, body.quiet)
       if (Object.keys(saw).some((seen) => seen.startsWith('delete'))) {
@@ -114,6 +117,21 @@ function scriptedOf({ Actor }: Library) {
         this.context.deleteSelf()
       }
       return [note, bytesOf(id, body.kb)]
+    }
+
+    #checkpoint(op: Op, next: RunArguments): Result {
+      const [body, , , , saw = {}] = next
+      const { world } = stage
+      world.around.begins(op, this.context.key, this.context.peer)
+      // The mesh refuses such a checkpoint, which is like a throw.
+      if (op.misused || Object.values(saw).some(({ isOpen }) => isOpen)) world.threw.add(body.id)
+      if (op.misused === 'inner') return this._checkpoint(next)
+      const checkpoint: Result = op.named ? this.checkpoint(this._resume, ...next) : this.checkpoint(...next)
+      return op.misused === 'goes on' ? ([] as never) : checkpoint
+    }
+
+    _checkpoint(next: RunArguments): Result {
+      return this.checkpoint(...next)
     }
 
     protected override async onMessage(connection: Connection, message: unknown): Promise<void> {

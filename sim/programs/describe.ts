@@ -26,8 +26,7 @@ function storyOf({ told, states, archived, retried, letters, world }: Outcome): 
   return [
     ...[...told].map(([id, seen]) => `told of ${id}: ${JSON.stringify(seen)}`),
     ...notes.flatMap(([actor, own]) => own.map((note) => `note of ${actor}: ${JSON.stringify(note)}`)),
-    ...[...world.bank.keys].map(([id, keys]) => `paid by ${id}: ${[...keys].join(', ')}`),
-    ...[...world.bank.refunded].map((payment) => `refunded: ${payment}`),
+    ...[...world.bank.bookings].map(([id, byKey]) => `paid by ${id}: ${JSON.stringify([...byKey])}`),
     ...retried.map((letter) => `retried letter: ${letterOf(letter)}`),
     ...letters.map((letter) => `dead letter: ${letterOf(letter)}`),
   ]

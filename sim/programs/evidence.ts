@@ -43,6 +43,11 @@ export class Evidence {
     return this.outcome.retried.some((letter) => isAbout(letter, op))
   }
 
+  /** Its caller has made the call once, and its method has begun once. */
+  hasRunOnce({ id }: Op): boolean {
+    return this.outcome.faults.begun.get(id) === 2
+  }
+
   wasRepeated({ id }: Op): boolean {
     return this.outcome.world.repeated.has(id)
   }

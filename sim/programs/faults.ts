@@ -23,6 +23,8 @@ export interface FaultsInit {
 export class Faults {
   /** Those that have found a victim. */
   readonly struck: Fault['kind'][] = []
+  /** When the first one has struck, on the actors' clock. */
+  firstAt = Number.POSITIVE_INFINITY
   /** The actors that an operator has tried to delete, and whose notes may be gone. */
   readonly wiped = new Set<string>()
   /** For each restore, from when to when the answers of the mesh may have been taken back. On the actors' clock. */
@@ -45,8 +47,10 @@ export class Faults {
   begins({ id }: Op, actor: string | undefined, host: PeerId | undefined): void {
     const before = this.begun.get(id) ?? 0
     this.begun.set(id, before + 1)
-    for (const fault of this.#init.faults)
-      if (fault.at === id && (fault.skips ?? 0) === before) this.#arm(fault, actor, host)
+    for (const fault of this.#init.faults) {
+      const { at, skips = 0, times = 1 } = fault
+      if (at === id && before >= skips && before < skips + times) this.#arm(fault, actor, host)
+    }
   }
 
   /** A fault is no code of the method that sets it off, so it must not inherit that method's asynchronous context. */
@@ -95,6 +99,7 @@ export class Faults {
 
   #note({ kind }: Fault, victim: string): void {
     this.struck.push(kind)
+    this.firstAt = Math.min(this.firstAt, this.#cluster.time.now)
     this.#init.log(`FAULT: ${kind} (${victim})`)
     this.#cluster.time.stirred()
   }

@@ -68,6 +68,8 @@ function isAllowed({ kind }: Op, { code, actor, inTransaction, isTop }: Place): 
       return code === 'method' && isTop === true && !inTransaction
     case 'race':
       return code !== 'hook' && !inTransaction
+    case 'create':
+      return (code === 'method' || code === 'step') && !inTransaction && typeOf(actor) !== 'Isolated'
     case 'pay':
       return (code === 'method' || code === 'step') && !inTransaction
     default:
@@ -82,7 +84,7 @@ function withAllowedFields(op: Op, { code, actor, inTransaction, isTop }: Place)
       ? typeOf(op.actor) === 'Indexed'
       : op.by === 'hasActor'
         ? hasNode
-        : !inTransaction && typeOf(op.actor) !== 'Own'
+        : op.by === 'price' || (!inTransaction && typeOf(op.actor) !== 'Own')
   return {
     ...op,
     transaction: canTransact(op.actor) ? op.transaction : undefined,

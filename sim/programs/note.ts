@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 export interface Seen {
   /** The result of a call. */
   readonly note?: Note | undefined
-  /** The argument of a call or a send. */
+  /** The argument of a call or a send, or the amount of a payment. */
   readonly input?: number | undefined
   /** The code of an error, or its message. */
   readonly error?: string
@@ -19,8 +19,10 @@ export interface Seen {
   readonly count?: number
   /** The key of a payment. */
   readonly key?: string
-  /** The bank's answer to a payment. */
-  readonly receipt?: number
+  /** A price, or the receipt of a payment. */
+  readonly value?: number
+  /** How many notes the target of a tally had. */
+  readonly tallied?: number
 }
 
 /** By the IDs of a script's operations. */

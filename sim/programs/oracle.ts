@@ -63,6 +63,9 @@ const claimOf = ({ error, executed }: Seen): Claim =>
 
 const ifRelaxed = ({ actor }: Op): Excuse | false => typeOf(actor) === 'Relaxed' && 'relaxed'
 
+/** More than it takes to store a record in a mesh without faults. */
+const STORING_MS = 20
+
 const LOST = 'an answered call is lost'
 const TWICE = 'an effect has happened twice'
 const unasked = ({ isRefused }: Above): string =>
@@ -113,6 +116,8 @@ class Oracle {
     const last = notes.find(({ part }) => part === END)
     const leavesNoNote = op.quiet === true || op.kind === 'transaction' || evidence.isWiped(op.actor)
     this.#checkClaim(op, claim, last, outer)
+    if (notes.some(({ part }) => op.ops?.[part - 1]?.misused))
+      this.#blame('a misused checkpoint is stored', op)
     if (!leavesNoNote) this.#checkEnd(op, claim, seen, last)
 
     const note = seen.note ?? last ?? notes.at(-1)
@@ -215,7 +220,13 @@ class Oracle {
           this.#largeChange(op, seen ? 'done' : ifUnseen, above)
           break
         case 'pay':
-          this.#payment(op)
+          this.#payment(op, seen, above)
+          break
+        case 'create':
+          if (seen?.error) this.#blame(TWICE, op)
+          break
+        case 'tally':
+          this.#tally(op, ops!, saw, above)
           break
         case 'all':
         case 'race':
@@ -236,8 +247,7 @@ class Oracle {
     this.#method(op, claim, seen ?? {}, isInOrder ? known : new Map(), above)
     const { bank } = this.#evidence.outcome.world
     for (const [id, { key }] of Object.entries(seen?.note?.saw ?? {}))
-      if (key !== undefined && bank.hasRefunded(id, key))
-        this.#blame('a payment counts, but was refunded', op)
+      if (bank.find(id, key)?.isRefunded) this.#blame('a payment counts, but was refunded', op)
   }
 
   /** A send or an alarm. Its attempts are its own, so most of what is above it does not matter. */
@@ -291,9 +301,35 @@ class Oracle {
     else if (claim === 'never' && !above.isRetried) this.#blame(unasked(above), op)
   }
 
-  #payment(op: Op): void {
-    const { bank } = this.#evidence.outcome.world
-    if (bank.charges(op.id).length > 1) this.#blame('a payment is made with two keys', op)
+  #payment(op: Op, seen: Seen | undefined, { isRetried }: Above): void {
+    const { world, faults, program } = this.#evidence.outcome
+    const bookings = [...(world.bank.bookings.get(op.id)?.values() ?? [])]
+    if (bookings.filter(({ isRefunded }) => !isRefunded).length > 1)
+      this.#blame('a payment is made with two keys', op)
+    const booking = world.bank.find(op.id, seen?.key)
+    if (booking === undefined || booking.amount === seen?.input || isRetried || program.upgrades) return
+    // Without `once`, the mesh can only begin to store the answers from which the amount follows.
+    if (op.once || booking.at + STORING_MS < faults.firstAt)
+      this.#blame('the bank has booked another amount', op, this.#evidence.wasRestored && 'restored copy')
+  }
+
+  /** The calls of one caller keep their order, also if a method has `replay: false`. After a fault, a call may come again later. */
+  #tally(op: Op, script: readonly Op[], saw: Saw, { isRetried }: Above): void {
+    const evidence = this.#evidence
+    const tallied = saw[op.id]?.tallied
+    if (tallied === undefined || isRetried || evidence.isDeleted(op.actor)) return
+    for (const earlier of script.slice(0, script.indexOf(op))) {
+      const isPlain = earlier.kind === 'call' && !earlier.throughNode && !earlier.key && !earlier.timeoutMs
+      if (
+        !isPlain ||
+        earlier.actor !== op.actor ||
+        evidence.hasThrown(earlier) ||
+        !evidence.hasRunOnce(earlier)
+      )
+        continue
+      if ((evidence.notesOf(earlier)[0]?.place ?? -1) >= tallied)
+        this.#blame('a call has overtaken another', op)
+    }
   }
 
   /** Each branch knows what was known before it. After `all`, the code knows what its branches have learnt. */

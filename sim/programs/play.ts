@@ -23,6 +23,7 @@ const LONGEST_MS = 12 * 3600_000
 const MOST_EVENTS = 200_000
 
 export interface Outcome {
+  readonly program: Program
   /** With their actors. */
   readonly app: readonly Op[]
   readonly told: ReadonlyMap<string, Told>
@@ -36,7 +37,7 @@ export interface Outcome {
   /** The letters that the mesh has agreed to retry without `force`. */
   readonly retried: readonly DeadLetter[]
   readonly world: World
-  readonly faults: Pick<Faults, 'struck' | 'wiped' | 'undone' | 'begun'>
+  readonly faults: Pick<Faults, 'struck' | 'firstAt' | 'wiped' | 'undone' | 'begun'>
   /** What has not ended, or has ended with an error that nothing explains. */
   readonly troubles: readonly string[]
   readonly events: number
@@ -95,6 +96,7 @@ class Play {
       },
       nap: (ms, peer) => cluster.time.sleep(ms, peer === undefined ? undefined : processOf(peer)!.clock),
       isUp: (peer) => processOf(peer) !== undefined,
+      now: () => cluster.time.now,
       events: () => cluster.time.events,
       nodeOf: (peer) => processOf(peer)!.node,
     })
@@ -110,6 +112,7 @@ class Play {
     const results = await time.run(this.#story(), MOST_EVENTS)
     return {
       ...results,
+      program: this.#program,
       app: this.#ops,
       told: this.#app.told,
       world: this.#world,

@@ -19,6 +19,8 @@ export type OpKind =
   // A read that only every other run makes, and a write with another argument in each run. Both have `replay: false`.
   | 'cache'
   | 'tally'
+  // `node.createActor`
+  | 'create'
   // What an actor does to itself
   | 'alarm'
   | 'flow'
@@ -32,6 +34,8 @@ export type OpKind =
   | 'race'
   | 'seq'
   | 'helper'
+  // Only every other run carries out its script.
+  | 'maybe'
   | 'nap'
   | 'throw'
   // A request to a service outside the mesh
@@ -40,8 +44,6 @@ export type OpKind =
   | 'transaction'
   | 'message'
   | 'job'
-
-export const READS = ['states', 'index', 'changes', 'watch', 'hasActor'] as const
 
 /** One operation. A missing field means the plainest form, so shrinking only has to delete fields. */
 export interface Op {
@@ -83,8 +85,12 @@ export interface Op {
   readonly quiet?: true | undefined
   /** The method uses the node in place of `this.context`. */
   readonly throughNode?: true | undefined
-  /** How a read asks. Default: by a method with `read: true`. */
-  readonly by?: (typeof READS)[number] | undefined
+  /** How a read asks. A `price` is another one at each request. Default: by a method that counts the actor's notes. */
+  readonly by?: 'price' | 'states' | 'index' | 'changes' | 'watch' | 'hasActor' | undefined
+  /** The argument of a call does not depend on earlier answers. */
+  readonly ignoresInput?: true | undefined
+  /** The mesh has to refuse this checkpoint: a second method returns it, or its method does not. */
+  readonly misused?: 'inner' | 'goes on' | undefined
   /** The argument of a call, or the length of a helper or a nap, differs in each run. */
   readonly varies?: true | undefined
   /** A throw happens only the first time. A payment is booked, but its first answer is lost. */
@@ -122,6 +128,8 @@ export interface Fault {
   readonly at: string
   /** How many beginnings it lets pass, so that it can hit a rerun. */
   readonly skips?: number | undefined
+  /** At how many beginnings in a row it strikes. Default 1. */
+  readonly times?: number | undefined
   /** How many events of the simulator it waits. A nested write takes about thirty. */
   readonly events?: number | undefined
   /** How long a peer stays away after the others have recovered. Without it, a crashed peer starts again at once. */

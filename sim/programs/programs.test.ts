@@ -54,7 +54,7 @@ test('the oracle notices a lost call, a repeated call, a lost send and a second 
   expect(kindsOf(withCopies('Plain/1a', 0))).toEqual(['an answered call is lost'])
   expect(kindsOf(withCopies('Plain/1a', 2))).toEqual(['an effect has happened twice'])
   expect(kindsOf(withCopies('Plain/1b', 0))).toEqual(['work is lost in silence'])
-  outcome.world.bank.pay('pay4', 'another key')
+  outcome.world.bank.pay('pay4', 'another key', 0, 0)
   expect(kindsOf(outcome)).toEqual(['a payment is made with two keys'])
 })
 

@@ -90,7 +90,7 @@ export class Script {
       }
       const seen = (await this.#performOne(op, input)) ?? {}
       this.#saw[op.id] = seen
-      input = seen.note ? seen.note.place + 1 : (seen.count ?? seen.receipt ?? input)
+      input = seen.note ? seen.note.place + 1 : (seen.count ?? seen.value ?? input)
     }
   }
 
@@ -106,8 +106,15 @@ export class Script {
       case 'kv':
         return this.#increment(op)
       case 'cache':
+        return this.#fillCache(op)
       case 'tally':
-        return this.#besideTrail(op)
+        return refOf(this.#init.mesh, op.actor)['tally']!(this.#world.draw()).then((notes) => ({
+          tallied: Number(notes),
+        }))
+      case 'create':
+        return this.#create(op)
+      case 'maybe':
+        return this.#world.isTurnOf(op) ? this.#perform(op.ops, input) : undefined
       case 'all':
       case 'race':
         return this.#fork(op, input)
@@ -118,7 +125,7 @@ export class Script {
       case 'nap':
         return this.#world.around.nap(this.#varied(op, op.ms), this.#init.context?.peer)
       case 'pay':
-        return this.#pay(op)
+        return this.#pay(op, input)
       case 'throw':
         if (op.failsOnce && !this.#world.failsFirst(op)) return
         throw new Error(THROWN)
@@ -146,7 +153,7 @@ export class Script {
   }
 
   async #call(op: Op, given: number): Promise<Seen> {
-    const input = op.varies ? this.#world.draw() : given
+    const input = op.varies ? this.#world.draw() : op.ignoresInput ? 0 : given
     this.#saw[op.id] = { input, isOpen: true }
     try {
       const note = await this.#callAndRepeat(op, input)
@@ -177,9 +184,10 @@ export class Script {
 
   async #read(op: Op): Promise<Seen> {
     const count = await this.#count(op)
-    const seen = op.by === 'hasActor' ? {} : { count }
+    const seen = op.by === 'hasActor' ? {} : op.by === 'price' ? { value: count } : { count }
     this.#saw[op.id] = seen
-    if (count === 0) await this.#perform(op.ops)
+    if (op.by === 'price') await this.#perform(op.ops, count)
+    else if (count === 0) await this.#perform(op.ops)
     return seen
   }
 
@@ -188,6 +196,8 @@ export class Script {
     const [type, name] = nameOf(op.actor)
     const countOf = (state: unknown): number => (state as { notes: Note[] } | undefined)?.notes.length ?? 0
     switch (op.by) {
+      case 'price':
+        return Number(await refOf(mesh, op.actor)['price']!())
       case 'states':
         return countOf((await mesh.states(type, [name]))[0])
       case 'index':
@@ -208,9 +218,20 @@ export class Script {
     }
   }
 
-  async #besideTrail({ kind, actor }: Op): Promise<void> {
-    const drawn = this.#world.draw()
-    if (kind === 'tally' || drawn % 2 === 0) await refOf(this.#init.mesh, actor)[String(kind)]!(drawn)
+  async #fillCache(op: Op): Promise<void> {
+    if (this.#world.isTurnOf(op)) await refOf(this.#init.mesh, op.actor)['cache']!()
+  }
+
+  /** Nothing else uses the name. So if the actor exists, this operation has run before. */
+  async #create({ id }: Op): Promise<Seen> {
+    try {
+      await this.#node.createActor('Archive', id)
+      return {}
+    } catch (error) {
+      const seen = seenError(error)
+      if (seen.error === 'BAD_INPUT') return seen
+      throw error
+    }
   }
 
   async #increment(op: Op): Promise<void> {
@@ -231,21 +252,24 @@ export class Script {
     await this.#perform(op.ops, input)
   }
 
-  async #pay(op: Op): Promise<Seen> {
+  async #pay(op: Op, input: number): Promise<Seen> {
     const key = this.#init.key()
     const pay = (): number => {
-      this.#world.bank.pay(op.id, key)
+      this.#world.bank.pay(op.id, key, input, this.#world.around.now())
       if (op.failsOnce && this.#world.failsFirst(op)) throw new Error(THROWN)
       return this.#world.draw()
     }
-    if (op.once) return { key, receipt: await this.#init.context!.once(op.id, pay) }
+    if (op.once) return { key, input, value: await this.#init.context!.once(op.id, pay) }
     pay()
-    return { key }
+    return { key, input }
   }
 
   /** Refunds what the methods have paid that this run has called so far. */
   #refund(): void {
     for (const { saw } of this.#refundable)
-      for (const [id, { key }] of Object.entries(saw)) if (key !== undefined) this.#world.bank.refund(id, key)
+      for (const [id, { key }] of Object.entries(saw)) {
+        const booking = this.#world.bank.find(id, key)
+        if (booking) booking.isRefunded = true
+      }
   }
 }

@@ -97,7 +97,7 @@ export class Time {
     return new Promise((resolve) => this.#actors.set(ms, resolve))
   }
 
-  /** Resolves between two events, and so outside of any method. */
+  /** Resolves between two events, and so outside of any method. If the mesh falls idle earlier, it resolves then. */
   afterEvents(count: number): Promise<void> {
     return new Promise((resolve) => this.#counters.add({ until: this.#events + count, resolve }))
   }
@@ -141,12 +141,13 @@ export class Time {
   }
 
   #step(): void {
-    for (const counter of this.#counters)
-      if (counter.until <= this.#events && this.#counters.delete(counter)) return counter.resolve()
-    this.#events++
     const protocolMs = this.protocol.nextInMs
     const actorsMs = this.#actors.nextInMs
     const isBusy = this.#holds > 0 || protocolMs <= MESSAGE_MS || this.protocol.now < this.#busyUntil
+    for (const counter of this.#counters)
+      if ((counter.until <= this.#events || !isBusy) && this.#counters.delete(counter))
+        return counter.resolve()
+    this.#events++
     if (actorsMs === 0) this.#actors.step()
     else if (!isBusy) this.#leap(this.#strideMs(actorsMs))
     else {

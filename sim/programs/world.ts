@@ -4,28 +4,27 @@
 import type { MeshNode } from '../../node/api/node.ts'
 import type { Op } from './program.ts'
 
+export interface Booking {
+  readonly amount: number
+  /** On the actors' clock. */
+  readonly at: number
+  isRefunded: boolean
+}
+
 /** Books each key once, as a real payment service does. */
 export class Bank {
-  /** By the ID of the operation, the keys with which it has paid. */
-  readonly keys = new Map<string, Set<string>>()
-  /** Each is an operation's ID and a key. A further payment with that key books nothing. */
-  readonly refunded = new Set<string>()
+  /** By the ID of the operation, and by key. */
+  readonly bookings = new Map<string, Map<string, Booking>>()
 
-  pay(id: string, key: string): void {
-    this.keys.set(id, (this.keys.get(id) ?? new Set<string>()).add(key))
+  /** A further payment with a key books nothing, even after a refund. */
+  pay(id: string, key: string, amount: number, at: number): void {
+    const byKey = this.bookings.get(id) ?? new Map<string, Booking>()
+    if (!byKey.has(key)) byKey.set(key, { amount, at, isRefunded: false })
+    this.bookings.set(id, byKey)
   }
 
-  refund(id: string, key: string): void {
-    this.refunded.add(`${id} ${key}`)
-  }
-
-  hasRefunded(id: string, key: string): boolean {
-    return this.refunded.has(`${id} ${key}`)
-  }
-
-  /** The keys whose money the bank has kept. */
-  charges(id: string): string[] {
-    return [...(this.keys.get(id) ?? [])].filter((key) => !this.hasRefunded(id, key))
+  find(id: string, key: string | undefined): Booking | undefined {
+    return key === undefined ? undefined : this.bookings.get(id)?.get(key)
   }
 }
 
@@ -39,6 +38,7 @@ export interface Surroundings {
   nodeOf(peer: string): MeshNode
   /** False for the code that still gets the errors of a peer that has just been killed. */
   isUp(peer: string): boolean
+  now(): number
   /** How many events the simulator has run. */
   events(): number
 }
@@ -53,6 +53,7 @@ export class World {
   /** The calls whose error has reached their caller before that had ended. */
   readonly heard = new Set<string>()
   readonly #failed = new Set<string>()
+  readonly #hadTurn = new Set<string>()
   #draws = 0
 
   constructor(around: Surroundings) {
@@ -62,6 +63,11 @@ export class World {
   /** Another number at each use, like the time. */
   draw(): number {
     return 1000 + this.#draws++
+  }
+
+  /** Alternates for each operation. */
+  isTurnOf({ id }: Op): boolean {
+    return !this.#hadTurn.delete(id) && Boolean(this.#hadTurn.add(id))
   }
 
   /** True only at the first question about an operation. */
