@@ -89,9 +89,9 @@ export function isReplayed(
 export function requestOf(call: NestedCall, run?: Pick<NestedCalls, 'version'>): TrailRequest {
   const { target, method, args, key } = call
   const plain = { title: `${target.key}.${method}`, actor: target.key, version: target.versions?.[0] }
-  const details = detailsOfCall(target, call) // [whole-request-is-compared]
-  const request =
-    details !== undefined && run && run.version >= DETAILS_VERSION ? { ...plain, details } : plain
+  const hasDetails = run !== undefined && run.version >= DETAILS_VERSION
+  const details = hasDetails ? detailsOfCall(target, call) : undefined // [whole-request-is-compared]
+  const request = details === undefined ? plain : { ...plain, details }
   if (!mayWrite(target, method)) return { ...request, kind: 'read', args: fingerprint(args) }
   if (key === undefined) return { ...request, kind: 'write', args: fingerprint(args) }
   return { ...request, kind: 'keyed', args: hashed(placeOf(key)) }
