@@ -18,6 +18,11 @@ class Ledger extends Actor {
     await this.context.actor(Ledger, 'copy').note(line)
     throw new Error('the printer is down')
   }
+  inParts(line: string): void {
+    if (line === 'the rest') throw new Error('the printer is down')
+    this.state.lines.push(line)
+    return this.checkpoint('the rest')
+  }
   lines() {
     return this.state.lines
   }
@@ -57,7 +62,7 @@ class Till extends Actor {
   async _flow(flow: Workflow) {
     await flow.step('note', () => this.atOnce())
   }
-  one(method: 'note' | 'copy' = 'note') {
+  one(method: 'note' | 'copy' | 'inParts' = 'note') {
     leave(this.#ledger[method]('a'))
   }
   async later(line: string) {
@@ -182,6 +187,17 @@ describe('[open-write-is-stored]', () => {
     await mesh.advance('1 minute')
     expect(await linesOf(mesh, 'copy')).toEqual(['a'])
     expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ method: 'copy', attempts: 1 }])
+  })
+
+  test('[repeat-needs-force]: the letter of a write that has thrown after a checkpoint lists that write', async () => {
+    const mesh = await start()
+    await mesh.actor(Till, 'one').one('inParts')
+    await mesh.advance('1 minute')
+    const letters = await mesh.node.admin.deadLetters.list()
+    expect(letters).toMatchObject([{ repeats: ['Ledger/main.inParts'] }])
+    await mesh.node.admin.deadLetters.retry([letters[0]!.id])
+    await mesh.advance('1 minute')
+    expect(await linesOf(mesh)).toEqual(['a'])
   })
 
   test.each(['cancelled', 'throws'] as const)('%s: the write is not made', async (method) => {

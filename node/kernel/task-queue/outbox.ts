@@ -347,10 +347,13 @@ function deadLetterOf(
   const hasRun = answer !== undefined && !answer.isRefusal
   const isPausedWrite = hasRun && entry.nested && answer.isInterrupted && !answer.isUnchanged
   const resumes = hasRun ? isPausedWrite || answer.isHalfDone : origin.resumes
+  const beginsAnew = hasThrownAfterChange(answer) && !resumes
   // Under its key, the retry would only get the error again [changed-call-keeps-key].
-  const key = hasThrownAfterChange(answer) && !resumes ? undefined : origin.key
+  const key = beginsAnew ? undefined : origin.key
+  // Unlike a send, an open write loses its checkpoints with the throw, so the retry repeats that write itself [repeat-needs-force].
+  const lost = entry.nested && beginsAnew && { repeats: [`${target}.${method}`] }
   return deadLetter(n, {
-    origin: { ...afterAttempt(origin, answer), resumes, ...(origin.key && { key }) },
+    origin: { ...afterAttempt({ ...origin, ...lost }, answer), resumes, ...(origin.key && { key }) },
     seed,
     target,
     ...life,
