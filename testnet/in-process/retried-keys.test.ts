@@ -31,6 +31,10 @@ class Shop extends Actor {
     const below = this.context.actor(Shop, `below ${depth}`)
     await (depth > 0 ? below.withReference(depth - 1) : below.pay(0, this.context.randomUUID()))
   }
+  async withTime(depth: number): Promise<void> {
+    const below = this.context.actor(Shop, `below ${depth}`)
+    await (depth > 0 ? below.withTime(depth - 1) : below.pay(0, this.context.time.toISOString()))
+  }
   atomically(depth: number) {
     return this.pay(depth)
   }
@@ -146,6 +150,26 @@ describe('a payment whose argument is a random ID, and whose answer is lost', ()
     expect(requests).toHaveLength(2)
   })
 })
+
+describe.each([0, 1])(
+  'a payment at depth %i whose argument is the time, and whose answer is lost',
+  (depth) => {
+    test('is retried under its key by a send, whose time stays', async () => {
+      const mesh = await start('the bank')
+      await mesh.actor(Shop, 'top').send.withTime(depth)
+      expect([await lettersOf(mesh), requests]).toEqual([[], [requests[0], requests[0]]])
+    })
+
+    test('[drawn-id-ends-retries]: is not made again by the repeat of a keyed call, which has a later time', async () => {
+      const mesh = await start('the bank')
+      const shop = mesh.actor(Shop, 'top').with({ idempotencyKey: 'order' })
+      await expect(shop.withTime(depth)).rejects.toThrow('the bank is down')
+      await mesh.advance('1 s')
+      await expect(shop.withTime(depth)).rejects.toThrow('the bank is down')
+      expect(requests).toHaveLength(1)
+    })
+  },
+)
 
 test('equal calls of one work have different keys, also between checkpoints', async () => {
   const mesh = await start()

@@ -102,6 +102,7 @@ export class NestedCalls {
   hasCleanedUp = false
   /** The run has read its idempotency key, or used `context.once`. So it may have changed something outside the mesh. */
   hasTakenKey = false
+  /** The run has got a random ID or a time that a retry would not get [drawn-id-ends-retries]. */
   hasDrawnId = false
   /** The requests that have no answer. Made on demand, and only in a run with a trail. */
   #unanswered: Set<UnansweredCall> | undefined

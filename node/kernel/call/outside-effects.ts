@@ -14,7 +14,7 @@
 // - [once-answer-is-durable] The method gets the answer of `once` only when that is durable, and a rerun then skips the work.
 // - [drawn-id-ends-retries] A nested or keyed call gets new random IDs in a retry. If it has passed one to a payment whose answer
 //   was lost, that payment would get another key. So a call that has drawn an ID, and whose writes may have acted, has changed
-//   something.
+//   something. The same holds for `context.time` below a call of the app, because the repeat of a keyed call has a new time.
 // - [abort-is-not-stored] An abort makes calls and works fail, and the retry of an aborted run must not get those errors again.
 //   So an aborted run stores no answer, and begins a work only to clean up [last-run-cleans-up].
 
@@ -46,6 +46,12 @@ export function takeKey(scope: CallScope): void {
 export function drawId({ calls, remoteTrail }: CallScope): void {
   if (remoteTrail) remoteTrail.drawId()
   else if (calls) calls.hasDrawnId = true
+}
+
+/** Call it when the code reads `context.time`. Only a send, an alarm or a step keeps its time in a retry [drawn-id-ends-retries]. */
+export function readTime({ calls, remoteTrail }: CallScope): void {
+  if (remoteTrail) remoteTrail.readTime()
+  else if (calls && calls.init.sender === undefined) calls.hasDrawnId = true
 }
 
 /** Resolves with the stored result of `work`, which runs only if no earlier run has stored an answer. */

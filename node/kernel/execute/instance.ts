@@ -12,7 +12,7 @@ import { KEPT_KEY, type Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorContext, type AnyActor, construct } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { keySourceOf } from '../call/keys.ts'
-import { drawId, takeKey } from '../call/outside-effects.ts'
+import { drawId, readTime, takeKey } from '../call/outside-effects.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import { isObject } from '../draft/diff.ts'
 import { Draft } from '../draft/draft.ts'
@@ -148,7 +148,12 @@ export function idOf(context: ActorContext, meshId: string, wanted: IdName): str
   return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
 }
 
-export const timeOf = (context: ActorContext): Date => new Date(seedIn(scopeOf(context, 'time'), 'time').at)
+export function timeOf(context: ActorContext): Date {
+  const scope = scopeOf(context, 'time')
+  const { at } = seedIn(scope, 'time')
+  readTime(scope)
+  return new Date(at)
+}
 
 function seedIn(scope: CallScope, wanted: 'time' | IdName): Seed {
   if (scope.seed !== undefined) return scope.seed()

@@ -10,7 +10,7 @@ import { MeshError } from '../../api/errors.ts'
 import type { ChangesOptions, QueryOptions } from '../../api/indexes.ts'
 import { type AlarmTime, outside } from '../../api/running-call.ts'
 import type { Watch } from '../../api/watch.ts'
-import { answerOnce, drawId, takeKey } from '../../kernel/call/outside-effects.ts'
+import { answerOnce, drawId, readTime, takeKey } from '../../kernel/call/outside-effects.ts'
 import type { CallScope, TaskQueueView } from '../../kernel/call/scope.ts'
 import type { VersionedReferent } from '../../kernel/call/target.ts'
 import type { Context } from '../../kernel/execute/context.ts'
@@ -184,6 +184,10 @@ export class WorkerRequests {
     drawId: (run: number) => {
       const scope = this.#init.scope(run)
       if (scope !== undefined) drawId(scope)
+    },
+    readTime: (run: number) => {
+      const scope = this.#init.scope(run)
+      if (scope !== undefined) readTime(scope)
     },
     takeKey: (run: number) => {
       const scope = this.#init.scope(run)
