@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Actor, type Workflow } from '../../node/index.ts'
+import { Actor, unique, type Workflow } from '../../node/index.ts'
 import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
 
 /** What the ledger's next runs do first. */
@@ -87,6 +87,15 @@ class Till extends Actor {
     else leave(call)
     this.state.sales++
     return this.checkpoint()
+  }
+}
+
+class Member extends Actor {
+  static readonly indexes = { nick: unique((state: { nick: string }) => state.nick || undefined) }
+  override state = { nick: '' }
+  rename(nick: string) {
+    this.state.nick = nick
+    leave(this.context.actor(Ledger, 'main').note(nick))
   }
 }
 
@@ -198,6 +207,17 @@ describe('[open-write-is-stored]', () => {
     await mesh.node.admin.deadLetters.retry([letters[0]!.id])
     await mesh.advance('1 minute')
     expect(await linesOf(mesh)).toEqual(['a'])
+  })
+
+  test('a write whose method a unique index refuses is not made, and no letter lists it', async () => {
+    before = []
+    await using mesh = await createTestMesh({ actors: { Ledger, Member }, log() {} })
+    await mesh.actor(Member, 'one').rename('ada')
+    await mesh.actor(Member, 'two').send.rename('ada')
+    await mesh.advance('2 minutes')
+    const letters = await mesh.node.admin.deadLetters.list()
+    expect(letters).toMatchObject([{ code: 'TAKEN', attempts: 5 }])
+    expect([await linesOf(mesh), letters[0]!.repeats ?? []]).toEqual([['ada'], []])
   })
 
   test.each(['cancelled', 'throws'] as const)('%s: the write is not made', async (method) => {

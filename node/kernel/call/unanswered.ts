@@ -39,6 +39,8 @@ export interface UnansweredCall {
 /** The open writes of a run that has returned, as sends. */
 export interface OpenWrites {
   readonly sends: readonly Omit<SendEntry, 'n'>[]
+  /** Resolves when `sends` are durable, and rejects if they never will be. */
+  readonly stored: Promise<void>
   /** Call it with the durability of the record that has `sends`, or with nothing if there will be no such record. */
   readonly recorded: (durable?: Promise<void>) => void
 }
@@ -77,7 +79,7 @@ export function handOver(
   }
   if (sends.length === 0) return undefined
   stored.catch(() => {}) // Only the writes that have not left yet wait for `stored`.
-  return { sends, recorded: (durable) => (durable ? resolve(durable) : reject(notStored(from))) }
+  return { sends, stored, recorded: (durable) => (durable ? resolve(durable) : reject(notStored(from))) }
 }
 
 const notStored = (actor: ActorKey): MeshError =>

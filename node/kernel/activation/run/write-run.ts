@@ -111,6 +111,8 @@ export class WriteRun implements TrailStore {
   save(lines: readonly TrailLine[]): Promise<void> {
     const { log, taskQueue, gate, entered } = this.#parts
     const call = this.#call
+    // The trail counts a write as an effect from here on, so an open write first waits for the record that may be refused.
+    if (this.#openWrites !== undefined) return this.#openWrites.stored
     if (!this.isRunning) return this.mayCall ? gate.confirmed(this.base) : Promise.resolve()
     const changes: TaskQueueChange[] = []
     if (this.#n === 0) {
