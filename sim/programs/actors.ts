@@ -84,8 +84,10 @@ function scriptedOf({ Actor }: Library) {
     /** A write, which shows that the actor is not stuck. */
     ping(): void {}
 
+    /** After a checkpoint that has named another method, this one would begin anew. */
     run(...args: RunArguments): Promise<Result> {
-      return this.#run(...args)
+      const [body, input, , from = 0] = args
+      return body.ops?.slice(0, from).some(({ named }) => named) ? this.#run(body, input) : this.#run(...args)
     }
 
     /** A job gets only its time, until a checkpoint replaces its arguments. */
@@ -103,13 +105,14 @@ function scriptedOf({ Actor }: Library) {
     /** Runs the script of `body` from the operation `from` up to its next checkpoint. */
     async #run(...[body, given, , from = 0, before = {}]: RunArguments): Promise<Result> {
       const { id, ops = [] } = body
+      const beganAt = stage.world.around.now()
       const stop = ops.findIndex(({ kind }, index) => index >= from && kind === 'checkpoint')
       const saw = await this._perform(body, ops.slice(from, stop < 0 ? undefined : stop), before)
       const input = body.creates ? this.dump().init : given
       if (stop >= 0) {
         const part = stop + 1
         const note = this._note({ id, part, input, saw })
-        return this.#checkpoint(ops[stop]!, [body, given, undefined, part, note.saw])
+        return this.#checkpoint(ops[stop]!, [body, given, undefined, part, note.saw], beganAt)
       }
       const note = this._note({ id, part: END, input, saw }, body.quiet)
       if (Object.keys(saw).some((seen) => seen.startsWith('delete'))) {
@@ -119,12 +122,12 @@ function scriptedOf({ Actor }: Library) {
       return [note, bytesOf(id, body.kb)]
     }
 
-    #checkpoint(op: Op, next: RunArguments): Result {
+    #checkpoint(op: Op, next: RunArguments, beganAt: number): Result {
       const [body, , , , saw = {}] = next
       const { world } = stage
       world.around.begins(op, this.context.key, this.context.peer)
       // The mesh refuses such a checkpoint, which is like a throw.
-      if (op.misused || Object.values(saw).some(({ isOpen }) => isOpen)) world.threw.add(body.id)
+      if (op.misused || Object.values(saw).some(({ isOpen }) => isOpen)) world.threw.set(body.id, beganAt)
       if (op.misused === 'inner') return this._checkpoint(next)
       const checkpoint: Result = op.named ? this.checkpoint(this._resume, ...next) : this.checkpoint(...next)
       return op.misused === 'goes on' ? ([] as never) : checkpoint
@@ -170,12 +173,13 @@ function scriptedOf({ Actor }: Library) {
         saw,
         onItself: (op) => this._onItself(op),
       })
+      const beganAt = world.around.now()
       world.around.begins(body, context.key, context.peer)
       try {
         return await script.run(ops)
       } catch (error) {
         // The mesh ignores the throw of an object that it has dropped.
-        if (!context.lifetime.aborted && world.around.isUp(context.peer)) world.threw.add(body.id)
+        if (!context.lifetime.aborted && world.around.isUp(context.peer)) world.threw.set(body.id, beganAt)
         throw error
       }
     }

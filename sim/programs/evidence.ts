@@ -5,6 +5,9 @@ import type { Note } from './note.ts'
 import type { Outcome } from './play.ts'
 import { everyOp, type Op } from './program.ts'
 
+/** The other peers see the links of a killed process close well within this time. */
+const JUST_THEN_MS = 100
+
 const isAbout = ({ args, workflow, job }: DeadLetter, { id }: Op): boolean =>
   (args[0] as Op | undefined)?.id === id || workflow === id || job === id
 
@@ -59,6 +62,12 @@ export class Evidence {
 
   hasThrown({ id }: Op): boolean {
     return this.outcome.world.threw.has(id)
+  }
+
+  /** A run of the app's call has thrown, and had begun before its caller died, or just then. */
+  hasThrownToDeadCaller({ id }: Op): boolean {
+    const beganAt = this.outcome.world.threw.get(id)
+    return beganAt !== undefined && beganAt < this.outcome.told.get(id)!.at + JUST_THEN_MS
   }
 
   /** An operator has deleted the actor, perhaps with the notes of work that has ended. */

@@ -40,11 +40,12 @@ class Grammar {
     const type = fc.constantFrom(...TYPES, 'Plain', 'Plain', 'Plain', 'Plain')
     const mostFaults = isTame ? 1 : isBroad && !upgrades ? 6 : 2
     return fc.record({
+      style: fc.constant(this.#style.name),
       seed: fc.nat(999),
       peers: isBroad ? fc.constantFrom(1, 3, 3) : fc.constantFrom(1, 3),
       types: isBroad ? some(type, 5, 5) : fc.oneof(NEVER, some(type, 2, 2)),
       app: some(this.#request(), 1, isBroad ? 3 : 1),
-      faults: some(this.#fault(), 1, mostFaults),
+      faults: some(this.#fault(), this.#style.mayBeCalm ? 0 : 1, mostFaults),
       jitters: oneIn(2, true),
       retriesLetters: this.#isCorrect ? NEVER : oneIn(isBroad ? 2 : 1, true),
       isTame: fc.constant(isTame),
@@ -70,19 +71,22 @@ class Grammar {
 
   /** An operation of the app. */
   #request(): fc.Arbitrary<Op> {
-    const { isBroad, hasMortalCallers } = this.#style
+    const { isBroad, requests } = this.#style
     const start = {
       ops: isBroad
         ? this.#script(2, 1)
         : fc.oneof(this.#script(1, 2), this.#script(1, 2), this.#script(2, 2)),
-      via: this.#isCorrect ? NEVER : oneIn(hasMortalCallers ? 1 : isBroad ? 2 : 4, 0, 1, 2),
+      via: this.#isCorrect ? NEVER : oneIn(requests === 'calls from hosts' ? 1 : isBroad ? 2 : 4, 0, 1, 2),
       ms: isBroad ? oneIn(3, 2, 1000, 6000) : NEVER,
     }
     const { key, again, to, transaction, timeoutMs, creates, quiet, kb } = this.#callFields()
     const call = opOf('call', { key, again, to, transaction, timeoutMs, creates, quiet, kb, ...start })
     return fc.oneof(
-      { weight: 6, arbitrary: call },
-      { weight: hasMortalCallers ? 0 : 6, arbitrary: opOf('send', { to, transaction, ...start }) },
+      { weight: requests === 'sends' ? 0 : 6, arbitrary: call },
+      {
+        weight: requests?.startsWith('calls') ? 0 : 6,
+        arbitrary: opOf('send', { to, transaction, ...start }),
+      },
       this.#choice(2, 'transaction', { key, again, ...start }),
       this.#choice(2, 'message', { to, ...start }),
       this.#choice(2, 'job', { to, transaction, ops: start.ops }),
@@ -93,10 +97,10 @@ class Grammar {
     const { isBroad } = this.#style
     return {
       to: oneIn(isBroad ? 2 : 3, 0, 1, 2),
-      back: this.#form('back', 10, true),
+      back: this.#form('back', 8, true),
       transaction: oneIn(isBroad ? 7 : 30, true),
       key: this.#form('key', 3, 'fixed', 'derived'),
-      again: fc.constantFrom('unanswered', 'failed', undefined),
+      again: fc.constantFrom('unanswered', 'failed', 'failed', undefined),
       timeoutMs: this.#form('timeoutMs', 5, 1, 2, 300, 3000),
       catches: oneIn(2, true),
       refunds: this.#has('pay') ? oneIn(2, true) : NEVER,
@@ -105,7 +109,7 @@ class Grammar {
       creates: this.#form('creates', 4, true),
       throughNode: this.#form('throughNode', 8, true),
       unawaited: this.#form('unawaited', 4, true),
-      quiet: oneIn(5, true),
+      quiet: oneIn(this.#has('pay') && !isBroad ? 2 : 5, true),
       kb: isBroad ? oneIn(30, 10, 300) : NEVER,
     }
   }
@@ -137,8 +141,8 @@ class Grammar {
       this.#choice(4, 'checkpoint', checkpoint),
       this.#choice(5, 'pay', pay),
       this.#choice(1, 'cache', { to }),
-      this.#choice(2, 'tally', { to }),
-      this.#choice(1, 'create'),
+      this.#choice(3, 'tally', { to }),
+      this.#choice(2, 'create'),
       this.#choice(3, 'delete'),
       this.#choice(2, 'cancel'),
     ]
@@ -163,6 +167,10 @@ class Grammar {
       { weight: 2, arbitrary: fc.constantFrom(undefined, undefined, 'price', 'price', 'states', 'index') },
       { weight: this.#has('feeds') ? 2 : 0, arbitrary: fc.constantFrom('changes', 'watch', 'hasActor') },
     )
+    const request = fc.oneof(
+      { weight: 1, arbitrary: opOf('call', this.#callFields()) },
+      this.#choice(1, 'read', { to }),
+    )
     const ms = fc.constantFrom(0, 3, 1500, 7000, 40_000)
     return [
       { weight: 12, arbitrary: call },
@@ -170,7 +178,9 @@ class Grammar {
       this.#choice(5, 'send', { to, transaction, back: oneIn(3, true), ops }),
       this.#choice(4, 'alarm', { ms, transaction, ops }),
       this.#choice(depth && 5, 'flow', { ops: some(step, 1, 2) }),
-      this.#choice(depth && 5, 'all', { catches: oneIn(2, true), ops: some(branch, 2, 4) }),
+      this.#choice(depth && 3, 'all', { catches: oneIn(2, true), ops: some(branch, 2, 4) }),
+      this.#choice(depth && 3, 'all', { ops: some(request, 3, 7) }),
+      this.#choice(depth && 3, 'pool', { hops: delay.hops, ops: some(request, 3, 5) }),
       this.#choice(2, 'race', { ops: some(runner, 2, 2) }),
       this.#choice(3, 'maybe', { ops: some(call, 1, 1) }),
     ]
@@ -183,7 +193,7 @@ class Grammar {
       at: fc.nat(9999).map(String), // `named` makes an ID of this number.
       skips: this.#isCorrect ? NEVER : oneIn(isBroad ? 3 : 5, 1, 1, 2),
       times: this.#isCorrect ? NEVER : oneIn(12, 2, 4),
-      events: fc.oneof(fc.nat(4), fc.nat(25), fc.nat(90)),
+      events: fc.oneof(fc.nat(4), fc.nat(20), fc.nat(isBroad ? 90 : 45)),
       downMs: this.#isCorrect ? oneIn(3, 0) : oneIn(isBroad ? 2 : 3, 0, 0, 3000, 12_000, 45_000),
       force: oneIn(2, true),
       losesPower: oneIn(2, true),

@@ -85,13 +85,16 @@ function withAllowedFields(op: Op, { code, actor, inTransaction, isTop }: Place)
       : op.by === 'hasActor'
         ? hasNode
         : op.by === 'price' || (!inTransaction && typeOf(op.actor) !== 'Own')
+  // A method that refunds has to throw, and so must be in no branch whose error a race could swallow.
+  const refunds = isTop && !op.unawaited ? op.refunds : undefined
   return {
     ...op,
     transaction: canTransact(op.actor) ? op.transaction : undefined,
     throughNode: hasNode ? op.throughNode : undefined,
     unawaited: code === 'app' || inTransaction ? undefined : op.unawaited,
-    // A method that refunds has to throw, and so must be in no branch whose error a race could swallow.
-    refunds: isTop && !op.catches && !op.unawaited ? op.refunds : undefined,
+
+    refunds,
+    catches: refunds ? undefined : op.catches,
     by: canAsk ? op.by : undefined,
     key: inTransaction ? undefined : op.key,
   }

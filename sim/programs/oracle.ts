@@ -181,7 +181,8 @@ class Oracle {
     if (claim === 'owed')
       this.#blame('work is lost in silence', op, evidence.isDeleted(op.actor) && 'send to a deleted actor')
     if (seen.executed === 'died' && evidence.hasEffect(op.ops)) {
-      const hasEnded = evidence.hasThrown(op) || evidence.isDeleted(op.actor) || op.timeoutMs !== undefined
+      const hasEnded =
+        evidence.hasThrownToDeadCaller(op) || evidence.isDeleted(op.actor) || op.timeoutMs !== undefined
       this.#blame('a call is half done in silence', op, hasEnded && 'only the caller is told')
     }
   }
@@ -228,12 +229,16 @@ class Oracle {
         case 'tally':
           this.#tally(op, ops!, saw, above)
           break
+        case 'read':
+          this.#read(op, seen, known, above)
+          this.#script(op.ops, saw, unseen, known, above)
+          break
+        case 'pool':
         case 'all':
         case 'race':
           this.#branches(op, saw, unseen, known, above)
           break
         default:
-          if (seen?.count !== undefined) this.#learn(op, seen.count, known, above)
           this.#script(op.ops, saw, unseen, known, above)
       }
     }
@@ -284,6 +289,13 @@ class Oracle {
     for (const step of op.ops ?? []) this.#method(step, claim, {}, new Map(), { isRefused })
   }
 
+  #read(op: Op, seen: Seen | undefined, known: Known, above: Above): void {
+    const evidence = this.#evidence
+    if (seen?.count !== undefined) this.#learn(op, seen.count, known, above)
+    if (evidence.outcome.world.readAgain.has(op.id) && !above.isRetried && !evidence.wasRestored)
+      this.#blame('a run that cannot be repeated has run again', op)
+  }
+
   #increment(op: Op, claim: Claim, above: Above): void {
     const count = this.#evidence.incrementsOf(op)
     if (count > 1) this.#blame(TWICE, op)
@@ -332,6 +344,27 @@ class Oracle {
     }
   }
 
+  /** The branches of `all` begin in their order. A read must not see a write that its own run has made later. */
+  #readsBeforeWrites(branches: readonly Op[], saw: Saw, { isRetried }: Above): void {
+    const firsts = branches.flatMap((branch) => (branch.kind === 'seq' ? (branch.ops?.[0] ?? []) : branch))
+    for (const [index, read] of firsts.entries()) {
+      const count = saw[read.id]?.count
+      if (
+        count === undefined ||
+        read.by ||
+        read.throughNode ||
+        isRetried ||
+        this.#evidence.isDeleted(read.actor)
+      )
+        continue
+      for (const write of firsts.slice(index + 1)) {
+        const place =
+          write.actor === read.actor && !write.throughNode && !write.quiet && saw[write.id]?.note?.place
+        if (typeof place === 'number' && place < count) this.#blame('a read has seen a later write', read)
+      }
+    }
+  }
+
   /** Each branch knows what was known before it. After `all`, the code knows what its branches have learnt. */
   #branches(op: Op, saw: Saw, unseen: Unseen, known: Known, above: Above): void {
     const hasLosers = op.kind === 'race' && saw[op.id] !== undefined && unseen !== 'any'
@@ -340,7 +373,8 @@ class Oracle {
       this.#script([branch], saw, hasLosers ? 'calls' : unseen, own, above)
       return own
     })
-    if (op.kind === 'all')
+    if (op.kind === 'all') this.#readsBeforeWrites(op.ops ?? [], saw, above)
+    if (op.kind !== 'race')
       for (const [actor, count] of learnt.flatMap((own) => [...own])) raise(known, actor, count)
   }
 }

@@ -32,6 +32,8 @@ export type OpKind =
   // JavaScript
   | 'all'
   | 'race'
+  // Two workers take the operations of its script from one list.
+  | 'pool'
   | 'seq'
   | 'helper'
   // Only every other run carries out its script.
@@ -97,7 +99,7 @@ export interface Op {
   readonly failsOnce?: true | undefined
   /** The delay of an alarm, a nap or an operation of the app. */
   readonly ms?: number | undefined
-  /** How many microtasks a helper awaits before its script. */
+  /** How many microtasks a helper awaits before its script, or the first worker of a pool after each operation. */
   readonly hops?: number | undefined
   /** The size of a large change, or of a call's argument and result. */
   readonly kb?: number | undefined
@@ -144,6 +146,8 @@ export const TYPES = ['Plain', 'Relaxed', 'Sleepy', 'Indexed', 'Own', 'Isolated'
 export type TypeName = (typeof TYPES)[number]
 
 export interface Program {
+  /** The name of the style in which it was drawn. */
+  readonly style?: string | undefined
   /** For the IDs and the delays of the mesh. */
   readonly seed: number
   readonly peers: number

@@ -30,6 +30,8 @@ const UNANSWERED: readonly unknown[] = [
   'CALL_EXPIRED',
 ]
 
+const UNSTORED: readonly Op['by'][] = ['changes', 'watch', 'hasActor']
+
 export const wantsRepeat = ({ key, again }: Op, { error }: Seen): boolean =>
   key !== undefined &&
   error !== undefined &&
@@ -56,12 +58,18 @@ export async function callOnce(
   return note
 }
 
+async function microtasks(count: number): Promise<void> {
+  for (let left = count; left > 0; left--) await undefined
+}
+
 export class Script {
   readonly #saw: Saw
   readonly #init: ScriptInit
   readonly #world: World = stage.world
   /** The results of this run's calls that have no key. A retry would make those calls anew. */
   readonly #refundable: Note[] = []
+  /** The reads of this run whose answers no trail can hold. */
+  readonly #unstored: string[] = []
   /** The event of the simulator in which the run has ended. */
   #endedIn = Number.POSITIVE_INFINITY
 
@@ -118,6 +126,8 @@ export class Script {
       case 'all':
       case 'race':
         return this.#fork(op, input)
+      case 'pool':
+        return this.#pool(op)
       case 'seq':
         return this.#perform(op.ops, input)
       case 'helper':
@@ -154,10 +164,12 @@ export class Script {
 
   async #call(op: Op, given: number): Promise<Seen> {
     const input = op.varies ? this.#world.draw() : op.ignoresInput ? 0 : given
+    const unstored = [...this.#unstored]
     this.#saw[op.id] = { input, isOpen: true }
     try {
       const note = await this.#callAndRepeat(op, input)
       if (!op.key) this.#refundable.push(note)
+      if (!op.key && !op.quiet) for (const id of unstored) this.#world.unrepeatable.add(id)
       this.#saw[op.id] = { note, input }
     } catch (error) {
       const seen = seenError(error)
@@ -184,6 +196,8 @@ export class Script {
 
   async #read(op: Op): Promise<Seen> {
     const count = await this.#count(op)
+    if (this.#world.unrepeatable.has(op.id)) this.#world.readAgain.add(op.id)
+    if (op.throughNode || UNSTORED.includes(op.by)) this.#unstored.push(op.id)
     const seen = op.by === 'hasActor' ? {} : op.by === 'price' ? { value: count } : { count }
     this.#saw[op.id] = seen
     if (op.by === 'price') await this.#perform(op.ops, count)
@@ -247,8 +261,20 @@ export class Script {
     await Promise.all(branches)
   }
 
+  /** Which worker gets an item depends on the order of the answers, and shows in the argument of its call. */
+  async #pool({ ops = [], hops = 0 }: Op): Promise<void> {
+    const items = ops.values()
+    const work = async (worker: number): Promise<void> => {
+      for (const item of items) {
+        await this.#perform([item], worker)
+        if (worker === 0) await microtasks(hops)
+      }
+    }
+    await Promise.all([work(0), work(1)])
+  }
+
   async #help(op: Op, input: number): Promise<void> {
-    for (let hops = this.#varied(op, op.hops); hops > 0; hops--) await undefined
+    await microtasks(this.#varied(op, op.hops))
     await this.#perform(op.ops, input)
   }
 

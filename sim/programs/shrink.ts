@@ -6,7 +6,18 @@ import type { Op, OpKind, Program } from './program.ts'
 
 const REQUIRED: readonly string[] = ['kind', 'id', 'at', 'seed', 'peers', 'isTame', 'upgrades']
 /** The script of these can stand wherever they stand. */
-const WRAPPERS: readonly OpKind[] = ['read', 'call', 'send', 'alarm', 'seq', 'helper', 'maybe', 'all', 'race']
+const WRAPPERS: readonly OpKind[] = [
+  'read',
+  'call',
+  'send',
+  'alarm',
+  'seq',
+  'helper',
+  'maybe',
+  'all',
+  'race',
+  'pool',
+]
 
 function* smallerLists(list: readonly unknown[]): Generator<unknown[]> {
   for (const index of list.keys()) yield list.toSpliced(index, 1)

@@ -21,6 +21,7 @@ const FEATURES = [
   'delete',
   'all',
   'race',
+  'pool',
   'helper',
   'maybe',
   'nap',
@@ -63,6 +64,7 @@ const WILD: readonly Feature[] = [
 const NEW: readonly Feature[] = ['cache', 'tally', 'once', 'named']
 
 export interface Style {
+  readonly name: string
   readonly features: readonly Feature[]
   /** A kind that is listed twice is twice as likely. */
   readonly faults: readonly Fault['kind'][]
@@ -71,20 +73,24 @@ export interface Style {
   readonly isTame?: true
   /** See `Program.upgrades`. */
   readonly upgrades?: true
-  /** The app's requests are calls from hosts, which can die with them. */
-  readonly hasMortalCallers?: true
+  /** Its rules show without a fault, too. */
+  readonly mayBeCalm?: true
+  /** What the app makes. Default: both, from anywhere. A caller on a host can die. */
+  readonly requests?: 'sends' | 'calls' | 'calls from hosts'
 }
 
 const CRASHES: Style['faults'] = ['crash', 'crash', 'crash', 'crash of all']
 const TAME = FEATURES.filter((feature) => !WILD.includes(feature))
 
 const BROAD: Style = {
+  name: 'broad',
   features: FEATURES,
   faults: [...FAULTS.filter((kind) => kind !== 'finalization'), ...CRASHES, ...CRASHES, 'crash with caller'],
   isBroad: true,
 }
 
 const BROAD_AND_TAME: Style = {
+  name: 'broad and tame',
   features: TAME,
   faults: ['crash', 'crash', 'leave', 'deployment', 'lost thread'],
   isBroad: true,
@@ -93,51 +99,66 @@ const BROAD_AND_TAME: Style = {
 
 /** Only what the last release did rightly, but with several faults. */
 const UPGRADE: Style = {
+  name: 'upgrade',
   features: TAME.filter((feature) => !NEW.includes(feature)),
   faults: [...CRASHES, 'leave', 'deployment', 'finalization'],
   isBroad: true,
   upgrades: true,
 }
 
-const THEMES: Readonly<Record<string, Style>> = {
-  'parallel branches': { features: ['read', 'all', 'helper', 'cache'], faults: CRASHES, isTame: true },
-  'prices and payments': { features: ['read', 'pay', 'once', 'nap'], faults: CRASHES, isTame: true },
-  checkpoints: { features: ['checkpoint', 'named', 'misused', 'key', 'nap'], faults: CRASHES },
-  'reruns that differ': { features: ['varies', 'creates', 'maybe'], faults: CRASHES },
-  'beside the trail': { features: ['read', 'feeds', 'throughNode', 'create'], faults: CRASHES },
-  'retries after a throw': { features: ['throw', 'pay', 'flow', 'key', 'all', 'back'], faults: CRASHES },
-  'open writes': { features: ['unawaited', 'race', 'tally', 'nap', 'kv'], faults: CRASHES },
-  outages: {
+const THEMES: readonly Style[] = [
+  { name: 'parallel', features: ['read', 'all', 'helper'], faults: CRASHES, isTame: true },
+  { name: 'pools', features: ['pool'], faults: CRASHES, isTame: true },
+  { name: 'payments', features: ['read', 'pay', 'once', 'nap', 'cache'], faults: CRASHES, isTame: true },
+  { name: 'checkpoints', features: ['checkpoint', 'named', 'key'], faults: CRASHES, isTame: true },
+  { name: 'differences', features: ['varies', 'creates', 'maybe', 'checkpoint', 'misused'], faults: CRASHES },
+  { name: 'node', features: ['read', 'feeds', 'throughNode', 'create'], faults: CRASHES },
+  {
+    name: 'retries',
+    features: ['throw', 'pay', 'flow', 'all'],
+    faults: CRASHES,
+    mayBeCalm: true,
+    requests: 'sends',
+  },
+  {
+    name: 'keys',
+    features: ['throw', 'pay', 'key', 'back'],
+    faults: CRASHES,
+    mayBeCalm: true,
+    requests: 'calls',
+  },
+  { name: 'open writes', features: ['unawaited', 'race', 'tally', 'nap'], faults: CRASHES, mayBeCalm: true },
+  {
+    name: 'outages',
     features: ['timeoutMs', 'nap', 'flow', 'key', 'pay', 'once', 'read'],
     faults: ['crash', 'partition', 'release', 'restart of actor', 'deletion of actor'],
   },
-  'callers that die': {
-    features: ['throw', 'key', 'nap', 'timeoutMs'],
+  {
+    name: 'dying callers',
+    features: ['throw', 'key', 'nap'],
     faults: [
       'crash with caller',
-      'crash of caller',
+      'crash with caller',
+      'crash of all',
       'crash of all',
       'partition of caller',
       'deletion of actor',
     ],
-    hasMortalCallers: true,
+    requests: 'calls from hosts',
   },
-}
+]
 
-/** Keeps each feature in so many cases of four. */
-function thinned(style: Style, quarters: number): fc.Arbitrary<Style> {
-  const draws = fc.tuple(...style.features.map(() => fc.nat(3)))
-  return draws.map((drawn) => ({
-    ...style,
-    features: style.features.filter((_, at) => drawn[at]! < quarters),
-  }))
-}
+/** The style with a random half of its features. */
+const halved = (style: Style): fc.Arbitrary<Style> =>
+  fc
+    .tuple(...style.features.map(() => fc.boolean()))
+    .map((isKept) => ({ ...style, features: style.features.filter((_, index) => isKept[index]) }))
 
 export const styles = (upgrades: boolean): fc.Arbitrary<Style> =>
   upgrades
-    ? thinned(UPGRADE, 2)
+    ? halved(UPGRADE)
     : fc.oneof(
-        { weight: 4, arbitrary: thinned(BROAD, 2) },
-        { weight: 1, arbitrary: thinned(BROAD_AND_TAME, 2) },
-        ...Object.values(THEMES).map((theme) => ({ weight: 1, arbitrary: thinned(theme, 3) })),
+        { weight: 3, arbitrary: halved(BROAD) },
+        { weight: 1, arbitrary: halved(BROAD_AND_TAME) },
+        { weight: THEMES.length, arbitrary: fc.constantFrom(...THEMES) },
       )

@@ -32,10 +32,12 @@ export class Summary {
   readonly operations = new Counts()
   /** Only those that have struck. */
   readonly faults = new Counts()
+  readonly styles = new Counts()
   #events = 0
 
   add({ program, outcome, findings, excuses }: Checked): void {
     this.programs++
+    this.styles.add([program.style ?? 'none'])
     if (findings.length > 0) this.failed++
     this.findings.add(new Set(findings.map(({ kind }) => kind)))
     this.excuses.add(new Set(excuses))
@@ -51,6 +53,7 @@ export class Summary {
 
   toString(): string {
     return [
+      ...this.styles.lines('styles'),
       ...this.operations.lines('operations that have begun'),
       ...this.faults.lines('faults that have struck'),
       ...this.excuses.lines('programs that needed an excuse'),

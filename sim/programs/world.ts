@@ -1,5 +1,5 @@
 // What lies outside the mesh while a program runs: a bank, a source of values that differ in each run, and the hand that makes the
-// faults. The world also notes which code has thrown. The oracle uses that only to expect less, and never to prove a fault.
+// faults. The world also notes what no state shows, such as which code has thrown.
 
 import type { MeshNode } from '../../node/api/node.ts'
 import type { Op } from './program.ts'
@@ -46,12 +46,16 @@ export interface Surroundings {
 export class World {
   readonly around: Surroundings
   readonly bank = new Bank()
-  /** The methods and steps of which a run has thrown. */
-  readonly threw = new Set<string>()
+  /** The methods and steps of which a run has thrown, with the time at which the last such run began. */
+  readonly threw = new Map<string, number>()
   /** The keyed calls that their callers have made again. */
   readonly repeated = new Set<string>()
   /** The calls whose error has reached their caller before that had ended. */
   readonly heard = new Set<string>()
+  /** The reads whose answers no trail can hold, and after which their run has changed another actor. */
+  readonly unrepeatable = new Set<string>()
+  /** Those of them that a later run has made again. */
+  readonly readAgain = new Set<string>()
   readonly #failed = new Set<string>()
   readonly #hadTurn = new Set<string>()
   #draws = 0
