@@ -30,6 +30,8 @@ export interface Seed {
   readonly stem?: string | undefined
   /** The mesh version whose rules the work and its nested calls follow [work-keeps-its-version]. Left out if that is the first. */
   readonly version?: number | undefined
+  /** A person has forced this attempt, so a keyed call that has thrown runs again [force-overrides-kept-error]. */
+  readonly isForced?: true | undefined
   /** Only in work that 0.5 or 0.4 has stored, and in its nested calls [old-work-keeps-its-ids]. */
   readonly old?: OldRoot | undefined
 }
@@ -47,6 +49,7 @@ export const seed = object<Seed>({
   key: optional(text(MAX_SEED_ID)),
   stem: optional(text(MAX_SEED_ID)),
   version: optional(count),
+  isForced: optional(oneOf(true)),
   old: optional(
     object<OldRoot>({ release: oneOf(...OLD_RELEASES), caller: text<CallerId>(), n: count, path: text() }),
   ),
@@ -60,7 +63,7 @@ export const workVersionAt = (meshVersion = FIRST_VERSION): number | undefined =
 export const under = (version: number | undefined, seed: Seed): Seed =>
   version === undefined ? seed : { ...seed, version }
 
-export const afterThrow = ({ old: _, ...before }: Seed): Seed => ({
+export const afterThrow = ({ old: _old, isForced: _isForced, ...before }: Seed): Seed => ({
   ...before,
   throws: (before.throws ?? 0) + 1,
 })

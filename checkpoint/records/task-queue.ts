@@ -54,6 +54,8 @@ export interface CallIssuer {
   readonly isRequested?: boolean | undefined
   /** The name of the call, if its actor had begun it and could not finish it. */
   readonly call?: string | undefined
+  /** The call was made with `mustExist`, so neither it nor its retry may create the actor. */
+  readonly mustExist?: true | undefined
   /** The idempotency key of the call that `call` names. */
   readonly key?: CallKey | undefined
   /**
@@ -70,9 +72,7 @@ export interface CallIssuer {
 }
 
 /** The ID of a nested write whose method or step has returned without waiting for it. The caller is the actor itself. */
-export interface OpenWrite extends Omit<CallId, 'caller'> {
-  readonly mustExist?: true | undefined
-}
+export type OpenWrite = Omit<CallId, 'caller'>
 
 /** Optional fields of a send. */
 interface SendExtras {
@@ -317,6 +317,7 @@ const origin = object<CallIssuer>({
   job: optional(tuple<NonNullable<CallIssuer['job']>>(name, name, name)),
   isRequested: optional(flag),
   key: optional(callKey),
+  mustExist: trueIfSet,
   resumes: optional((value) => value === true || callId(value)),
   repeats: optional(list(name)),
   keptWrites: optional(list(name)),
@@ -330,7 +331,7 @@ const sendExtras = optional(
     failures: optional(count),
     retryAt: optional(time),
     origin: optional(origin),
-    nested: optional(object<OpenWrite>({ n: count, path: name, mustExist: trueIfSet })),
+    nested: optional(object<OpenWrite>({ n: count, path: name })),
     version: optional(count),
   }),
 )

@@ -71,6 +71,9 @@ class Till extends Actor {
   async other(line: string) {
     await this.context.actor(Ledger, 'other').note(line)
   }
+  ifThere() {
+    leave(this.#ledger.with({ mustExist: true }).note('a'))
+  }
   cancelled() {
     const stop = new AbortController()
     leave(this.#ledger.with({ signal: stop.signal }).note('a'))
@@ -79,6 +82,11 @@ class Till extends Actor {
   throws() {
     this.one()
     throw new Error('no sale')
+  }
+  queries(): void {
+    if (this.state.sales++ > 0) return
+    leave(this.context.states(Ledger, ['main']))
+    return this.checkpoint()
   }
   async rounds(kind: 'note' | 'lines', waits: boolean): Promise<number> {
     if (this.state.sales === 2) return this.state.sales
@@ -96,6 +104,11 @@ class Member extends Actor {
   rename(nick: string) {
     this.state.nick = nick
     leave(this.context.actor(Ledger, 'main').note(nick))
+  }
+  /** The write begins only after the return. */
+  renameQuietly(nick: string) {
+    this.state.nick = nick
+    leave(Promise.resolve().then(() => this.context.actor(Ledger, 'main').note(nick)))
   }
 }
 
@@ -190,6 +203,17 @@ describe('[open-write-is-stored]', () => {
     expect(await linesOf(mesh)).toEqual(['a'])
   })
 
+  test('the retry of its letter keeps mustExist', async () => {
+    const mesh = await start()
+    await mesh.actor(Till, 'one').ifThere()
+    await mesh.advance('1 minute')
+    const [letter] = await mesh.node.admin.deadLetters.list()
+    await mesh.node.admin.deadLetters.retry([letter!.id])
+    await mesh.advance('1 minute')
+    expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ code: 'NOT_FOUND' }])
+    expect(await mesh.node.hasActor(Ledger, 'main')).toBe(false)
+  })
+
   test('[throw-after-effect-is-final] holds for it', async () => {
     const mesh = await start()
     await mesh.actor(Till, 'one').one('copy')
@@ -229,6 +253,35 @@ describe('[open-write-is-stored]', () => {
     await mesh.advance('1 minute')
     expect([await linesOf(mesh), settled]).toEqual([[], ['no']])
   })
+})
+
+describe('[late-call-awaits-record]', () => {
+  const options = { actors: { Ledger, Member }, log() {} }
+
+  test('a call that begins after the return is not made if the change is refused', async () => {
+    before = []
+    settled = []
+    await using mesh = await createTestMesh(options)
+    await mesh.actor(Member, 'one').renameQuietly('ada')
+    await mesh.advance('1 s')
+    await expect(mesh.actor(Member, 'two').renameQuietly('ada')).rejects.toMatchObject({ code: 'TAKEN' })
+    await mesh.advance('1 s')
+    expect([await linesOf(mesh), settled]).toEqual([['ada'], [1, 'no']])
+  })
+
+  test('no crash doubles it', async () => {
+    before = []
+    await everyCrash({ ...options, only: (crash) => /^before \d+$/.test(crash) }, async (mesh) => {
+      await mesh.actor(Member, 'one').renameQuietly('ada')
+      await mesh.advance('1 minute')
+      expect((await linesOf(mesh)).length).toBeLessThan(2)
+    })
+  })
+})
+
+test('[checkpoint-has-no-open-calls]: of a query', async () => {
+  const mesh = await start()
+  await expect(mesh.actor(Till, 'one').queries()).rejects.toThrow('had no answer')
 })
 
 test.each(['note', 'lines'] as const)('[checkpoint-has-no-open-calls]: of %s', async (kind) => {

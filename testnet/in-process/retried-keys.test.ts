@@ -62,6 +62,18 @@ class Shop extends Actor {
     failAt('the mail')
   }
   nothing() {}
+  async delegate() {
+    const { idempotencyKey } = this.context
+    await this.context.actor(Shop, 'keyed').with({ idempotencyKey }).order('write')
+  }
+  delegateInStep() {
+    this.workflows.start('order', this._ordering)
+  }
+  async _ordering(flow: Workflow) {
+    await flow.step('order', ({ key }) =>
+      this.context.actor(Shop, 'keyed').with({ idempotencyKey: key }).order('write'),
+    )
+  }
   sell() {
     return ++this.state.sold
   }
@@ -225,6 +237,19 @@ describe('a keyed call that throws', () => {
     await expect(shop.order('write')).rejects.toThrow('the mail is down')
     expect(await mesh.actor(Shop, 'stock').sell()).toBe(2)
   })
+
+  test.each(['delegate', 'delegateInStep'] as const)(
+    '[force-overrides-kept-error]: runs again in the forced retry of %s',
+    async (method) => {
+      const mesh = await start('the mail', 'the mail')
+      await mesh.actor(Shop, 'top').send[method]()
+      for (let retries = 0; retries < 2; retries++) {
+        const [letter] = await lettersOf(mesh)
+        await mesh.node.admin.deadLetters.retry([letter!.id], { force: true })
+      }
+      expect([await lettersOf(mesh), await mesh.actor(Shop, 'stock').sell()]).toEqual([[], 4])
+    },
+  )
 
   test('[throw-frees-key]: before any change, runs again', async () => {
     const mesh = await start('the mail')

@@ -326,7 +326,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       : { method, args, version }
     ownTasks().add({
       origin: snapshot(origin),
-      seed: seed && snapshot(seed),
+      seed: seed && { ...snapshot(seed), ...(origin.repeats && { isForced: true }) }, // [force-overrides-kept-error]
       target,
       incarnation: incarnation ?? 0,
       ...call,

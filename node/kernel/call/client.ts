@@ -43,7 +43,14 @@ import { isReplayed, mayWrite, requestOf } from './nested-calls.ts'
 import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call.ts'
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
-import { asNode, type CallScope, currentScope, isTransactingMethod, withoutScope } from './scope.ts'
+import {
+  asNode,
+  awaitedRecord,
+  type CallScope,
+  currentScope,
+  isTransactingMethod,
+  withoutScope,
+} from './scope.ts'
 import {
   type AppSend,
   type Arguments,
@@ -209,6 +216,7 @@ export class CallClient {
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
       const nested = this.#nested
       nested.bytes += weight
+      const record = scope === undefined ? awaitedRecord() : undefined
       return new Promise((resolve, reject) => {
         const done = (result: Pick<ResultAnswer, 'result'>): void => {
           nested.bytes -= weight
@@ -224,6 +232,7 @@ export class CallClient {
         else if (scope?.transaction) this.#startJoined(scope, call, done, failed)
         else if (scope !== undefined) this.#callNested(scope, call, isRefused).then(done, failed)
         else if (how === 'call' && this.#isFull(call)) this.#refuse().then(failed)
+        else if (record) record.then(() => this.#start(scope, call, done, failed), failed)
         else this.#start(scope, call, done, failed)
       })
     } catch (error) {

@@ -44,11 +44,11 @@ export const keySourceOf = ({ key, stem, id }: Seed): string => key ?? stem ?? i
  * The seed of a nested call, which `what` tells from the other calls of its run. Its keys are those that it had in the first attempt
  * of the work [keys-follow-the-work]. It inherits `throws`, which gives it a new `callId`.
  */
-export function seedBelow({ id, at, throws = 0, stem = id, version }: Seed, what: string): Seed {
-  const below = hashOf(`${id} ${throws} ${what}`)
-  if (version === undefined) return { id: below, at }
-  if (stem === id && throws === 0) return { id: below, at, version }
-  return { id: below, at, version, stem: hashOf(`${stem} 0 ${what}`), ...(throws > 0 && { throws }) }
+export function seedBelow({ id, at, throws = 0, stem = id, version, isForced }: Seed, what: string): Seed {
+  const below = { id: hashOf(`${id} ${throws} ${what}`), at, ...(isForced && { isForced }) }
+  if (version === undefined) return below
+  if (stem === id && throws === 0) return { ...below, version }
+  return { ...below, version, stem: hashOf(`${stem} 0 ${what}`), ...(throws > 0 && { throws }) }
 }
 
 /** After a checkpoint, new random IDs and seeds follow from `id`, while the work's idempotency key stays. */

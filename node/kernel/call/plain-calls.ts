@@ -23,7 +23,8 @@ export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
     !isCallOf(peer, frame)
   )
     return false
-  if (frame.seed.id !== '' || (frame.seed.key ?? frame.seed.stem) !== undefined) return false
+  if (frame.seed.id !== '' || (frame.seed.key ?? frame.seed.stem ?? frame.seed.isForced) !== undefined)
+    return false
   return isForCallers(actor)
 }
 

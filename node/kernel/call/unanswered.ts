@@ -72,9 +72,9 @@ export function handOver(
       init: target.init,
       version: versionOfSend(target, args, registry),
       seed,
-      nested: { n, path, mustExist },
+      nested: { n, path },
       ...(trace && { trace }),
-      ...(key && { origin: { from, key } }),
+      ...((key || mustExist) && { origin: { from, key, mustExist } }),
     })
   }
   if (sends.length === 0) return undefined

@@ -82,7 +82,10 @@ function isUsual(call: CallFrame): boolean {
   if (call.sender || call.ofStep || call.readsOnly) return false
   const { system, durability, trace, failures, seed, alarm, init, incarnation, resumes } = call
   if ((system ?? durability ?? trace ?? failures ?? alarm ?? init) !== undefined) return false
-  return (seed.throws ?? seed.key ?? seed.stem ?? seed.old ?? incarnation ?? resumes) === undefined
+  return (
+    (seed.throws ?? seed.key ?? seed.stem ?? seed.isForced ?? seed.old ?? incarnation ?? resumes) ===
+    undefined
+  )
 }
 
 function unpack(bytes: Uint8Array): CallProtocolFrame | undefined {

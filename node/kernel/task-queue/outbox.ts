@@ -288,6 +288,7 @@ export class Outbox {
       seed,
       resumes: (!failures && origin?.resumes === true) || undefined, // The first attempt may have ended the half-done call.
       key: origin?.key,
+      mustExist: origin?.mustExist,
       retryOf: origin?.send,
       after, // [send-names-predecessor]
       ...(this.#init.waits && { isLastSend: true as const }),
@@ -312,12 +313,11 @@ export class Outbox {
 /** Makes a delivery a repeat of the write that a method or a step has left open [open-write-is-stored]. */
 const asNestedWrite = (
   { caller, open }: OutboxInit,
-  { n, path, mustExist }: OpenWrite,
+  { n, path }: OpenWrite,
   target: ActorKey,
-): Pick<OutgoingCallInit, 'identity' | 'sender' | 'mustExist'> => ({
+): Pick<OutgoingCallInit, 'identity' | 'sender'> => ({
   identity: { id: { caller, n, path }, lowWaterMarks: () => open.marksOfNested(n, target) },
   sender: caller,
-  mustExist,
 })
 
 const hasThrownAfterChange = (answer: DeliveryOutcome['answer']): boolean =>

@@ -40,6 +40,8 @@ export interface WorkerRequestsInit {
   readonly context: Context
   /** Undefined if the run is over. */
   readonly scope: (run: number) => CallScope | undefined
+  /** See `RunRecord.pending`. */
+  readonly pendingRecord: (run: number) => Promise<void> | undefined
   readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
 }
 
@@ -136,6 +138,8 @@ export class WorkerRequests {
     /** The next state of a watch. With `isFresh`: a state that is as fresh as a read. */
     nextState: (_: number, watch: number, isFresh: boolean) =>
       outside(async () => this.#watches.get(watch)?.[isFresh ? 'fresh' : 'next']()),
+    /** Waits for the record of a run that has returned. */
+    record: async (_: number, run: number) => this.#init.pendingRecord(run)?.then(nothing),
     /** Waits at the output gate. */
     pass: async (_: number, run: number) => {
       const scope = this.#init.scope(run)

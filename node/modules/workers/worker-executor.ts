@@ -13,7 +13,7 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Bytes, isRope, lend } from '../../../checkpoint/records/rope.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { GRACE_MS } from '../../kernel/call/nested-calls.ts'
-import { CallScope, type RunOutput } from '../../kernel/call/scope.ts'
+import { CallScope, type PendingRecord, type RunOutput } from '../../kernel/call/scope.ts'
 import {
   ACTIVATE_MS,
   type Executor,
@@ -56,6 +56,8 @@ import type { StartThread, Thread, ThreadInit } from './thread.ts'
 import { STALL_MS, type ThreadPool, type ThreadSlot, TURN_MS } from './thread-pool.ts'
 
 const CHECK_MS = 200
+/** The thread asks for a write's record at its first late call, which matters only in the moments after that write. */
+const KEPT_RECORDS = 16
 /** A thread that was busy for over half an interval counts as computing for this many checks, which covers a checkpoint. */
 const BUSY_CHECKS = 5
 /** A little more than `GRACE_MS`, so that the host has recorded the end of the run before its thread is ended. */
@@ -134,6 +136,8 @@ class WorkerExecutor implements Executor {
   readonly #settings: WorkerExecutorSettings
   readonly #nextCheck: Debounce
   readonly #runs = new Map<number, WorkerRun>()
+  /** By run, the records of the latest writes [late-call-awaits-record]. */
+  readonly #records = new Map<number, PendingRecord>()
   #initial: Bytes = new Uint8Array()
   /** Settles when the worker has made the object, or has given it a state. */
   #objectReady: PromiseWithResolvers<void> | undefined
@@ -171,6 +175,7 @@ class WorkerExecutor implements Executor {
       calls,
       context,
       scope: (run) => this.#runs.get(run)?.scope,
+      pendingRecord: (run) => this.#records.get(run)?.(),
       post: (message, buffers) => this.#post(message, buffers),
     })
     this.#thread = started(startThread, {
@@ -236,6 +241,8 @@ class WorkerExecutor implements Executor {
       const claim = this.#runs.size > 0 ? newClaim() : undefined
       const running = { work, scope, claim, resolve, reject, issuedAt: this.#checks }
       this.#runs.set(run, running)
+      if (scope.pendingRecord) this.#records.set(run, scope.pendingRecord)
+      if (this.#records.size > KEPT_RECORDS) this.#records.delete(this.#records.keys().next().value!)
       this.#begin(run, running)
       this.#nextCheck.ask()
     })

@@ -199,6 +199,7 @@ export class WorkerSide {
         seed: seed && (() => seed),
         remoteTrail: this.#peer.trail(run),
         mayCheckpoint,
+        pendingRecord: mayCheckpoint ? this.#peer.pendingRecord(run) : undefined,
         chain: ofThisRun,
         deadline: NO_TIME_LIMIT,
         cancellation,

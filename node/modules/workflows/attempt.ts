@@ -294,10 +294,14 @@ export const keyOfStep = (meshId: string | undefined, key: string, name: string)
   hash('sha256', meshId === undefined ? `${key} ${name}` : `${meshId} ${key} ${name}`).slice(0, 32)
 
 /** The seed of a step or turn, made from its name and the workflow's `key`, so a restore keeps it [seed-outlasts-restore]. */
-export const seedOfName = (
+export function seedOfName(
   key: string,
-  { name, at, throws, seedVersion }: Pick<StepEntry, 'name' | 'at' | 'throws' | 'seedVersion'>,
-): Seed => under(seedVersion, { id: hashOf(`name ${key} ${name}`), at: Math.floor(at), throws })
+  step: Pick<StepEntry, 'name' | 'at' | 'throws' | 'seedVersion' | 'isForced'>,
+): Seed {
+  const { name, at, throws, seedVersion, isForced } = step
+  const id = hashOf(`name ${key} ${name}`)
+  return under(seedVersion, { id, at: Math.floor(at), throws, ...(isForced && { isForced }) })
+}
 
 const tooLong = (name: string, limitMs: number, hasCleanedUp: boolean): Error =>
   new MeshError(

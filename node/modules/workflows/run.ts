@@ -735,7 +735,7 @@ export class WorkflowRun {
   /** Gives the step its outcome, or the time of its next attempt. Without `open.attempt`, an earlier object has lost that. */
   #attemptEnded(open: AwaitedName, ending: CodeOutcome): void {
     const { request, attempt } = open
-    const { attempts, lostAttempts = 0, throws = 0, at } = this.#stored(open)!
+    const { attempts, lostAttempts = 0, throws = 0, at, isForced } = this.#stored(open)!
     const retry = attempt?.retry ?? 'wait'
     open.lastAttempt = attempt
     if (attempt !== undefined) this.#suspects.delete(request.name)
@@ -744,6 +744,7 @@ export class WorkflowRun {
       this.#overdue = [...this.#overdue.filter(({ isExecuting }) => isExecuting), attempt]
     const endsTrail = (retry === 'new calls' || retry === 'none') && 'error' in ending
     if (attempt !== undefined) this.#noteWrites(open, attempt, endsTrail)
+    if (endsTrail && isForced) this.#put(open, { isForced: undefined })
     if (endsTrail)
       this.#put(open, { n: 0, throws: throws + 1 }) // [interrupted-step-keeps-number]
     else if (attempt?.isVoid) this.#put(open, { n: 0 }) // [void-trail-is-dropped]

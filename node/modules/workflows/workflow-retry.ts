@@ -67,4 +67,5 @@ export const reopened = ({ interruptedN: n = 0, ...step }: StepEntry): StepEntry
   isRunning: false,
   dueAt: undefined,
   end: undefined,
+  ...(step.repeats && { isForced: true }), // [force-overrides-kept-error]
 })

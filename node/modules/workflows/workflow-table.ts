@@ -84,6 +84,8 @@ export interface StepEntry {
   readonly throws?: number | undefined
   /** The `version` of the step's seed, from its first attempt on [work-keeps-its-version]. */
   readonly seedVersion?: number | undefined
+  /** The `isForced` of the step's seed, from a forced retry until the next throw. */
+  readonly isForced?: true | undefined
   /** The task number that identifies the step's calls to actors [task-numbers-increase]. 0 while the step can make none. */
   readonly n: number
   /** The step's `n` when it was given up after an interruption. A retry of the workflow reuses it. */
@@ -137,6 +139,7 @@ const stepEntry = object<StepEntry>({
   lostAttempts: optional(count),
   throws: optional(count),
   seedVersion: optional(count),
+  isForced: optional(oneOf(true)),
   n: number,
   interruptedN: optional(number),
   repeats: optional(list(name)),

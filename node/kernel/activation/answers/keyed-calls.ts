@@ -20,6 +20,8 @@
 //   changed nothing. Each write checks that table in its turn, so only one of a call and its repeats takes effect.
 // - [repeats-share-answer] Repeats that wait while a call runs get its answer, and it is not cancelled while one of
 //   them waits.
+// - [force-overrides-kept-error] The forced retry of a dead letter runs a call again whose key has an error. That error only
+//   guards against repeated writes [changed-call-keeps-key], and a person has just accepted those.
 // - [keyed-read-stores-nothing] A read stores nothing, and its repeat reads again.
 
 import { decode } from '../../../../checkpoint/records/codec.ts'
@@ -100,7 +102,9 @@ export function answerOfKey(
 ): RememberedAnswer | undefined {
   if (keys === undefined) return undefined
   keys.forget(wall)
-  const own = keys.lookup(key)
+  const kept = keys.lookup(key)
+  const isOverridden = frame.seed.isForced && !key.isSession && typeof kept === 'object' && kept.isError
+  const own = isOverridden ? 'new' : kept // [force-overrides-kept-error]
   const known = own !== 'new' || key.isSession ? own : keys.lookup(errorKeyOf(frame, key))
   if (known === 'new') return undefined
   if (known === 'expired') return { answer: expired(frame, key) }

@@ -360,7 +360,7 @@ export class Execution {
       const { run } = latest
       if ('error' in done) run.stage = 'failed'
       this.#hasWritten(call, run.base, done, run.draft.changes)
-      run.concluded()
+      run.concluded('result' in done && call.hasReturned !== false && !this.#init.isOver())
     })
   }
 
@@ -401,6 +401,7 @@ export class Execution {
     )
     if (call.fullDisk?.fits(call.frame, outcome, tasks, log.state, services.makeRef) === false) {
       this.spoil()
+      call.hasReturned = false
       return this.#endings.refuse(call, call.fullDisk.refusal)
     }
     if ('error' in outcome) {

@@ -232,6 +232,7 @@ export class MethodRunner {
       goesOn: () => run.mayCall,
       isOver: () => !run.mayCall,
       mayCheckpoint: true,
+      pendingRecord: run.record.pending,
       taskQueue: draft,
       emit: holdingFor(call),
       gateAhead: (isUnchanged) => this.#gateAhead(call, draft.changes.length > givenChanges, isUnchanged),
@@ -265,6 +266,7 @@ export class MethodRunner {
       } catch (error) {
         return asOutcome(error)
       }
+      latest.run.concluded(true)
       this.#init.settled()
       latest.run = this.nextRun(call)
       latest.returned = this.#runOnce(call, latest.run, span)

@@ -24,6 +24,7 @@ import type { ResumableCall } from '../calls/call.ts'
 import { isRunning } from '../calls/stages.ts'
 import { senderOf } from '../shared/callers.ts'
 import type { HookParts } from './hooks.ts'
+import { RunRecord } from './run-record.ts'
 
 export interface WriteParts extends HookParts {
   /** True once this object is given up. Methods that still run have no effect. */
@@ -38,6 +39,7 @@ export class WriteRun implements TrailStore {
   readonly base: number
   readonly draft: TaskQueueDraft
   readonly calls: NestedCalls
+  readonly record: RunRecord
   readonly lines: readonly TrailLine[]
   /** `returned` covers a checkpoint too. A call that the method has not awaited may still leave then. */
   stage: 'running' | 'returned' | 'failed' = 'running'
@@ -57,6 +59,7 @@ export class WriteRun implements TrailStore {
     this.#n = entry?.n ?? 0
     this.#seed = entry && seedAtRoot(parts.services.taskQueue, seedOfEntry(entry), this.#idAt(''))
     this.base = log.sequence
+    this.record = new RunRecord(parts)
     this.draft = taskQueue.draftOfRun(call.alarm, entry?.progress)
     this.lines = this.#n === 0 ? NO_LINES : log.taskQueue.trail(this.#n)
     this.calls = new NestedCalls({
@@ -148,13 +151,11 @@ export class WriteRun implements TrailStore {
     }
   }
 
-  /** Call it when the run's outcome is recorded or refused. The open writes that have not left yet wait for that. */
-  concluded(): void {
-    if (this.#openWrites === undefined) return
-    const { log, isOver } = this.#parts
-    const [kind, n] = this.draft.changes.at(-1) ?? []
-    const isStored = !isOver() && kind === 'send' && log.taskQueue.send(n as number) !== undefined
-    this.#openWrites.recorded(isStored ? log.whenDurable(log.sequence) : undefined)
+  /** Call it when the run's outcome is recorded or refused. The calls that have not left yet wait for that. */
+  concluded(isStored: boolean): void {
+    const { log } = this.#parts
+    this.record.conclude(isStored)
+    this.#openWrites?.recorded(isStored ? log.whenDurable(log.sequence) : undefined)
   }
 
   #idAt(path: string): CallId {

@@ -50,6 +50,7 @@ export async function inTrail<Result>(
     kind: 'read',
     details: calls.version < DETAILS_VERSION ? undefined : textOfDetails(details()),
   } as const
+  const open = calls.asked({ title }) // [checkpoint-has-no-open-calls]
   const answer = await trail.ask(request, async () => {
     try {
       fresh = { value: await inScope() }
@@ -58,6 +59,7 @@ export async function inTrail<Result>(
       return { error, hasEffect: false }
     }
   })
+  calls.answered(open)
   if ('error' in answer) throw answer.error
   return fresh ? fresh.value : (decodeUser(answer.result, trail.store.makeRef) as Result)
 }
