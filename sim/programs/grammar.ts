@@ -8,7 +8,7 @@ import { type Feature, type Style, styles } from './styles.ts'
 /** Smaller programs show nothing, and larger ones take the time of many. */
 const FEWEST_OPS = 4
 const MOST_OPS = 70
-const MOST_OPS_OF_THEME = 20
+const MOST_OPS_OF_THEME = 22
 
 type Fields = { readonly [Name in keyof Op]?: fc.Arbitrary<Op[Name]> }
 type Choice = fc.WeightedArbitrary<Op>
@@ -208,8 +208,17 @@ const aimsIn = (ops: readonly Op[] = []): string[] =>
     ...aimsIn(script),
   ])
 
-/** Gives the operations their IDs, and aims each fault at one of them. Drops the fields that are undefined. */
-function named(drawn: Program): Program {
+/** Lets a method rest when all its requests are made. The first nap gives the mesh time to store them, and the second gives a fault time. */
+function withPause({ ops = [], ...op }: Op): Op {
+  const naps = [25, 200].map((ms): Op => ({ kind: 'nap', id: '', ms }))
+  return { ...op, ops: ops.toSpliced(ops.at(-1)?.kind === 'throw' ? -1 : ops.length, 0, ...naps) }
+}
+
+/**
+ * Gives the operations their IDs, and aims each fault at one of them. Drops the fields that are undefined. `pauses`: half of the
+ * faults strike at the end of the app's method, so that its rerun has the whole trail to follow.
+ */
+function named(drawn: Program, pauses: boolean): Program {
   let count = 0
   const withIds = (ops: readonly Op[]): Op[] =>
     ops.map((op) => ({
@@ -218,8 +227,10 @@ function named(drawn: Program): Program {
       again: op.key && op.again,
       ops: op.ops?.length ? withIds(op.ops) : undefined,
     }))
-  const app = withIds(drawn.app)
-  const aims = aimsIn(link({ ...drawn, app }))
+  const app = withIds(pauses ? drawn.app.map(withPause) : drawn.app)
+  const anywhere = aimsIn(link({ ...drawn, app }))
+  const pause = pauses ? app[0]?.ops?.findLast(({ kind }) => kind === 'nap') : undefined
+  const aims = pause ? anywhere.flatMap((id) => [id, pause.id]) : anywhere
   const faults = drawn.faults.map((fault) => ({ ...fault, at: aims[Number(fault.at) % aims.length]! }))
   return JSON.parse(JSON.stringify({ ...drawn, app, faults }))
 }
@@ -229,7 +240,10 @@ function programsOf(style: Style): fc.Arbitrary<Program> {
     const { length } = everyOp(link(program))
     return length >= FEWEST_OPS && length <= (style.isBroad ? MOST_OPS : MOST_OPS_OF_THEME)
   }
-  return new Grammar(style).program().map(named).filter(hasUsefulSize)
+  return new Grammar(style)
+    .program()
+    .map((drawn) => named(drawn, !style.isBroad))
+    .filter(hasUsefulSize)
 }
 
 /** The program of a seed. `upgrades`: it begins under the last release. */

@@ -122,11 +122,12 @@ const THEMES: readonly Style[] = [
   },
   {
     name: 'keys',
-    features: ['throw', 'pay', 'key', 'back'],
+    features: ['throw', 'key'],
     faults: CRASHES,
     mayBeCalm: true,
     requests: 'calls',
   },
+  { name: 'refunds', features: ['throw', 'pay'], faults: CRASHES, mayBeCalm: true, requests: 'sends' },
   { name: 'open writes', features: ['unawaited', 'race', 'tally', 'nap'], faults: CRASHES, mayBeCalm: true },
   {
     name: 'outages',
@@ -135,7 +136,7 @@ const THEMES: readonly Style[] = [
   },
   {
     name: 'dying callers',
-    features: ['throw', 'key', 'nap'],
+    features: ['throw', 'key'],
     faults: [
       'crash with caller',
       'crash with caller',
