@@ -105,10 +105,13 @@ function scriptedOf({ Actor }: Library) {
     /** Runs the script of `body` from the operation `from` up to its next checkpoint. */
     async #run(...[body, given, , from = 0, before = {}]: RunArguments): Promise<Result> {
       const { id, ops = [] } = body
-      const beganAt = stage.world.around.now()
+      const { around, inputs } = stage.world
+      const beganAt = around.now()
+      const input = body.creates ? this.dump().init : given
+      inputs.set(id, (inputs.get(id) ?? new Set<number | undefined>()).add(input))
       const stop = ops.findIndex(({ kind }, index) => index >= from && kind === 'checkpoint')
       const saw = await this._perform(body, ops.slice(from, stop < 0 ? undefined : stop), before)
-      const input = body.creates ? this.dump().init : given
+
       if (stop >= 0) {
         const part = stop + 1
         const note = this._note({ id, part, input, saw })

@@ -8,6 +8,7 @@ import { type PeerId, peerId } from '../../mesh/ids.ts'
 import { NEWEST_VERSION } from '../../mesh/versions.ts'
 import type { Job } from '../../node/api/definition.ts'
 import type { MeshNode } from '../../node/api/node.ts'
+import { guardMembers } from '../../node/kernel/call/untracked.ts'
 import { resumeMesh } from '../../node/kernel/task-queue/pause.ts'
 import { foundRestoredMesh } from '../../node/modules/past/index.ts'
 import { peerRef } from '../../node/ops/observe/node-status.ts'
@@ -239,6 +240,7 @@ export class Cluster {
       warnings: { full: [] },
       actorView: new ActorView({ driver, runtime, clock }),
     })
+    if (this.#library === PRESENT) guardMembers('node', node)
     this.#processes.set(id, { peer, runtime, node, threads, clock, ended: Promise.withResolvers() })
     this.#setWallClocks()
   }

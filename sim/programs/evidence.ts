@@ -1,6 +1,7 @@
 // The questions that the oracle asks about the outcome of a program.
 
 import type { DeadLetter } from '../../node/api/dead-letters.ts'
+import type { Excuse } from './excuses.ts'
 import type { Note } from './note.ts'
 import type { Outcome } from './play.ts'
 import { everyOp, type Op } from './program.ts'
@@ -68,6 +69,13 @@ export class Evidence {
   hasThrownToDeadCaller({ id }: Op): boolean {
     const beganAt = this.outcome.world.threw.get(id)
     return beganAt !== undefined && beganAt < this.outcome.told.get(id)!.at + JUST_THEN_MS
+  }
+
+  /** `isRetried`: the work above the call may have begun anew. */
+  whyNewKey({ id, key }: Op, isRetried: boolean): Excuse | undefined {
+    const { inputs, repeatedLate } = this.outcome.world
+    if (repeatedLate.has(id)) return 'key of app and method'
+    return isRetried && key === undefined && (inputs.get(id)?.size ?? 0) > 1 ? 'other arguments' : undefined
   }
 
   /** An operator has deleted the actor, perhaps with the notes of work that has ended. */

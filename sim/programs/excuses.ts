@@ -6,6 +6,8 @@ export const EXCUSES = {
   'send to a deleted actor': 'A send to a recently deleted actor leaves no dead letter',
   'only the caller is told': 'If a deletion or an error ends a half-done call, only its caller is told',
   'first arguments': 'A call with a key keeps its first arguments',
+  'other arguments': "That key changes with a call's arguments",
+  'key of app and method': 'between a keyed call of the app and one of a method',
   'restored copy': 'A restored copy still delivers sends, so it can repeat their mails',
 } as const
 

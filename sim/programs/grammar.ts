@@ -165,7 +165,10 @@ class Grammar {
     })
     const by = fc.oneof(
       { weight: 2, arbitrary: fc.constantFrom(undefined, undefined, 'price', 'price', 'states', 'index') },
-      { weight: this.#has('feeds') ? 2 : 0, arbitrary: fc.constantFrom('changes', 'watch', 'hasActor') },
+      {
+        weight: this.#has('feeds') ? 2 : 0,
+        arbitrary: fc.constantFrom('changes', 'watch', 'hasActor', 'admin'),
+      },
     )
     const request = fc.oneof(
       { weight: 1, arbitrary: opOf('call', this.#callFields()) },

@@ -82,7 +82,7 @@ function withAllowedFields(op: Op, { code, actor, inTransaction, isTop }: Place)
   const canAsk =
     op.by === 'index'
       ? typeOf(op.actor) === 'Indexed'
-      : op.by === 'hasActor'
+      : op.by === 'hasActor' || op.by === 'admin'
         ? hasNode
         : op.by === 'price' || (!inTransaction && typeOf(op.actor) !== 'Own')
   // A method that refunds has to throw, and so must be in no branch whose error a race could swallow.

@@ -56,6 +56,8 @@ interface Above {
   /** A call above has a key, so its effect may stem from an attempt that has failed. */
   readonly isKeyed?: boolean
   readonly isRefused?: boolean
+  /** Why `context.idempotencyKey` may differ between the runs. */
+  readonly newKey?: Excuse | undefined
 }
 
 const claimOf = ({ error, executed }: Seen): Claim =>
@@ -100,7 +102,7 @@ class Oracle {
     return this.#verdict
   }
 
-  #blame(kind: string, { id }: Op, excuse?: Excuse | false): void {
+  #blame(kind: string, { id }: Op, excuse?: Excuse | false | undefined): void {
     if (excuse) this.#verdict.excuses.push(excuse)
     else this.#verdict.findings.push({ kind, about: id })
   }
@@ -151,6 +153,7 @@ class Oracle {
       isRetried: outer.isRetried || isRepeated || isRevived || op.kind === 'step' || evidence.hasThrown(op),
 
       isKeyed: outer.isKeyed || op.key !== undefined,
+      newKey: outer.newKey ?? evidence.whyNewKey(op, outer.isRetried === true),
     }
   }
 
@@ -313,11 +316,11 @@ class Oracle {
     else if (claim === 'never' && !above.isRetried) this.#blame(unasked(above), op)
   }
 
-  #payment(op: Op, seen: Seen | undefined, { isRetried }: Above): void {
+  #payment(op: Op, seen: Seen | undefined, { isRetried, newKey }: Above): void {
     const { world, faults, program } = this.#evidence.outcome
     const bookings = [...(world.bank.bookings.get(op.id)?.values() ?? [])]
     if (bookings.filter(({ isRefunded }) => !isRefunded).length > 1)
-      this.#blame('a payment is made with two keys', op)
+      this.#blame('a payment is made with two keys', op, newKey)
     const booking = world.bank.find(op.id, seen?.key)
     if (booking === undefined || booking.amount === seen?.input || isRetried || program.upgrades) return
     // Without `once`, the mesh can only begin to store the answers from which the amount follows.

@@ -87,8 +87,9 @@ export interface Op {
   readonly quiet?: true | undefined
   /** The method uses the node in place of `this.context`. */
   readonly throughNode?: true | undefined
-  /** How a read asks. A `price` is another one at each request. Default: by a method that counts the actor's notes. */
-  readonly by?: 'price' | 'states' | 'index' | 'changes' | 'watch' | 'hasActor' | undefined
+  /** How a read asks. A `price` is another one at each request, and `admin` stands for an operator's change.
+   * Default: by a method that counts the actor's notes. */
+  readonly by?: 'price' | 'states' | 'index' | 'changes' | 'watch' | 'hasActor' | 'admin' | undefined
   /** The argument of a call does not depend on earlier answers. */
   readonly ignoresInput?: true | undefined
   /** The mesh has to refuse this checkpoint: a second method returns it, or its method does not. */

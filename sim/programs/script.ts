@@ -175,7 +175,7 @@ export class Script {
       const seen = seenError(error)
       this.#saw[op.id] = { ...seen, input }
       if (this.#isRunning) this.#world.heard.add(op.id)
-      if (op.refunds && seen.error === THROWN) this.#refund()
+      if (op.refunds && (error as Error).message === THROWN) this.#refund()
       // The guide says to pass that error on, because the transaction is over.
       if (!op.catches || seen.error === 'TRANSACTION_ABORTED') throw error
     }
@@ -190,6 +190,7 @@ export class Script {
     } catch (error) {
       if (!wantsRepeat(op, seenError(error))) throw error
       this.#world.repeated.add(op.id)
+      if (!this.#isRunning || this.#init.context?.type === 'Isolated') this.#world.repeatedLate.add(op.id)
       return callOnce(mesh, op, input, { timeoutMs: undefined, idempotencyKey })
     }
   }
@@ -197,8 +198,10 @@ export class Script {
   async #read(op: Op): Promise<Seen> {
     const count = await this.#count(op)
     if (this.#world.unrepeatable.has(op.id)) this.#world.readAgain.add(op.id)
+    if (op.by === 'admin') this.#world.unrepeatable.add(op.id)
     if (op.throughNode || UNSTORED.includes(op.by)) this.#unstored.push(op.id)
-    const seen = op.by === 'hasActor' ? {} : op.by === 'price' ? { value: count } : { count }
+    const seen =
+      op.by === 'hasActor' || op.by === 'admin' ? {} : op.by === 'price' ? { value: count } : { count }
     this.#saw[op.id] = seen
     if (op.by === 'price') await this.#perform(op.ops, count)
     else if (count === 0) await this.#perform(op.ops)
@@ -225,6 +228,9 @@ export class Script {
       case 'watch':
         for await (const count of refOf(mesh, op.actor).watch['count']!()) return Number(count)
         throw new Error('the watch has ended without a value')
+      case 'admin':
+        await this.#node.admin.deadLetters.drop([])
+        return 0
       case 'hasActor':
         return Number(await this.#node.hasActor(type, name))
       default:

@@ -48,6 +48,10 @@ export class World {
   readonly bank = new Bank()
   /** The methods and steps of which a run has thrown, with the time at which the last such run began. */
   readonly threw = new Map<string, number>()
+  /** By call, the arguments with which its method has begun. */
+  readonly inputs = new Map<string, Set<number | undefined>>()
+  /** The keyed calls that were made again after their caller's run had ended, and so as calls of the app. */
+  readonly repeatedLate = new Set<string>()
   /** The keyed calls that their callers have made again. */
   readonly repeated = new Set<string>()
   /** The calls whose error has reached their caller before that had ended. */
