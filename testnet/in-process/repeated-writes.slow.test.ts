@@ -257,3 +257,16 @@ test('[step-and-call-share-letter]', async () => {
   expect(await letters()).toMatchObject([{ kind: 'workflow', repeats: ['Order/other.pay', ...DEBIT] }])
   expect(await debits()).toBe(1)
 })
+
+test('a send whose actor is killed and deleted in its midst', async () => {
+  await using mesh = await createTestMesh({ actors: { Account, Order }, patienceMs: 0, log() {} })
+  world.failsEarly = false
+  world.halfway = () => new Promise(() => {})
+  await mesh.actor(Order, 'one').send.pay()
+  await mesh.advance('1 s')
+  await mesh.node.deleteActor(Order, 'one', { force: true })
+  await mesh.advance('1 minute')
+  expect(await mesh.node.admin.deadLetters.list()).toMatchObject([
+    { code: 'ACTOR_DIED', repeats: ['Account/ada.debit'] },
+  ])
+})

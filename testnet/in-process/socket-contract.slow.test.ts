@@ -56,7 +56,7 @@ class Room extends Actor<{ events: string[] }> {
     await flow.turn('turn', () => void this.run(name))
   }
   pause(): unknown {
-    return this.checkpoint()
+    return this.checkpoint(this.run, 'work')
   }
   note(event: string): void {
     this.state.events.push(event)

@@ -42,7 +42,7 @@ import { type ActorKey, actorCaller, actorOfCaller } from '../../../../mesh/ids.
 import { MeshError } from '../../../api/errors.ts'
 import { hashOf, seedAt, seedOf } from '../../call/keys.ts'
 import type { RepeatRule } from '../../call/repeat-rules.ts'
-import { type Writes, writesIn } from '../../call/writes.ts'
+import { joinWrites, type Writes, writesIn } from '../../call/writes.ts'
 import type { CallFrame, ErrorAnswer } from '../../messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../../messages/remote-error.ts'
 import { causeOf, deadLetter, runName, withdrawLetter } from '../../task-queue/failed-work.ts'
@@ -96,7 +96,8 @@ export function failEnteredCalls(actor: ActorKey, log: ActorLog, wall: number): 
     if (n === 0 && progress === undefined) continue // [void-trail-is-dropped]
     const message = `${actor}.${method} was half done when its actor was deleted. Check its effects on other actors, because a new call repeats them`
     const error = toFrame(new MeshError('AMBIGUOUS_RERUN', message, { executed: 'unknown' }))
-    const writes = writesIn(log.taskQueue.trail(n))
+    // The checkpoints go with the actor, so a retry repeats all that the call has done before them.
+    const writes = joinWrites(progress && [`${actor}.${method}`], writesIn(log.taskQueue.trail(n)))
     const result = encode({ kind: 'error', error, ...(writes && { writes }) } satisfies ErrorAnswer)
     const call = { ...finalErrorIdOf(waiter.id), lowWaterMarks: { own: 0, all: 0 }, result }
     const keyEntry = key && { ...key, until: expiryOf(key, wall), result: encode(error), isError: true }

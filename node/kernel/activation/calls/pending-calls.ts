@@ -16,6 +16,7 @@ import { callerGone } from '../../call/call-errors.ts'
 import { Cancellation } from '../../call/cancellation.ts'
 import type { BlockingRun } from '../../call/cycles.ts'
 import type { Waits } from '../../call/waits.ts'
+import { joinWrites } from '../../call/writes.ts'
 import type { Answer, CallFrame, Reply } from '../../messages/frames.ts'
 import { compareAges } from '../../messages/transaction-frames.ts'
 import type { HostServices } from '../shared/services.ts'
@@ -383,7 +384,7 @@ export class PendingCalls {
       if (isQueued(call)) continue
       const losesWork = call.stage === 'running' // A parked call has stored all that it has done.
       call.endPoisonCheck?.(losesWork && isLost)
-      this.answer(call, losesWork ? begun : answer)
+      this.answer(call, losesWork ? withWrites(call, begun) : answer)
     }
   }
 
@@ -427,4 +428,11 @@ export class PendingCalls {
   running(): readonly RunningCall[] {
     return this.all().filter(isRunning)
   }
+}
+
+/** An error that ends a running call for good names what the call has done, which a dead letter needs [repeat-needs-force]. */
+function withWrites({ frame, nested, checkpoints }: PendingCall, answer: Answer): Answer {
+  if (answer.kind !== 'error') return answer
+  const writes = joinWrites(checkpoints && [`${frame.actor}.${frame.method}`], nested?.writes)
+  return writes ? { ...answer, writes } : answer
 }
