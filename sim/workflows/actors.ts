@@ -57,23 +57,19 @@ export function actorsOf(peer: SimPeer, witness: Witness, hasCheckpoints: boolea
     override state = { bookings: [] as Booking[], passing: new Map<string, 'booked' | 'passed'>() }
 
     /** Takes `cents`, and passes one on if the route goes on. */
-    async pass(
-      name: string,
-      cents: number,
-      [next, ...rest]: readonly string[],
-      _note: unknown,
-    ): Promise<void> {
+    async pass(name: string, cents: number, route: readonly string[], note: unknown): Promise<void> {
+      const [next, ...rest] = route
       witness.saw(peer, `${this.context.name} books ${name} as ${this.context.callId}`)
       const { bookings, passing } = this.state
       if (!passing.has(name)) {
         bookings.push([name, cents])
         if (next === undefined) return
         bookings.push([name, -1])
-        if (this.#reach(name, 'booked')) return this.checkpoint()
+        if (this.#reach(name, 'booked')) return this.checkpoint(this.pass, name, cents, route, note)
       }
       if (passing.get(name) === 'booked') {
         await this.context.actor(Account, next!).pass(name, 1, rest, this.context.time)
-        if (this.#reach(name, 'passed')) return this.checkpoint()
+        if (this.#reach(name, 'passed')) return this.checkpoint(this.pass, name, cents, route, note)
       }
       passing.delete(name)
     }
