@@ -48,6 +48,8 @@ async function checkOnce(program: Program): Promise<Checked> {
   Error.stackTraceLimit = stackTraceLimit
   if (!outcome) return { program, log, outcome: undefined, findings: troubles.map(findingOf), excuses: [] }
   troubles.push(...outcome.troubles, ...log.filter((line) => BROKEN_RULE.test(line)))
+  if (outcome.faults.struck.length === 0 && outcome.letters.some(({ code }) => code === 'CALL_EXPIRED'))
+    troubles.push('work has expired without a fault')
   const { findings, excuses } = judge(outcome)
   return { program, log, outcome, findings: [...troubles.map(findingOf), ...findings], excuses }
 }

@@ -3,6 +3,7 @@
 import fc from 'fast-check'
 import { link } from './link.ts'
 import { everyOp, type Fault, type Op, type OpKind, type Program, TYPES } from './program.ts'
+import { SKETCHES } from './sketches.ts'
 import { type Feature, type Style, styles } from './styles.ts'
 
 /** Smaller programs show nothing, and larger ones take the time of many. */
@@ -36,7 +37,7 @@ class Grammar {
   }
 
   program(): fc.Arbitrary<Program> {
-    const { isTame, upgrades, isBroad } = this.#style
+    const { isTame, upgrades, isBroad, sketch } = this.#style
     const type = fc.constantFrom(...TYPES, 'Plain', 'Plain', 'Plain', 'Plain')
     const mostFaults = isTame ? 1 : isBroad && !upgrades ? 6 : 2
     return fc.record({
@@ -44,7 +45,7 @@ class Grammar {
       seed: fc.nat(999),
       peers: isBroad ? fc.constantFrom(1, 3, 3) : fc.constantFrom(1, 3),
       types: isBroad ? some(type, 5, 5) : fc.oneof(NEVER, some(type, 2, 2)),
-      app: some(this.#request(), 1, isBroad ? 3 : 1),
+      app: sketch ? this.#around(sketch) : some(this.#request(), 1, isBroad ? 3 : 1),
       faults: some(this.#fault(), this.#style.mayBeCalm ? 0 : 1, mostFaults),
       jitters: oneIn(2, true),
       retriesLetters: this.#isCorrect ? NEVER : oneIn(isBroad ? 2 : 1, true),
@@ -91,6 +92,14 @@ class Grammar {
       this.#choice(2, 'message', { to, ...start }),
       this.#choice(2, 'job', { to, transaction, ops: start.ops }),
     )
+  }
+
+  /** The sketch, whose first method may do something else first. */
+  #around([first, ...others]: readonly Op[]): fc.Arbitrary<Op[]> {
+    const via = this.#style.requests === 'calls from hosts' ? fc.nat(2) : NEVER
+    return fc
+      .tuple(fc.oneof(this.#script(-1), this.#script(0)), via)
+      .map(([before, via]) => [{ ...first!, via, ops: [...before, ...(first!.ops ?? [])] }, ...others])
   }
 
   #callFields() {
@@ -249,6 +258,14 @@ function programsOf(style: Style): fc.Arbitrary<Program> {
     .filter(hasUsefulSize)
 }
 
+const allStyles = (upgrades: boolean): fc.Arbitrary<Style> =>
+  upgrades
+    ? styles(true)
+    : fc.oneof(
+        { weight: 6, arbitrary: styles(false) },
+        { weight: 1, arbitrary: fc.constantFrom(...SKETCHES) },
+      )
+
 /** The program of a seed. `upgrades`: it begins under the last release. */
 export const programOf = (seed: number, upgrades = false): Program =>
-  fc.sample(styles(upgrades).chain(programsOf), { seed, numRuns: 1, unbiased: true })[0]!
+  fc.sample(allStyles(upgrades).chain(programsOf), { seed, numRuns: 1, unbiased: true })[0]!

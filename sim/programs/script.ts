@@ -267,16 +267,19 @@ export class Script {
     await Promise.all(branches)
   }
 
-  /** Which worker gets an item depends on the order of the answers, and shows in the argument of its call. */
-  async #pool({ ops = [], hops = 0 }: Op): Promise<void> {
+  /** Which worker gets an item depends on the order of the answers, and shows in the argument of its call. So does which ends last. */
+  async #pool({ ops = [], hops = 0 }: Op): Promise<Seen> {
     const items = ops.values()
+    let last = 0
     const work = async (worker: number): Promise<void> => {
       for (const item of items) {
         await this.#perform([item], worker)
         if (worker === 0) await microtasks(hops)
       }
+      last = worker
     }
     await Promise.all([work(0), work(1)])
+    return { value: last }
   }
 
   async #help(op: Op, input: number): Promise<void> {

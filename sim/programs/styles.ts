@@ -3,7 +3,7 @@
 // four features meet in one method, just before a crash. So most programs are small, and have the few features of one theme.
 
 import fc from 'fast-check'
-import { FAULTS, type Fault } from './program.ts'
+import { FAULTS, type Fault, type Op } from './program.ts'
 
 /** Kinds of operations, and forms of them. Every program can have calls. */
 const FEATURES = [
@@ -77,6 +77,8 @@ export interface Style {
   readonly mayBeCalm?: true
   /** What the app makes. Default: both, from anywhere. A caller on a host can die. */
   readonly requests?: 'sends' | 'calls' | 'calls from hosts'
+  /** The app's requests, if they are not drawn (sketches.ts). */
+  readonly sketch?: readonly Op[]
 }
 
 const CRASHES: Style['faults'] = ['crash', 'crash', 'crash', 'crash of all']
