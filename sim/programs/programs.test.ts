@@ -5,7 +5,7 @@ import { EXCUSES } from './excuses.ts'
 import { programOf } from './grammar.ts'
 import { judge } from './oracle.ts'
 import { type Outcome, play } from './play.ts'
-import { everyOp, type Program } from './program.ts'
+import { everyOp, type Op, type Program } from './program.ts'
 import { runSeries } from './series.ts'
 import { shrink } from './shrink.ts'
 
@@ -17,6 +17,36 @@ test(`${SEEDS} random programs under random faults keep the guarantees`, async (
   const summary = await runSeries({ first: 1, count: SEEDS, report: (text) => failures.push(text) })
   expect(failures.join('\n')).toBe('')
   expect(summary.faults.size).toBeGreaterThan(3)
+})
+
+const call = (id: string, fields: Partial<Op> = {}): Op => ({ kind: 'call', id, ...fields })
+
+test.each<[string, Program]>([
+  [
+    'an alarm rings again if its actor restarts while its transaction pauses between two attempts',
+    {
+      seed: 947,
+      peers: 3,
+      jitters: true,
+      app: [call('set', { ops: [{ kind: 'alarm', id: 'alarm', transaction: true, ops: [call('part')] }] })],
+      faults: [
+        { kind: 'crash', at: 'part', skips: 1 },
+        { kind: 'restart of actor', at: 'alarm', skips: 1 },
+      ],
+    },
+  ],
+  [
+    'a run on a host that was cut off writes nothing through the node afterwards',
+    {
+      seed: 412,
+      peers: 3,
+      app: [{ kind: 'send', id: 'send', ops: [{ kind: 'kv', id: 'increment', throughNode: true }] }],
+      faults: [{ kind: 'partition', at: 'increment' }],
+    },
+  ],
+])('%s', async (_, program) => {
+  const { findings, outcome } = await check(program)
+  expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])
 })
 
 test('a program that is printed and read again has the same run', async () => {

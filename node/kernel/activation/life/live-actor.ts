@@ -540,6 +540,8 @@ export class LiveActor {
     return new Promise((resolve) => {
       // `running` only renews a caller's lease. Taken for the answer, it would leave nobody to hear the real one.
       const reply: Reply = (answer) => void (answer.kind !== 'running' && resolve(answer))
+      // A transaction of the former object may still pause between its attempts. Its reply has the same token, and would get the answer.
+      this.#pending.find(frame.id)?.replies.delete(frame.token)
       if (!this.#mayBegin(frame, 'alarm')) reply(MOVING)
       // The alarm is pending already if the actor has resumed its run.
       else if (!attach(this.#pending, frame, reply))
