@@ -182,7 +182,8 @@ function scriptedOf({ Actor }: Library) {
         return await script.run(ops)
       } catch (error) {
         // The mesh ignores the throw of an object that it has dropped.
-        if (!context.lifetime.aborted && world.around.isUp(context.peer)) world.threw.set(body.id, beganAt)
+        if (!context.lifetime.aborted && world.around.isUp(context.peer))
+          world.threw.set(body.id, body.key ? world.around.now() : beganAt)
         throw error
       }
     }

@@ -254,7 +254,7 @@ function programsOf(style: Style): fc.Arbitrary<Program> {
   }
   return new Grammar(style)
     .program()
-    .map((drawn) => named(drawn, !style.isBroad))
+    .map((drawn) => named(drawn, !style.isBroad && !style.endsAtOnce))
     .filter(hasUsefulSize)
 }
 

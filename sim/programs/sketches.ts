@@ -41,6 +41,7 @@ export const SKETCHES: readonly Style[] = [
   {
     name: 'the retry of an open write, behind a later write',
     ...CALM,
+    endsAtOnce: true,
     sketch: [op('call', {}, op('call', { unawaited: true }, THROW_ONCE)), op('call', { ms: 100 }, WRITE)],
   },
   {

@@ -75,6 +75,8 @@ export interface Style {
   readonly upgrades?: true
   /** Its rules show without a fault, too. */
   readonly mayBeCalm?: true
+  /** The app's method gets no pause at its end, in which its open writes would finish. */
+  readonly endsAtOnce?: true
   /** What the app makes. Default: both, from anywhere. A caller on a host can die. */
   readonly requests?: 'sends' | 'calls' | 'calls from hosts'
   /** The app's requests, if they are not drawn (sketches.ts). */
@@ -130,7 +132,13 @@ const THEMES: readonly Style[] = [
     requests: 'calls',
   },
   { name: 'refunds', features: ['throw', 'pay'], faults: CRASHES, mayBeCalm: true, requests: 'sends' },
-  { name: 'open writes', features: ['unawaited', 'race', 'tally', 'nap'], faults: CRASHES, mayBeCalm: true },
+  {
+    name: 'open writes',
+    features: ['unawaited', 'race', 'tally', 'nap'],
+    faults: CRASHES,
+    mayBeCalm: true,
+    endsAtOnce: true,
+  },
   {
     name: 'outages',
     features: ['timeoutMs', 'nap', 'flow', 'key', 'pay', 'once', 'read'],

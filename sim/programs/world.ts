@@ -46,7 +46,10 @@ export interface Surroundings {
 export class World {
   readonly around: Surroundings
   readonly bank = new Bank()
-  /** The methods and steps of which a run has thrown, with the time at which the last such run began. */
+  /**
+   * The methods and steps of which a run has thrown, with the time at which the last such run began. A keyed call outlives its caller,
+   * so there it is the time of the throw.
+   */
   readonly threw = new Map<string, number>()
   /** By call, the arguments with which its method has begun. */
   readonly inputs = new Map<string, Set<number | undefined>>()
