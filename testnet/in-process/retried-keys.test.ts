@@ -226,6 +226,7 @@ describe('a keyed call that throws', () => {
     await expect(shop.order('checkpoint')).rejects.toThrow('the mail is down')
     await mesh.crash(mesh.hostOf(shop))
     await expect(shop.order('checkpoint')).rejects.toThrow('the mail is down')
+    await expect(shop.order('write')).rejects.toMatchObject({ code: 'KEY_REUSED' })
     expect([await shop.order('checkpoint'), await mesh.actor(Shop, 'top').sell()]).toEqual(['ordered', 2])
   })
 

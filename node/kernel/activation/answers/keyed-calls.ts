@@ -40,7 +40,7 @@ import type { ErrorFrame } from '../../messages/remote-error.ts'
 import { ifResultOutdated, type VersionedClass } from '../../type/releases.ts'
 import { UNDEFINED } from '../../type/stored-work.ts'
 import type { PendingCall } from '../calls/call.ts'
-import type { LiveActorInit } from '../calls/live-actor-init.ts'
+import type { ActorParts, LiveActorInit } from '../calls/live-actor-init.ts'
 import { isRunning } from '../calls/stages.ts'
 import { isSend } from '../shared/callers.ts'
 import { ifErased, type RememberedAnswer } from './answered-calls.ts'
@@ -64,23 +64,35 @@ export function errorKeyOf(frame: CallFrame, key: CallKey): CallKey {
   return { ...key, name: ownerIn(key.name) + hashOf(`threw ${n} ${path} ${caller}`), isSession: true }
 }
 
-/** Answers a repeat from the key table, or refuses a key that a running call has with other arguments. False if new. */
+/** Answers a repeat from the key table, or refuses a key that a running or half-done call has with other arguments. False if new. */
 export function answerByKey(
-  { log, info, pending, services }: LiveActorInit,
+  parts: LiveActorInit,
   gate: OutputGate,
   frame: CallFrame,
   key: CallKey,
   reply: Reply,
 ): boolean {
+  const { log, info, pending, services } = parts
   const known = answerOfKey(log.keys, info, frame, key, services.clock.wall())
   if (known !== undefined) gate.written(known.sequence ?? 0)(() => reply(known.answer))
   else {
     const isTaken = (other: PendingCall): boolean =>
       isRunning(other) && other.frame.key?.digest !== key.digest
-    if (!pending.withKey(key).some(isTaken)) return false
+    if (!pending.withKey(key).some(isTaken) && !isHalfDoneOtherwise(parts, key)) return false
     reply(reused(frame, key))
   }
   return true
+}
+
+/** Whether a half-done call has the key with other arguments. A new call would repeat its changes [changed-call-keeps-key]. */
+function isHalfDoneOtherwise({ log, services }: ActorParts, key: CallKey): boolean {
+  if (log.taskQueue.callCount === 0) return false
+  const wall = services.clock.wall()
+  const entries = [...log.taskQueue.calls()].filter(
+    (entry) => entry.key?.name === key.name && entry.key.n === key.n,
+  )
+  if (entries.some((entry) => entry.key?.digest === key.digest)) return false
+  return entries.some(({ n, progress, until }) => (n > 0 || progress !== undefined) && until > wall)
 }
 
 /** The refusal of a new write if the key table has no room for its key; otherwise undefined. */
