@@ -8,6 +8,8 @@ import { everyOp, type Op } from './program.ts'
 
 /** The other peers see the links of a killed process close well within this time. */
 const JUST_THEN_MS = 100
+/** The registry fences a killed caller within this time, also if it needs a new head for that. */
+const FENCING_MS = 3000
 
 const isAbout = ({ args, workflow, job }: DeadLetter, { id }: Op): boolean =>
   (args[0] as Op | undefined)?.id === id || workflow === id || job === id
@@ -66,9 +68,11 @@ export class Evidence {
   }
 
   /** A run of the app's call has thrown, and had begun before its caller died, or just then. */
-  hasThrownToDeadCaller({ id }: Op): boolean {
+  hasThrownToDeadCaller({ id, key }: Op): boolean {
     const beganAt = this.outcome.world.threw.get(id)
-    return beganAt !== undefined && beganAt < this.outcome.told.get(id)!.at + JUST_THEN_MS
+    return (
+      beganAt !== undefined && beganAt < this.outcome.told.get(id)!.at + (key ? FENCING_MS : JUST_THEN_MS)
+    )
   }
 
   /** `isRetried`: the work above the call may have begun anew. */

@@ -154,6 +154,11 @@ export class Faults {
     return this.#takeAll(fault, this.#cluster.all, () => this.#deploy(this.#cluster.all))
   }
 
+  /** Leaves the rest to the present code. The last release hangs in some programs, and those have to end too. */
+  async completeUpgrade(): Promise<void> {
+    if (!this.struck.includes('finalization')) await this.#finalize({ kind: 'finalization', at: '' })
+  }
+
   /** All peers crash and get the present code, so that the work of the last release is still open when the version rises. */
   #finalize(fault: Fault): Promise<void> {
     const cluster = this.#cluster

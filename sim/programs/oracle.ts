@@ -104,6 +104,7 @@ class Oracle {
 
   #blame(kind: string, { id }: Op, excuse?: Excuse | false | undefined): void {
     if (excuse) this.#verdict.excuses.push(excuse)
+    else if (this.#evidence.outcome.world.afterThrow.has(id)) this.#verdict.excuses.push('node after a throw')
     else this.#verdict.findings.push({ kind, about: id })
   }
 

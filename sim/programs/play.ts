@@ -127,6 +127,10 @@ class Play {
     await this.#cluster.found()
     for (const op of this.#ops) if (op.kind !== 'job') this.#track(this.#app.perform(op))
     await this.#quiet()
+    if (this.#program.upgrades) {
+      await this.#faults.completeUpgrade()
+      await this.#quiet()
+    }
     const retried = this.#program.retriesLetters ? await this.#retryLetters() : []
     if (retried.length > 0) await this.#quiet()
     return { retried, ...(await this.#cluster.time.withoutLeaps(this.#collect())) }

@@ -4,7 +4,7 @@
 import type { ActorContext, AnyRef } from '../../node/api/actor.ts'
 import type { CallOptions } from '../../node/api/call-options.ts'
 import { bytesOf, type Note, type Saw, type Seen, seenError, THROWN } from './note.ts'
-import type { Op } from './program.ts'
+import { everyOp, type Op } from './program.ts'
 import { stage, type World } from './world.ts'
 
 /** What a context, a node and a transaction have in common. */
@@ -72,6 +72,7 @@ export class Script {
   readonly #unstored: string[] = []
   /** The event of the simulator in which the run has ended. */
   #endedIn = Number.POSITIVE_INFINITY
+  #hasThrown = false
 
   constructor(init: ScriptInit) {
     this.#init = init
@@ -79,7 +80,12 @@ export class Script {
   }
 
   async run(ops: readonly Op[] | undefined): Promise<Saw> {
-    await this.#perform(ops)
+    try {
+      await this.#perform(ops)
+    } catch (error) {
+      this.#hasThrown = true
+      throw error
+    }
     // An abort reaches the open calls, and the run could have awaited their errors.
     if (this.#init.isAborted?.()) for (const id of Object.keys(this.#saw)) this.#world.heard.add(id)
     // The host of a thread hears of the end a little later, and takes an error until then as told.
@@ -150,8 +156,15 @@ export class Script {
     return around.events() <= this.#endedIn && (context === undefined || around.isUp(context.peer))
   }
 
-  #meshOf({ throughNode }: Op): Mesh {
-    return throughNode ? this.#node : this.#init.mesh
+  #meshOf(op: Op): Mesh {
+    if (!op.throughNode) return this.#init.mesh
+    this.#noteIfLate(op)
+    return this.#node
+  }
+
+  /** The mesh refuses the other requests of a run that has thrown. It cannot tell one through the node from a stranger's. */
+  #noteIfLate(op: Op): void {
+    if (this.#hasThrown) for (const { id } of everyOp([op])) this.#world.afterThrow.add(id)
   }
 
   get #node() {
@@ -243,9 +256,10 @@ export class Script {
   }
 
   /** Nothing else uses the name. So if the actor exists, this operation has run before. */
-  async #create({ id }: Op): Promise<Seen> {
+  async #create(op: Op): Promise<Seen> {
+    this.#noteIfLate(op)
     try {
-      await this.#node.createActor('Archive', id)
+      await this.#node.createActor('Archive', op.id)
       return {}
     } catch (error) {
       const seen = seenError(error)
@@ -256,7 +270,9 @@ export class Script {
 
   async #increment(op: Op): Promise<void> {
     const { kv } = this.#meshOf(op)
-    await kv.put(op.id, Number((await kv.get(op.id))?.value ?? 0) + 1)
+    const count = Number((await kv.get(op.id))?.value ?? 0)
+    if (op.throughNode) this.#noteIfLate(op)
+    await kv.put(op.id, count + 1)
   }
 
   async #fork(op: Op, input: number): Promise<void> {

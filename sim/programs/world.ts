@@ -55,6 +55,8 @@ export class World {
   readonly inputs = new Map<string, Set<number | undefined>>()
   /** The keyed calls that were made again after their caller's run had ended, and so as calls of the app. */
   readonly repeatedLate = new Set<string>()
+  /** The operations that a branch has made through the node after its run had thrown, with all below them. */
+  readonly afterThrow = new Set<string>()
   /** The keyed calls that their callers have made again. */
   readonly repeated = new Set<string>()
   /** The calls whose error has reached their caller before that had ended. */
