@@ -60,8 +60,8 @@ const WILD: readonly Feature[] = [
   'timeoutMs',
   'back',
 ]
-/** The last release lacks these. */
-const NEW: readonly Feature[] = ['cache', 'tally', 'once', 'named']
+/** The last release lacks these. Its trails also do not tell how the workers of a pool have interleaved. */
+const NEW: readonly Feature[] = ['cache', 'tally', 'once', 'named', 'pool']
 
 export interface Style {
   readonly name: string
