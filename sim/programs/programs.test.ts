@@ -44,6 +44,28 @@ test.each<[string, Program]>([
       faults: [{ kind: 'partition', at: 'increment' }],
     },
   ],
+  [
+    'the dead letter of a first call arrives, although the actor is about to fall asleep',
+    {
+      seed: 566,
+      peers: 3,
+      jitters: true,
+      types: ['Sleepy'],
+      app: [
+        call('first', {
+          key: 'derived',
+          via: 2,
+          ops: [
+            call('refused', { catches: true, ops: [{ kind: 'throw', id: 'refusal' }] }),
+            call('write'),
+            { kind: 'nap', id: 'nap', ms: 200 },
+            { kind: 'throw', id: 'throw' },
+          ],
+        }),
+      ],
+      faults: [{ kind: 'crash of all', at: 'nap', downMs: 45_000 }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])

@@ -9,7 +9,12 @@
 import type { CallTable, FirstSend } from '../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { CallIssuer, Rhythm, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
+import type {
+  CallIssuer,
+  Rhythm,
+  TaskQueue,
+  TaskQueueChange,
+} from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorKey, type CallerId } from '../../../mesh/ids.ts'
 import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
@@ -76,6 +81,10 @@ export function deadLetter(n: number, work: FailedWork): TaskQueueChange {
   const cause = repeats ? work.cause.replace(/\.$/, '') + BEFORE_REPEATS + nameWrites(repeats) : work.cause
   return toDeadLetters(n, 'keep', { ...work, cause })
 }
+
+/** Whether a dead letter is on its way. Unlike other tasks, it does not wait for a provisional actor to be created. */
+export const hasLetterToSend = (taskQueue: TaskQueue): boolean =>
+  [...taskQueue.sends()].some(({ target }) => target === DEAD_LETTERS)
 
 /** The change that removes the dead letter of the work with that key. */
 export const withdrawLetter = (n: number, key: string): TaskQueueChange => toDeadLetters(n, 'withdraw', key)

@@ -23,7 +23,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { isAppOutbox, isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Alarms, afterRun, seedOfRun } from './alarms.ts'
-import { DEAD_LETTERS, JOBS } from './failed-work.ts'
+import { DEAD_LETTERS, hasLetterToSend, JOBS } from './failed-work.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { TaskQueueServices } from './services.ts'
@@ -162,7 +162,7 @@ export class TaskQueueRunner {
   /** Whether all work only waits, and can wake the actor. Sleep delays waiting sends, so those count only if `isUrgent`. */
   isQuiet(isUrgent: boolean): boolean {
     if (this.#live.companions.some(({ isBusy }) => isBusy)) return false
-    if (this.#isProvisional) return true
+    if (this.#isProvisional) return !hasLetterToSend(this.#init.log.taskQueue)
     if (this.#alarms?.isRinging) return false
     const isSent = this.#init.log.taskQueue.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
     return isSent || (isUrgent && this.#waitingSends !== undefined)

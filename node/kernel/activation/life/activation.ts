@@ -11,6 +11,7 @@ import { within } from '../../../ports/timing.ts'
 import { killedForGood } from '../../call/call-errors.ts'
 import { Cancellation } from '../../call/cancellation.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../../messages/frames.ts'
+import { hasLetterToSend } from '../../task-queue/failed-work.ts'
 import { deliverLastSends } from '../../task-queue/last-sends.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
 import { DELETE, STEP } from '../../type/reserved.ts'
@@ -637,7 +638,8 @@ export class Activation {
     // The creating call was not retried, so discard the provisional actor.
     if (stored === 'provisional') return void log.commit(undefined, undefined, deletionOf(log))
     const tasksAt = this.#hasPausedWork ? 0 : log.taskQueue.dueAt
-    const dueAt = stored === 'actor' && log.absence === undefined ? tasksAt : NEVER // [due-time-from-tasks]
+    const hasLetter = log.absence === 'provisional' && hasLetterToSend(log.taskQueue)
+    const dueAt = stored === 'actor' && (log.absence === undefined || hasLetter) ? tasksAt : NEVER // [due-time-from-tasks]
     const wakeAt = wakeTimeOf(dueAt)
     const isUnderWay = log.wakeAt === wakeAt && log.durable < log.sequence
     log.wakeAt = wakeAt
