@@ -9,6 +9,8 @@ import type { Fault, Op } from './program.ts'
 
 /** How often a fault that needs a peer looks whether another fault has let go of it. */
 const LOOK_MS = 500
+/** Long enough for the rerun of a short method. */
+const LAST_MS = 1000
 
 export interface FaultsInit {
   readonly cluster: Cluster
@@ -74,6 +76,8 @@ export class Faults {
         return this.#take(fault, [caller], (peers) => this.#crash(fault, peers))
       case 'crash of all':
         return this.#take(fault, hosts, (peers) => this.#crash(fault, peers))
+      case 'crash of all, caller last':
+        return this.#take(fault, hosts, (peers) => this.#crash({ downMs: 0, ...fault }, peers, caller))
       case 'partition':
         return this.#take(fault, [host], (peers) => this.#partition(fault, peers))
       case 'partition of caller':
@@ -120,13 +124,17 @@ export class Faults {
     for (const peer of peers) this.#taken.delete(peer)
   }
 
-  async #crash({ downMs, losesPower }: Fault, peers: PeerId[]): Promise<void> {
+  /** The peer `last` starts when the others have recovered without it. Until then, the registry lists its dead boot as live. */
+  async #crash({ downMs, losesPower }: Fault, peers: PeerId[], last?: PeerId): Promise<void> {
     for (const peer of peers) this.#cluster.kill(peer, losesPower)
     if (downMs !== undefined) {
       await this.#cluster.recovered()
       await this.#cluster.time.sleep(downMs)
     }
-    await this.#cluster.start(...peers)
+    await this.#cluster.start(...peers.filter((peer) => peer !== last))
+    if (last === undefined || !peers.includes(last)) return
+    await this.#cluster.time.withoutLeaps(this.#cluster.time.sleep(LAST_MS))
+    await this.#cluster.start(last)
   }
 
   async #partition({ downMs = 0 }: Fault, peers: PeerId[]): Promise<void> {

@@ -99,7 +99,7 @@ class Grammar {
     const via = this.#style.requests === 'calls from hosts' ? fc.nat(2) : NEVER
     return fc
       .tuple(fc.oneof(this.#script(-1), this.#script(0)), via)
-      .map(([before, via]) => [{ ...first!, via, ops: [...before, ...(first!.ops ?? [])] }, ...others])
+      .map(([before, via]) => [{ via, ...first!, ops: [...before, ...(first!.ops ?? [])] }, ...others])
   }
 
   #callFields() {

@@ -113,6 +113,7 @@ export const FAULTS = [
   'crash with caller',
   'crash of caller',
   'crash of all',
+  'crash of all, caller last',
   'partition',
   'partition of caller',
   'leave',

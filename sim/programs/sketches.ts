@@ -64,6 +64,13 @@ export const SKETCHES: readonly Style[] = [
     sketch: [op('call', {}, WRITE, THROW)],
   },
   {
+    name: 'a throw while the caller is missing',
+    ...DYING,
+    faults: ['crash of all, caller last'],
+    // The third peer has neither of the two actors, so the rerun does not wait until that peer is fenced.
+    sketch: [op('call', { via: 2 }, WRITE, THROW)],
+  },
+  {
     name: 'a keyed call whose caller dies',
     ...DYING,
     faults: ['crash of caller', 'crash with caller'],

@@ -151,7 +151,7 @@ const THEMES: readonly Style[] = [
       'crash with caller',
       'crash with caller',
       'crash of all',
-      'crash of all',
+      'crash of all, caller last',
       'partition of caller',
       'deletion of actor',
     ],
