@@ -6,6 +6,7 @@ import { keyOf, lacksLine } from './helpers/archive-text.ts'
 import { argument, type CommandSpec } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { EXIT } from './helpers/exit-codes.ts'
+import { waitFor } from './helpers/interrupts.ts'
 
 export const backupCommand: CommandSpec = {
   usage: 'backup <file>',
@@ -24,7 +25,11 @@ export const backupCommand: CommandSpec = {
     const { dataDir } = run.options()
     const key = keyOf(run)
     if (existsSync(file)) await confirm(run, `overwrites ${file}`)
-    const backup = await run.services.control(dataDir).send('POST /v1/backup', { file, ...key })
+    const backup = await waitFor(
+      run,
+      run.services.control(dataDir).send('POST /v1/backup', { file, ...key }),
+      `The node goes on with the backup, and replaces ${file} only once that is whole`,
+    )
     const { actors, bytes, at, lacks } = backup
     run.print(
       backup,

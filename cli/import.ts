@@ -13,6 +13,7 @@ import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { exitCodeOf } from './helpers/exit-codes.ts'
+import { waitFor } from './helpers/interrupts.ts'
 import { count } from './helpers/output.ts'
 
 interface Options extends CommonOptions {
@@ -190,7 +191,11 @@ async function importBatch(
 ): Promise<void> {
   const { dataDir, replace } = run.options<Options>()
   const asked = { type: argument(run, 0), lines: batch.map(({ json }) => json), replace }
-  const results = await run.services.control(dataDir).send('POST /v1/import', asked)
+  const results = await waitFor(
+    run,
+    run.services.control(dataDir).send('POST /v1/import', asked),
+    `The import stops after line ${batch.at(-1)!.n}, and goes on if you run it again`,
+  )
   for (const [at, result] of results.entries()) {
     const line = batch[at]!
     if (typeof result === 'boolean') outcome[!result ? 'skipped' : line.isDeletion ? 'deleted' : 'imported']++

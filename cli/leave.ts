@@ -2,6 +2,7 @@
 
 import type { CommandSpec } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
+import { waitFor } from './helpers/interrupts.ts'
 
 export const leaveCommand: CommandSpec = {
   usage: 'leave',
@@ -11,7 +12,11 @@ export const leaveCommand: CommandSpec = {
   async run(run) {
     const client = run.services.control(run.options().dataDir)
     const { name } = await client.send('GET /v1/status')
-    const { handedOver } = await client.send('POST /v1/leave')
+    const { handedOver } = await waitFor(
+      run,
+      client.send('POST /v1/leave'),
+      `${name} still hands its actors over, and then stops`,
+    )
     run.print({ left: name, handedOver }, () =>
       handedOver
         ? `${name} has handed its actors over, and stopped\n`

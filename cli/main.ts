@@ -12,8 +12,9 @@ import { ControlClient } from '../node/ops/control/client.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { exitNow } from '../node/peer/platform/exit.ts'
 import { loadCommands } from './commands.ts'
+import { stepsText } from './helpers/advice.ts'
 import { TESTNET_DIR } from './helpers/command.ts'
-import { viewError } from './helpers/errors.ts'
+import { InterruptedError, viewError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { type CliServices, guarded, type Io, processIo } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
@@ -54,6 +55,9 @@ export async function main(argv: readonly string[]): Promise<void> {
   if (argv[0] !== 'init')
     loadEnvFiles('.', process.env['NODE_ENV'] ?? (argv[0] === 'node' ? 'production' : undefined))
   process.exitCode = await run(argv, processIo(), realServices)
+  // The request that nobody waits for any more is still open.
+  if (process.exitCode === EXIT.interrupted)
+    process.stdout.write('', () => process.stderr.write('', () => process.exit()))
   // Normally nothing is open any more. If a closed node left something behind, the command must still end.
   setTimeout(() => exitNow(), EXIT_GRACE_MS).unref()
   // Faster than a natural exit, which tears down the heap first.
@@ -80,10 +84,14 @@ function report(
   const view = viewError(error)
   // The message of a method's own error is printed unchanged.
   const line = flags.verbose || view.thrown ? view.line : withNames(view.line, shortId)
-  if (flags.json)
-    io.err(`${JSON.stringify({ error: { code: view.code, message: view.line, executed: view.executed } })}\n`)
+  const { code, executed, actor } = view
+  if (flags.json) io.err(`${JSON.stringify({ error: { code, message: view.line, executed, actor } })}\n`)
   else if (io.isErrTty) io.err(wrap(line, '  ', 'mesh: '))
   else io.err(`mesh: ${printable(line)}\n`)
+  if (error instanceof InterruptedError) {
+    if (!flags.json) io.err(stepsText(error.nextSteps))
+    return EXIT.interrupted
+  }
   if (view.code === 'NOT_RUNNING' && !flags.json && existsSync(resolve(io.cwd, TESTNET_DIR, 'peer-0')))
     io.err(
       `For the testnet here, give --data-dir ${TESTNET_DIR}/peer-<n>. "mesh testnet ls" says which peers run.\n`,

@@ -2,8 +2,10 @@
 
 import { withNames } from '../mesh/peer-names.ts'
 import type { ActorsRescue, RegistryRescue } from '../node/api/admin.ts'
+import { advised } from './helpers/advice.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
+import { waitFor } from './helpers/interrupts.ts'
 import { count, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
 import { describeReports } from './reports.ts'
@@ -28,7 +30,12 @@ Without one, the registry continues from its longest replica, and then all actor
   },
   async run(run) {
     const [peer] = run.args
-    const { done } = await (typeof peer === 'string' ? rescueActors(run, peer) : rescueRegistry(run))
+    const { done } = await waitFor<{ readonly done: boolean }>(
+      run,
+      typeof peer === 'string' ? rescueActors(run, peer) : rescueRegistry(run),
+      run.options<Options>().acceptLoss ? 'The rescue goes on' : 'Nothing was done',
+      [advised(run, 'status'), 'says whether a rescue is still needed'],
+    )
     return done ? undefined : EXIT.usage
   },
 }

@@ -4,7 +4,7 @@ import { statSync } from 'node:fs'
 import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/admin.ts'
 import { restoreMesh } from '../node/on-demand.ts'
-import { quote } from '../node/peer/shell-quote.ts'
+import { quote } from '../node/ops/observe/shell-quote.ts'
 import {
   gapText,
   iso,

@@ -1,7 +1,9 @@
 // `mesh actors create`: creates an actor before its first call.
 
+import { advised } from '../helpers/advice.ts'
 import { argument, type CommandSpec } from '../helpers/command.ts'
 import { UsageError } from '../helpers/errors.ts'
+import { waitFor } from '../helpers/interrupts.ts'
 import { parseActor, parseArgument } from '../helpers/parse.ts'
 
 export const createCommand: CommandSpec = {
@@ -21,9 +23,13 @@ export const createCommand: CommandSpec = {
       )
     const { type, name } = parseActor(actor)
     const words = Array.isArray(run.args[1]) ? (run.args[1] as readonly string[]) : []
-    await run.services
+    const created = run.services
       .control(dataDir)
       .send('POST /v1/create', { type, name, init: words.map(parseArgument) })
+    await waitFor(run, created, `${actor} may still be created`, [
+      advised(run, 'explain', actor),
+      'says whether it exists',
+    ])
     run.print({ created: `${type}/${name}` }, () => `${type}/${name} is created\n`)
     return undefined
   },

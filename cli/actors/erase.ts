@@ -2,8 +2,10 @@
 
 import type { EraseOptions, EraseOutcome } from '../../node/api/admin.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
+import { advised } from '../helpers/advice.ts'
 import type { CommandSpec, CommonOptions } from '../helpers/command.ts'
 import { EXIT } from '../helpers/exit-codes.ts'
+import { waitFor } from '../helpers/interrupts.ts'
 
 export const eraseCommand: CommandSpec = {
   usage: 'erase',
@@ -16,7 +18,12 @@ export const eraseCommand: CommandSpec = {
   },
   async run(run) {
     const { dataDir, check, all } = run.options<CommonOptions & EraseOptions>()
-    const outcome = await run.services.control(dataDir).send('POST /v1/erase', { check, all })
+    const outcome = await waitFor(
+      run,
+      run.services.control(dataDir).send('POST /v1/erase', { check, all }),
+      'An erasure that has begun goes on',
+      [advised(run, 'actors erase --check'), 'reports on it'],
+    )
     run.print(outcome, () => textOf(outcome))
     return outcome.done ? undefined : EXIT.unavailable
   },

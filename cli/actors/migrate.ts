@@ -4,10 +4,12 @@ import type { MigrationStatus } from '../../mesh/registry/migrations.ts'
 import type { IndexStatus } from '../../node/api/indexes.ts'
 import type { ControlClient } from '../../node/ops/control/client.ts'
 import { ControlError } from '../../node/ops/control/wire.ts'
+import { advised } from '../helpers/advice.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
 import { EXIT } from '../helpers/exit-codes.ts'
+import { waitFor } from '../helpers/interrupts.ts'
 import { migrationText, percent } from '../helpers/migration-text.ts'
 import { count, table, wrap } from '../helpers/output.ts'
 import { parseCount } from '../helpers/parse.ts'
@@ -54,7 +56,10 @@ export const migrateCommand: CommandSpec = {
         run,
         `converts every state of ${type} to version ${to}. If its class is newer, what only that version stores is lost, and calls then wait for a host with the older release`,
       )
-    const status = await follow(run, control, type)
+    const status = await waitFor(run, follow(run, control, type), 'The migration goes on', [
+      advised(run, 'actors migrate', type),
+      'waits for it again',
+    ])
     const indexes = status.isDowngrade ? [] : await failedIndexes(control, type)
     run.print({ ...status, indexes }, () => outcome(status, indexes))
     await run.io.flushed()

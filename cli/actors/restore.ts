@@ -10,6 +10,7 @@ import { argument, type CommandRun, type CommandSpec } from '../helpers/command.
 import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
 import { EXIT, type ExitCode } from '../helpers/exit-codes.ts'
+import { waitFor } from '../helpers/interrupts.ts'
 import { count, wrap } from '../helpers/output.ts'
 import { parseActor, parseRecord, parseTime } from '../helpers/parse.ts'
 
@@ -129,7 +130,12 @@ async function send(run: CommandRun, request: RestoreActorsRequest): Promise<Res
   }
   // The request itself reports a peer that is gone.
   const timer = json ? undefined : setInterval(() => look().catch(() => {}), LOOK_MS)
-  return control.send('POST /v1/restore-actors', { ...request, id }).finally(() => clearInterval(timer))
+  const goesOn = request.dryRun
+    ? 'Nothing was changed'
+    : `The node goes on with the restore. To see what is left, add --dry-run, and repeat the command${same}`
+  return waitFor(run, control.send('POST /v1/restore-actors', { ...request, id }), goesOn).finally(() =>
+    clearInterval(timer),
+  )
 }
 
 const iso = (time: number): string => new Date(time).toISOString()

@@ -1,6 +1,7 @@
 // Errors as people see them: one line that says what to do, and with --verbose also the stack.
 
 import { ControlError, errorToWire, type WireError } from '../../node/ops/control/wire.ts'
+import type { NextStep } from './advice.ts'
 
 /** A wrong flag, argument or value. */
 export class UsageError extends Error {
@@ -12,6 +13,24 @@ export class ActorsModuleError extends Error {
   readonly code = 'ACTORS_MODULE'
 }
 
+/** Ctrl-C or SIGTERM has ended the command. The message says what has become of its work. */
+export class InterruptedError extends Error {
+  readonly nextSteps: readonly NextStep[]
+  readonly code: string
+  readonly executed: string | undefined
+
+  constructor(
+    message: string,
+    nextSteps: readonly NextStep[],
+    ofCall: { readonly code?: string; readonly executed?: string | undefined } = {},
+  ) {
+    super(message)
+    this.nextSteps = nextSteps
+    this.code = ofCall.code ?? 'INTERRUPTED'
+    this.executed = ofCall.executed
+  }
+}
+
 export interface ErrorView {
   readonly code: string
   /** The error on one line. */
@@ -20,6 +39,8 @@ export interface ErrorView {
   readonly thrown: boolean
   /** Set for the error of a call. */
   readonly executed?: string
+  /** The actor in which the error was thrown. For an error of a nested call, that is not the actor that was called. */
+  readonly actor?: string
   readonly stack?: string
 }
 
@@ -42,6 +63,7 @@ export function viewError(error: unknown): ErrorView {
     line,
     thrown: wire.className !== undefined,
     ...(wire.executed !== undefined && { executed: wire.executed }),
+    ...(wire.actor !== undefined && { actor: wire.actor }),
     ...(stack !== undefined && { stack }),
   }
 }

@@ -33,7 +33,7 @@ export const EXIT = {
   taken: 14,
   /** `mesh check` has found problems. */
   unfit: 15,
-  /** A second Ctrl-C, or the first one before an export is whole. */
+  /** Ctrl-C or SIGTERM has ended the command early. Its message says whether the work goes on. */
   interrupted: 130,
 } as const
 

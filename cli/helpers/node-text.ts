@@ -8,8 +8,8 @@ import type { MemberStatus } from '../../node/api/admin.ts'
 import type { ArchiveOptions } from '../../node/api/archive.ts'
 import type { ActorRecovered, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { isResolved } from '../../node/ops/observe/lasting-warnings.ts'
+import { quote } from '../../node/ops/observe/shell-quote.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
-import { quote } from '../../node/peer/shell-quote.ts'
 import { count, facts, shortAddress } from './output.ts'
 
 type EnvVariables = Readonly<Record<string, string | undefined>>

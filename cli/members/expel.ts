@@ -1,8 +1,10 @@
 // `mesh members expel`: removes a peer from the mesh for good, and says what it still knows.
 
 import type { ExpelOutcome } from '../../node/api/membership.ts'
+import { advised } from '../helpers/advice.ts'
 import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
+import { waitFor } from '../helpers/interrupts.ts'
 import { wrap } from '../helpers/output.ts'
 import { namesOf, rotationText } from './rotate-secret.ts'
 
@@ -23,7 +25,12 @@ export const expelCommand: CommandSpec = {
     const { dataDir, force } = run.options<Options>()
     const request = { peer: argument(run, 0), force }
     await confirm(run, `removes ${request.peer} from the mesh for good, and revokes all invites`)
-    const outcome = await run.services.control(dataDir).send('POST /v1/expel', request)
+    const outcome = await waitFor(
+      run,
+      run.services.control(dataDir).send('POST /v1/expel', request),
+      'The expulsion goes on',
+      [advised(run, 'members'), 'shows whether the peer is still a member'],
+    )
     run.print(outcome, () => describe(outcome, dataDir))
     return undefined
   },

@@ -1,8 +1,10 @@
 // `mesh members remove`: takes a peer out of the mesh, so that the others no longer count on its disk.
 
 import type { RemoveOutcome } from '../../node/api/membership.ts'
+import { advised } from '../helpers/advice.ts'
 import type { CommandSpec } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
+import { waitFor } from '../helpers/interrupts.ts'
 import { wrap } from '../helpers/output.ts'
 
 export const removeCommand: CommandSpec = {
@@ -18,7 +20,10 @@ export const removeCommand: CommandSpec = {
       run,
       `takes ${run.args[0] ?? 'this peer'} out of the mesh, which may then keep fewer replicas`,
     )
-    const outcome = await client.send('POST /v1/remove', { peer })
+    const outcome = await waitFor(run, client.send('POST /v1/remove', { peer }), 'The removal goes on', [
+      advised(run, 'members'),
+      'shows whether the peer is still a member',
+    ])
     run.print(outcome, () => describe(outcome))
     return undefined
   },

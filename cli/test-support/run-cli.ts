@@ -13,7 +13,8 @@ export interface CliRun {
   readonly exit: Promise<number>
   readonly out: () => string
   readonly err: () => string
-  readonly signal: () => void
+  /** Presses Ctrl-C. False if the command does not listen for it. */
+  readonly signal: () => boolean
   /** The exit codes that the command has passed to `exit`. */
   readonly exits: readonly number[]
 }
@@ -41,7 +42,7 @@ export function tempDir(): string {
 export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun {
   const printed = { out: '', err: '' }
   const exits: number[] = []
-  let listener: (signal: string) => void = () => {}
+  const listeners = new Set<(signal: string) => void>()
   const io: Io = {
     out: (text) => {
       printed.out += text
@@ -61,10 +62,8 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
     env: setup.env ?? {},
     cwd: setup.cwd ?? process.cwd(),
     onSignal: (added) => {
-      listener = added
-      return () => {
-        listener = () => {}
-      }
+      listeners.add(added)
+      return () => void listeners.delete(added)
     },
     exit: (code) => {
       exits.push(code)
@@ -78,7 +77,11 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
     exit: run(argv, io, services),
     out: () => printed.out,
     err: () => printed.err,
-    signal: () => listener('SIGINT'),
+    signal: () => {
+      const listening = [...listeners]
+      for (const listener of listening) listener('SIGINT')
+      return listening.length > 0
+    },
     exits,
   }
 }

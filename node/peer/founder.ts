@@ -28,12 +28,12 @@ import type { MeshDriver } from '../driver/driver.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../modules/past/archive/archive-reader.ts'
 import type { Archiver } from '../modules/past/archive/archiver.ts'
 import { asFounder, type FounderLease, LEASE_MS } from '../modules/past/archive/lease.ts'
+import { quote } from '../ops/observe/shell-quote.ts'
 import { realClock, until } from '../ports/real-world.ts'
 import type { CheckedArchive } from './archive-option.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
 import { asRestore } from './directory/own-store.ts'
 import { fill } from './restoring.ts'
-import { quote } from './shell-quote.ts'
 
 /** A mount or the network of a container may come a few seconds after its process. */
 const LOOK_MS = 10_000

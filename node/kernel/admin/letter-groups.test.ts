@@ -23,6 +23,11 @@ test('messages that differ only in IDs or numbers are one cause, and keep what t
   ])
 })
 
+test('one fault in several workers is one cause', () => {
+  const causes = ['ada', 'bob'].map((name) => `Error: no ink (thrown in Printer/${name})`)
+  expect(grouped(causes)).toEqual(['2 Error: no ink (thrown in Printer/…)'])
+})
+
 test('names that look like words do not make a cause each', () => {
   const names = ['ada', 'bob', 'cy', 'di', 'eve', 'flo'].map((name) => `Error: no mailbox for ${name}`)
   expect(grouped([...names, 'Error: full', 'Error: full'])).toEqual([

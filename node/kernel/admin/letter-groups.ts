@@ -4,6 +4,7 @@ import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import type { DeadLetterGroup } from '../../api/dead-letters.ts'
 import { joinWrites, type Writes } from '../call/writes.ts'
+import { THROWN_IN } from '../messages/remote-error.ts'
 import { BEFORE_REPEATS, type FailedWork } from '../task-queue/failed-work.ts'
 
 type GroupedLetter = Pick<FailedWork, 'target' | 'method' | 'cause' | 'code'> & {
@@ -49,7 +50,8 @@ function byCause(letters: readonly GroupedLetter[]): readonly (readonly GroupedL
 function patternOf({ cause, target }: GroupedLetter): string {
   const name = nameOfActor(target)
   const [error = ''] = cause.split(BEFORE_REPEATS) // The writes name other actors, which differ from letter to letter.
-  return error
+  const [message = ''] = error.split(THROWN_IN) // One fault in many workers is one cause.
+  return message
     .split(WORD, MOST_PARTS)
     .map((part, n) => (n > 1 && (part === name || ID.test(part)) ? GAP : part))
     .join('')

@@ -49,6 +49,17 @@ export function textOf(thrown: unknown): string {
   return `${thrown instanceof MeshError ? thrown.code : nameOf(thrown)}: ${textIn(thrown, 'message')}`
 }
 
+/** Begins the note of {@link whereThrown}. */
+export const THROWN_IN = ' (thrown in '
+
+/**
+ * A note for the end of an error's text, if a method of another actor than `called` has thrown the error. The method of `called` has
+ * then only passed it on. The mesh's own errors need no note, because their messages name their actors.
+ */
+export function whereThrown({ kind, actor }: Pick<ErrorFrame, 'kind' | 'actor'>, called: string): string {
+  return kind === 'user' && actor !== undefined && actor !== called ? `${THROWN_IN}${actor})` : ''
+}
+
 /** Never throws, whatever was thrown. */
 export const toFrame = (thrown: unknown): ErrorFrame => new ErrorFramer().frame(thrown, 0)
 

@@ -214,7 +214,7 @@ export class Alarms {
       answer,
     )
     const seed = answer.isInterrupted || keepsSeed(own, error) ? own : afterThrow(own)
-    return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error) })]
+    return [deadLetter(n, { origin, seed, ...call, attempts: failures + 1, ...causeOf(error, actor) })]
   }
 
   /** Whether the alarm is further away than its interval or retry pause, which means that a clock that was ahead has set it. */

@@ -16,11 +16,11 @@ import type {
   TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorKey, type CallerId } from '../../../mesh/ids.ts'
-import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
+import { ActorError, CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
 import { joinWrites, nameWrites, repeatsAfter } from '../call/writes.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
-import { textOf } from '../messages/remote-error.ts'
+import { textOf, whereThrown } from '../messages/remote-error.ts'
 import { DEAD_LETTERS_TYPE, JOBS_TYPE } from '../type/reserved.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import { nextTime } from './rhythm.ts'
@@ -101,10 +101,15 @@ export interface EndedRun {
   readonly cause: string | undefined
 }
 
-export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => ({
-  cause: textOf(error).slice(0, CAUSE_LENGTH).toWellFormed(),
-  code: error instanceof CodedError ? error.code : undefined,
-})
+/** With the `target` of the work, the cause also names the actor in which a nested call has thrown. */
+export function causeOf(error: unknown, target?: ActorKey): Pick<FailedWork, 'cause' | 'code'> {
+  const where =
+    target && error instanceof ActorError ? whereThrown({ kind: 'user', actor: error.actor }, target) : ''
+  return {
+    cause: textOf(error).slice(0, CAUSE_LENGTH).toWellFormed() + where,
+    code: error instanceof CodedError ? error.code : undefined,
+  }
+}
 
 /**
  * Whether a retry has to keep the seed of work that was not interrupted. Quarantined work has not thrown, so its nested calls still

@@ -212,7 +212,7 @@ export class Outbox {
       if (retryAt !== undefined) change = ['threw', n, retryAt, keepsCalls]
       else if (!isDropped && this.#hasRoomForLetter(entry))
         change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, answer) // [failed-send-is-dead-letter]
-      const report = retryAt === undefined ? this.#reportOf(entry, causeOf(error).cause) : []
+      const report = retryAt === undefined ? this.#reportOf(entry, causeOf(error, target).cause) : []
       await this.#commit(change, ...report) // The failure is durable before the line continues [sends-in-order].
       const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
       const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
@@ -362,6 +362,6 @@ function deadLetterOf(
     init,
     version,
     attempts,
-    ...causeOf(error),
+    ...causeOf(error, target),
   })
 }

@@ -926,7 +926,7 @@ export class WorkflowRun {
       args,
       init: new Uint8Array(),
       attempts: steps.findLast(({ end }) => end?.how === 'failed')?.attempts || 1,
-      ...causeOf(error),
+      ...causeOf(error, actor),
     })
     this.#commit([
       storeHead({ ...this.#head, failure: this.#setback(frame), isUnfit: this.#isUnfit }),

@@ -21,6 +21,7 @@ const COPY_MS = 6 * 3600_000
 /** A command waits `ANSWER_MS` for a GET, and for a POST as long as for a call. These are the exceptions. */
 const WAIT_MS: Partial<Record<ControlRoute, number>> = {
   'POST /v1/trials': ANSWER_MS,
+  'POST /v1/call/cancel': ANSWER_MS,
   'POST /v1/restore-progress': ANSWER_MS,
   'POST /v1/import': 2 * afterCall(), // a look-up, and then an admin call
   'POST /v1/leave': COPY_MS, // the peer's `leaveTimeoutMs` limits the leave, and may be minutes
@@ -56,7 +57,8 @@ export class ControlClient {
   ): Promise<AnswerOf<R>> {
     const isPost = route.startsWith('POST')
     const timer = isPost ? setTimeout(this.#onSlow, SLOW_MS) : undefined
-    const call = route === 'POST /v1/call' ? (body as RequestOf<'POST /v1/call'>) : undefined
+    const isCall = route === 'POST /v1/call' || route === 'POST /v1/call/send'
+    const call = isCall ? (body as RequestOf<'POST /v1/call'>) : undefined
     const waitMs = WAIT_MS[route] ?? (isPost ? afterCall(call?.timeoutMs) : ANSWER_MS)
     // A call without a time-out may compute for hours, so only a silent node ends the wait.
     const probe = call && call.timeoutMs === undefined ? () => this.send('GET /v1/members') : undefined

@@ -32,6 +32,7 @@ import {
   OPERATIONS,
   type OperationName,
 } from '../operations.ts'
+import { callRoutes } from './call-routes.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
 import { fromLine, toLine } from './lines.ts'
@@ -77,6 +78,7 @@ const restores = new Map<string, RestoreProgress>()
  */
 export const controlRoutes = (node: ControlledNode, actors: string | undefined, rowsIn: RowsIn) => ({
   ...operationRoutes(node),
+  ...callRoutes(node),
 
   'POST /v1/actors': route(
     { type: optional(filled), prefix: someText, after: optional(filled), limit: optional(positive) },
@@ -107,13 +109,6 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
   /** Answers once the node has closed. `handedOver` is false if the others have to recover some of its actors. */
   'POST /v1/leave': route({}, async () => ({ handedOver: await handOver(node) })),
 
-  /** `result` is left out if the method returned undefined. */
-  'POST /v1/call': route(
-    { ...actor, method: filled, args: list(anything), timeoutMs: optional(positive) },
-    async ({ type, name, method, args, ...options }) => ({
-      result: toReadable(await node.call(type, name, method, args, options)),
-    }),
-  ),
   'POST /v1/state': route({ ...actor, record: optional(positive) }, async ({ type, name, ...options }) => {
     const { fields: _, ...found } = await node.admin.actors.state(type, name, options)
     return { ...found, state: toReadable(found.state), args: toReadable(found.args) }

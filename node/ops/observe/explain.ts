@@ -11,6 +11,7 @@ import { START_MOST_MS } from '../../kernel/activation/life/activator.ts'
 import { STALLED_TRANSFER_MS } from '../../kernel/storage/write/journal-writer.ts'
 import { roughly } from './lasting-warnings.ts'
 import type { PlacedActor } from './placed-actor.ts'
+import { quote } from './shell-quote.ts'
 import type { MissingBytes } from './transfer-view.ts'
 
 /** One actor, as its host and this peer's registry show it. */
@@ -238,7 +239,7 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
     return no(
       `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${saved}${wait}${crowd}`,
       isComputing
-        ? `${method} is a computation, so other writes wait for it. To stop it, cancel its call, or use "mesh actors restart --force ${key}".${checkpoints ? ' If it never ends, check that its loop keeps its position in this.state.' : ''}`
+        ? `${method} is a computation, so other writes wait for it. To stop it, cancel its call. "mesh actors restart ${quote(key)}" also stops it, at its next checkpoint. With --force, it would run again.${checkpoints ? ' If it never ends, check that its loop keeps its position in this.state.' : ''}`
         : `If ${method} hangs, "mesh actors restart --force ${key}" ends it. The actor resumes from its last change.`,
     )
   }

@@ -311,7 +311,7 @@ export class EnteredCalls {
       version,
       init: isFirst && log.init ? withVersion(log.init, info.workVersion) : new Uint8Array(),
       attempts: 1,
-      ...causeOf(fromFrame(error, services.makeRef)),
+      ...causeOf(fromFrame(error, services.makeRef), entry.key),
     })
   }
 

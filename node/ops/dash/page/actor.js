@@ -115,7 +115,7 @@ function CallForm({ type, name, setAsked, done }) {
       const text =
         error instanceof SyntaxError
           ? 'The arguments are not JSON. Write for example: 5, "blue"'
-          : error.message
+          : `${error.message}${error.className && error.actor !== `${type}/${name}` ? ` (thrown in ${error.actor})` : ''}`
       setOutcome({ text, isBad: true })
     }
     done()
