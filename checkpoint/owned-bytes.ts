@@ -2,8 +2,8 @@
 // wait for one. A peer that streams gigabytes would spend half of its time on that. So we free large buffers by hand.
 //
 // - [only-owner-frees] A buffer has one owner at a time, who alone frees it, once. The maker is the first owner. A function
-//   that takes bytes over, or gives them away, says so, as `LogStore` does. The bytes that several users share are proofs on
-//   their way between peers, and node/driver/proof-buffers.ts owns those.
+//   that takes bytes over, or gives them away, says so, as `LogStore` does. The bytes that several users share, such as proofs
+//   and the arguments of calls, belong to shared-buffers.ts.
 // - [freed-bytes-throw] Each view of a freed buffer has the length 0, but must never pass for empty data. The engine throws
 //   for `set`, `subarray`, `Buffer.concat` and a new view, so our encoders and decoders do. It is silent for `length`, an index,
 //   `Buffer.from(view)`, hashes, ciphers and writes to a file. Code that gives the bytes of others to those calls

@@ -29,10 +29,12 @@ export class CallFrames {
     this.#services.set(service, { listener, ...(packing && { packing }) })
   }
 
-  send(to: PeerId, { service, body, flow }: OutgoingFrame, isLate: boolean): boolean {
+  send(to: PeerId, { service, body, flow, hasValues }: OutgoingFrame, isLate: boolean): boolean {
     this.#sent++
     const packed = this.#services.get(service)?.packing?.pack(body) ?? body
-    const frame = { service, body: packed, stamp: this.#stamp() } // [stamps-follow-causes]
+    const stamp = this.#stamp() // [stamps-follow-causes]
+    const frame: ServiceFrame =
+      hasValues && packed === body ? { service, body, stamp, valuesAt: 0 } : { service, body: packed, stamp }
     const relay = this.#relays()?.to(to)
     if (relay !== undefined) return this.#put(relay, { ...frame, to }, to)
     const around = isLate ? this.#relays()?.around(to) : undefined

@@ -75,7 +75,11 @@ export interface OpenJournal {
   readonly rolled: boolean
 }
 
-export type OutgoingFrame = Pick<ServiceFrame, 'service' | 'body'> & { readonly flow?: Flow | undefined }
+export type OutgoingFrame = Pick<ServiceFrame, 'service' | 'body'> & {
+  readonly flow?: Flow | undefined
+  /** See `valuesAt` of ServiceFrame. */
+  readonly hasValues?: boolean
+}
 
 export interface MeshHandle extends Stoppable {
   /** Why this peer has stopped by itself, such as a failed disk. */

@@ -17,6 +17,11 @@ export type ServiceFrame = {
   readonly to?: PeerId
   /** The frame was passed on, and comes from this boot. Never together with `to`, because there is only one hop. */
   readonly from?: BootId
+  /**
+   * Set by the sender if the frame has large values of users, which a link may have sent before (checkpoint/repeated-values.ts).
+   * In a body of bytes, their CBOR begins at this offset. For any other body it is 0.
+   */
+  readonly valuesAt?: number
 }
 
 /** Frames of one flow arrive in their order. A small frame overtakes the large ones of other flows, and of none. */

@@ -2,7 +2,10 @@
 // and breaks. It keeps the promises of the Network port (in order, at most once, with reports of closed streams), and
 // no others. A link has no limit on its rate unless `slow` gives it one (slow-stream.ts).
 
+import { readPlain } from '../../checkpoint/cbor-reader.ts'
+import { writePlain } from '../../checkpoint/cbor-writer.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
+import { share } from '../../checkpoint/shared-buffers.ts'
 import type { BootId, PeerId } from '../../mesh/ids.ts'
 import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
@@ -141,7 +144,10 @@ export class SimNetwork {
       },
       sendService: (to, frame, flow) => {
         this.traceService?.(peer, to, frame)
-        const read = this.#written(frame, (bytes) => decode(bytes) as ServiceFrame)
+        const read =
+          frame.valuesAt === undefined
+            ? this.#written(frame, (bytes) => decode(bytes) as ServiceFrame)
+            : inOwnBuffer(frame)
         return this.#send(
           peer,
           to,
@@ -423,6 +429,12 @@ export class SimNetwork {
     const bytes = encode(value)
     return () => read(bytes)
   }
+}
+
+/** As on a real link, the receiver of large values gets views of a buffer that it may free, whatever the sender does with its own. */
+function inOwnBuffer(frame: ServiceFrame): () => ServiceFrame {
+  const bytes = writePlain(frame)
+  return () => readPlain(share(new Uint8Array(bytes))) as ServiceFrame
 }
 
 /** Decodes the bytes like the real transport. If that drops the message, the simulation has found a defect. */

@@ -2,14 +2,17 @@
 // `#prepare` checks a call. A root call then waits for room in the window (window.ts), and a nested call
 // for its trail and the output gate. From `#send` on, an `OutgoingCall` finds the actor, and the client only wakes it.
 
+import { isBytes } from '../../../checkpoint/realms.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { WriteEffect } from '../../../checkpoint/records/trails.ts'
+import { hold, letGo, share, spend } from '../../../checkpoint/shared-buffers.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
+import { LARGE_BYTES } from '../../../mesh/large-messages.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { Bypass } from '../../api/bypass.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -161,11 +164,14 @@ export class CallClient {
     how: 'call' | 'system' = 'call',
   ): Promise<unknown> {
     try {
+      const isRoot = currentScope() === undefined
       // This promise is made in the caller's context, so the caller is blamed if it goes unhandled (execute/stray-errors.ts).
-      return this.#begin(target, method, args, options, how).then(
-        ({ result }) => decodeUser(result, target.isOfNode ? this.#makeRefOfNode : this.makeRefOfCaller),
-        throwHere,
-      )
+      return this.#begin(target, method, args, options, how).then(({ result }) => {
+        const value = decodeUser(result, target.isOfNode ? this.#makeRefOfNode : this.makeRefOfCaller)
+        // The result of a nested call may stay in a trail or a transaction [call-holds-its-bytes].
+        if (isRoot && result.length >= LARGE_BYTES) letGo(result)
+        return value
+      }, throwHere)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -207,6 +213,9 @@ export class CallClient {
           (error: unknown) => Promise.reject(about(target.key, error)),
         )
       const prepared = this.#prepare(scope, how, target, method, args, options)
+      // Encoded arguments belong to whoever has passed them, and a transaction keeps its calls until it ends.
+      const ownsArgs = prepared.args.length >= LARGE_BYTES && !isBytes(args) && !scope?.transaction
+      if (ownsArgs) share(prepared.args)
       const isRefused = scope !== undefined && this.#isFullForNested(prepared)
       const weight = scope === undefined || isRefused ? 0 : weightOfCall(prepared.args)
       const span =
@@ -221,6 +230,7 @@ export class CallClient {
         const done = (result: Pick<ResultAnswer, 'result'>): void => {
           nested.bytes -= weight
           span?.end(undefined)
+          if (ownsArgs) spend(prepared.args)
           resolve(result)
         }
         const failed = (error: unknown): void => {
@@ -541,6 +551,9 @@ export class CallClient {
     const waited = scope?.waits?.add(call, scope.chain.includes(init.target.key)) ?? nothing
     const weight = scope === undefined ? weightOfCall(init.args) : 0
     this.#pendingBytes += weight
+    // A trail can answer its method while this call is still being sent.
+    const isLarge = init.args.length >= LARGE_BYTES
+    if (isLarge) hold(init.args)
     // A peer that leaves waits for the calls in `ofApp`.
     const isOfApp = scope === undefined && !init.isTooLate
     const leave: SendCall = (ended) =>
@@ -549,6 +562,7 @@ export class CallClient {
         invariant(this.#pendingBytes >= 0, 'a call gives its weight back once')
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
+        if (isLarge) letGo(init.args)
         if (result === undefined) failed(error, call)
         else done(result)
         ended()

@@ -1,5 +1,10 @@
 // Delivers answers to the waiting calls of this peer, and calls of other peers to the host.
+//
+// - [call-holds-its-bytes] Large arguments are held for the host until their call has a result, and a large result is held for its
+//   caller (checkpoint/shared-buffers.ts). Code that needs them for longer takes them through `kept`. After an error nothing is let go,
+//   because the method may still run, or run again.
 
+import { hold, letGo, spend } from '../../../checkpoint/shared-buffers.ts'
 import { GRANTS } from '../../../mesh/grants.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { LARGE_BYTES } from '../../../mesh/large-messages.ts'
@@ -81,10 +86,23 @@ export class Exchange {
   /** False if the owner's peer cannot be reached. Calls to this peer itself take the same path, without the network. */
   send(owner: BootId, frame: CallFrame, isLate = false): boolean {
     const to = this.#peers.get(owner) ?? this.#peers.add(owner, peerOfBoot(owner))
+    const hasValues = frame.args.length >= LARGE_BYTES
     if (to !== this.#mesh.self)
-      return this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame, flow: frame.actor }, isLate)
-    this.#server.receive(frame, (answer) => this.#waiting.get(frame.token)?.hear(answer))
+      return this.#mesh.sendService(
+        to,
+        { service: CALL_SERVICE, body: frame, flow: frame.actor, hasValues },
+        isLate,
+      )
+    const reply: Reply = (answer) => this.#hear(frame.token, answer)
+    this.#server.receive(frame, hasValues ? holdingArguments(frame, reply) : reply)
     return true
+  }
+
+  /** The listener may let go of a large result [call-holds-its-bytes]. */
+  #hear(token: string, answer: Answer): void {
+    const listener = this.#waiting.get(token)
+    if (listener !== undefined && isLargeResult(answer)) hold(answer.result)
+    listener?.hear(answer)
   }
 
   /** Best effort. After a lost `cancel`, the host finishes the call for nobody. After a lost `poll`, the call is sent again. */
@@ -115,6 +133,7 @@ export class Exchange {
         service: CALL_SERVICE,
         body: { kind: 'answer', answer, token },
         flow: token,
+        hasValues: isLargeResult(answer),
       })
     // Hosts may send any frame. A mere caller may only make, cancel and poll its own plain calls (plain-calls.ts).
     const role = this.#mesh.roleOf(from)
@@ -137,9 +156,14 @@ export class Exchange {
     else if (frame.kind === 'poll' && frame.isLarge && !this.#largeCalls.has(frame.token))
       answer({ kind: 'missing' })
     else if (frame.kind === 'poll') this.#server.poll(frame)
-    else if (frame.kind === 'answer') this.#waiting.get(frame.token)?.hear(frame.answer)
+    else if (frame.kind === 'answer') this.#hearRemote(frame.token, frame.answer)
     else if (frame.kind === 'probe') this.#server.probe(frame)
     else this.#server.refuse(frame)
+  }
+
+  #hearRemote(token: string, answer: Answer): void {
+    this.#hear(token, answer)
+    if (isLargeResult(answer)) spend(answer.result)
   }
 
   #serveCall(from: PeerId, frame: CallFrame, answer: Reply): void {
@@ -147,14 +171,16 @@ export class Exchange {
     if (this.#isResultUnderWay(from, token)) return
     const isLarge = frame.args.length >= LARGE_BYTES
     if (isLarge) this.#largeCalls.add(token, true)
-    this.#server.receive(frame, (reply) => {
+    const replyOnce: Reply = (reply) => {
       if (isLarge && reply.kind !== 'waiting' && reply.kind !== 'running') this.#largeCalls.delete(token)
-      if (reply.kind === 'result' && reply.result.length >= LARGE_BYTES) {
+      if (isLargeResult(reply)) {
         if (this.#isResultUnderWay(from, token)) return
         this.#largeResults.add(token, this.#clock.now())
       }
       answer(reply)
-    })
+    }
+    this.#server.receive(frame, isLarge ? holdingArguments(frame, replyOnce) : replyOnce)
+    if (isLarge) spend(frame.args)
   }
 
   /** A repeated call can cross its large result. A second copy would only follow the first, and delay other large frames. */
@@ -163,5 +189,22 @@ export class Exchange {
     if (sentAt === undefined) return false
     const lagMs = this.#mesh.lagMs(to)
     return lagMs > 0 ? this.#clock.now() - sentAt < lagMs + REPORT_MS : this.#mesh.queued(to) > 0
+  }
+}
+
+const isLargeResult = (answer: Answer): answer is Extract<Answer, { readonly kind: 'result' }> =>
+  answer.kind === 'result' && answer.result.length >= LARGE_BYTES
+
+/** Holds the frame's arguments, and returns `reply` with the end of that hold [call-holds-its-bytes]. */
+function holdingArguments({ args, init, transaction, system }: CallFrame, reply: Reply): Reply {
+  hold(args)
+  // A transaction keeps its calls until it ends. A constructor's arguments are in the same buffer, and so is a restored state.
+  if (transaction || system || init?.length) return reply
+  let isHeld = true
+  return (answer) => {
+    reply(answer)
+    if (answer.kind !== 'result' || !isHeld) return
+    isHeld = false
+    letGo(args)
   }
 }

@@ -10,6 +10,7 @@
 // - [checkpoint-has-no-open-calls] A checkpoint with open calls is refused. The next host would go on from that checkpoint without
 //   their promises, so their results would be lost.
 
+import { kept } from '../../../checkpoint/records/kept.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -68,7 +69,7 @@ export function handOver(
       target: target.key,
       incarnation: 0,
       method,
-      args,
+      args: kept(args), // The call in memory may end before the send is recorded [call-holds-its-bytes].
       init: target.init,
       version: versionOfSend(target, args, registry),
       seed,

@@ -8,6 +8,7 @@ import { decodeArguments } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Bytes, isRope } from '../../../checkpoint/records/rope.ts'
+import { share } from '../../../checkpoint/shared-buffers.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { AnyActor, AnyRef } from '../../api/actor.ts'
 import { hasCode, MeshError } from '../../api/errors.ts'
@@ -167,7 +168,7 @@ export class LocalExecutor implements Executor {
     const { maxBytes } = this.#limits
     const isValue = kind === 'tracked' && draft instanceof Draft
     const value = isValue ? lasting(returned) : undefined
-    const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
+    const result = kind === 'hook' || isValue ? NOTHING : share(draft.encodeResult(returned))
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     closeCall(scope)
     // With `ownState`, `finish` runs the app's `getState`, whose stray errors belong to this call.

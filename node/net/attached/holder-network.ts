@@ -9,6 +9,7 @@
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { type BootId, isAttached, machineOf, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
+import { LARGE_BYTES } from '../../../mesh/large-messages.ts'
 import type { Fact } from '../../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { WarningCode } from '../../../mesh/warning-codes.ts'
@@ -112,7 +113,7 @@ export class HolderNetwork implements Network, NetworkListener {
   #route(to: PeerId, packet: Uint8Array | undefined): boolean {
     if (packet === undefined) return false
     if (machineOf(to) !== this.self)
-      return this.links.sendService(machineOf(to), { service: SERVICE, body: packet }, flowOfPacket(packet))
+      return this.links.sendService(machineOf(to), frameFor(packet), flowOfPacket(packet))
     const pipe = this.#processes.get(to)?.pipe
     if (pipe === undefined || pipe.queued() + packet.length > MAX_QUEUED_SERVICE_BYTES) return false
     pipe.send(packet)
@@ -188,4 +189,11 @@ export class HolderNetwork implements Network, NetworkListener {
   warning(code: WarningCode, text: string): void {
     this.#driver.warning(code, text)
   }
+}
+
+/** The frame in which a packet crosses to another machine. */
+function frameFor(packet: Uint8Array): ServiceFrame {
+  const frame = { service: SERVICE, body: packet }
+  const large = packet.length >= LARGE_BYTES ? readPacket(packet) : undefined
+  return large?.kind === 'frame' ? { ...frame, valuesAt: packet.length - large.payload.length } : frame
 }

@@ -4,6 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../checkpoint/cbor-reader.ts'
+import { freeScratch, hasOwnBuffer } from '../../../checkpoint/owned-bytes.ts'
 import { tryRead } from '../../../checkpoint/shapes.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
@@ -104,7 +105,9 @@ export function packetOf(
   const payload = isFrame ? encodeService(content) : encodeMessage(content)
   if (payload === undefined || payload.length > MAX_FRAME_BYTES) return undefined
   const kind = !isFrame ? 'message' : (content.to ?? content.from) ? 'relayed frame' : 'frame'
-  return writePacket({ kind, from, to, payload, flow: hashOf(isFrame ? flow : flowOf(content)) })
+  const packet = writePacket({ kind, from, to, payload, flow: hashOf(isFrame ? flow : flowOf(content)) })
+  if (hasOwnBuffer(payload)) freeScratch(payload)
+  return packet
 }
 
 /** Gives the listener the content of a packet that has reached its peer. Content that makes no sense is dropped with a warning. */

@@ -66,6 +66,13 @@ export const encodeService = (frame: ServiceFrame): Uint8Array | undefined =>
     ? bytesFrame(frame, frame.body)
     : encode(frame)
 
+/** Like {@link encodeService} for a frame with `valuesAt` that is not passed on, but its large byte arrays are not copied. */
+export function serviceInPieces({ valuesAt, ...frame }: ServiceFrame): readonly Uint8Array[] {
+  const { body } = frame
+  if (!isBytes(body)) return writePlainInPieces(frame, COPIED_BYTES)
+  return [bytesFrame(frame, body.subarray(0, valuesAt)), body.subarray(valuesAt)]
+}
+
 const STAMP_BYTES = 6
 
 /** See {@link readBytesFrame}. */

@@ -29,6 +29,8 @@ export const EARLY_FRAMES = 32
 export const EARLY_WRITES = 2
 /** One frame: a state of 64 MiB with its envelope. */
 export const MAX_FRAME_BYTES = 65 * 1024 * 1024
+/** A frame with users' values, and all that a link remembers of such frames in one direction. The rest is room for a frame's head. */
+export const MAX_VALUES_FRAME_BYTES = MAX_FRAME_BYTES - 64 * 1024
 /** Bytes that wait for one peer. Beyond this, a protocol frame closes the stream. */
 export const MAX_QUEUED_BYTES = 192 * 1024 * 1024
 /** Service frames are refused earlier, so that no crowd of calls can close a stream. */

@@ -461,8 +461,13 @@ export const meshMessage = variants<MeshMessage, 'kind'>('kind', messages)
 
 export const MAX_SERVICE_NAME = 64
 const content = { service: text(MAX_SERVICE_NAME, 1), body: anything, stamp: optional(stamp) }
-export const serviceFrame: ShapeReader<ServiceFrame> = object<Omit<ServiceFrame, 'to' | 'from'>>(content)
-const passedOn = object<ServiceFrame>({ ...content, to: optional(peer), from: optional(boot) })
+export const serviceFrame: ShapeReader<ServiceFrame> =
+  object<Omit<ServiceFrame, 'to' | 'from' | 'valuesAt'>>(content)
+const passedOn = object<Omit<ServiceFrame, 'valuesAt'>>({
+  ...content,
+  to: optional(peer),
+  from: optional(boot),
+})
 /** A relayed frame names its receiver or its sender, never both. */
 export const relayedFrame: ShapeReader<ServiceFrame> = (value) => {
   const frame = passedOn(value)

@@ -69,9 +69,10 @@ export class AnsweredCalls {
   addUnrecorded(frame: CallFrame, base: number, answer: Answer): void {
     this.#log.unrecorded ??= new CallTable()
     const { unrecorded } = this.#log
-    const own = answer.kind === 'result' ? { ...answer, result: kept(answer.result) } : answer
+    const isLarge = payloadOf(answer) >= LARGE_PAYLOAD_BYTES
+    const own = answer.kind === 'result' && !isLarge ? { ...answer, result: kept(answer.result) } : answer
     const { caller, n, path } = attemptOf(frame)
-    const result = payloadOf(own) < LARGE_PAYLOAD_BYTES ? () => encode(own) : encode(own) // Encode large ones now, to be weighed.
+    const result = isLarge ? encode(own) : () => encode(own) // Encode large ones now, to be weighed.
     unrecorded.settle({ caller, n, path, lowWaterMarks: frame.lowWaterMarks, result }, base)
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)

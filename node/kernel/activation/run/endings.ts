@@ -13,6 +13,7 @@ import type { SettledCall } from '../../../../checkpoint/records/call-table.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../../checkpoint/records/call-table.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import { spend } from '../../../../checkpoint/shared-buffers.ts'
 import { invariant } from '../../../../mesh/invariant.ts'
 import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { type MethodSuccess, versionOf } from '../../execute/executor.ts'
@@ -230,11 +231,14 @@ export class Endings {
     // A caller that has not heard the answer of a resumed call has to reach the log, to withdraw the dead letter or go on.
     if (sourceOf(call).hasCaller && !isResumedAlone(call))
       this.#init.answeredCalls.addUnrecorded(call.frame, base, answer)
-    this.answer(call, answer, gate)
+    this.answer(call, answer, gate, answer.kind === 'result' ? answer.result : undefined)
   }
 
-  /** Ends the call with `answer`, which leaves when `gate` opens. So do the outputs of a method that has returned. */
-  answer(call: MethodCall, answer: Answer, gate: AnswerGate): void {
+  /**
+   * Ends the call with `answer`, which leaves when `gate` opens. So do the outputs of a method that has returned. `spent`: a result
+   * that neither a record nor another call needs.
+   */
+  answer(call: MethodCall, answer: Answer, gate: AnswerGate, spent?: Uint8Array): void {
     const { pending, services } = this.#init
     assertMayAdvance(call, 'answering')
     invariant(
@@ -253,6 +257,9 @@ export class Endings {
     // Tell a calling method that it has waited for a computation. Thousands of such calls, each short, then keep its lease alive.
     const isComputed = call.frame.chain.length > 0 && isComputation(call, services.clock.now())
     const marked = isComputed ? { ...timed, isComputed } : timed
-    gate(() => pending.answer(call, marked))
+    gate(() => {
+      pending.answer(call, marked)
+      if (spent !== undefined && bytes >= LARGE_PAYLOAD_BYTES && sourceOf(call).hasCaller) spend(spent)
+    })
   }
 }

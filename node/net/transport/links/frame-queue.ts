@@ -74,7 +74,7 @@ export class FrameQueue {
     const isLarge = frame.length >= LARGE_FRAME_BYTES
     const isBehindLarge = flow !== undefined && this.#flows.size > 0 && this.#flows.has(flow) // [flow-keeps-order]
     const moved = isLarge || isBehindLarge ? LARGE_LANES[lane] : undefined // [small-overtakes-large]
-    const counted = moved === undefined ? undefined : flow
+    const counted = moved !== undefined || lane === Lane.largeService ? flow : undefined
     if (counted !== undefined) this.#count(counted, 1)
     this.#bytes += frame.length
     const later = 'pieces' in frame ? frame.pieces.slice(1) : undefined

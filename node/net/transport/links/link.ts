@@ -3,9 +3,18 @@
 //
 // - [control-only-beside-transfer] Pings, heartbeats, votes and receipts take the control connection only while this end's
 //   transfer makes progress. Otherwise pings would be answered although the stream with the data carries nothing.
+// - [values-keep-one-lane] A frame with large values takes the lane for large service frames, however little is left of it
+//   (checkpoint/repeated-values.ts). Otherwise it could overtake the frame that has its values.
 
 import type { Connection } from '@libp2p/interface'
+import {
+  hasValues,
+  type PutFrame,
+  ReceivedValues,
+  SentValues,
+} from '../../../../checkpoint/repeated-values.ts'
 import type { BootId, PeerId } from '../../../../mesh/ids.ts'
+import { bytesIn } from '../../../../mesh/large-messages.ts'
 import type { MeshMessage } from '../../../../mesh/messages.ts'
 import type { Flow, ServiceFrame } from '../../../ports/ports.ts'
 import { relayOf } from '../addresses.ts'
@@ -21,6 +30,7 @@ import {
   isUrgent,
   laneOf,
   readBytesFrame,
+  serviceInPieces,
 } from '../codec.ts'
 import type { Introduction } from '../handshake.ts'
 import {
@@ -29,6 +39,7 @@ import {
   MAX_FRAME_BYTES,
   MAX_QUEUED_RELAYED_BYTES,
   MAX_QUEUED_SERVICE_BYTES,
+  MAX_VALUES_FRAME_BYTES,
 } from '../limits.ts'
 import type { FramedStream, StreamEnd } from './framed-stream.ts'
 import { isNewerSignal, readSignal, Signal, writeSignal } from './signals.ts'
@@ -44,6 +55,8 @@ export interface LinkEvents {
 
 const PING = writeSignal(Signal.ping)
 const PONG = writeSignal(Signal.pong)
+/** The first mesh version whose releases read frames with repeated values. No such frame is stored or passed on. */
+const VALUES_VERSION = 2
 
 export class Link {
   readonly peer: PeerId
@@ -59,6 +72,8 @@ export class Link {
   /** The number by which the peer's control connection shows that it belongs to this link. */
   expected: number | undefined
   readonly #events: LinkEvents
+  readonly #sentValues = new SentValues(MAX_VALUES_FRAME_BYTES)
+  readonly #receivedValues = new ReceivedValues(MAX_VALUES_FRAME_BYTES)
   #verifying: ((alive: boolean) => void)[] = []
 
   constructor(init: {
@@ -126,17 +141,32 @@ export class Link {
   }
 
   sendService(frame: ServiceFrame, flow?: Flow): boolean {
+    const isDirect = frame.to === undefined && frame.from === undefined
+    if (frame.valuesAt !== undefined && isDirect && this.newestVersion >= VALUES_VERSION) {
+      const pieces = serviceInPieces(frame)
+      if (bytesIn(pieces) <= MAX_VALUES_FRAME_BYTES)
+        return this.#sentValues.send(pieces, performance.now(), this.#putValues(flow))
+    }
     const bytes = encodeService(frame)
     if (bytes === undefined || bytes.length > MAX_FRAME_BYTES) {
       this.#events.unknown(this, `a frame for "${frame.service}" of ours that cannot be sent`)
       return false
     }
-    if (frame.to === undefined && frame.from === undefined)
+    if (isDirect)
       return (
         this.stream.queued + bytes.length <= MAX_QUEUED_SERVICE_BYTES &&
         this.stream.send(Lane.service, bytes, flow)
       )
     return this.stream.queued < MAX_QUEUED_RELAYED_BYTES && this.stream.send(Lane.relayed, bytes)
+  }
+
+  /** [values-keep-one-lane] */
+  #putValues(flow?: Flow): PutFrame {
+    return (pieces) => {
+      const length = bytesIn(pieces)
+      if (this.stream.queued + length > MAX_QUEUED_SERVICE_BYTES) return false
+      return this.stream.send(Lane.largeService, { pieces, length }, flow)
+    }
   }
 
   /** Packed frames that had not left when the link ended. */
@@ -159,6 +189,7 @@ export class Link {
 
   /** `stalledMs`: the delay of this process, which does not count as silence of the peer. */
   tick(now: number, stalledMs: number): void {
+    this.#sentValues.expire(now, this.#putValues())
     keepAlive(this.stream, now, stalledMs)
     if (this.stream.control !== undefined) keepAlive(this.stream.control, now, stalledMs)
   }
@@ -173,6 +204,7 @@ export class Link {
 
   #frame(from: FramedStream, lane: Lane, payload: Uint8Array): void {
     if (lane === Lane.control) return this.#signal(from, payload)
+    if (lane === Lane.largeService && hasValues(payload)) return this.#frameWithValues(payload)
     const isService = lane === Lane.service || lane === Lane.largeService
     const bytes = isService ? readBytesFrame(payload) : undefined
     if (bytes !== undefined) return this.#events.service(this, bytes)
@@ -183,6 +215,12 @@ export class Link {
       if (frame === undefined) this.#events.unknown(this, 'a service frame without a service')
       else this.#events.service(this, frame)
     } else this.#message(decoded.value)
+  }
+
+  #frameWithValues(payload: Uint8Array): void {
+    const whole = this.#receivedValues.read(payload)
+    if (whole === undefined) this.#garbage('a frame that names values which it has not sent')
+    else if (whole.length > 0) this.#frame(this.stream, Lane.service, whole)
   }
 
   #signal(from: FramedStream, payload: Uint8Array): void {
