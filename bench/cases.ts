@@ -21,6 +21,7 @@ import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
 import { type StackOptions, stack } from './cases/stack.ts'
 import { start } from './cases/start.ts'
+import { tasks } from './cases/tasks.ts'
 import { training } from './cases/training.ts'
 import { watchers } from './cases/watchers.ts'
 import { workflows } from './cases/workflows.ts'
@@ -65,6 +66,7 @@ export const allCases = (
     'bench/large-state.ts',
   ]),
   largeCalls,
+  tasks(dayOptions.hostFlags),
   checkpoints(checkpointSizes),
   training,
   peersActors(dayOptions.hostFlags),

@@ -1,6 +1,6 @@
 // Processor time and memory of other processes, as Linux counts them. Unlike wall time, they are reliable on a busy machine.
 
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 
 /** Linux counts in hundredths of a second. */
 const TICK_US = 10_000
@@ -16,14 +16,32 @@ export const mainThreadUs = (processes: readonly { readonly pid: number }[]): nu
 /** The same for all children of this process that have ended. */
 export const endedChildrenUs = (): number => timeUs(`${process.pid}`, 13)
 
+/** The same for these processes and all their descendants, with those that have ended and were waited for. */
+export function familyUs(processes: readonly { readonly pid: number }[]): number {
+  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
+  const children = Map.groupBy(pids, (pid) => fieldsOf(pid)[1])
+  // A descendant may end while it is read. Its time then counts at its parent.
+  const usOf = (pid: string): number =>
+    (children.get(pid) ?? []).reduce(
+      (sum, child) => sum + (usOf(child) || 0),
+      timeUs(pid, 11) + timeUs(pid, 13),
+    )
+  return processes.reduce((sum, { pid }) => sum + usOf(`${pid}`), 0)
+}
+
 /** The sum of the user time in this field after the name, and of the system time in the next. */
 function timeUs(folder: string, field: number): number {
+  const fields = fieldsOf(folder)
+  return (Number(fields[field]) + Number(fields[field + 1])) * TICK_US
+}
+
+/** The fields of `stat` after the name. None for a missing process. */
+function fieldsOf(folder: string): readonly string[] {
   try {
     const [, after = ''] = readFileSync(`/proc/${folder}/stat`, 'latin1').split(') ')
-    const fields = after.split(' ')
-    return (Number(fields[field]) + Number(fields[field + 1])) * TICK_US
+    return after.split(' ')
   } catch {
-    return Number.NaN
+    return []
   }
 }
 

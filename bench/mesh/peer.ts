@@ -12,6 +12,7 @@ import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
 import { Model } from './model.ts'
 import * as shapedActors from './shaped-actors.ts'
+import { TASKS, TaskWorker } from './tasks.ts'
 import { Trainer } from './trainer.ts'
 
 export { slowDisk } from '../../testnet/disk/slow.ts'
@@ -44,7 +45,11 @@ const until = async (
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ keep: true, ...options, actors: { ...actors, ...shapedActors, Model, Trainer } })
+  node = await createNode({
+    keep: true,
+    ...options,
+    actors: { ...actors, ...shapedActors, Model, Trainer, TaskWorker },
+  })
   return node.peerId
 }
 
@@ -91,6 +96,10 @@ export function jobs(
     free.push(name)
   }, plan)
 }
+
+/** Runs tasks of one kind. Resolves with their number. */
+export const tasks = (plan: { readonly kind: keyof typeof TASKS; readonly forMs: number }): Promise<number> =>
+  TASKS[plan.kind](running(), plan.forMs)
 
 /** What remains after a collection. Needs `--expose-gc`. */
 export function heldBytes(): number {
