@@ -27,7 +27,7 @@ import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/me
 import { seededRandom } from '../testnet/random.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'
 import { overcommitted } from './room.ts'
-import { SimThreads } from './sim-thread.ts'
+import { SimWorkers } from './sim-worker.ts'
 
 export interface SentFrame {
   readonly from: PeerId
@@ -37,7 +37,7 @@ export interface SentFrame {
 }
 
 export interface ActorMeshOptions {
-  readonly limits?: { readonly actorBytes?: number; readonly threads?: number }
+  readonly limits?: { readonly actorBytes?: number; readonly workers?: number }
   readonly seed?: number
   readonly settings?: Partial<MeshSettings>
   /** Actors are passivated after this time without a call. Default: never. */
@@ -70,7 +70,7 @@ export class ActorMesh {
   readonly mesh: SimMesh
   readonly runtimes = new Map<PeerId, Runtime>()
   /** The simulated threads of types with isolation. */
-  readonly threads = new Map<PeerId, SimThreads>()
+  readonly threads = new Map<PeerId, SimWorkers>()
   readonly ids: readonly PeerId[]
   /** All failed sends and alarms that runtimes have reported. */
   readonly failed: (SendFailed | AlarmFailed)[] = []
@@ -230,14 +230,14 @@ export class ActorMesh {
   #start(peer: SimPeer): void {
     const { types: given = [Ledger, WideLedger] } = this.#options
     const types = typeof given === 'function' ? given(peer.id) : given
-    const threads = new SimThreads(types, peer.clock, seededRandom(this.#options.seed ?? 1))
+    const threads = new SimWorkers(types, peer.clock, seededRandom(this.#options.seed ?? 1))
     this.threads.set(peer.id, threads)
     const runtime = new Runtime({
       mesh: this.#watched(peer),
       store: peer.store,
       clock: peer.clock,
       types,
-      startThread: threads.start,
+      startWorker: threads.start,
       limits: { idleMs: this.#options.idleMs ?? 0, ...this.#options.limits },
       archive: this.#options.archive,
       events: {

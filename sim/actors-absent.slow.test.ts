@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 test('a peer whose registry lags does not miss an actor whose first call was answered', async () => {
   const at = await meshOf(4)

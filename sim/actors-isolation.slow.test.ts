@@ -7,7 +7,7 @@ import { unique } from '../node/api/indexes.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, OwnLedger } from './ledger.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 class IsolatedLedger extends Ledger {
   static readonly actorName = 'Ledger'

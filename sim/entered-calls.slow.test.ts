@@ -7,7 +7,7 @@ import type { Workflow } from '../node/api/workflow-types.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type Tried, WideLedger } from './ledger.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 /** `app` is the head, and hosts nothing. Each ledger has a shard of its own. */
 async function stage(isIsolated = false) {

@@ -10,7 +10,7 @@ import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { around, cutPairs } from './cuts.ts'
 import { type Listed, Ledger as PlainLedger, WideLedger } from './ledger.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS

@@ -6,7 +6,7 @@ import { Actor } from '../node/index.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { WideLedger } from './ledger.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 async function stage(meshVersion: number, isIsolated = false) {
   class Trainer extends Actor {

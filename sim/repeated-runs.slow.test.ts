@@ -6,7 +6,7 @@ import type { Workflow } from '../node/api/workflow-types.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
 import { Ledger } from './ledger.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 class Asking extends Ledger {
   /** Changes nothing until `a` has the token a2. */

@@ -8,7 +8,7 @@ import { leave } from '../node/peer/leave.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 const CALLER = nameOf(9)
 const GRACE_MS = 5000

@@ -5,12 +5,14 @@
 /** @internal Left out of the declarations. */
 import '#node-version'
 
+import { fileURLToPath } from 'node:url'
 import { isMainThread } from 'node:worker_threads'
+import { entryUrl } from '../entries.ts'
 import { loadProgramAsApp } from '../loader/import-module.ts'
 import { loadEnvFiles } from './env-files.ts'
 
-// The thread of an actor inherits the flag, but loads its app by itself.
-if (isMainThread) {
+// The worker of an actor inherits the flag, but loads its app by itself.
+if (isMainThread && process.argv[1] !== fileURLToPath(entryUrl('worker'))) {
   loadEnvFiles('.', process.env['NODE_ENV'])
   loadProgramAsApp()
 }

@@ -515,7 +515,7 @@ export class Kernel {
       onChange: this.#init.harness?.onChange,
       isLeaving: () => this.#isLeaving,
       openExecutor: this.#openExecutor,
-      reserveThread: this.#init.harness ? undefined : this.provided.reserveThread,
+      reserveWorker: this.#init.harness ? undefined : this.provided.reserveWorker,
       waits: this.#waits,
       coordinator: this.#coordinator,
       reachable: { ...this.provided, actor: this.#actor, services: this.services },

@@ -34,7 +34,7 @@ import type { ActorHistory, HistoryOptions } from '../api/history.ts'
 import type { Watch } from '../api/watch.ts'
 import type { Target } from './call/target.ts'
 import type { ContextServices } from './execute/context.ts'
-import type { Executor, ExecutorInit, ReserveThread } from './execute/executor.ts'
+import type { Executor, ExecutorInit, ReserveWorker } from './execute/executor.ts'
 import type { HostedModule } from './host/host.ts'
 import type { ProvidedWorkflows } from './task-queue/services.ts'
 import type { RangeValidator } from './transaction/ranges.ts'
@@ -76,7 +76,7 @@ export interface ProvidedApi extends Omit<ContextServices, 'actor' | 'services'>
   readonly workflows: ProvidedWorkflows
   /** Makes the object of a class with the option `isolation`. */
   openIsolated(init: ExecutorInit, isolation: NonNullable<TypeInfo['isolation']>): Promise<Executor>
-  readonly reserveThread: ReserveThread
+  readonly reserveWorker: ReserveWorker
 }
 
 const needs = (module: string) => (): never => {
@@ -100,5 +100,5 @@ export const NOT_PROVIDED: ProvidedApi = {
   history: needs('past'),
   workflows: { draft: needs('workflows'), listing: () => needs('workflows') },
   openIsolated: needs('workers'),
-  reserveThread: needs('workers'),
+  reserveWorker: needs('workers'),
 }

@@ -40,7 +40,7 @@ export interface MemoryBudget {
     RuntimeLimits,
     | 'actorBytes'
     | 'crowd'
-    | 'threads'
+    | 'workers'
     | 'pendingBytes'
     | 'keyBytes'
     | 'watchBytes'
@@ -65,14 +65,14 @@ export function memoryBudget(
   const bytes = Math.floor((granted ?? machine / 2) / processes)
   const part = (share: number, most: number): number => Math.floor(Math.min(bytes * share, most))
   const forActors = Math.max(bytes / 20, (bytes - BASE_BYTES) / BUDGET_PER_ACTOR_BYTE)
-  const threadsForCores = Math.max(defaultLimits.threads, Math.floor((cores * THREADS_PER_CORE) / processes))
+  const threadsForCores = Math.max(defaultLimits.workers, Math.floor((cores * THREADS_PER_CORE) / processes))
   return {
     bytes,
     limits: {
       actorBytes: Math.floor(Math.min(forActors, heap / 2)),
       // Memory that nobody has granted is taken only for actors that are in use.
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
-      threads: Math.max(2, part(THREADS_SHARE / THREAD_BYTES, threadsForCores)),
+      workers: Math.max(2, part(THREADS_SHARE / THREAD_BYTES, threadsForCores)),
       pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
       readBytes: part(1 / 64, defaultLimits.readBytes),
       keyBytes: part(1 / 8, defaultLimits.keyBytes),

@@ -25,8 +25,8 @@ export interface RuntimeLimits {
   readonly actorBytes: number
   /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
   readonly crowd: number
-  /** The threads of actors with `isolation`. More wait, or take one of a reserve of the same size (workers/thread-pool.ts). */
-  readonly threads: number
+  /** The threads of actors with `isolation`. More wait, or take one of a reserve of the same size (workers/worker-slots.ts). */
+  readonly workers: number
   /** For the blocks from which actors are restored. The states of pages get as much again. */
   readonly cacheBytes: number
   /** For the records of small actors, which wake from them without a read of the store. */
@@ -56,7 +56,7 @@ export const defaultLimits: RuntimeLimits = {
   // A real peer gets these from memory-budget.ts. A simulated one must not depend on its machine.
   actorBytes: 1024 * 1024 * 1024,
   crowd: Number.POSITIVE_INFINITY,
-  threads: 16,
+  workers: 16,
   // About one journal.
   cacheBytes: 16 * 1024 * 1024,
   recordBytes: 64 * 1024 * 1024,

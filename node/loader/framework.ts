@@ -10,7 +10,7 @@ const ALIASES = 'actor-mesh: aliases'
 
 export let importByFramework: ImportByFramework | undefined
 
-/** Worker threads inherit the aliases, but cannot reach the framework. */
+/** Threads inherit the aliases, and workers get them at their start. Neither can reach the framework. */
 export function useFramework(aliases: readonly Alias[], load?: ImportByFramework): void {
   setEnvironmentData(ALIASES, aliases)
   importByFramework = load

@@ -47,7 +47,7 @@ interface PeersCode {
 /** Set in the worker thread of an actor. */
 let ofPeer: PeersCode | undefined
 
-/** From now on, this thread imports the code of its peer, or nothing [thread-runs-peers-code]. */
+/** From now on, this thread imports the code of its peer, or nothing [worker-runs-peers-code]. */
 export function keepToPeersCode(peers: PeersCode): void {
   ofPeer = peers
 }
@@ -115,7 +115,7 @@ class AppImport {
     return hash('sha256', each.sort().join())
   }
 
-  /** In the thread of an actor, throws if the file may not be what the peer has loaded [thread-runs-peers-code]. */
+  /** In the thread of an actor, throws if the file may not be what the peer has loaded [worker-runs-peers-code]. */
   check(path: string): void {
     try {
       if (ofPeer !== undefined) checkUnchanged(path, this.#code.since)

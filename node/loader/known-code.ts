@@ -1,7 +1,7 @@
 // A worker thread has to load the app's module again, perhaps after a `git pull`. The new code would then run on a state that the
 // peer has not migrated, and the peer would store the result under the old version.
 //
-// - [thread-runs-peers-code] A thread takes each file from its peer's memory. It reads a file that the peer does not have only
+// - [worker-runs-peers-code] A thread takes each file from its peer's memory. It reads a file that the peer does not have only
 //   if the file system says that the file has not changed since the peer got the class. Otherwise the import fails.
 //
 // The peer has the app's own files if our loader has imported them. If Node.js alone has, the peer learns them from its threads.

@@ -13,7 +13,7 @@ import type { DeactivateReason } from '../api/actor.ts'
 import { CLOSE } from '../api/close.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MeshDriver } from '../driver/driver.ts'
-import { threadsEnded } from '../modules/workers/thread.ts'
+import { workersEnded } from '../modules/workers/worker-process.ts'
 import { ProcessNetwork } from '../net/attached/process-network.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { auditsOf } from '../net/trust/audit.ts'
@@ -169,7 +169,7 @@ export async function startAttachedPeer(
         await closeTables().catch(() => {})
         await removeFiles()
         stopWatchdog()
-        await threadsEnded()
+        await workersEnded()
       },
     })
     void node.closed.then(init.assembled(node, measure(node).measured))

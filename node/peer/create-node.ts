@@ -18,7 +18,7 @@ import type { NodeOptions } from '../api/node.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live, majorityHasRoom } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
-import { threadsEnded } from '../modules/workers/thread.ts'
+import { workersEnded } from '../modules/workers/worker-process.ts'
 import { HolderNetwork } from '../net/attached/holder-network.ts'
 import { registryCodec } from '../net/transport/codec.ts'
 import { peerIdOf, startNetwork } from '../net/transport/index.ts'
@@ -83,7 +83,7 @@ export async function startPeer(
   const gone = Promise.withResolvers<Error>()
   const reserve = new Reserve(storeIn(dataDir), options.diskReserveBytes)
   const retainedDir = resolve(dataDir, 'retained')
-  const undo: (() => unknown)[] = [threadsEnded, () => watch.stop(), () => watch.wait(reserve.stop())]
+  const undo: (() => unknown)[] = [workersEnded, () => watch.stop(), () => watch.wait(reserve.stop())]
   try {
     await watch.wait(reserve.look())
     if (reserve.space.level === 'exhausted') {
@@ -319,7 +319,7 @@ export async function startPeer(
         await watch.wait(reserve.stop()).catch(() => {})
         watch.stop()
         stopWatchdog()
-        await threadsEnded()
+        await workersEnded()
       },
     })
     const { measured, withdraw } = measure(node)

@@ -7,6 +7,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Random } from '../../mesh/env.ts'
 import type { MemoryLimits } from '../limits/memory-budget.ts'
 import type { Clock } from './ports.ts'
+import { totalUsage } from './process-usage.ts'
 import { processorTime } from './processor-time.ts'
 import { MAX_TIMEOUT_MS } from './timing.ts'
 import { givenSemiSpaceMiB } from './young-generation.ts'
@@ -69,12 +70,8 @@ export function collectWithin(budgetBytes: number): void {
     setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`)
 }
 
-let lastRss = 0
-
-/** Linux needs a file descriptor to tell `rss`. Without one, `process.memoryUsage` throws, and the last value has to do. */
-export function memoryInUse(): { readonly rss: number; readonly heapUsed: number } {
-  try {
-    lastRss = process.memoryUsage.rss()
-  } catch {}
-  return { rss: lastRss, heapUsed: getHeapStatistics().used_heap_size }
-}
+/** `rss` includes the workers. */
+export const memoryInUse = (): { readonly rss: number; readonly heapUsed: number } => ({
+  rss: totalUsage().bytes,
+  heapUsed: getHeapStatistics().used_heap_size,
+})

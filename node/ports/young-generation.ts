@@ -3,7 +3,6 @@
 
 import { totalmem } from 'node:os'
 
-/** Not more, because the flag also overrides `YOUNG_MB` of node/modules/workers/thread.ts. */
 const SEMI_SPACE_FLAG = '--max-semi-space-size=8'
 
 /** With this much memory or less, V8 chooses a small young generation by itself, which the flag would enlarge. */

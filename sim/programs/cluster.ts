@@ -19,7 +19,7 @@ import { isRecovered } from '../../testnet/in-process/recovered.ts'
 import { randomHex, seededRandom } from '../../testnet/random.ts'
 import type { SimBackup } from '../backup.ts'
 import { RELEASE_0_6 } from '../mesh-versions/older-release.ts'
-import { SimThreads } from '../sim-thread.ts'
+import { SimWorkers } from '../sim-worker.ts'
 import { classesOf } from './actors.ts'
 import { type Library, PRESENT } from './library.ts'
 import type { Program } from './program.ts'
@@ -45,7 +45,7 @@ export interface Process {
   readonly peer: SimPeer
   readonly runtime: Runtime
   readonly node: MeshNode
-  readonly threads: SimThreads
+  readonly threads: SimWorkers
   /** The actors' clock. */
   readonly clock: PeerClock
   readonly ended: PromiseWithResolvers<void>
@@ -218,7 +218,7 @@ export class Cluster {
     driver.settledWall = () => clock.wall()
     const warn = (fields: object, text: string): void => log(`${id}: ${text} ${JSON.stringify(fields)}`)
     const events = new NodeEventSource(id, (other) => peerRef(driver, other), warn)
-    const threads = new SimThreads(types, this.time.clockOfThreads(clock), seededRandom(program.seed))
+    const threads = new SimWorkers(types, this.time.clockOfThreads(clock), seededRandom(program.seed))
     const runtime = new Runtime({
       mesh: driver,
       store,
@@ -226,7 +226,7 @@ export class Cluster {
       clock,
       types,
       jobs,
-      startThread: threads.start,
+      startWorker: threads.start,
       logger: { info: () => {}, warn },
       events: events.ofActors,
     })

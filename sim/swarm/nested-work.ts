@@ -12,7 +12,7 @@ import type { Runtime } from '../../node/runtime.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { changesOf, type Found, firstState, linesOf, NESTED_TYPE, nestedClasses } from '../nested.ts'
-import { SIM_ISOLATION } from '../sim-thread.ts'
+import { SIM_ISOLATION } from '../sim-worker.ts'
 import type { Named } from './looking-back.ts'
 import type { Profile } from './profile.ts'
 

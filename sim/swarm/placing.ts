@@ -5,7 +5,7 @@ import type { PlacementDemands } from '../../mesh/placement/occupancy.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger.ts'
 import type { Lives } from '../lives.ts'
-import { SIM_ISOLATION } from '../sim-thread.ts'
+import { SIM_ISOLATION } from '../sim-worker.ts'
 
 /**
  * Drawn once per seed. The peers have zones in each case. With `dedicated`, each ledger has its own shard. With `slots`, it

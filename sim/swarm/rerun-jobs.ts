@@ -7,7 +7,7 @@ import type { Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/ports/timing.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
 import { pick } from '../app-run.ts'
-import { SIM_ISOLATION } from '../sim-thread.ts'
+import { SIM_ISOLATION } from '../sim-worker.ts'
 
 export const BOOKKEEPER_TYPE = 'Bookkeeper'
 /** Several, so that most hosts have one that is at work. */

@@ -10,7 +10,7 @@ import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
 import { type Listed, NOBODY, partsOf, type Relayed, type Seen, type Tried } from '../ledger.ts'
 import { ONLY_READ, ONLY_THROWN } from '../lives.ts'
-import { SimThreads } from '../sim-thread.ts'
+import { SimWorkers } from '../sim-worker.ts'
 import type { Named } from './looking-back.ts'
 import { LookingBack } from './looking-back.ts'
 import { ledgersOf } from './placing.ts'
@@ -31,7 +31,7 @@ export class Workload {
   readonly #looking = new LookingBack(this.history)
   readonly runtimes = new Map<PeerId, Runtime>()
   /** The simulated threads of each peer's latest process. */
-  readonly threads = new Map<PeerId, SimThreads>()
+  readonly threads = new Map<PeerId, SimWorkers>()
   readonly actors: readonly Named[]
   /** Only a forced deletion may drop a shard that has no owner. */
   readonly #forced = new Set<string>()
@@ -61,7 +61,7 @@ export class Workload {
     const { driver, store, clock } = peer
     const { idleMs, isSliced } = this.#profile
     const types = [...ledgersOf(this.#profile.placing, this.#profile, this.history.lives), ...others]
-    const threads = new SimThreads(types, clock, this.#random)
+    const threads = new SimWorkers(types, clock, this.#random)
     threads.onInterrupt = (args) => this.history.lostThread(args)
     this.threads.set(peer.id, threads)
     const runtime = new Runtime({
@@ -69,7 +69,7 @@ export class Workload {
       store,
       clock,
       types,
-      startThread: threads.start,
+      startWorker: threads.start,
       events: {
         started: (event) => {
           this.history.lives.started(event)

@@ -141,17 +141,17 @@ export interface Executor {
 }
 
 /** The work for which an actor needs a thread. */
-export interface ThreadDemand {
+export interface WorkerDemand {
   /** Who has caused the work. Users share the threads of a peer fairly. */
   readonly user: string
   /** How many calls of actors have led to the deepest of the work. */
   readonly depth: number
 }
 
-/** An actor that needs a thread or has one, as the pool of threads sees it (workers/thread-pool.ts). */
-export interface ThreadClaimant {
+/** An actor that needs a thread or has one, as the pool of threads sees it (workers/worker-slots.ts). */
+export interface WorkerClaimant {
   /** Undefined if nobody needs the object any more. */
-  demand(): ThreadDemand | undefined
+  demand(): WorkerDemand | undefined
   /** Renews the leases of the actor's calls until `turn` settles [waiting-for-room-runs-long]. */
   waitFor(turn: Promise<unknown>): void
   /** Tells the callers why they wait. */
@@ -168,7 +168,7 @@ export interface ExecutorInit {
   /** The work that is blamed if the constructor crashes the host. Default: the start of the actor. */
   readonly origin?: CodeOrigin
   /** Used only for a class with `isolation`. */
-  readonly claimant?: ThreadClaimant | undefined
+  readonly claimant?: WorkerClaimant | undefined
   /** Aborted when the executor is no longer needed, even if the constructor is still running. */
   readonly signal: AbortSignal | undefined
   /**
@@ -187,7 +187,7 @@ export type OpenExecutor = (init: ExecutorInit) => Promise<Executor>
  * Waits for the claimant's turn, and keeps the room for the next executor that is opened with this claimant. Resolves with a
  * function that frees the room if no executor has taken it. Rejects with NotNeeded, or with the reason of `signal`.
  */
-export type ReserveThread = (claimant: ThreadClaimant, signal: AbortSignal) => Promise<() => void>
+export type ReserveWorker = (claimant: WorkerClaimant, signal: AbortSignal) => Promise<() => void>
 
 /** The executor failed, and its unfinished work is discarded. Used only inside the host. */
 export class ExecutorLost extends Error {

@@ -52,7 +52,7 @@ import { OUTCOME_MS } from '../transaction/limits.ts'
 import { type ActorEntry, entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import { isOfOtherRelease, otherRelease } from '../type/releases.ts'
 import { isReserved } from '../type/reserved.ts'
-import { BusyThreads } from './busy-threads.ts'
+import { BusyWorkers } from './busy-workers.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { HandOvers } from './hand-overs.ts'
 import type { HostModule } from './host-module.ts'
@@ -101,7 +101,7 @@ export class Host {
   readonly #passivator: Passivator
   readonly #handOvers: HandOvers
   readonly #checks: ShardChecks
-  readonly #threads: BusyThreads
+  readonly #threads: BusyWorkers
   readonly #scan: Debounce
   /** Whether the mesh was paused at the last `#followRegistry`. True at first, because the boot may have begun in a pause. */
   #wasPaused = true
@@ -136,7 +136,7 @@ export class Host {
     this.#waker = new Waker(init, uses, this.#wakeQueue, (read) => this.#revisits.addSegment(read))
     this.#handOvers = new HandOvers(init)
     this.#checks = new ShardChecks(init)
-    this.#threads = new BusyThreads(init)
+    this.#threads = new BusyWorkers(init)
     this.#modules = modules.flatMap((module) => module.host?.(init, this) ?? [])
     this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#followRegistry())
     this.#scan.ask()

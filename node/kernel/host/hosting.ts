@@ -53,7 +53,7 @@ export interface HostingInit
       HostInit,
       | 'isOnDisk'
       | 'openExecutor'
-      | 'reserveThread'
+      | 'reserveWorker'
       | 'onChange'
       | 'guardsOf'
       | 'ranges'

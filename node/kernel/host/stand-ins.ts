@@ -17,14 +17,14 @@ import { Debounce } from '../../ports/timing.ts'
 import { attach } from '../activation/calls/leases.ts'
 import type { LiveActorInit } from '../activation/calls/live-actor-init.ts'
 import { PendingCalls } from '../activation/calls/pending-calls.ts'
-import { threadClaimant, threadReservation } from '../activation/calls/thread-claimant.ts'
+import { workerClaimant, workerReservation } from '../activation/calls/worker-claimant.ts'
 import { LiveActor } from '../activation/life/live-actor.ts'
 import { quarantinedError, START } from '../activation/poison/poison-checks.ts'
 import { runMigrateWork } from '../activation/run/work-conversion.ts'
 import { LAST_READS_MS } from '../activation/shared/drain.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
-import { ExecutorLost, type ThreadClaimant, versionOf } from '../execute/executor.ts'
+import { ExecutorLost, versionOf, type WorkerClaimant } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { type Answer, type CallFrame, errorAnswer, MOVED, type Reply } from '../messages/frames.ts'
 import type { JournalSide } from '../storage/write/journal-writer.ts'
@@ -232,15 +232,15 @@ class StandIn {
     // A stand-in needs no request to stop waiting [stand-in-expires].
     const claimant =
       this.info.isolation &&
-      threadClaimant(
+      workerClaimant(
         this.pending,
         () => true,
         () => this.#giveWay(),
       )
     const start = () => turns.take(() => this.#start(claimant))
     if (poisonChecks.lostWith(this.entry, () => START) === 0) return start()
-    const reserveThread = threadReservation(this.#services, claimant, this.#over.signal)
-    const endPoisonCheck = await poisonChecks.beginStart(this.entry, reserveThread)
+    const reserveWorker = workerReservation(this.#services, claimant, this.#over.signal)
+    const endPoisonCheck = await poisonChecks.beginStart(this.entry, reserveWorker)
     if (endPoisonCheck === undefined) return this.end(errorAnswer(quarantinedError(this.entry, START)))
     try {
       await start()
@@ -249,7 +249,7 @@ class StandIn {
     }
   }
 
-  async #start(claimant: ThreadClaimant | undefined): Promise<void> {
+  async #start(claimant: WorkerClaimant | undefined): Promise<void> {
     const { entry, info, pending } = this
     const services = this.#services
     const { isGone, makeRef } = services

@@ -1,4 +1,4 @@
-// The files of an app change while its peer runs [thread-runs-peers-code].
+// The files of an app change while its peer runs [worker-runs-peers-code].
 
 import { execFile, spawnSync } from 'node:child_process'
 import {

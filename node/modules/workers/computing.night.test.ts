@@ -105,7 +105,7 @@ test.concurrent('[reader-fails-alone]: a read that exits, or is cancelled in an 
 })
 
 test.concurrent.each(['a cancellation', 'a time-out', 'a cancelled read'])(
-  '[cancelled-thread-ends]: after %s, queued calls run on the stored state, and no restart is used up',
+  '[cancelled-worker-ends]: after %s, queued calls run on the stored state, and no restart is used up',
   async (how) => {
     const actor = node.actor(Trainer, how).with(PATIENT)
     await actor.add()
@@ -127,7 +127,7 @@ test.concurrent.each(['a cancellation', 'a time-out', 'a cancelled read'])(
   },
 )
 
-test.concurrent('[cancelled-thread-ends]: a step that computes beyond its time-out lets its workflow go on', async () => {
+test.concurrent('[cancelled-worker-ends]: a step that computes beyond its time-out lets its workflow go on', async () => {
   const actor = node.actor(Trainer, 'workflow').with(PATIENT)
   await actor.begin(newStep().file)
   for await (const done of actor.watch.step()) if (done === 1) break

@@ -1,4 +1,4 @@
-// The signals of a thread fire before it ends [thread-ends-in-order].
+// The signals of a thread fire before it ends [worker-ends-in-order].
 
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

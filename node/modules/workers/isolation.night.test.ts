@@ -1,10 +1,11 @@
 // Actors in real worker threads, on a real node.
 
+import type { ChildProcess } from 'node:child_process'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Worker } from 'node:worker_threads'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { Actor } from '../../api/actor.ts'
 import { CLOSE } from '../../api/close.ts'
@@ -33,16 +34,18 @@ const SERVERS = { Server, ServerInThread, ServerWithFields }
 
 let node: MeshNode
 let dataDir: string
-/** Each thread has the name of its actor. Those of earlier tests may still be starting or ending. */
-const threads = new Map<Worker, string | null>()
-const follow = (worker: Worker): void => {
-  threads.set(worker, worker.threadName)
-  worker.once('exit', () => threads.delete(worker))
+/** The last argument of each worker is the name of its actor. Those of earlier tests may still be starting or ending. */
+const workers = new Set<ChildProcess>()
+const follow = (message: unknown): void => {
+  const child = (message as { process: ChildProcess }).process
+  workers.add(child)
+  child.once('exit', () => workers.delete(child))
 }
-const threadsOf = (actor: string): number => [...threads.values()].filter((name) => name === actor).length
+const threadsOf = (actor: string): number =>
+  [...workers].filter(({ spawnargs }) => spawnargs.at(-1) === actor).length
 
 beforeAll(async () => {
-  process.on('worker', follow)
+  subscribe('child_process', follow)
   dataDir = await mkdtemp(join(tmpdir(), 'isolation-'))
   node = await createNode({
     dataDir,
@@ -65,8 +68,10 @@ beforeAll(async () => {
 afterAll(async () => {
   await node[CLOSE]()
   await rm(dataDir, { recursive: true, force: true })
-  process.off('worker', follow)
-  await vi.waitFor(() => expect([...threads.values()]).toEqual([]), { timeout: 30_000 })
+  unsubscribe('child_process', follow)
+  await vi.waitFor(() => expect([...workers].map(({ spawnargs }) => spawnargs.at(-1))).toEqual([]), {
+    timeout: 30_000,
+  })
 })
 
 const failure = async (promise: Promise<unknown>): Promise<unknown> => {

@@ -1,28 +1,28 @@
-// The messages between a worker and the thread that started it. Users' values are encoded. Everything else is plain
-// data, which structured cloning preserves. Messages of one side arrive in the order in which they were sent.
+// The messages between a worker and its peer. Users' values are encoded. Everything else is plain data, which the wire
+// preserves (wire.ts). Messages of one side arrive in the order in which they were sent.
 
-import type { MessagePort } from 'node:worker_threads'
-import { hasOwnBuffer } from '../../../checkpoint/owned-bytes.ts'
-import { type Bytes, isRope, leavesOf, ropeOf } from '../../../checkpoint/records/rope.ts'
+import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import type { Sliced } from '../../../checkpoint/records/slices.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ContextData } from '../../kernel/execute/context.ts'
 import type { Invocation, MethodOutcome } from '../../kernel/execute/executor.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import type { KnownCode, LearnedCode } from '../../loader/known-code.ts'
+import type { Alias } from '../../loader/project.ts'
+import type { Usage } from '../../ports/process-usage.ts'
 import { ConnectionHooks } from '../connections/actor-side.ts'
 import { Flows } from '../workflows/flow.ts'
 import type { FlowScope } from '../workflows/flow-requests.ts'
 
-/** A class cannot cross threads, so a run names its `extension` by the position in this list. */
+/** A class cannot cross a pipe, so a run names its `extension` by the position in this list. */
 export const EXTENSIONS: readonly Invocation['extension'][] = [undefined, Flows, ConnectionHooks]
 
-/** The `workerData` of a worker thread. */
+/** The first message to a worker, on `FD.up`. */
 export interface WorkerStart {
   /** URL of the module that exports the class. */
   readonly module: string
   readonly code: KnownCode
+  readonly aliases: readonly Alias[]
   readonly type: string
   /** The `version` of the peer's class. */
   readonly version: number
@@ -34,37 +34,50 @@ export interface WorkerStart {
   readonly maxBytes: number
   /** The thread runs only reads and watches, beside the actor's own thread (reader.ts). */
   readonly isReader: boolean
-  /** Shared memory with the words of `SIGNS`, which can be read while the worker is blocked. */
-  readonly signs: Int32Array
   /** Undefined if the class sets no `unresponsiveMs`. */
   readonly beatMs: number | undefined
-  /** The port for all messages, because the app's code may use `parentPort`. */
-  readonly line: MessagePort
-  readonly syncRequests: SyncChannel
 }
 
-/** The positions in `WorkerStart.signs`. */
-export const SIGNS = {
-  /** The worker increments it while its event loop runs, so that a blocked loop is noticed. 0 until its program begins. */
-  beats: 0,
-  /** See `ownThreadId`. */
-  threadId: 1,
-  /** 1 once the worker has noticed that its `line` is closed. */
-  isClosing: 2,
+/** The descriptors of a worker's pipes. */
+export const FD = {
+  /** Messages to the worker. Its end tells the worker to end [worker-ends-in-order]. */
+  line: 3,
+  /** Messages from the worker, and the answers to its synchronous requests. The worker's side blocks. */
+  up: 4,
+  /** Carries nothing, and ends with the peer's process [worker-ends-with-peer]. */
+  life: 5,
 } as const
 
-/** The values of `SyncChannel.lock`. `closed` is final: no answer will come. */
-export const LOCK = { free: 0, asking: 1, closed: 2 } as const
+export interface Ping {
+  readonly t: 'ping'
+}
+
+/** What a worker says about its process. The executor does not hear that. */
+export type ProcessNews =
+  /** The first beat precedes all code of the app. With `beatMs`, further beats show that the event loop runs. */
+  | { readonly t: 'beat' }
+  /** Answers a `Ping` with the total time in which the event loop was busy. */
+  | { readonly t: 'pong'; readonly busyMs: number; readonly usage: Usage }
+  /** The worker has noticed the end of its `line`. */
+  | { readonly t: 'closing' }
+  | { readonly t: 'exiting'; readonly usage: Usage }
+  /** The worker has loaded something that the peer did not have. Later workers get it from the peer. */
+  | { readonly t: 'learned'; readonly code: LearnedCode }
 
 /** After its signals have fired and its services are closed, a thread that still has something to do gets this long. */
 export const LAST_MOMENT_MS = 1000
 
-/** Lets a worker wait for an answer synchronously. */
-export interface SyncChannel {
-  /** Shared memory with a value of `LOCK`. */
-  readonly lock: Int32Array
-  readonly answers: MessagePort
-}
+/**
+ * What a worker does before it begins a run. The peer may take a run back that waits behind others, and a computing worker would
+ * not hear of that. So the worker asks (the request `claim`), and the peer decides [taken-back-run-never-begins].
+ */
+export type RunClaim =
+  /** Nothing: the worker has no other run. */
+  | 'none'
+  /** It asks. */
+  | 'own'
+  /** For a read that waits only behind reads, and is taken back only if it is cancelled. One request covers many such reads. */
+  | 'shared'
 
 export type ToWorker =
   /** A piece of the first state. Pieces arrive in order. */
@@ -86,8 +99,7 @@ export type ToWorker =
       readonly mayCheckpoint: boolean | undefined
       readonly extension: number
       readonly place: FlowScope['place'] | undefined
-      /** Lets the peer's thread take the run back. Undefined if the worker has no other run that could hold this one up. */
-      readonly claim: RunClaim | undefined
+      readonly claim: RunClaim
     } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure' | 'ifAsync'>)
   | { readonly t: 'cancel'; readonly run: number }
   | {
@@ -111,13 +123,13 @@ export type AnswerTo = { readonly value: unknown } | { readonly error: ErrorFram
 
 export type FromWorker =
   | { readonly t: 'ready'; readonly initial: Bytes }
-  /** The thread has loaded something that the peer did not have. Later threads get it from the peer. */
-  | { readonly t: 'learned'; readonly code: LearnedCode }
   /** The object, or its replacement, has begun with the state. */
   | { readonly t: 'begun' }
   | { readonly t: 'broken'; readonly error: ErrorFrame }
   /** Nobody has caught an error in the thread. */
   | { readonly t: 'strayed'; readonly error: ErrorFrame }
+  /** The worker begins a run with a shared claim, for which it has not asked. */
+  | { readonly t: 'begins'; readonly run: number }
   /** A read or a watched method has returned a promise. */
   | { readonly t: 'detach'; readonly run: number }
   /** A read in the reader has needed more than the state, and must run in the actor's own thread [reader-never-guesses]. */
@@ -128,53 +140,3 @@ export type FromWorker =
   /** Gets no answer. */
   | ({ readonly t: 'notice' } & WorkerRequest)
   | { readonly t: 'ask'; readonly syncRequest: WorkerRequest }
-
-/** Shared memory, by which the peer's thread can take a run back from a worker that is too busy to hear messages. */
-export type RunClaim = Int32Array
-
-export const newClaim = (): RunClaim => new Int32Array(new SharedArrayBuffer(4))
-
-/** True only for the first of the two threads that calls this function. The run then belongs to that thread. */
-export const takeClaim = (claim: RunClaim): boolean => Atomics.exchange(claim, 0, 1) === 0
-
-export const isClaimed = (claim: RunClaim): boolean => Atomics.load(claim, 0) === 1
-
-/** A copy in a buffer of its own, to be transferred. Cloning a view would copy the whole buffer behind it. */
-export const own = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => new Uint8Array(bytes)
-
-/** Like {@link own}, for the output of an encoder that nothing else uses. Megabytes are transferred without a copy. */
-export const ownOutput = (output: Uint8Array): Uint8Array<ArrayBuffer> =>
-  hasOwnBuffer(output) ? output : own(output)
-
-/** Like {@link ownOutput}. The leaves of a rope from an encoder have buffers of their own. */
-export const ownEncoded = (output: Bytes): Bytes => (isRope(output) ? output : ownOutput(output))
-
-/** Copying this much takes some milliseconds, most of them for new pages of memory. */
-const COPY_BYTES = 8 * 1024 * 1024
-
-/** Like {@link own}, for any size. */
-export function* copying(bytes: Bytes): Sliced<Bytes> {
-  if (!isRope(bytes)) return own(bytes)
-  const leaves: Uint8Array[] = []
-  let copied = 0
-  for (const leaf of bytes.leaves) {
-    const copy = Buffer.allocUnsafeSlow(leaf.length)
-    for (let at = 0; at < leaf.length; at += COPY_BYTES) {
-      if (copied >= COPY_BYTES) {
-        yield undefined
-        copied = 0
-      }
-      const slice = leaf.subarray(at, at + COPY_BYTES)
-      copy.set(slice, at)
-      copied += slice.length
-    }
-    leaves.push(copy)
-  }
-  return ropeOf(leaves)
-}
-
-/** The buffers to transfer with a message. All bytes must have buffers of their own; see {@link own}. */
-export const moved = (...all: readonly (Bytes | undefined)[]): ArrayBuffer[] =>
-  all
-    .flatMap((bytes) => (bytes === undefined ? [] : leavesOf(bytes)))
-    .flatMap(({ buffer, length }) => (length === 0 ? [] : [buffer as ArrayBuffer]))

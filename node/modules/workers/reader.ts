@@ -22,7 +22,7 @@ import {
 } from '../../kernel/execute/executor.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 
-export interface ReaderThreadInit {
+export interface ReaderWorkerInit {
   /** `lost`: the thread has ended by itself. */
   readonly open: (signal: AbortSignal, lost: () => void) => Promise<Executor>
   /** The reader could not start, so reads wait for the actor's own thread. */
@@ -42,7 +42,7 @@ export const mayUseReader = (info: TypeInfo, { kind, method, closure, scope }: I
   !info.volatile.has(method) &&
   !declined.has(scope.cancellation)
 
-export class ReaderThread {
+export class ReaderWorker {
   readonly #ended = new AbortController()
   readonly #started: Promise<void>
   /** The changes that were made while the reader started. Undefined after the start. */
@@ -52,7 +52,7 @@ export class ReaderThread {
   hasFailed = false
 
   /** `version` must be the actor's newest state. */
-  constructor({ open, failed }: ReaderThreadInit, version: StateVersion) {
+  constructor({ open, failed }: ReaderWorkerInit, version: StateVersion) {
     version.copy.hold()
     this.#started = this.#start(open, version)
       .catch((error: unknown) => {
@@ -98,7 +98,7 @@ export class ReaderThread {
     this.#ended.abort()
   }
 
-  async #start(open: ReaderThreadInit['open'], version: StateVersion): Promise<void> {
+  async #start(open: ReaderWorkerInit['open'], version: StateVersion): Promise<void> {
     let isServing = false
     const executor = await open(this.#ended.signal, () => isServing && this.end())
     try {

@@ -20,7 +20,7 @@ import type { RelayedBatch } from '../queries/feed/changes.ts'
 import type { Selection } from '../queries/query-requests.ts'
 import type { InvokeIndex } from '../queries/reads/index-ref.ts'
 import { type FlowRequest, flowOf } from '../workflows/flow-requests.ts'
-import { type AnswerTo, type FromWorker, moved, own, type ToWorker, type WorkerRequest } from './messages.ts'
+import type { AnswerTo, FromWorker, ToWorker, WorkerRequest } from './messages.ts'
 import { RelayedWatch } from './watches.ts'
 
 /** Makes calls from this peer, with encoded arguments and results, in the current scope. */
@@ -42,10 +42,12 @@ export interface WorkerRequestsInit {
   readonly scope: (run: number) => CallScope | undefined
   /** See `RunRecord.pending`. */
   readonly pendingRecord: (run: number) => Promise<void> | undefined
-  readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
+  /** See `PeerProxy.claim`. */
+  readonly claim: (run: number) => readonly number[]
+  readonly post: (message: ToWorker) => void
 }
 
-/** A signal cannot cross threads, so the worker listens to it, and sends the notice `abort`. */
+/** A signal cannot cross a pipe, so the worker listens to it, and sends the notice `abort`. */
 type PlainOptions = Omit<CallOptions, 'signal'>
 
 export interface Querying {
@@ -202,7 +204,8 @@ export class WorkerRequests {
 
   /** The worker blocks until it has the answer, because a method uses its task queue in the middle of a statement. */
   readonly syncHandlers = {
-    alarms: (run: number) => own(encodeUser(this.#init.scope(run)?.alarms(), 'list')),
+    claim: (run: number) => this.#init.claim(run),
+    alarms: (run: number) => encodeUser(this.#init.scope(run)?.alarms(), 'list'),
     setAlarm: (run: number, id: string | undefined, when: AlarmTime, method: string, args: Uint8Array) =>
       this.#taskQueue(run).set(id, when, method, decodeUser(args, asReference) as unknown[]),
     cancelAlarm: (run: number, id: string) => this.#taskQueue(run).cancel(id),
@@ -259,7 +262,7 @@ export class WorkerRequests {
     this.open++
     work
       .then(
-        (result) => this.#give(call, result),
+        (value) => this.#init.post({ t: 'answer', call, value }),
         (error: unknown) => this.#init.post({ t: 'failed', call, error: toFrame(error) }),
       )
       .finally(() => {
@@ -267,11 +270,6 @@ export class WorkerRequests {
         this.#aborts.delete(call)
         this.#ownCalls.delete(call)
       })
-  }
-
-  #give(call: number, bytes: Uint8Array | undefined): void {
-    const value = bytes && own(bytes)
-    this.#init.post({ t: 'answer', call, value }, moved(value))
   }
 
   /**

@@ -4,9 +4,12 @@
 // A thread that computes receives no messages. So while it has runs, this side checks it five times a second. A check takes back
 // the reads that are held up and gives them to a second thread (reader.ts). It also ends the thread if cancelled work goes on.
 //
-// - [cancelled-thread-ends] A thread that still computes for a run `GRACE_MS` after its cancellation is ended. That is no failure
+// - [cancelled-worker-ends] A thread that still computes for a run `GRACE_MS` after its cancellation is ended. That is no failure
 //   of the actor. If the thread might be computing for another write or step, only the cancellation of a write ends it.
+// - [taken-back-run-never-begins] A run that waits behind others is taken back if it is cancelled, or goes to the reader. The worker
+//   claims such a run before it begins, and learns there what was taken back (`RunClaim`).
 
+import { freeScratch } from '../../../checkpoint/owned-bytes.ts'
 import { decodingPatch } from '../../../checkpoint/records/large-value.ts'
 import { encodePieces } from '../../../checkpoint/records/pieces.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -37,23 +40,11 @@ import type { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
-import {
-  copying,
-  EXTENSIONS,
-  type FromWorker,
-  isClaimed,
-  moved,
-  newClaim,
-  own,
-  ownOutput,
-  type RunClaim,
-  type ToWorker,
-  takeClaim,
-} from './messages.ts'
-import { mayUseReader, NeedsObject, ReaderThread } from './reader.ts'
+import { EXTENSIONS, type FromWorker, type RunClaim, type ToWorker } from './messages.ts'
+import { mayUseReader, NeedsObject, ReaderWorker } from './reader.ts'
 import { type PeerCalls, WorkerRequests } from './requests.ts'
-import type { StartThread, Thread, ThreadInit } from './thread.ts'
-import { STALL_MS, type ThreadPool, type ThreadSlot, TURN_MS } from './thread-pool.ts'
+import type { StartWorker, WorkerInit, WorkerProcess } from './worker-process.ts'
+import { STALL_MS, TURN_MS, type WorkerSlot, type WorkerSlots } from './worker-slots.ts'
 
 const CHECK_MS = 200
 /** The thread asks for a write's record at its first late call, which matters only in the moments after that write. */
@@ -69,8 +60,8 @@ const ARRAY_PIECE_BYTES = 2 * 1024 * 1024
 
 export interface WorkerExecutorSettings {
   readonly clock: Clock
-  readonly startThread: StartThread
-  readonly pool: Pick<ThreadPool, 'hasReserve' | 'takeReserve'>
+  readonly startWorker: StartWorker
+  readonly pool: Pick<WorkerSlots, 'hasReserve' | 'takeReserve'>
   /** Lets other work run between two pieces of a state or a patch. */
   readonly pause: () => Promise<void>
   readonly maxBytes: number
@@ -88,7 +79,7 @@ export interface WorkerExecutorSettings {
 export async function openWorkerExecutor(
   init: ExecutorInit,
   isolation: Isolation,
-  slot: ThreadSlot,
+  slot: WorkerSlot,
   settings: WorkerExecutorSettings,
 ): Promise<Executor> {
   const executor = new WorkerExecutor(init, isolation, slot, settings)
@@ -106,7 +97,8 @@ export async function openWorkerExecutor(
 interface WorkerRun {
   readonly work: Invocation
   readonly scope: CallScope
-  readonly claim: RunClaim | undefined
+  readonly claim: RunClaim
+  hasBegun: boolean
   readonly resolve: (outcome: MethodOutcome) => void
   readonly reject: (error: ExecutorLost | RunAgain) => void
   /** The value of `#checks` when the run was issued, and when it was cancelled. */
@@ -119,18 +111,19 @@ interface WorkerRun {
   outputs?: RunOutput[]
 }
 
-const isRead = ({ work: { kind } }: WorkerRun): boolean => kind === 'read' || kind === 'tracked'
-const hasBegun = ({ claim }: WorkerRun): boolean => claim === undefined || isClaimed(claim)
+const isRead = ({ work: { kind } }: Pick<WorkerRun, 'work'>): boolean => kind === 'read' || kind === 'tracked'
 /** Whether the run is the method of a workflow, which stays open all the time, and mostly waits. */
 const isWorkflow = ({ work }: WorkerRun): boolean => work.scope.supervisor?.isLasting === true
+/** Whether the run is a write, a hook or a step, behind which reads go to the reader. */
+const mayHoldUpReads = (running: WorkerRun): boolean => !isRead(running) && !isWorkflow(running)
 /** A read that has not returned a promise has the thread to itself. */
 const isSynchronous = (running: WorkerRun): boolean => isRead(running) && !running.isDetached
 
 class WorkerExecutor implements Executor {
   readonly ready: Promise<void>
   readonly #init: ExecutorInit
-  readonly #thread: Thread
-  readonly #slot: ThreadSlot
+  readonly #thread: WorkerProcess
+  readonly #slot: WorkerSlot
   readonly #requests: WorkerRequests
   readonly #isolation: Isolation
   readonly #settings: WorkerExecutorSettings
@@ -141,12 +134,16 @@ class WorkerExecutor implements Executor {
   #initial: Bytes = new Uint8Array()
   /** Settles when the worker has made the object, or has given it a state. */
   #objectReady: PromiseWithResolvers<void> | undefined
-  /** Set while a large patch is copied for the thread. Later messages wait here, to stay in order [states-in-commit-order]. */
-  #outbox: Promise<void> | undefined
+  /** The number of runs that may hold up reads. */
+  #writes = 0
+  /** The runs that were taken back since the worker's last claim. */
+  #takenBack: number[] = []
+  /** The cancelled reads with a shared claim. The worker may begin them at any moment, so only its next claim takes them back. */
+  readonly #toTakeBack = new Set<number>()
   #isOpen = false
   #next = 1
   #endedWith: ExecutorLost | undefined
-  #reader: ReaderThread | undefined
+  #reader: ReaderWorker | undefined
   #checks = 0
   /** The thread's `busyMs` at the last check, and the time of that check. Undefined while the thread has no runs. */
   #sample: { readonly busyMs: number; readonly at: number } | undefined
@@ -160,32 +157,33 @@ class WorkerExecutor implements Executor {
   /** When the first run ended. The thread's turn counts from then, because an `onActivate` may take all of it. */
   #servesSince: number | undefined
 
-  constructor(init: ExecutorInit, isolation: Isolation, slot: ThreadSlot, settings: WorkerExecutorSettings) {
+  constructor(init: ExecutorInit, isolation: Isolation, slot: WorkerSlot, settings: WorkerExecutorSettings) {
     this.#init = init
     const { info, context } = init
-    const { maxBytes, calls, startThread, clock, isReader = false } = settings
+    const { maxBytes, calls, startWorker, clock, isReader = false } = settings
     this.#isolation = isolation
     this.#slot = slot
     slot.isWorking = () => !this.#isOpen || (this.#longRuns.length > 0 && !this.#waitsForOthers)
     slot.waitingDepth = () => this.#waitingDepth()
     this.#settings = settings
-    this.#nextCheck = new Debounce(clock, CHECK_MS, () => this.#checkThread())
+    this.#nextCheck = new Debounce(clock, CHECK_MS, () => this.#checkWorker())
     const { meshId, key, peer, restarts, restored, epoch } = context
     this.#requests = new WorkerRequests({
       calls,
       context,
       scope: (run) => this.#runs.get(run)?.scope,
       pendingRecord: (run) => this.#records.get(run)?.(),
-      post: (message, buffers) => this.#post(message, buffers),
+      claim: (run) => this.#claim(run),
+      post: (message) => this.#post(message),
     })
-    this.#thread = started(startThread, {
+    this.#thread = started(startWorker, {
       isolation,
       actorClass: info.type,
       start: {
         type: info.name,
         version: info.version,
         context: { meshId, key, peer, restarts, restored, epoch },
-        init: own(init.init),
+        init: init.init,
         workVersions: new Map(settings.types.all.map(({ name, workVersion }) => [name, workVersion])),
         maxBytes,
         isReader,
@@ -205,16 +203,15 @@ class WorkerExecutor implements Executor {
   async begin({ copy, fields }: StateVersion, isInitial: boolean): Promise<void> {
     copy.hold()
     let isFirst = true
-    for (const bytes of isInitial ? [] : ownPieces(copy.state)) {
+    for (const { bytes, isView } of isInitial ? [] : shortPieces(copy.state)) {
       if (!isFirst) await this.#settings.pause()
       isFirst = false
-      this.#post({ t: 'piece', bytes }, moved(bytes))
+      this.#post({ t: 'piece', bytes }, isView ? undefined : () => freeScratch(bytes))
     }
-    copy.letGo()
+    // The views of the state's arrays are written before this message is.
+    this.#post({ t: 'begin', isInitial, fields }, () => copy.letGo())
     this.check()
-    const taken = this.#awaitObject()
-    this.#post({ t: 'begin', isInitial, fields })
-    await taken
+    await this.#awaitObject()
   }
 
   async renew(): Promise<void> {
@@ -238,9 +235,11 @@ class WorkerExecutor implements Executor {
         this.#settings.isReader && work.scope.emit ? { ...work.scope, emit } : work.scope,
         this,
       )
-      const claim = this.#runs.size > 0 ? newClaim() : undefined
-      const running = { work, scope, claim, resolve, reject, issuedAt: this.#checks }
+      const claim = this.#claimFor(work)
+      const hasBegun = claim === 'none'
+      const running: WorkerRun = { work, scope, claim, hasBegun, resolve, reject, issuedAt: this.#checks }
       this.#runs.set(run, running)
+      if (mayHoldUpReads(running)) this.#writes++
       if (scope.pendingRecord) this.#records.set(run, scope.pendingRecord)
       if (this.#records.size > KEPT_RECORDS) this.#records.delete(this.#records.keys().next().value!)
       this.#begin(run, running)
@@ -266,17 +265,8 @@ class WorkerExecutor implements Executor {
   }
 
   changed(version: StateVersion, encoded: Bytes): void {
-    const { bytes } = version
-    if (isRope(encoded)) {
-      const endLoan = lend(encoded) // [lent-bytes-stay]
-      this.#inOrder(async () => {
-        const patches = await inSlices(copying(encoded), this.#settings.pause).finally(endLoan)
-        this.#postNow({ t: 'changed', bytes, patches }, moved(patches))
-      })
-    } else {
-      const patches = own(encoded)
-      this.#post({ t: 'changed', bytes, patches }, moved(patches))
-    }
+    const endLoan = isRope(encoded) ? lend(encoded) : undefined // [lent-bytes-stay]
+    this.#post({ t: 'changed', bytes: version.bytes, patches: encoded }, endLoan)
     this.#reader?.changed(version, encoded)
   }
 
@@ -304,40 +294,60 @@ class WorkerExecutor implements Executor {
   }
 
   #begin(run: number, running: WorkerRun): void {
-    const { kind, method, args: values, scope, closure } = running.work
-    const args = own(values)
+    const { kind, method, args, scope, closure } = running.work
     const { chain, taskQueue, cancellation } = scope
     const hasTaskQueue = taskQueue !== undefined
-    this.#post(
-      {
-        t: 'run',
-        run,
-        seed: scope.seed?.(),
-        chain,
-        hasTaskQueue,
-        mayCheckpoint: scope.mayCheckpoint,
-        kind,
-        method,
-        args,
-        closure,
-        extension: EXTENSIONS.indexOf(running.work.extension),
-        ifAsync: running.work.ifAsync,
-        place: flowOf(scope)?.place,
-        claim: running.claim,
-      },
-      moved(args),
-    )
+    this.#post({
+      t: 'run',
+      run,
+      seed: scope.seed?.(),
+      chain,
+      hasTaskQueue,
+      mayCheckpoint: scope.mayCheckpoint,
+      kind,
+      method,
+      args,
+      closure,
+      extension: EXTENSIONS.indexOf(running.work.extension),
+      ifAsync: running.work.ifAsync,
+      place: flowOf(scope)?.place,
+      claim: running.claim,
+    })
     running.onCancel = () => {
       running.cancelledAt = this.#checks
-      if (this.#withdraw(running)) this.#done(run, { error: toFrame(cancellation.signal.reason) })
-      else this.#post({ t: 'cancel', run })
+      if (this.#withdraw(run, running)) return this.#done(run, cancelled(running))
+      this.#post({ t: 'cancel', run })
+      if (running.claim !== 'shared' || running.hasBegun) return
+      this.#toTakeBack.add(run)
+      running.resolve(cancelled(running))
     }
     cancellation.listen(running.onCancel)
   }
 
-  /** Takes a call back that the worker has not begun. If the result is true, the worker never will begin it. */
-  #withdraw({ work, claim }: WorkerRun): boolean {
-    return claim !== undefined && work.scope.supervisor === undefined && takeClaim(claim)
+  #claimFor(work: Invocation): RunClaim {
+    if (this.#runs.size === 0) return 'none'
+    const isPlainRead = isRead({ work }) && work.scope.supervisor === undefined
+    return isPlainRead && this.#writes === 0 ? 'shared' : 'own'
+  }
+
+  /** Takes a call back that the worker has not begun, and returns whether that worked [taken-back-run-never-begins]. */
+  #withdraw(run: number, { claim, hasBegun, work }: WorkerRun): boolean {
+    if (claim !== 'own' || hasBegun || work.scope.supervisor !== undefined) return false
+    this.#takenBack.push(run)
+    return true
+  }
+
+  /** See `PeerProxy.claim`. The worker begins its runs in the order of their numbers, so it has begun none from `run` on. */
+  #claim(run: number): readonly number[] {
+    for (const each of this.#toTakeBack) if (each >= run && this.#remove(each)) this.#takenBack.push(each)
+    this.#toTakeBack.clear()
+    this.#begins(run)
+    return this.#takenBack.splice(0)
+  }
+
+  #begins(run: number): void {
+    const running = this.#runs.get(run)
+    if (running !== undefined) running.hasBegun = true
   }
 
   get #isBusy(): boolean {
@@ -347,11 +357,11 @@ class WorkerExecutor implements Executor {
   /** The runs that have begun, and have lasted for a whole interval. Without the methods of workflows, which only wait. */
   get #longRuns(): readonly WorkerRun[] {
     return [...this.#runs.values()].filter(
-      (running) => !isWorkflow(running) && this.#checks - running.issuedAt > 1 && hasBegun(running),
+      (running) => !isWorkflow(running) && this.#checks - running.issuedAt > 1 && running.hasBegun,
     )
   }
 
-  #checkThread(): void {
+  #checkWorker(): void {
     const [last, sample] = [this.#sample, { busyMs: this.#thread.busyMs(), at: this.#settings.clock.now() }]
     this.#checks++
     this.#slot.usedAt = sample.at
@@ -372,7 +382,7 @@ class WorkerExecutor implements Executor {
   }
 
   /**
-   * Whether to end the thread [cancelled-thread-ends]. It computes for one of the `suspects`. Which one is known only if there is
+   * Whether to end the thread [cancelled-worker-ends]. It computes for one of the `suspects`. Which one is known only if there is
    * a synchronous read among them, so otherwise all writes and steps must be overdue.
    */
   #computesForCancelledRun(suspects: readonly WorkerRun[]): boolean {
@@ -383,12 +393,12 @@ class WorkerExecutor implements Executor {
     if (!suspects.some(isOverdue)) return false
     return this.#runs
       .values()
-      .every((each) => isOverdue(each) || isRead(each) || isWorkflow(each) || !hasBegun(each))
+      .every((each) => isOverdue(each) || isRead(each) || isWorkflow(each) || !each.hasBegun)
   }
 
   #freeReads(): void {
     for (const [run, running] of this.#runs)
-      if (this.#goesToReader(running.work) && this.#withdraw(running))
+      if (this.#goesToReader(running.work) && this.#withdraw(run, running))
         this.#remove(run)!.reject(new RunAgain())
       // A watch that stays in this thread must not hold up the other watches.
       else if (!this.#init.info.ownState) running.work.detach?.()
@@ -401,10 +411,10 @@ class WorkerExecutor implements Executor {
     return this.#reader?.isOver === false || this.#settings.pool.hasReserve
   }
 
-  #readerAt(version: StateVersion): ReaderThread {
+  #readerAt(version: StateVersion): ReaderWorker {
     const [init, settings] = [this.#init, { ...this.#settings, isReader: true }]
     if (this.#reader === undefined || this.#reader.isOver)
-      this.#reader = new ReaderThread(
+      this.#reader = new ReaderWorker(
         {
           open: (signal, lost) =>
             openWorkerExecutor(
@@ -427,23 +437,9 @@ class WorkerExecutor implements Executor {
     return this.#reader
   }
 
-  #post(message: ToWorker, buffers: ArrayBuffer[] = []): void {
-    if (this.#outbox === undefined) this.#postNow(message, buffers)
-    else this.#inOrder(() => this.#postNow(message, buffers))
-  }
-
-  #postNow(message: ToWorker, buffers: ArrayBuffer[]): void {
-    if (this.#endedWith === undefined) this.#thread.post(message, buffers)
-  }
-
-  #inOrder(send: () => void | Promise<void>): void {
-    const sent: Promise<void> = (this.#outbox ?? Promise.resolve())
-      .then(send)
-      .catch((error: unknown) => this.#lost(`its worker could not be given a change: ${textOf(error)}`))
-      .finally(() => {
-        if (this.#outbox === sent) this.#outbox = undefined
-      })
-    this.#outbox = sent
+  #post(message: ToWorker, written?: () => void): void {
+    if (this.#endedWith === undefined) this.#thread.post(message, written)
+    else written?.()
   }
 
   #hear(message: FromWorker): void {
@@ -457,8 +453,8 @@ class WorkerExecutor implements Executor {
         return this.#objectReady?.resolve()
       case 'broken':
         return this.#objectReady?.reject(thrownBy(message.error))
-      case 'learned':
-        return // That concerns only the thread.
+      case 'begins':
+        return this.#begins(message.run)
       case 'strayed':
         return this.#init.strayed(plainError(message.error))
       case 'detach':
@@ -516,6 +512,7 @@ class WorkerExecutor implements Executor {
     const running = this.#runs.get(run)
     this.#runs.delete(run)
     if (running !== undefined) running.scope.open = false
+    if (running !== undefined && mayHoldUpReads(running)) this.#writes--
     // All runs of a computation share one cancellation, whose listeners would keep the patch of each checkpoint in memory.
     if (running?.onCancel && running.work.scope.mayCheckpoint)
       running.work.scope.cancellation.unlisten(running.onCancel)
@@ -560,19 +557,23 @@ class WorkerExecutor implements Executor {
   }
 }
 
-/** The pieces of a state, each with a buffer of its own, which can be transferred. */
-function* ownPieces(state: object): Iterable<Uint8Array> {
+const cancelled = ({ work }: WorkerRun): MethodOutcome => ({
+  error: toFrame(work.scope.cancellation.signal.reason),
+})
+
+/** The pieces of a state. Views of its arrays are cut, because the worker holds each piece until it has copied that piece. */
+function* shortPieces(state: object): Iterable<{ readonly bytes: Uint8Array; readonly isView: boolean }> {
   for (const { bytes, isView } of encodePieces(state))
-    if (!isView) yield ownOutput(bytes)
+    if (!isView) yield { bytes, isView }
     else
       for (let at = 0; at < bytes.length; at += ARRAY_PIECE_BYTES)
-        yield own(bytes.subarray(at, at + ARRAY_PIECE_BYTES))
+        yield { bytes: bytes.subarray(at, at + ARRAY_PIECE_BYTES), isView }
 }
 
 /** Throws UnfitState or ExecutorLost, because a host that cannot start a thread is not the fault of the class. */
-function started(startThread: StartThread, init: ThreadInit): Thread {
+function started(startWorker: StartWorker, init: WorkerInit): WorkerProcess {
   try {
-    return startThread(init)
+    return startWorker(init)
   } catch (error) {
     init.ended()
     if (error instanceof UnfitState) throw error

@@ -1,7 +1,7 @@
 // The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there
 // [states-in-commit-order].
 
-import { free } from '../../../checkpoint/owned-bytes.ts'
+import { free, freeScratch } from '../../../checkpoint/owned-bytes.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
@@ -22,11 +22,12 @@ import { UnfitState } from '../../kernel/execute/migration.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import type { Clock } from '../../ports/ports.ts'
 import { connectionsByContext } from '../connections/actor-side.ts'
 import { declaredIndexes } from '../queries/rows/indexes.ts'
-import { EXTENSIONS, moved, ownEncoded, ownOutput, type ToWorker, takeClaim } from './messages.ts'
+import { EXTENSIONS, type ToWorker } from './messages.ts'
 import { type ParentConnection, PeerProxy } from './peer-proxy.ts'
-import type { WorkerSideStart } from './thread.ts'
+import type { WorkerSideStart } from './worker-process.ts'
 
 export interface WorkerSideInit extends ParentConnection {
   readonly start: WorkerSideStart
@@ -38,12 +39,18 @@ export interface WorkerSideInit extends ParentConnection {
 }
 
 const NO_TIME_LIMIT = Number.POSITIVE_INFINITY
+/** For this long after a claim, reads with a shared claim begin without another. A read that is cancelled meanwhile still runs. */
+const SHARED_CLAIM_MS = 20
 
 export class WorkerSide {
   readonly #info: TypeInfo
   readonly #post: ParentConnection['post']
   readonly #executor: LocalExecutor
   readonly #peer: PeerProxy
+  readonly #clock: Clock
+  /** The runs that the peer has taken back, and whose messages are still to come. */
+  readonly #takenBack = new Set<number>()
+  #claimedAt = Number.NEGATIVE_INFINITY
   readonly #cancellations = new Map<number, Cancellation>()
   /** The runs that are methods of workflows. */
   readonly #workflows = new Set<number>()
@@ -62,6 +69,7 @@ export class WorkerSide {
   /** Throws the constructor's error, or UnfitState if the module does not have the class in the peer's version. */
   constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
     this.#post = post
+    this.#clock = clock
     this.#isReader = start.isReader
     const types = new ActorTypes(classes, [declaredIndexes])
     const info = findClass(types, start.type, module)
@@ -91,7 +99,7 @@ export class WorkerSide {
       },
     }
     const { maxBytes, init } = start
-    const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
+    const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) })
     const limits = { maxBytes, makeRef }
     this.#makeExecutor = () => {
       const context = new Context(start.context, reachable)
@@ -106,7 +114,7 @@ export class WorkerSide {
     return this.#executor.initial
   }
 
-  /** The thread is about to end. Aborts the `signal` of each run, and then `lifetime` [thread-ends-in-order]. */
+  /** The thread is about to end. Aborts the `signal` of each run, and then `lifetime` [worker-ends-in-order]. */
   end(): void {
     for (const cancellation of this.#cancellations.values()) cancellation.cancel()
     this.#executor.end()
@@ -125,8 +133,7 @@ export class WorkerSide {
       case 'changed':
         return this.#changed(message)
       case 'run':
-        if (message.claim !== undefined && !takeClaim(message.claim)) return
-        return this.#run(message)
+        return this.#mayBegin(message) ? this.#run(message) : undefined
       case 'cancel':
         this.#cancellations.get(message.run)?.cancel()
         this.#workflows.delete(message.run)
@@ -148,8 +155,8 @@ export class WorkerSide {
 
   #reportBegun(taking: Promise<void>): void {
     taking.then(
-      () => this.#post({ t: 'begun' }, []),
-      (error: unknown) => this.#post({ t: 'broken', error: toFrame(error) }, []),
+      () => this.#post({ t: 'begun' }),
+      (error: unknown) => this.#post({ t: 'broken', error: toFrame(error) }),
     )
   }
 
@@ -164,6 +171,20 @@ export class WorkerSide {
 
   #version(): StateVersion {
     return { bytes: this.#bytes, copy: this.#copies.newest, fields: this.#fields }
+  }
+
+  /** [taken-back-run-never-begins] */
+  #mayBegin({ run, claim }: ToWorker & { readonly t: 'run' }): boolean {
+    if (claim === 'none') return true
+    if (this.#takenBack.delete(run)) return false
+    const now = this.#clock.now()
+    if (claim === 'shared' && now - this.#claimedAt < SHARED_CLAIM_MS) {
+      this.#post({ t: 'begins', run })
+      return true
+    }
+    this.#claimedAt = now
+    for (const each of this.#peer.claim(run)) this.#takenBack.add(each)
+    return !this.#takenBack.delete(run)
   }
 
   #run({
@@ -192,7 +213,7 @@ export class WorkerSide {
       closure,
       extension: EXTENSIONS[extension],
       ifAsync,
-      detach: kind === 'tracked' || kind === 'read' ? () => this.#post({ t: 'detach', run }, []) : undefined,
+      detach: kind === 'tracked' || kind === 'read' ? () => this.#post({ t: 'detach', run }) : undefined,
       base: this.#version(),
       // The peer's thread makes the calls of this run, and has their trail and time limits.
       scope: {
@@ -256,11 +277,14 @@ export class WorkerSide {
   #done(run: number, outcome: MethodOutcome | undefined): void {
     // Keep the cancellation of a workflow: its closures outlast its method, until the host cancels the run.
     if (!this.#workflows.has(run)) this.#cancellations.delete(run)
-    if (outcome === undefined) return this.#post({ t: 'needsObject', run }, [])
-    if ('error' in outcome) return this.#post({ t: 'done', run, outcome }, [])
-    const result = ownOutput(outcome.result)
-    const patches = outcome.patches && ownEncoded(outcome.patches)
-    this.#post({ t: 'done', run, outcome: { ...outcome, result, patches } }, moved(result, patches))
+    if (outcome === undefined) return this.#post({ t: 'needsObject', run })
+    this.#post({ t: 'done', run, outcome })
+    if ('error' in outcome) return
+    const { result, patches } = outcome
+    freeScratch(result)
+    if (patches === undefined) return
+    if (isRope(patches)) for (const leaf of patches.leaves) free(leaf)
+    else freeScratch(patches)
   }
 }
 

@@ -6,13 +6,13 @@ import type { Module, ProvidedApi } from '../../kernel/module.ts'
 import type { ConnectionsModule } from '../connections/connections.ts'
 import type { Queries } from '../queries/queries.ts'
 import type { PeerCalls } from './requests.ts'
-import { type StartThread, startWorkers } from './thread.ts'
-import { ThreadPool } from './thread-pool.ts'
 import { openWorkerExecutor } from './worker-executor.ts'
+import { type StartWorker, startWorkers } from './worker-process.ts'
+import { WorkerSlots } from './worker-slots.ts'
 
 export interface WorkersOptions {
   /** For actors with isolation. Default: a worker thread for each. */
-  readonly startThread?: StartThread
+  readonly startWorker?: StartWorker
 }
 
 export function workers(
@@ -22,7 +22,7 @@ export function workers(
   options: WorkersOptions,
 ): Module {
   const { clock, pause, limits, client, types, checkOpen, makeRef } = kernel.parts
-  const { startThread = startWorkers(clock) } = options
+  const { startWorker = startWorkers(clock) } = options
   const target = (referent: VersionedReferent): Target => {
     checkOpen()
     return kernel.targetOf(referent)
@@ -36,10 +36,10 @@ export function workers(
     changes: (type, options) => queries.relayedChanges(type, options),
     connections: (scope, context) => connections.ofRun(scope, context),
   }
-  const pool = new ThreadPool(clock, limits.threads)
-  const parts = { clock, pause, maxBytes: limits.maxBytes, startThread, pool, calls, types, makeRef }
+  const pool = new WorkerSlots(clock, limits.workers)
+  const parts = { clock, pause, maxBytes: limits.maxBytes, startWorker, pool, calls, types, makeRef }
   const openIsolated: ProvidedApi['openIsolated'] = async (wanted, isolation) =>
     openWorkerExecutor(wanted, isolation, await pool.take(wanted.claimant, wanted.signal), parts)
-  const reserveThread: ProvidedApi['reserveThread'] = (claimant, signal) => pool.reserve(claimant, signal)
-  return { provides: { openIsolated, reserveThread }, stop: () => pool.stop() }
+  const reserveWorker: ProvidedApi['reserveWorker'] = (claimant, signal) => pool.reserve(claimant, signal)
+  return { provides: { openIsolated, reserveWorker }, stop: () => pool.stop() }
 }

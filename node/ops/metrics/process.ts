@@ -1,5 +1,6 @@
 // Metrics of the process, under the names that dashboards for Node.js expect. Apps with OpenTelemetry have their own.
 
+import { totalUsage } from '../../ports/process-usage.ts'
 import { memoryInUse } from '../../ports/real-world.ts'
 import { Vitals } from '../observe/vitals.ts'
 import type { Meter, Observe } from './meter.ts'
@@ -9,7 +10,7 @@ export function reportProcess(meter: Meter): () => void {
   const vitals = new Vitals()
   const processor = meter.createObservableCounter('process.cpu', {
     unit: 's',
-    description: 'CPU time of the process.',
+    description: 'CPU time of the process and its workers.',
   })
   const startTime = meter.createObservableGauge('process.start_time', {
     unit: 's',
@@ -17,7 +18,7 @@ export function reportProcess(meter: Meter): () => void {
   })
   const resident = meter.createObservableGauge('process.resident_memory', {
     unit: 'By',
-    description: 'Memory of the process.',
+    description: 'Memory of the process and its workers.',
   })
   const heap = meter.createObservableGauge('nodejs.heap_size_used', {
     unit: 'By',
@@ -29,9 +30,8 @@ export function reportProcess(meter: Meter): () => void {
   })
   const instruments = [processor, startTime, resident, heap, delay]
   const observe: Observe = async (observer) => {
-    const { user, system } = process.cpuUsage()
     const { rss, heapUsed } = memoryInUse()
-    observer.observe(processor, (user + system) / 1e6)
+    observer.observe(processor, totalUsage().processorMs / 1000)
     observer.observe(startTime, performance.timeOrigin / 1000)
     observer.observe(resident, rss)
     observer.observe(heap, heapUsed)

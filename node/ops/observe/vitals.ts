@@ -1,7 +1,8 @@
-// How busy this process is: its event loop and its use of the processor, over the last seconds.
+// How busy this process is: its event loop and its use of the processor with its workers, over the last seconds.
 
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks'
 import type { MeasuredPeer } from '../../api/metrics.ts'
+import { totalUsage } from '../../ports/process-usage.ts'
 
 type Vital = Pick<MeasuredPeer, 'eventLoop' | 'processor'>
 
@@ -23,8 +24,7 @@ export class Vitals {
   }
 
   read(): Vital {
-    const { user, system } = process.cpuUsage()
-    const at = { processor: (user + system) / 1000, now: performance.now() }
+    const at = { processor: totalUsage().processorMs, now: performance.now() }
     const forMs = at.now - this.#since.now
     if (this.#last !== undefined && forMs < SHORTEST_MS) return this.#last
     const late = (nanoseconds: number): number =>

@@ -53,7 +53,7 @@ export function poll(pending: PendingCalls, { id, token, leftMs }: PollFrame): v
 /** Whether the call computes, or waits for a computation, a thread or a large record. Only then may it run long [only-computations-run-long]. */
 function runsLong(pending: PendingCalls, call: PendingCall): boolean {
   const isLoading =
-    !pending.owner.hasObject && (pending.services.reader.isReceiving || pending.awaitedThreads > 0)
+    !pending.owner.hasObject && (pending.services.reader.isReceiving || pending.awaitedWorkers > 0)
   if ((pending.owner.isStoring || isLoading) && !call.frame.transaction) return true
   if (!isQueued(call)) return pending.computes(call)
   return !call.frame.transaction && !call.frame.system && pending.isHeldByComputation()

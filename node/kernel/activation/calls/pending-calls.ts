@@ -91,7 +91,7 @@ export class PendingCalls {
   /** Counts the runs of companions, over all objects of the activation. */
   ownRuns = 0
   /** Above 0 while the actor waits for its thread. An aborted start may end after the next one has begun. */
-  awaitedThreads = 0
+  awaitedWorkers = 0
   /** The greatest depth with which a probe has reached a queued call while the actor waits for its thread [waiters-lend-depth]. */
   lentDepth = 0
 
@@ -412,7 +412,7 @@ export class PendingCalls {
     const isTransaction = attempt !== undefined && !attempt.holdsNothing
     const depth = call?.frame.chain.length ?? 0
     if (isQueued(call)) {
-      if (this.awaitedThreads > 0) this.lentDepth = Math.max(this.lentDepth, probedDepth)
+      if (this.awaitedWorkers > 0) this.lentDepth = Math.max(this.lentDepth, probedDepth)
       const waits = this.turn?.waits ?? this.hook
       return { waits, isQueued: true, isStart: !this.turn, isTransaction, depth }
     }

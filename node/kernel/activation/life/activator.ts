@@ -23,8 +23,8 @@ import {
   type ExecutorInit,
   ExecutorLost,
   NotNeeded,
-  type ThreadClaimant,
   versionOf,
+  type WorkerClaimant,
 } from '../../execute/executor.ts'
 import { adviceForArguments, UnfitState } from '../../execute/migration.ts'
 import { type Answer, type CallFrame, refusal } from '../../messages/frames.ts'
@@ -34,7 +34,7 @@ import type { ActorEntry } from '../../type/actor-entry.ts'
 import { creatingCallFor, hasArguments, UnfitWork } from '../../type/stored-work.ts'
 import { type PendingCall, replaceFrame } from '../calls/call.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
-import { threadClaimant, threadReservation } from '../calls/thread-claimant.ts'
+import { workerClaimant, workerReservation } from '../calls/worker-claimant.ts'
 import type { ActivationParts } from '../log/activation-log.ts'
 import type { Converter } from '../log/converter.ts'
 import { type EndPoisonCheck, quarantineReason, START } from '../poison/poison-checks.ts'
@@ -138,7 +138,7 @@ export class Activator {
         endPoisonCheck = await this.#checkPoison(
           entry,
           () => signal.throwIfAborted(),
-          threadReservation(services, claimant, signal),
+          workerReservation(services, claimant, signal),
         )
       if (creator) replaceFrame(creator, this.#converted(entry, creator.frame))
       const init = (living ? living.init : creator?.frame.init && kept(creator.frame.init)) ?? NO_ARGUMENTS
@@ -243,7 +243,7 @@ export class Activator {
   async #checkPoison(
     entry: ActorEntry,
     check: () => void,
-    reserveThread?: () => Promise<() => void>,
+    reserveWorker?: () => Promise<() => void>,
   ): Promise<EndPoisonCheck | undefined> {
     const { info, services, log, pending } = this.#init
     const { poisonChecks, clock, warn } = services
@@ -263,7 +263,7 @@ export class Activator {
     const wasServing = log.endedWithCall && !mayHaveRestarted
     for (let looks = 0; poisonChecks.isSuspectStart(entry, wasServing); looks++) {
       check()
-      const end = await poisonChecks.beginStart(entry, reserveThread)
+      const end = await poisonChecks.beginStart(entry, reserveWorker)
       if (end !== undefined) return end
       const why = quarantineReason(entry, START)
       pending.report(why)
@@ -289,7 +289,7 @@ export class Activator {
   async #make(
     entry: ActorEntry,
     first: Uint8Array,
-    claimant: ThreadClaimant | undefined,
+    claimant: WorkerClaimant | undefined,
     signal: AbortSignal,
   ): Promise<LiveActor> {
     const { info, services, log: stored, converter } = this.#init
@@ -336,10 +336,10 @@ export class Activator {
 
   // Closures that last as long as the actor are made outside of `#make`, where they would keep its `signal` in memory.
 
-  #claimant(): ThreadClaimant | undefined {
+  #claimant(): WorkerClaimant | undefined {
     const { info, pending, log, delegate } = this.#init
     const hasOwnWork = (): boolean => log.living !== undefined && delegate.isDue
-    return info.isolation && threadClaimant(pending, hasOwnWork, () => delegate.giveWay())
+    return info.isolation && workerClaimant(pending, hasOwnWork, () => delegate.giveWay())
   }
 
   #handlers(entry: ActorEntry): Pick<ExecutorInit, 'lost' | 'strayed'> {

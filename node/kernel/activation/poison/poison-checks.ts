@@ -176,18 +176,18 @@ export class PoisonChecks {
 
   /**
    * Like {@link begin}, for the start of an actor. A start that waits for its thread runs no code, and must not be blamed. Ending
-   * its check meanwhile would clear its earlier blame. So `reserveThread` comes first, unless the start is quarantined.
+   * its check meanwhile would clear its earlier blame. So `reserveWorker` comes first, unless the start is quarantined.
    */
   async beginStart(
     entry: ActorEntry,
-    reserveThread: (() => Promise<() => void>) | undefined,
+    reserveWorker: (() => Promise<() => void>) | undefined,
   ): Promise<EndPoisonCheck | undefined> {
-    if (reserveThread === undefined) return this.begin(entry, START)
+    if (reserveWorker === undefined) return this.begin(entry, START)
     let freeThread = (): void => {}
     let end: EndPoisonCheck | undefined
     try {
       end = await this.begin(entry, START, async () => {
-        freeThread = await reserveThread() // [blame-only-running-work]
+        freeThread = await reserveWorker() // [blame-only-running-work]
       })
     } finally {
       if (end === undefined) freeThread()

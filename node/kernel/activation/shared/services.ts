@@ -11,7 +11,7 @@ import type { Clock } from '../../../ports/ports.ts'
 import type { RuntimeEvents } from '../../../ports/runtime-events.ts'
 import type { Waits } from '../../call/waits.ts'
 import type { Context } from '../../execute/context.ts'
-import type { OpenExecutor, ReserveThread } from '../../execute/executor.ts'
+import type { OpenExecutor, ReserveWorker } from '../../execute/executor.ts'
 import type { Shapes } from '../../execute/shapes.ts'
 import type { JournalReader } from '../../storage/read/journal-reader.ts'
 import type { RestoredFrom } from '../../storage/read/restore.ts'
@@ -46,7 +46,7 @@ export interface HostServices {
   readonly context: (entry: ActorEntry, restored: boolean) => Context
   readonly openExecutor: OpenExecutor
   /** Undefined in a test mesh, which has no threads. */
-  readonly reserveThread: ReserveThread | undefined
+  readonly reserveWorker: ReserveWorker | undefined
   /** Lets a test mesh see each change. */
   readonly onChange: OnChange | undefined
   /** Whether the caller has ended, so that its calls are refused for ever [ended-caller-is-final]. */

@@ -4,8 +4,14 @@
 import type { ActorClasses } from '../node/api/actor.ts'
 import { outside } from '../node/api/running-call.ts'
 import { toFrame } from '../node/kernel/messages/remote-error.ts'
-import type { FromWorker, StartThread, Thread, ThreadInit, ToWorker } from '../node/modules/workers/index.ts'
-import { WorkerSide } from '../node/modules/workers/index.ts'
+import type {
+  FromWorker,
+  StartWorker,
+  ToWorker,
+  WorkerInit,
+  WorkerProcess,
+} from '../node/modules/workers/index.ts'
+import { FrameReader, frameOf, WorkerSide } from '../node/modules/workers/index.ts'
 import type { Clock } from '../node/ports/ports.ts'
 
 /** The isolation option of a class that runs in a simulated thread. */
@@ -14,11 +20,11 @@ export const SIM_ISOLATION = { worker: 'file:///simulated.ts' } as const
 /** The longest time that a message takes. */
 const MOST_MS = 3
 
-export class SimThreads {
+export class SimWorkers {
   readonly #classes: ActorClasses
   readonly #clock: Clock
   readonly #random: () => number
-  readonly #running = new Set<SimThread>()
+  readonly #running = new Set<SimWorker>()
   /** Number of lost threads so far. */
   lost = 0
   /** Number of next threads that are lost at the moment when their object is made. */
@@ -38,14 +44,14 @@ export class SimThreads {
     return this.#running.size
   }
 
-  readonly start: StartThread = (init) => {
+  readonly start: StartWorker = (init) => {
     if (this.refused > 0) {
       this.refused--
       throw new Error('no room for another thread')
     }
     const isStillborn = this.stillborn > 0
     if (isStillborn) this.stillborn--
-    const thread = new SimThread(
+    const thread = new SimWorker(
       isStillborn ? stillborn(init) : init,
       this.#classes,
       this.#clock,
@@ -72,8 +78,13 @@ export class SimThreads {
   }
 }
 
+function overWire<Message>(message: Message): Message {
+  const frames = new FrameReader<Message>()
+  return frameOf(message).flatMap((part) => frames.read(part))[0]!
+}
+
 /** The host gets the last messages and the end of the worker in one turn, as from a worker that has ended. */
-const stillborn = (init: ThreadInit): ThreadInit => ({
+const stillborn = (init: WorkerInit): WorkerInit => ({
   ...init,
   hear: (message) => {
     init.hear(message)
@@ -81,10 +92,10 @@ const stillborn = (init: ThreadInit): ThreadInit => ({
   },
 })
 
-class SimThread implements Thread {
+class SimWorker implements WorkerProcess {
   /** The arguments of the runs whose end the host has not heard. */
   readonly unanswered = new Map<number, Uint8Array>()
-  readonly #init: ThreadInit
+  readonly #init: WorkerInit
   readonly #clock: Clock
   readonly #random: () => number
   readonly #ended: () => void
@@ -96,7 +107,7 @@ class SimThread implements Thread {
   #block = { from: 0, until: 0, earlierMs: 0 }
 
   constructor(
-    init: ThreadInit,
+    init: WorkerInit,
     classes: ActorClasses,
     clock: Clock,
     random: () => number,
@@ -109,9 +120,10 @@ class SimThread implements Thread {
     this.#later(() => this.#begin(classes))
   }
 
-  post(message: ToWorker): void {
-    if (message.t === 'run') this.unanswered.set(message.run, message.args)
-    this.#inbox.push(structuredClone(message))
+  post(message: ToWorker, written?: () => void): void {
+    if (message.t === 'run') this.unanswered.set(message.run, new Uint8Array(message.args))
+    this.#inbox.push(overWire(message))
+    written?.()
     // Each delivery takes the oldest message, so they stay in order whatever time each takes.
     this.#later(() => this.#hearNext())
   }
@@ -164,7 +176,7 @@ class SimThread implements Thread {
 
   #say(message: FromWorker): void {
     if (this.#over) return
-    this.#outbox.push(structuredClone(message))
+    this.#outbox.push(overWire(message))
     this.#later(() => this.#deliver(this.#outbox.shift()!))
   }
 

@@ -1,4 +1,4 @@
-// More actors need a thread than their peers have room for (node/modules/workers/thread-pool.ts).
+// More actors need a thread than their peers have room for (node/modules/workers/worker-slots.ts).
 
 import { expect, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
@@ -6,7 +6,7 @@ import type { CallOptions } from '../node/api/call-options.ts'
 import { leave } from '../node/peer/leave.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { SIM_ISOLATION } from './sim-thread.ts'
+import { SIM_ISOLATION } from './sim-worker.ts'
 
 const SIZE = 4
 
@@ -104,7 +104,7 @@ async function start(peers = 1): Promise<void> {
   begun = []
   mostThreads = 0
   made = 0
-  at = await meshOf(peers, { types: [Task, Plain], limits: { threads: SIZE } })
+  at = await meshOf(peers, { types: [Task, Plain], limits: { workers: SIZE } })
 }
 
 const call = (name: string, method: string, args: unknown[], options: CallOptions = {}): Promise<unknown> =>
@@ -118,7 +118,7 @@ async function finish<Result>(calls: readonly Promise<Result>[], withinMs = 600_
   return all
 }
 
-test('[threads-are-bounded]: tasks wait their turn for longer than a call may take, and idle actors give way', async () => {
+test('[workers-are-bounded]: tasks wait their turn for longer than a call may take, and idle actors give way', async () => {
   await start()
   const names = namesOf('t', 20)
   expect(await finish(names.map((name) => call(name, 'work', [20_000])))).toEqual(names.map(() => 1))
@@ -129,7 +129,7 @@ test('[threads-are-bounded]: tasks wait their turn for longer than a call may ta
 test.each([
   ['sends', (names: string[]) => call('boss', 'post', [names, 10_000])],
   ['calls that leave work behind', (names: string[]) => call('boss', 'launch', [names, 'work', 10_000])],
-])('[threads-are-bounded]: also for %s', async (_, begin) => {
+])('[workers-are-bounded]: also for %s', async (_, begin) => {
   await start()
   await finish([begin(namesOf('t', 24))])
   await at.mesh.clock.run(120_000)
@@ -138,7 +138,7 @@ test.each([
 })
 
 test.each([1, 3])(
-  '[deeper-work-gets-a-thread]: nested controllers fill the pools of %d peers',
+  '[deeper-work-gets-a-worker]: nested controllers fill the pools of %d peers',
   async (peers) => {
     await start(peers)
     const names = namesOf('c', 6 * peers)
@@ -147,7 +147,7 @@ test.each([1, 3])(
   },
 )
 
-test('[deeper-work-gets-a-thread]: actors that were started as workers become controllers', async () => {
+test('[deeper-work-gets-a-worker]: actors that were started as workers become controllers', async () => {
   await start()
   await finish([call('boss', 'launch', [namesOf('c', 16), 'control', 1])])
   await at.mesh.clock.run(60_000)
@@ -159,14 +159,14 @@ test('[stalled-pool-grows]: more actors than the pool has threads meet at a barr
   await finish(namesOf('m', SIZE + 3).map((name) => call(name, 'meet', [SIZE + 3])))
 })
 
-test('[users-share-threads]: the flood of one user holds another up for a moment only', async () => {
+test('[users-share-workers]: the flood of one user holds another up for a moment only', async () => {
   await start()
   for (const name of namesOf('flood', 30)) watch(call(name, 'work', [60_000], { keyOwner: 'mallory' }))
   await at.mesh.clock.run(5000)
   await finish([call('small', 'work', [0], { keyOwner: 'ada' })], 3000)
 })
 
-test('[users-share-threads]: also while the workers of the other user come and go', async () => {
+test('[users-share-workers]: also while the workers of the other user come and go', async () => {
   await start()
   for (const name of namesOf('flood', SIZE)) watch(call(name, 'churn', [300], { keyOwner: 'mallory' }))
   await at.mesh.clock.run(2000)

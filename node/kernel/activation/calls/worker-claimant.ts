@@ -1,7 +1,7 @@
-// Speaks for an actor or a stand-in at the pool of threads (workers/thread-pool.ts).
+// Speaks for an actor or a stand-in at the pool of threads (workers/worker-slots.ts).
 
 import { ownerIn } from '../../../../checkpoint/records/key-table.ts'
-import type { ThreadClaimant, ThreadDemand } from '../../execute/executor.ts'
+import type { WorkerClaimant, WorkerDemand } from '../../execute/executor.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { isSend } from '../shared/callers.ts'
 import type { HostServices } from '../shared/services.ts'
@@ -11,7 +11,7 @@ const NO_ROOM =
   'it waits for a thread, because its host runs as many as its memory and cores allow. Add peers, or raise memoryBytes'
 
 /** The demand of an actor that has woken for its own alarms or workflows. */
-const OWN_WORK: ThreadDemand = { user: '', depth: 0 }
+const OWN_WORK: WorkerDemand = { user: '', depth: 0 }
 
 /** The `keyOwner` of the call, or else the actor or the process from which the call stems. */
 const userOf = ({ key, owner, chain, id }: CallFrame): string =>
@@ -23,11 +23,11 @@ const SEND_DEPTH = 0.5
 const depthOf = ({ chain, id }: CallFrame): number => (isSend(id) ? SEND_DEPTH : chain.length)
 
 /** `hasOwnWork`: the actor needs its object even without a call. */
-export const threadClaimant = (
+export const workerClaimant = (
   pending: PendingCalls,
   hasOwnWork: () => boolean,
   giveWay: () => boolean,
-): ThreadClaimant => ({
+): WorkerClaimant => ({
   demand() {
     // A caller whose time is over sends no cancellation, and its call must not cost the start of a thread.
     const now = pending.clock.now()
@@ -40,11 +40,11 @@ export const threadClaimant = (
   },
   waitFor(turn) {
     const over = (): void => {
-      pending.awaitedThreads--
+      pending.awaitedWorkers--
       pending.lentDepth = 0
       if (pending.problem === NO_ROOM) pending.report('')
     }
-    pending.awaitedThreads++
+    pending.awaitedWorkers++
     turn.then(over, over)
   },
   explainWait: () => pending.report(NO_ROOM),
@@ -52,9 +52,9 @@ export const threadClaimant = (
 })
 
 /** For `PoisonChecks.beginStart`. Undefined if the start needs no thread. */
-export const threadReservation = (
-  { reserveThread }: Pick<HostServices, 'reserveThread'>,
-  claimant: ThreadClaimant | undefined,
+export const workerReservation = (
+  { reserveWorker }: Pick<HostServices, 'reserveWorker'>,
+  claimant: WorkerClaimant | undefined,
   signal: AbortSignal,
 ): (() => Promise<() => void>) | undefined =>
-  claimant && reserveThread && (() => reserveThread(claimant, signal))
+  claimant && reserveWorker && (() => reserveWorker(claimant, signal))

@@ -4,19 +4,19 @@
 // A controller cannot lend its thread, which holds the stack of its method. So the pool keeps a reserve as large as its `size`.
 // The *depth* of work is the number of calls of actors that have led to it, on whichever peers.
 //
-// - [threads-are-bounded] There are at most `2 × size` threads, plus one for each depth of nested calls. Only a deadlock
+// - [workers-are-bounded] There are at most `2 × size` threads, plus one for each depth of nested calls. Only a deadlock
 //   adds more, which takes an actor that has got its thread for deep work, and has since become a shallower controller.
-// - [deeper-work-gets-a-thread] Work never waits only for threads with shallower work, because those may be waiting for it.
+// - [deeper-work-gets-a-worker] Work never waits only for threads with shallower work, because those may be waiting for it.
 //   So the deepest work of the mesh can always go on, and needs no knowledge of other peers for that.
 // - [waiters-lend-depth] Deep work may wait in the mailbox of a third actor, behind a shallow call that needs a thread. The probes for
 //   deadlocks follow such waits (call/cycles.ts), and give the shallow call the depth of what waits for it.
 // - [stalled-pool-grows] Threads may wait for others in ways that no depth shows, as at a barrier. So if none of those that could
 //   make room is working, the reserve gives one thread each `STALL_MS`. It always does for users who have no thread at all.
-// - [users-share-threads] The next thread goes to the user who has the fewest, and among equals to the one who has waited longest.
+// - [users-share-workers] The next thread goes to the user who has the fewest, and among equals to the one who has waited longest.
 // - [busy-actors-take-turns] An actor with a steady stream of calls is never idle. So once work has waited for `TURN_MS`, actors
 //   that have served for as long stop between two calls, and wait in their turn. Those of users with fewer threads go on.
 
-import { NotNeeded, type ThreadClaimant } from '../../kernel/execute/executor.ts'
+import { NotNeeded, type WorkerClaimant } from '../../kernel/execute/executor.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 
@@ -28,9 +28,9 @@ export const STALL_MS = 1000
 export const TURN_MS = 10_000
 
 /** The room for one thread. Its executor sets the fields that can change. */
-export interface ThreadSlot {
+export interface WorkerSlot {
   readonly user: string
-  readonly claimant: ThreadClaimant | undefined
+  readonly claimant: WorkerClaimant | undefined
   /** Of the work for which the thread was admitted. */
   readonly depth: number
   usedAt: number
@@ -46,23 +46,23 @@ export interface ThreadSlot {
 }
 
 interface Waiter {
-  readonly claimant: ThreadClaimant | undefined
-  readonly admit: (slot: ThreadSlot) => void
+  readonly claimant: WorkerClaimant | undefined
+  readonly admit: (slot: WorkerSlot) => void
   readonly reject: (error: unknown) => void
   readonly since: number
   user: string
   depth: number
 }
 
-export class ThreadPool {
+export class WorkerSlots {
   readonly #clock: Clock
   readonly #size: number
-  readonly #slots = new Set<ThreadSlot>()
+  readonly #slots = new Set<WorkerSlot>()
   /** In the order of their arrival. */
   readonly #waiters = new Set<Waiter>()
   /** For each user with waiting work, the number of the latest admission of that user. */
   readonly #lastTurns = new Map<string, number>()
-  readonly #reserved = new WeakMap<ThreadClaimant, ThreadSlot>()
+  readonly #reserved = new WeakMap<WorkerClaimant, WorkerSlot>()
   readonly #nextLook: Debounce
   #turns = 0
   /** When a thread was last admitted, or work began to wait. */
@@ -82,7 +82,7 @@ export class ThreadPool {
   }
 
   /** For a reader, which is of no use unless it starts at once. */
-  takeReserve(user: string): ThreadSlot {
+  takeReserve(user: string): WorkerSlot {
     return this.#newSlot({ claimant: undefined, user, depth: 0 })
   }
 
@@ -90,10 +90,10 @@ export class ThreadPool {
    * Resolves in the claimant's turn. Rejects with the reason of `signal`, or with NotNeeded. Without a claimant, the thread only
    * runs a constructor, for which any other thread may be waiting. So it counts as the deepest.
    */
-  take(claimant: ThreadClaimant | undefined, signal: AbortSignal | undefined): Promise<ThreadSlot> {
+  take(claimant: WorkerClaimant | undefined, signal: AbortSignal | undefined): Promise<WorkerSlot> {
     const reserved = claimant && this.#takeReserved(claimant)
     if (reserved !== undefined) return Promise.resolve(reserved)
-    const { promise, resolve: admit, reject } = Promise.withResolvers<ThreadSlot>()
+    const { promise, resolve: admit, reject } = Promise.withResolvers<WorkerSlot>()
     const since = this.#clock.now()
     const waiter: Waiter = { claimant, admit, reject, since, user: '', depth: Number.POSITIVE_INFINITY }
     const abort = (): void => this.#refuse(waiter, signal?.reason)
@@ -109,13 +109,13 @@ export class ThreadPool {
     return promise.finally(() => signal?.removeEventListener('abort', abort))
   }
 
-  /** See `ReserveThread`. */
-  async reserve(claimant: ThreadClaimant, signal: AbortSignal): Promise<() => void> {
+  /** See `ReserveWorker`. */
+  async reserve(claimant: WorkerClaimant, signal: AbortSignal): Promise<() => void> {
     this.#reserved.set(claimant, await this.take(claimant, signal))
     return () => this.#takeReserved(claimant)?.release()
   }
 
-  #takeReserved(claimant: ThreadClaimant): ThreadSlot | undefined {
+  #takeReserved(claimant: WorkerClaimant): WorkerSlot | undefined {
     const slot = this.#reserved.get(claimant)
     this.#reserved.delete(claimant)
     return slot
@@ -147,7 +147,7 @@ export class ThreadPool {
     else Object.assign(waiter, demand)
   }
 
-  /** The waiter whose turn it is, among those that may start now [users-share-threads]. */
+  /** The waiter whose turn it is, among those that may start now [users-share-workers]. */
   #next(): Waiter | undefined {
     const slots = [...this.#slots]
     const threadsOf = this.#countThreads()
@@ -180,13 +180,13 @@ export class ThreadPool {
     for (const slot of this.#slots) slot.isWanted = threadsOf(slot) >= fewest
   }
 
-  #mayStart(waiter: Waiter, slots: readonly ThreadSlot[], threadsOfUser: number): boolean {
+  #mayStart(waiter: Waiter, slots: readonly WorkerSlot[], threadsOfUser: number): boolean {
     const { depth } = waiter
     if (slots.length < this.#size) return true
     const asDeep = slots.filter((slot) => slot.depth >= depth)
-    if (asDeep.length === 0) return true // [deeper-work-gets-a-thread]
-    const isShallowerNow = (slot: ThreadSlot): boolean => slot.waitingDepth() < Math.floor(depth)
-    if (!this.hasReserve) return this.#isStalled && asDeep.every(isShallowerNow) // [threads-are-bounded]
+    if (asDeep.length === 0) return true // [deeper-work-gets-a-worker]
+    const isShallowerNow = (slot: WorkerSlot): boolean => slot.waitingDepth() < Math.floor(depth)
+    if (!this.hasReserve) return this.#isStalled && asDeep.every(isShallowerNow) // [workers-are-bounded]
     // Otherwise the workers of a pool that is full of controllers would run one at a time.
     if (asDeep.length < this.#size / 2) return true
     // The pool need not stall for a new user, because the workers of others may keep it moving for hours.
@@ -211,8 +211,8 @@ export class ThreadPool {
     if (this.#waiters.delete(waiter)) waiter.reject(error)
   }
 
-  #newSlot({ claimant, user, depth }: Pick<Waiter, 'claimant' | 'user' | 'depth'>): ThreadSlot {
-    const slot: ThreadSlot = {
+  #newSlot({ claimant, user, depth }: Pick<Waiter, 'claimant' | 'user' | 'depth'>): WorkerSlot {
+    const slot: WorkerSlot = {
       claimant,
       user,
       depth,

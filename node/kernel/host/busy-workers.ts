@@ -33,7 +33,7 @@ const isBusy = (work: BusyPeriod | undefined): work is BusyPeriod =>
 const isAtWork = ({ pending, live }: Activation): boolean =>
   pending.running().some(({ waits }) => !waits?.actors.length) || live?.hasRunningCompanion === true
 
-export class BusyThreads {
+export class BusyWorkers {
   readonly #init: HostParts
   readonly #soon: Debounce
   readonly #work = new WeakMap<Activation, BusyPeriod>()

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import type { Clock } from '../../ports/ports.ts'
-import { ownThreadId, sampleThread, setThreadTimer, type TimedThread } from './thread-time.ts'
+import { sampleWorker, setWorkerTimer, type TimedWorker } from './worker-time.ts'
 
 afterEach(() => vi.useRealTimers())
 
@@ -12,9 +12,9 @@ const clock = {
 } as Clock
 
 const computing =
-  (share: number): TimedThread['sample'] =>
+  (share: number): TimedWorker['sample'] =>
   () => ({ wantsToRun: true, processorMs: Date.now() * share })
-const sleeping: TimedThread['sample'] = () => ({ wantsToRun: false, processorMs: 0 })
+const sleeping: TimedWorker['sample'] = () => ({ wantsToRun: false, processorMs: 0 })
 
 test.each([
   ['computes', computing(1), false, 900],
@@ -26,7 +26,7 @@ test.each([
 ])('[starved-is-not-stuck]: a limit of 800 ms for a thread that %s', (_, sample, isExcused, endsAt) => {
   vi.useFakeTimers({ now: 0 })
   let expiredAt: number | undefined
-  setThreadTimer(clock, { sample, isExcused: () => isExcused }, 800, () => {
+  setWorkerTimer(clock, { sample, isExcused: () => isExcused }, 800, () => {
     expiredAt = Date.now()
   })
   vi.advanceTimersByTime(60_000)
@@ -34,5 +34,5 @@ test.each([
 })
 
 test.runIf(process.platform === 'linux')('a thread that looks at itself is running', () => {
-  expect(sampleThread(ownThreadId())).toEqual({ wantsToRun: true, processorMs: expect.any(Number) })
+  expect(sampleWorker(process.pid)).toEqual({ wantsToRun: true, processorMs: expect.any(Number) })
 })
