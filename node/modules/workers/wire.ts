@@ -12,12 +12,14 @@ import type { Readable, Writable } from 'node:stream'
 import { setImmediate } from 'node:timers'
 import { DefaultDeserializer, DefaultSerializer } from 'node:v8'
 import { assertNotFreed, free } from '../../../checkpoint/owned-bytes.ts'
+import { hold, letGo } from '../../../checkpoint/shared-buffers.ts'
 import { afterMicrotasks } from '../../scheduling/after-microtasks.ts'
 import { Fifo } from '../../scheduling/fifo.ts'
 
 /** A smaller array costs less to copy than to write by itself. */
 const LARGE_BYTES = 16 * 1024
 const WORD_BYTES = 4
+const NOTHING = new Uint8Array()
 /** After hearing messages for this long, a process lets its timers and its other sockets run. */
 const SLICE_MS = 5
 
@@ -125,12 +127,19 @@ export function listen<Message>(pipe: Readable, hear: (message: Message) => void
   return allHeard.promise
 }
 
-/** The large arrays of `message` must stay as they are until `written` is called, which also happens if the pipe breaks. */
+/**
+ * The large arrays of `message` must stay as they are until `written` is called, which also happens if the pipe breaks. Those in
+ * shared buffers are held until then [held-bytes-stay].
+ */
 export function write(pipe: Writable, message: unknown, written?: () => void): void {
-  const parts = frameOf(message)
-  const last = parts.pop()
-  for (const part of parts) pipe.write(part)
-  pipe.write(last, written)
+  const [first, ...large] = frameOf(message)
+  if (large.length === 0) return void pipe.write(first, written)
+  pipe.write(first)
+  for (const part of large) {
+    hold(part)
+    pipe.write(part, () => letGo(part))
+  }
+  if (written !== undefined) pipe.write(NOTHING, written)
 }
 
 /** Like {@link write}, but all messages of one turn of the event loop leave together, and wake the other process once. */
