@@ -212,6 +212,7 @@ export const GRANTS = {
   builtIn: {
     'mesh:kv': CALLERS,
     'mesh:outbox': CALLERS,
+    'mesh:pool-jobs': CALLERS,
     'mesh:rechecks': CALLERS,
     'mesh:dead-letters': HOSTS,
     'mesh:jobs': HOSTS,

@@ -24,6 +24,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     'writes that are finished although their method has not awaited them',
     "reruns that compare a constructor's arguments",
     'checkpoints that name another method',
+    'pools of workers',
   ],
 }
 

@@ -89,6 +89,7 @@ export type {
   SendFailure,
   WorkflowFailure,
 } from './api/node.ts'
+export type { Pool, PoolFailure, PoolJob, PoolProgress, PoolResult } from './api/pools.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export type { Services, ServicesOption } from './api/services.ts'
 export { snapshot } from './api/snapshot.ts'
@@ -103,4 +104,6 @@ export type {
   WorkflowStatus,
   Workflows,
 } from './api/workflow-types.ts'
+export { pool } from './modules/pools/pool.ts'
+export { PoolWorker } from './modules/pools/worker.ts'
 export { createNode, restoreMesh, verifyArchive } from './on-demand.ts'

@@ -9,6 +9,7 @@ import { type IntervalsOptions, intervals } from './modules/intervals/intervals.
 import { DeclaredJobs, type JobsOptions } from './modules/jobs/declared-jobs.ts'
 import { keyValueStore } from './modules/kv/module.ts'
 import { Past, type PastOptions } from './modules/past/past.ts'
+import { Pools } from './modules/pools/module.ts'
 import { Queries, type QueriesOptions } from './modules/queries/queries.ts'
 import { declaredIndexes } from './modules/queries/rows/indexes.ts'
 import { RecheckLog } from './modules/rechecks/recheck-log.ts'
@@ -31,6 +32,7 @@ export class Runtime extends Kernel {
   readonly workflows: WorkflowsModule
   readonly jobs: DeclaredJobs
   readonly eraser: Eraser
+  readonly pools: Pools
 
   constructor(init: RuntimeInit) {
     super(init, [declaredIndexes, declaredIntervals])
@@ -41,6 +43,7 @@ export class Runtime extends Kernel {
     this.workflows = this.add(new WorkflowsModule(this))
     this.jobs = this.add(new DeclaredJobs(this, init))
     this.eraser = this.add(new Eraser(this, this.past, this.queries))
+    this.pools = this.add(new Pools(this))
     this.add(intervals(init))
     this.add(keyValueStore(this))
     this.add(workers(this, this.queries, this.connections, init))

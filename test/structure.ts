@@ -96,6 +96,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     watches: [],
     kv: [],
     jobs: [],
+    pools: [],
     rechecks: [],
     intervals: [],
     queries: ['past', 'watches'],

@@ -90,6 +90,15 @@ export type {
 } from '../api/metrics.ts'
 export type { MigrateOptions } from '../api/migrations.ts'
 export type {
+  PoolAdmin,
+  PoolFailureQuery,
+  PoolPage,
+  PoolRetried,
+  PoolRetryOptions,
+  PoolSubmitOptions,
+  PoolSubmitted,
+} from '../api/pools.ts'
+export type {
   Counted,
   RestoreActorsOptions,
   RestoredActors,

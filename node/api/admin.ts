@@ -28,6 +28,7 @@ import type {
 } from './membership.ts'
 import type { PeerMetrics } from './metrics.ts'
 import type { MigrateOptions } from './migrations.ts'
+import type { PoolAdmin } from './pools.ts'
 import type { RestoreActorsOptions, RestoredActors } from './restoring.ts'
 import type { ActorStatus, CopyStatus, GroupStatus, IndexNotice, PeerRef, Risk } from './status.ts'
 import type { FinalizeOutcome, UpgradeStatus } from './upgrade.ts'
@@ -193,6 +194,7 @@ export interface Admin {
      */
     run(name: string): Promise<void>
   }
+  readonly pools: PoolAdmin
   readonly deadLetters: {
     /** The sends, alarms and workflows of the whole mesh that have failed for good, oldest first. Rejects like a call. */
     list(query?: DeadLetterQuery): Promise<readonly DeadLetter[]>

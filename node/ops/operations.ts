@@ -10,7 +10,7 @@
 // test mesh, and the routes of the control socket (control/routes.ts). Commands import only the types, to start quickly.
 
 import { isAbsolute, resolve } from 'node:path'
-import { anything, flag, list, number, optional } from '../../checkpoint/shapes.ts'
+import { anything, count, flag, list, number, optional } from '../../checkpoint/shapes.ts'
 import { migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { MeshNode } from '../api/node.ts'
@@ -237,6 +237,54 @@ export const OF_ANY_PEER = {
     kind: 'once',
     run: ({ runtime }, name) => runtime.jobs.run(name),
     route: ['POST /v1/jobs/run', name],
+  },
+  'admin.pools.check': { kind: 'local', run: ({ runtime }, type) => runtime.pools.check(type) },
+  'admin.pools.submit': { kind: 'local', run: ({ runtime }, ...job) => runtime.pools.submit(...job) },
+  'admin.pools.list': {
+    kind: 'local',
+    run: ({ runtime }) => runtime.pools.list(),
+    route: ['POST /v1/pools/list'],
+  },
+  'admin.pools.progress': {
+    kind: 'local',
+    run: async ({ runtime }, name) => (await runtime.pools.job(name)).progress(),
+    route: ['POST /v1/pools/progress', name],
+  },
+  'admin.pools.page': {
+    kind: 'local',
+    run: async ({ runtime }, name, options = {}) => {
+      checkOptions(options, { after: true }, 'options')
+      return (await runtime.pools.job(name)).page(options.after)
+    },
+  },
+  'admin.pools.release': {
+    kind: 'local',
+    run: async ({ runtime }, name, cursor) => (await runtime.pools.job(name)).release(cursor),
+    route: ['POST /v1/pools/release', name, field('cursor', filled)],
+  },
+  'admin.pools.failures': {
+    kind: 'local',
+    run: async ({ runtime }, name, query) => (await runtime.pools.job(name)).failures(query),
+  },
+  'admin.pools.retry': {
+    kind: 'local',
+    run: async ({ runtime }, name, options) => (await runtime.pools.job(name)).retry(options),
+    route: ['POST /v1/pools/retry', name, fields({ indexes: optional(list(count)), force: optional(flag) })],
+  },
+  'admin.pools.skip': {
+    kind: 'local',
+    run: async ({ runtime }, name, options) => (await runtime.pools.job(name)).skip(options),
+    route: ['POST /v1/pools/skip', name, fields({ indexes: optional(list(count)) })],
+  },
+  'admin.pools.cancel': {
+    kind: 'local',
+    run: async ({ runtime }, name) => (await runtime.pools.job(name)).cancel(),
+    route: ['POST /v1/pools/cancel', name],
+  },
+  'admin.pools.remove': {
+    kind: 'local',
+    run: async ({ runtime }, name) => (await runtime.pools.job(name)).remove(),
+    route: ['POST /v1/pools/remove', name],
   },
   'admin.resume': { kind: 'repeatable', run: ({ driver }) => resumeMesh(driver), route: ['POST /v1/resume'] },
   // Not at the holder, whose release may be too old to know the operation.

@@ -9,7 +9,7 @@ import { type ActorKey, isBoot, peerOfBoot, typeOfActor } from '../../mesh/ids.t
 import { MeshError } from '../../node/api/errors.ts'
 import type { Invoke } from '../../node/kernel/call/ref.ts'
 import { textOf } from '../../node/kernel/messages/remote-error.ts'
-import { isReserved } from '../../node/kernel/type/reserved.ts'
+import { isReserved, POOL_JOBS_TYPE } from '../../node/kernel/type/reserved.ts'
 import type { TestMesh, TestMeshOptions } from './api.ts'
 import { OWN_ID, startTestMesh } from './create.ts'
 import { shown } from './options.ts'
@@ -183,7 +183,8 @@ class CrashRun implements Saboteur {
       const call = change.call ?? entered?.waiter?.id
       // The decision of the app's transaction may be a record of the mesh's own actor that keeps its key.
       const isOfTransaction = method.startsWith('#transaction')
-      if (this.#isOver || (isReserved(typeOfActor(actor)) && !isOfTransaction)) return
+      const type = typeOfActor(actor)
+      if (this.#isOver || (isReserved(type) && type !== POOL_JOBS_TYPE && !isOfTransaction)) return
       const n = this.records.push(this.records.length + 1)
       const isOwn = call !== undefined && isBoot(call.caller) && peerOfBoot(call.caller) === OWN_ID
       const isNested = Boolean(call?.path) || taskQueue.some(([kind]) => kind === 'trail')

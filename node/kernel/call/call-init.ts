@@ -58,6 +58,8 @@ export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly lost?: number
   /** Called whenever a host is lost while it has this call. */
   readonly onLost?: () => void
+  /** Is told why the actor cannot take the call at present, and gets undefined when the call is sent again. */
+  readonly onOutage?: (why: string | undefined) => void
   /** For a send of the app, which may have misspelled the type: the send fails if no peer has that class, and does not wait. */
   readonly needsKnownType?: boolean
   /** The call began after `Client.shut`, so it is never sent, and fails when the node closes. */

@@ -388,7 +388,7 @@ export class CallClient {
       this.#sendWindow.enter(init.target.key, weightOfCall(init.args) + init.target.init.length, (ended) =>
         this.#send(call, this.#deliveries, false, (result, error) => {
           waited?.()
-          if (result !== undefined) resolve({ error: undefined })
+          if (result !== undefined) resolve({ error: undefined, result: result.result })
           else if (
             call.isFinal ||
             hasCode(error, 'BAD_INPUT') ||
@@ -646,6 +646,8 @@ const nothing = (): void => {}
 /** How a send from an outbox has ended. `error` is undefined if its method has returned. */
 export interface DeliveryOutcome {
   readonly error: unknown
+  /** The encoded result, if the method has returned. A send's is empty. */
+  readonly result?: Uint8Array
   /** The host's answer, if there was one. It says whether the method is half done. */
   readonly answer?: ErrorAnswer | undefined
 }

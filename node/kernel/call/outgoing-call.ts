@@ -255,7 +255,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
       lost: this.#lostHosts,
     })
     // Cleared before the frame is sent, because a host in this peer may answer with a new reason during `send`.
-    if (this.#knownOutage) this.#knownOutage.why = undefined
+    this.#knownOutage?.resent()
     if (!exchange.send(owner, frame, isLate)) {
       attempt.sentAt = LONG_AGO
       return false
@@ -713,7 +713,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     return this.#init.args.length / SLOWEST_BYTES_PER_MS
   }
   get #outage(): Outage {
-    this.#knownOutage ??= new Outage(this.#services.clock)
+    this.#knownOutage ??= new Outage(this.#services.clock, this.#init.onOutage)
     return this.#knownOutage
   }
   /** The run that made the call was discarded or aborted, so the lease is not renewed any more [lease-needs-a-waiter]. */

@@ -110,14 +110,22 @@ export class Outage {
   why: string | undefined
   #since: number | undefined
   #pauses = 0
+  readonly #listener: ((why: string | undefined) => void) | undefined
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, listener?: (why: string | undefined) => void) {
     this.#clock = clock
+    this.#listener = listener
   }
 
   note(why: string): void {
     this.why = why
     this.#since ??= this.#clock.now()
+    this.#listener?.(why)
+  }
+
+  resent(): void {
+    this.why = undefined
+    this.#listener?.(undefined)
   }
 
   /** Counts a pause, and returns the time that a call without a time limit adds to that pause. */

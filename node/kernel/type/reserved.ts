@@ -15,6 +15,7 @@ export const JOBS_TYPE = builtIn('mesh:jobs')
 export const KV_TYPE = builtIn('mesh:kv')
 export const LIMITS_TYPE = builtIn('mesh:limits')
 export const OUTBOX_TYPE = builtIn('mesh:outbox')
+export const POOL_JOBS_TYPE = builtIn('mesh:pool-jobs')
 export const RECEIPTS_TYPE = builtIn('mesh:receipts')
 export const RECHECKS_TYPE = builtIn('mesh:rechecks')
 
@@ -34,6 +35,9 @@ export const erasesHistory = (actor: ActorKey): boolean =>
 
 /** Marks the mesh's own classes. Apps cannot name this symbol. */
 export const BUILT_IN: unique symbol = Symbol('built-in')
+
+/** Marks a class whose actors are placed like those with `isolation`, because they compute: the workers of a pool. */
+export const COMPUTES: unique symbol = Symbol('computes')
 
 export const isBuiltIn = (type: string | object): boolean => typeof type === 'function' && BUILT_IN in type
 

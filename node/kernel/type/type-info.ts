@@ -14,7 +14,15 @@ import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { type VersionRange, versionsOf } from './releases.ts'
-import { BUILT_IN, isReserved, OUTBOX_TYPE, RECEIPTS_TYPE, SYSTEM_CALLS } from './reserved.ts'
+import {
+  BUILT_IN,
+  COMPUTES,
+  isReserved,
+  OUTBOX_TYPE,
+  POOL_JOBS_TYPE,
+  RECEIPTS_TYPE,
+  SYSTEM_CALLS,
+} from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { workVersionOf } from './stored-work.ts'
 
@@ -90,7 +98,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
       'BAD_INPUT',
       `${name} can't have transactions, because it ${isolation ? 'runs in a worker' : 'keeps its state in its own fields'}. Keep the data that they change in this.state of another class`,
     )
-  const options = registryOptions(name, input)
+  const options = registryOptions(name, input, COMPUTES in type)
   const layout = layoutOf(name, options)
   const version = versionOf(name, type)
   const workVersion = workVersionOf(name, type, version)
@@ -135,7 +143,7 @@ export const capabilityOf = (info: TypeInfo): Capability => ({
 })
 
 /** The built-in types whose number of actors grows with the app. */
-const MANY_BUILT_IN = [OUTBOX_TYPE, RECEIPTS_TYPE]
+const MANY_BUILT_IN = [OUTBOX_TYPE, POOL_JOBS_TYPE, RECEIPTS_TYPE]
 
 /** An actor with `resources` needs a shard of its own to reserve them. So do the few built-in actors, to spread evenly. */
 const layoutOf = (name: string, { placement = {} }: ClassOptions): TypeEntry['layout'] =>
@@ -207,7 +215,7 @@ const REPLICAS: Readonly<Record<string, OptionRule | true>> = {
   ],
 }
 
-function registryOptions(name: string, input: ActorOptions): ClassOptions {
+function registryOptions(name: string, input: ActorOptions, computes: boolean): ClassOptions {
   const wanted = typeof input.replicas === 'number' ? { count: input.replicas } : (input.replicas ?? {})
   checkOptions(wanted, REPLICAS, `${name}.options.replicas`)
   const replicas = limit(name, 'replicas', wanted.count ?? DEFAULT_REPLICAS, 1)
@@ -227,7 +235,7 @@ function registryOptions(name: string, input: ActorOptions): ClassOptions {
     },
     labels: input.labels ?? {},
     ...(placement && { placement }),
-    ...(input.isolation !== undefined && { isolated: true }),
+    ...((input.isolation !== undefined || computes) && { isolated: true }),
   }
 }
 

@@ -86,6 +86,10 @@ export class Culprits {
     return true
   }
 
+  get hasReports(): boolean {
+    return this.#reported.length > 0
+  }
+
   /** The wall-clock time at which a host has reported this work as a culprit; nearly always undefined. */
   reportedAt(actor: ActorKey, work: () => HostWork): number | undefined {
     return this.#reported.find((report) => report.actor === actor && covers(report, work()))?.at

@@ -326,6 +326,19 @@ export class FakeNode implements MeshNode {
       list: async () => [],
       run: async (name: string): Promise<void> => void this.asked.push(`run ${name}`),
     },
+    pools: {
+      list: async () => [],
+      check: (): never => notFaked(),
+      submit: (): never => notFaked(),
+      progress: (): never => notFaked(),
+      page: (): never => notFaked(),
+      release: (): never => notFaked(),
+      failures: (): never => notFaked(),
+      retry: (): never => notFaked(),
+      skip: (): never => notFaked(),
+      cancel: (): never => notFaked(),
+      remove: (): never => notFaked(),
+    },
     rescue: {
       registry: async ({ acceptLoss }: { readonly acceptLoss: boolean }) => {
         this.asked.push(`rescue ${acceptLoss}`)

@@ -1,0 +1,492 @@
+import { afterEach, describe, expect, expectTypeOf, test } from 'vitest'
+import {
+  createTestMesh,
+  everyCrash,
+  type TestMesh,
+  type TestMeshOptions,
+} from '../../../testnet/in-process/index.ts'
+import {
+  Actor,
+  currentCall,
+  type MeshNode,
+  type PoolJob,
+  type PoolProgress,
+  type PoolResult,
+  PoolWorker,
+  pool,
+  type StoredWork,
+} from '../../index.ts'
+import { POOL_JOBS_TYPE } from '../../kernel/type/reserved.ts'
+import { JobActor } from './job.ts'
+import type { JobState } from './job-state.ts'
+import { FAILURES, MAX_VALUE_BYTES, READ_AHEAD, UNREAD_OF_JOB, UNREAD_OF_MAP } from './limits.ts'
+
+/** The inputs for which `Doubler` throws at present. */
+const broken = new Set<number>()
+
+class Doubler extends PoolWorker {
+  work(n: number): number {
+    if (broken.has(n)) throw Object.assign(new RangeError(`no ${n}`), { code: 'BROKEN' })
+    return 2 * n
+  }
+}
+
+class Tally extends Actor {
+  static readonly options = { methods: { seen: { read: true } } }
+  override state = { seen: [] as number[] }
+  add(n: number): void {
+    this.state.seen.push(n)
+  }
+  seen(): number[] {
+    return this.state.seen.toSorted((a, b) => a - b)
+  }
+}
+
+/** Changes its state, writes and sends for each input. */
+class Recorder extends PoolWorker {
+  static readonly options = { methods: { work: { read: false }, count: { read: true } } }
+  override state = { count: 0 }
+  async work(n: number): Promise<number> {
+    this.state.count++
+    await this.context.actor(Tally, 'written').add(n)
+    await this.context.actor(Tally, 'sent').send.add(n)
+    if (broken.has(n)) throw new RangeError(`no ${n}`)
+    return 2 * n
+  }
+  count(): number {
+    return this.state.count
+  }
+}
+
+const meshes: TestMesh[] = []
+async function start(options: TestMeshOptions): Promise<TestMesh> {
+  const mesh = await createTestMesh({ log: () => {}, ...options })
+  meshes.push(mesh)
+  return mesh
+}
+afterEach(async () => {
+  broken.clear()
+  for (const mesh of meshes.splice(0)) await mesh.close()
+})
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, n) => n)
+const doubled = (count: number): number[] => upTo(count).map((n) => 2 * n)
+
+/** The values by index. Fails if an index comes twice. */
+async function collect<Value>(
+  results: AsyncIterable<PoolResult<Value>>,
+  values: Value[] = [],
+): Promise<Value[]> {
+  for await (const { index, value } of results) {
+    if (index in values) throw new Error(`input ${index} has two results`)
+    values[index] = value
+  }
+  return values
+}
+
+async function until(
+  job: Pick<PoolJob, 'watch'>,
+  condition: (progress: PoolProgress) => boolean,
+): Promise<PoolProgress> {
+  for await (const progress of job.watch()) if (condition(progress)) return progress
+  throw new Error('the job has ended first')
+}
+const ended = (job: Pick<PoolJob, 'watch'>): Promise<PoolProgress> =>
+  until(job, ({ status }) => status !== 'running')
+
+/** An endless iterator that says how far it was read. */
+function counting(): { read: number; isClosed: boolean; readonly inputs: Iterable<number> } {
+  function* inputs(): Generator<number> {
+    try {
+      for (;;) yield source.read++
+    } finally {
+      source.isClosed = true
+    }
+  }
+  const source = { read: 0, isClosed: false, inputs: inputs() }
+  return source
+}
+
+describe('map', () => {
+  test('gives each result once, with the types of the worker, and leaves no job', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    const results = pool(mesh.node, Doubler, 3).map(upTo(5000))
+    expectTypeOf(results).toEqualTypeOf<AsyncGenerator<PoolResult<number>, void>>()
+    expect(await collect(results)).toEqual(doubled(5000))
+    expect(await collect(pool(mesh.peer(0), Doubler, 3).map([]))).toEqual([])
+    expect(await mesh.node.admin.pools.list()).toEqual([])
+    expect(
+      upTo(3)
+        .map((n) => mesh.hostOf(mesh.actor(Doubler, `pool-${n}`)))
+        .sort(),
+    ).toEqual([0, 1, 2])
+  })
+
+  test('gives a result before the next input exists', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    let next = Promise.withResolvers<number>()
+    async function* inputs(): AsyncGenerator<number> {
+      for (let n = 1; n < 10; n = await next.promise) yield n
+    }
+    const seen: number[] = []
+    for await (const { value } of pool(mesh.node, Doubler, 2).map(inputs())) {
+      seen.push(value)
+      next.resolve(value)
+      next = Promise.withResolvers()
+    }
+    expect(seen).toEqual([2, 4, 8, 16])
+  })
+
+  test('reads an endless iterator only as fast as the loop goes, and closes it', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    const source = counting()
+    for await (const _ of pool(mesh.node, Doubler, 2).map(source.inputs)) {
+      const [{ name }] = (await mesh.node.admin.pools.list()) as [PoolProgress]
+      await until(pool(mesh.node, Doubler, 2).job(name), ({ waitsFor }) => waitsFor === 'reader')
+      await mesh.advance('1 hour')
+      expect(await mesh.node.admin.pools.progress(name)).toMatchObject({ waitsFor: 'reader' })
+      expect(source.read).toBeLessThan(2 * UNREAD_OF_MAP.count + READ_AHEAD.count)
+      break
+    }
+    expect(source.isClosed).toBe(true)
+    expect(await mesh.node.admin.pools.list()).toEqual([])
+  })
+
+  test('throws after the last result, and names the worker and the input', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    broken.add(7)
+    const values: number[] = []
+    const error = await collect(pool(mesh.node, Doubler, 1).map(upTo(20)), values).catch((thrown) => thrown)
+    expect(Object.keys(values)).toHaveLength(19)
+    expect(error.message).toBe('an input has failed. Doubler/pool-0 failed on input 7 (7): no 7')
+    expect(error.errors).toMatchObject([
+      { name: 'RangeError', code: 'BROKEN', index: 7, input: 7, worker: 'Doubler/pool-0' },
+    ])
+  })
+
+  test('passes on the error of its iterator, and that of a worker which cannot start', async () => {
+    class Unmade extends Doubler {
+      readonly model = JSON.parse('no model')
+    }
+    const mesh = await start({ actors: { Doubler, Unmade } })
+    async function* failing(): AsyncGenerator<number> {
+      yield 1
+      throw new Error('the file is gone')
+    }
+    await expect(collect(pool(mesh.node, Doubler, 2).map(failing()))).rejects.toThrow('the file is gone')
+    await expect(collect(pool(mesh.node, Unmade, 2).map([1, 2]))).rejects.toThrow(
+      /no worker of Unmade can run.*no model/,
+    )
+    expect(await mesh.node.admin.pools.list()).toEqual([])
+  })
+
+  test('[map-ends-with-caller] the job of a dead caller deletes itself', async () => {
+    const mesh = await start({ actors: { Doubler }, peers: [{}, {}, {}, { host: false, keep: false }] })
+    await pool(mesh.peer(3), Doubler, 1).map(upTo(10)).next()
+    await mesh.crash(3)
+    expect(await mesh.node.admin.pools.list()).toHaveLength(1)
+    await mesh.advance('16 minutes')
+    expect(await mesh.node.admin.pools.list()).toEqual([])
+  })
+})
+
+describe('a submitted job', () => {
+  test('goes on without its submitter, and is read in pages', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    await pool(mesh.peer(0), Doubler, 3).submit('a', upTo(6000))
+    await mesh.crash(0)
+    await mesh.advance('5 s')
+    const job = pool(mesh.node, Doubler, 3).job('a')
+    expect(await job.progress()).toMatchObject({
+      status: 'finished',
+      total: 6000,
+      done: 6000,
+      unread: 6000,
+      running: 0,
+    })
+    const first = await job.page()
+    const second = await job.page(first.cursor)
+    expect(await job.page()).toEqual(first)
+    await job.release(second.cursor)
+    await expect(job.page(first.cursor)).rejects.toThrow('another reader has taken')
+    const values: number[] = []
+    for (const { index, value } of [...first.results, ...second.results]) values[index] = value
+    expect(await collect(job.results(), values)).toEqual(doubled(6000))
+
+    // [finished-input-leaves-nothing]
+    const { state } = await mesh.node.admin.actors.state(POOL_JOBS_TYPE, 'a')
+    const { inputs, results, open, inputBytes, resultBytes } = state as JobState
+    expect([inputs.size, results.size, open.length, inputBytes, resultBytes]).toEqual([0, 0, 0, 0, 0])
+    await job.remove()
+    await job.remove()
+    await expect(job.progress()).rejects.toMatchObject({ code: 'NOT_FOUND', message: /there is no job "a"/ })
+  })
+
+  test('a new reader begins with the result at which the last loop was left', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    const job = await pool(mesh.node, Doubler, 1).submit('a', upTo(10))
+    for await (const { index } of job.results()) if (index === 4) break
+    expect(Object.keys(await collect(job.results()))).toEqual(['4', '5', '6', '7', '8', '9'])
+  })
+
+  test('says that it waits for a reader, without holding up submit', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    const source = counting()
+    const job = await pool(mesh.node, Doubler, 2).submit('a', source.inputs)
+    const { unread, why } = await until(job, ({ waitsFor }) => waitsFor === 'reader')
+    expect(why).toContain(`${unread} unread results`)
+    expect(source.read).toBeLessThan(UNREAD_OF_JOB.count + 2 * READ_AHEAD.count)
+    for await (const { index } of job.results()) if (index > 10_000) break
+    await until(job, ({ done }) => done > unread)
+    await job.cancel()
+    await job.submitted
+    expect(source.isClosed).toBe(true)
+  })
+
+  test('[same-name-same-inputs] continues with the same inputs, however they are cut, and refuses others', async () => {
+    const mesh = await start({ actors: { Doubler, Recorder } })
+    const { pools } = mesh.node.admin
+    const doublers = pool(mesh.node, Doubler, 2)
+    const { cursor } = await pools.submit('Doubler', 'a', [0, 1], { workers: 2, hasMore: true })
+    await pools.submit('Doubler', 'a', [2], { workers: 2, after: cursor, hasMore: true })
+    await until(doublers.job('a'), ({ waitsFor, done }) => waitsFor === 'inputs' && done === 3)
+    const refused = { code: 'BAD_INPUT', message: expect.stringContaining('exists, and has other inputs') }
+    for (const inputs of [[0, 1], [0, 9, 2, 3], [0, 9, 2, 3].values()])
+      await expect(doublers.submit('a', inputs)).rejects.toMatchObject(refused)
+    await expect(pool(mesh.node, Recorder, 1).submit('a', [0])).rejects.toThrow('has workers of Doubler')
+    await expect(pool(mesh.node, Recorder, 1).job('a').page()).rejects.toThrow('has workers of Doubler')
+    await (await doublers.submit('a', upTo(5).values())).submitted
+    await expect(doublers.submit('a', upTo(6).values())).rejects.toMatchObject(refused)
+    await doublers.submit('a', upTo(5).values())
+    expect(await collect((await doublers.submit('a', upTo(5))).results())).toEqual(doubled(5))
+  })
+
+  test('keeps failed inputs for a retry, and stops at too many', async () => {
+    const mesh = await start({ actors: { Doubler } })
+    for (const n of upTo(1500)) broken.add(n)
+    const job = await pool(mesh.node, Doubler, 2).submit('a', upTo(2000))
+    const { failed } = await until(job, ({ waitsFor }) => waitsFor === 'failures')
+    expect(failed).toBeLessThan(FAILURES.count + 200)
+    expect(await job.failures({ after: 2, limit: 2 })).toMatchObject([{ index: 3, input: 3 }, { index: 4 }])
+    await expect(job.retry({ indexes: [1999] })).rejects.toThrow('input 1999 is not among the failures')
+    await job.skip({ indexes: [0] })
+    broken.clear()
+    broken.add(5)
+    expect(await job.retry()).toEqual({ retried: failed - 1, refused: [] })
+    expect(await ended(job)).toMatchObject({ done: 1998, failed: 2 })
+    broken.clear()
+    await job.retry()
+    expect(Object.values(await collect(job.results()))).toEqual(doubled(2000).slice(1))
+    expect(await mesh.node.admin.deadLetters.list()).toEqual([])
+  })
+
+  test.each([true, false])(
+    'cancel aborts a running input, and the job can begin anew (read: %s)',
+    async (read) => {
+      const aborted = Promise.withResolvers<void>()
+      class Waiter extends PoolWorker {
+        static readonly options = { methods: { work: { read } } }
+        async work(n: number): Promise<number> {
+          const { signal } = this.context
+          if (n >= 0) return n
+          await new Promise((resolve) => signal.addEventListener('abort', resolve))
+          aborted.resolve()
+          throw signal.reason
+        }
+      }
+      const mesh = await start({ actors: { Waiter } })
+      const job = await pool(mesh.node, Waiter, 1).submit('a', [1, -1, 2])
+      await until(job, ({ done, running }) => done === 1 && running > 0)
+      const { cursor } = await job.page()
+      await job.cancel()
+      await aborted.promise
+      expect(await ended(job)).toMatchObject({ status: 'cancelled', done: 1, failed: 0, running: 0 })
+      await expect(job.retry()).rejects.toThrow('was cancelled')
+      const again = await pool(mesh.node, Waiter, 1).submit('a', [5, 6])
+      await expect(again.release(cursor)).rejects.toThrow('has begun anew')
+      expect(await collect(again.results())).toEqual([5, 6])
+    },
+  )
+})
+
+describe('workers', () => {
+  test('[waiting-worker-holds-no-batch] keep to their resources, and the job says when none can run', async () => {
+    class OnGpu extends Doubler {
+      static readonly options = { resources: { gpu: 1 } }
+    }
+    const gpu = { resources: { gpu: 1 } }
+    const mesh = await start({ actors: { OnGpu }, peers: [gpu, {}, {}] })
+    const workers = pool(mesh.node, OnGpu, 3)
+    expect(await collect(workers.map(upTo(50)))).toEqual(doubled(50))
+    await mesh.crash(0)
+    const job = await workers.submit('a', upTo(50))
+    expect((await until(job, ({ waitsFor }) => waitsFor === 'workers')).why).toMatch(/OnGpu\/pool-\d.*gpu/)
+    await mesh.restart(0)
+    await mesh.advance('10 s')
+    expect(await collect(job.results())).toEqual(doubled(50))
+  })
+
+  test('[batch-only-reads] a change of any kind fails its own input, with advice', async () => {
+    class Sloppy extends PoolWorker {
+      override state = { count: 0 }
+      async work(what: string): Promise<unknown> {
+        const tally = this.context.actor(Tally, 'main')
+        if (what === 'state') this.state.count++
+        if (what === 'write') await tally.add(1)
+        if (what === 'send') await tally.send.add(1)
+        return this.state.count
+      }
+    }
+    const mesh = await start({ actors: { Sloppy, Tally } })
+    const job = await pool(mesh.node, Sloppy, 1).submit('a', ['', '', 'state', '', 'write', 'send', ''])
+    expect(Object.entries(await collect(job.results()))).toEqual([0, 1, 3, 6].map((index) => [`${index}`, 0]))
+    const failures = await job.failures()
+    expect(failures.map(({ input }) => input)).toEqual(['state', 'write', 'send'])
+    for (const { error } of failures) expect(error.message).toContain('methods: { work: { read: false } }')
+    expect(await mesh.actor(Tally, 'main').seen()).toEqual([])
+  })
+
+  test('[input-has-own-seed] each input has its own idempotency key, which its retry keeps', async () => {
+    const keys: string[] = []
+    class Payer extends PoolWorker {
+      work(n: number): void {
+        keys.push(this.context.idempotencyKey)
+        if (broken.has(n)) throw new Error('declined')
+      }
+    }
+    const mesh = await start({ actors: { Payer } })
+    broken.add(20)
+    const job = await pool(mesh.node, Payer, 2).submit('a', upTo(30))
+    await ended(job)
+    await job.retry()
+    await ended(job)
+    expect([keys.length, new Set(keys).size]).toEqual([31, 30])
+  })
+
+  test('a result that cannot be stored fails alone, and a reused buffer or a reference arrives', async () => {
+    class Maker extends PoolWorker {
+      readonly #buffer = new Float32Array(1)
+      work(what: number | string): unknown {
+        if (what === 'function') return { call: () => {} }
+        if (what === 'huge') return new Uint8Array(MAX_VALUE_BYTES + 1)
+        return what === 'ref' ? this.context.actor(Tally, 'main') : this.#buffer.fill(what as number)
+      }
+    }
+    const mesh = await start({ actors: { Maker, Tally } })
+    const job = await pool(mesh.node, Maker, 1).submit('a', [0, 1, 2, 'function', 'huge', 'ref'])
+    const values = await collect(job.results())
+    expect(values.slice(0, 3)).toEqual([0, 1, 2].map((n) => Float32Array.of(n)))
+    expect(await (values[5] as { seen(): unknown }).seen()).toEqual([])
+    expect((await job.failures()).map(({ error }) => error.code)).toEqual([
+      'UNSERIALISABLE_STATE',
+      'TOO_LARGE',
+    ])
+  })
+
+  test('an input that has thrown after a write is retried only by force', async () => {
+    const mesh = await start({ actors: { Recorder, Tally } })
+    broken.add(1)
+    const job = await pool(mesh.node, Recorder, 1).submit('a', upTo(3))
+    await ended(job)
+    broken.clear()
+    expect(await job.failures()).toMatchObject([{ index: 1, repeats: ['Tally/written.add'] }])
+    expect(await mesh.actor(Recorder, 'pool-0').count()).toBe(2)
+    expect(await job.retry()).toEqual({ retried: 0, refused: [1] })
+    expect(await job.retry({ force: true })).toEqual({ retried: 1, refused: [] })
+    expect(await collect(job.results())).toEqual(doubled(3))
+  })
+})
+
+describe('faults', () => {
+  test('[result-counts-once] through every crash of a map', async () => {
+    await everyCrash({ actors: { Doubler } }, async (mesh) => {
+      expect(await collect(pool(mesh.node, Doubler, 2).map(upTo(40)))).toEqual(doubled(40))
+    })
+  })
+
+  test('[stored-input-stays-with-worker] changes, writes and sends count once through every crash', async () => {
+    await everyCrash({ actors: { Recorder, Tally } }, async (mesh) => {
+      const job = await pool(mesh.node, Recorder, 2).submit('a', upTo(2))
+      expect(await collect(job.results())).toEqual(doubled(2))
+      await mesh.advance('1 s')
+      const counts = await Promise.all(upTo(2).map((n) => mesh.actor(Recorder, `pool-${n}`).count()))
+      expect(counts[0]! + counts[1]!).toBe(2)
+      expect(await mesh.actor(Tally, 'written').seen()).toEqual([0, 1])
+      expect(await mesh.actor(Tally, 'sent').seen()).toEqual([0, 1])
+    })
+  })
+
+  test('a raised version waits for migrateWork, which converts the inputs and the earlier results', async () => {
+    class InCents extends Doubler {
+      static readonly version = 1
+      static migrate(state: object): object {
+        return state
+      }
+    }
+    class Converting extends InCents {
+      static readonly migrateWork = {
+        0: (work: StoredWork): StoredWork => ({
+          ...work,
+          args: work.args.map((euros) => 100 * (euros as number)),
+          results: { work: 100 * work.results.work },
+        }),
+      }
+    }
+    const mesh = await start({ actors: { Doubler } })
+    broken.add(2)
+    const job = await pool(mesh.node, Doubler, 2).submit('a', upTo(4))
+    await ended(job)
+    await mesh.deploy({ actors: { Doubler: InCents } })
+    await job.retry()
+    expect((await until(job, ({ waitsFor }) => waitsFor === 'workers')).why).toContain('migrateWork')
+    await mesh.deploy({ actors: { Doubler: Converting } })
+    await mesh.advance('10 s')
+    await expect(job.page()).rejects.toMatchObject({ code: 'UNFIT_WORK' })
+    expect(await collect(pool(mesh.node, Converting, 2).job('a').results())).toEqual([0, 200, 400, 600])
+  })
+})
+
+describe('bad input', () => {
+  test('is refused before a job exists', async () => {
+    class Missing extends Doubler {}
+    const mesh = await start({ actors: { Doubler, Tally } })
+    const doublers = pool(mesh.node, Doubler, 1)
+    const { pools } = mesh.node.admin
+    for (const size of [0, 1.5, 1001, '3'])
+      expect(() => pool(mesh.node, Doubler, size as number)).toThrow('from 1 to 1000')
+    expect(() => pool(mesh.node, Tally as never, 1)).toThrow('extends PoolWorker')
+    expect(() => pool(mesh as never, Doubler, 1)).toThrow('mesh.node')
+    await expect(doublers.submit('', [1])).rejects.toThrow('the name of a job')
+    await expect(doublers.submit('a', 'abc' as never)).rejects.toThrow('give an array')
+    await expect(doublers.submit('a', [1, (() => {}) as never])).rejects.toThrow(/^input 1: .*plain data/)
+    await expect(doublers.submit('a', [new Uint8Array(MAX_VALUE_BYTES) as never])).rejects.toMatchObject({
+      code: 'TOO_LARGE',
+    })
+    await expect(pool(mesh.node, Missing, 1).submit('a', [1])).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
+    await expect(pools.submit('Tally', 'a', [1], { workers: 1 })).rejects.toMatchObject({
+      code: 'UNKNOWN_TYPE',
+    })
+    await expect(pools.page('a', { after: 'x' })).rejects.toThrow('is no cursor')
+    await expect(pools.failures('a', { limit: 0 })).rejects.toThrow('options.limit')
+    const plan = { type: 'mesh:kv', versions: [0, 0], workers: 1, isMap: false } as const
+    await expect(mesh.actor(JobActor, 'a').open(plan)).rejects.toThrow("the mesh's own")
+    expect(await pools.list()).toEqual([])
+  })
+
+  test('a method cannot use a pool, but can start a job as the error says', async () => {
+    let node: MeshNode
+    class Controller extends Actor {
+      async inside(): Promise<void> {
+        await pool(node, Doubler, 1).submit('a', [1])
+      }
+      async outside(): Promise<void> {
+        await currentCall()!.outside(() => pool(node, Doubler, 1).submit('a', [1]))
+      }
+    }
+    const mesh = await start({ actors: { Doubler, Controller } })
+    node = mesh.node
+    await expect(mesh.actor(Controller, 'c').inside()).rejects.toThrow('currentCall().outside(')
+    await mesh.actor(Controller, 'c').outside()
+    expect(await collect(pool(node, Doubler, 1).job('a').results())).toEqual([2])
+  })
+})

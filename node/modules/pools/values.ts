@@ -1,0 +1,70 @@
+// Inputs, results and errors as a job keeps them. Only the app and the workers decode a value, so a job's host needs no class.
+
+import { decodeUser, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { ActorClass, ActorContext } from '../../api/actor.ts'
+import { MeshError } from '../../api/errors.ts'
+import { hashOf } from '../../kernel/call/keys.ts'
+import { argumentsIn } from '../../kernel/call/target.ts'
+import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import { splitVersion, type WorkReader, workVersionOf } from '../../kernel/type/stored-work.ts'
+import { MAX_VALUE_BYTES } from './limits.ts'
+
+/** The most characters that a failure keeps of its error's message, and of its stack. */
+const ERROR_LENGTH = 2000
+
+export interface StoredError {
+  readonly name: string
+  readonly message: string
+  readonly code: string | undefined
+  readonly stack: string
+}
+
+export const storedError = ({ name, message, code, stack }: ErrorFrame): StoredError => ({
+  name: name.slice(0, ERROR_LENGTH),
+  message: message.slice(0, ERROR_LENGTH),
+  code: code?.slice(0, ERROR_LENGTH),
+  stack: stack.slice(0, ERROR_LENGTH),
+})
+
+/** An input is encoded as the arguments of `work`. Throws TOO_LARGE or UNSERIALISABLE_STATE. */
+export const encodeInput = (input: unknown, index: number): Uint8Array =>
+  encodeValue(
+    () => encodeUser([input], 'arguments'),
+    () => `input ${index}`,
+  )
+
+/** Throws TOO_LARGE or UNSERIALISABLE_STATE, with a message that begins with `what`. */
+export function encodeValue(encode: () => Uint8Array, what: () => string): Uint8Array {
+  try {
+    const bytes = encode()
+    if (bytes.length <= MAX_VALUE_BYTES) return bytes
+    throw new MeshError(
+      'TOO_LARGE',
+      `${what()} takes ${bytes.length} bytes, over the limit of ${MAX_VALUE_BYTES}. Split the work into smaller inputs, or keep the data in a file, and pass its name`,
+    )
+  } catch (error) {
+    if (!(error instanceof UnserialisableValue)) throw error
+    const message = `${what()}: ${error.message}, which can't be stored: use plain data`
+    throw new MeshError('UNSERIALISABLE_STATE', message, { path: error.path })
+  }
+}
+
+export const decodeInput = (input: Uint8Array, makeRef: MakeRef): unknown =>
+  (decodeUser(input, makeRef) as readonly unknown[])[0]
+
+/** Makes the references in a value through `node.actor` or `this.context.actor`. */
+export function refsThrough(owner: Pick<ActorContext, 'actor'>): MakeRef {
+  const makeRef: MakeRef = ({ type, name, init }) =>
+    owner.actor(type, name, ...(init.length === 0 ? [] : argumentsIn(splitVersion(init).args, makeRef)))
+  return makeRef
+}
+
+/** What the conversion of inputs and results needs to know of a worker's class. */
+export function readerOf(name: string, type: ActorClass): WorkReader {
+  const { version = 0 } = type
+  return { name, type, version, workVersion: workVersionOf(name, type, version) }
+}
+
+/** The ID of an input's seed. It is the same on every worker, in every batch, and in a retry [input-has-own-seed]. */
+export const seedIdOf = (jobId: string, index: number): string => hashOf(`input ${index} ${jobId}`)
