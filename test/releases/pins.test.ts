@@ -9,12 +9,13 @@ import type { Format, Formats } from './pins/format.ts'
 import { HASHES } from './pins/hashes.ts'
 import { notationOf, type Pin, readPins } from './pins/lines.ts'
 import { MESSAGES } from './pins/messages.ts'
+import { POOLS } from './pins/pools.ts'
 import { RECORD_FORMATS } from './pins/records.ts'
 
 /** For each release, how many lines there were, and their digest. A release adds its own, and changes none. */
 const RELEASED = [{ release: '0.6', lines: 802, digest: 'WKUBaMxJs3RQ7f4jDK5jrWG7nrShNd39U83DFcWlEIY' }]
 
-const FORMATS: Formats = { ...MESSAGES, ...RECORD_FORMATS, ...FILES, ...HASHES }
+const FORMATS: Formats = { ...MESSAGES, ...RECORD_FORMATS, ...FILES, ...HASHES, ...POOLS }
 const PINS = readPins()
 const pinsOf = (name: string): readonly Pin[] => PINS.filter(({ format }) => format === name)
 const placeOf = ({ lineNumber }: Pin): string => `pins.txt:${lineNumber}`
