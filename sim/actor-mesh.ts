@@ -37,7 +37,7 @@ export interface SentFrame {
 }
 
 export interface ActorMeshOptions {
-  readonly limits?: { readonly actorBytes?: number; readonly workers?: number }
+  readonly limits?: { readonly actorBytes?: number; readonly workers?: number; readonly workerBytes?: number }
   readonly seed?: number
   readonly settings?: Partial<MeshSettings>
   /** Actors are passivated after this time without a call. Default: never. */

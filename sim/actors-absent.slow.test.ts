@@ -109,9 +109,9 @@ test('a peer that gets the records of the registry but no answers still confirms
   expect(await at.tokens(reader!, 'nobody')).toEqual([])
 })
 
-test('a read of a class with isolation runs in a thread, of which there are few at a time, and none stays', async () => {
+test('a read of a class with isolation runs in a worker, of which there are few at a time, and none stays beyond its idleMs', async () => {
   class Ledger extends Actor<{ name: string }> {
-    static readonly options = { isolation: SIM_ISOLATION, methods: { all: { read: true } } }
+    static readonly options = { isolation: SIM_ISOLATION, idleMs: 5000, methods: { all: { read: true } } }
     override state = { name: this.context.name }
     all(): string {
       return this.state.name
@@ -124,7 +124,9 @@ test('a read of a class with isolation runs in a thread, of which there are few 
   await at.mesh.clock.run(50)
   expect(threads.size).toBe(16)
   expect(await at.mesh.await(reads)).toEqual(names)
-  await at.mesh.clock.run(300)
+  await at.mesh.clock.run(4000)
+  expect(threads.size).toBe(16)
+  await at.mesh.clock.run(2500)
   expect(threads.size).toBe(0)
 
   threads.stillborn = 1

@@ -17,6 +17,9 @@ import type { Clock } from '../node/ports/ports.ts'
 /** The isolation option of a class that runs in a simulated thread. */
 export const SIM_ISOLATION = { worker: 'file:///simulated.ts' } as const
 
+/** The memory that each simulated worker reports. */
+export const SIM_WORKER_BYTES = 32 * 2 ** 20
+
 /** The longest time that a message takes. */
 const MOST_MS = 3
 
@@ -136,6 +139,10 @@ class SimWorker implements WorkerProcess {
   busyMs(): number {
     const { from, until, earlierMs } = this.#block
     return earlierMs + Math.min(until, this.#clock.now()) - from
+  }
+
+  memoryBytes(): number {
+    return SIM_WORKER_BYTES
   }
 
   setTimer(ms: number, expired: () => void): { cancel(): void } {

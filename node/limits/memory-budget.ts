@@ -1,4 +1,4 @@
-// Divides a peer's memory among actors, unanswered calls, clients, caches and RocksDB.
+// Divides a peer's memory among actors, workers, unanswered calls, clients, caches and RocksDB.
 
 import { availableParallelism } from 'node:os'
 import { defaultLimits, type RuntimeLimits } from './runtime-limits.ts'
@@ -15,12 +15,12 @@ const BUDGET_PER_ACTOR_BYTE = 5
 const CONTAINER_SHARE = 0.75
 /** Most calls of a skewed load find their actor among this many, and collecting them takes only milliseconds. */
 const CROWD = 3000
-/** What the thread of an actor takes before its code and its state. */
-const THREAD_BYTES = 32 * MIB
-/** The threads take this share of the budget, and their reserve as much again. */
-const THREADS_SHARE = 0.3
-/** More than one, because threads also wait: for programs, for other actors, and for their next call. */
-const THREADS_PER_CORE = 4
+/** What a worker takes before its code and its state, without the pages of Node.js that all processes share. */
+const WORKER_BYTES = 32 * MIB
+/** The workers take this share of the budget, and their reserve as much again. */
+const WORKERS_SHARE = 0.3
+/** More than one, because workers also wait: for programs, for other actors, and for their next call. */
+const WORKERS_PER_CORE = 4
 
 /** The key under which a real node has its {@link MemoryBudget.clientBytes}. */
 export const CLIENT_BYTES = Symbol.for('actor-mesh.clientBytes')
@@ -41,6 +41,7 @@ export interface MemoryBudget {
     | 'actorBytes'
     | 'crowd'
     | 'workers'
+    | 'workerBytes'
     | 'pendingBytes'
     | 'keyBytes'
     | 'watchBytes'
@@ -65,14 +66,15 @@ export function memoryBudget(
   const bytes = Math.floor((granted ?? machine / 2) / processes)
   const part = (share: number, most: number): number => Math.floor(Math.min(bytes * share, most))
   const forActors = Math.max(bytes / 20, (bytes - BASE_BYTES) / BUDGET_PER_ACTOR_BYTE)
-  const threadsForCores = Math.max(defaultLimits.workers, Math.floor((cores * THREADS_PER_CORE) / processes))
+  const workersForCores = Math.max(defaultLimits.workers, Math.floor((cores * WORKERS_PER_CORE) / processes))
   return {
     bytes,
     limits: {
       actorBytes: Math.floor(Math.min(forActors, heap / 2)),
       // Memory that nobody has granted is taken only for actors that are in use.
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
-      workers: Math.max(2, part(THREADS_SHARE / THREAD_BYTES, threadsForCores)),
+      workers: Math.max(2, part(WORKERS_SHARE / WORKER_BYTES, workersForCores)),
+      workerBytes: Math.floor(bytes * 2 * WORKERS_SHARE),
       pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
       readBytes: part(1 / 64, defaultLimits.readBytes),
       keyBytes: part(1 / 8, defaultLimits.keyBytes),

@@ -25,8 +25,10 @@ export interface RuntimeLimits {
   readonly actorBytes: number
   /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
   readonly crowd: number
-  /** The threads of actors with `isolation`. More wait, or take one of a reserve of the same size (workers/worker-slots.ts). */
+  /** The workers of actors with `isolation`. More wait, or take one of a reserve of the same size (workers/worker-slots.ts). */
   readonly workers: number
+  /** The memory of all workers, as the system measures it. Beyond this, idle workers end. */
+  readonly workerBytes: number
   /** For the blocks from which actors are restored. The states of pages get as much again. */
   readonly cacheBytes: number
   /** For the records of small actors, which wake from them without a read of the store. */
@@ -57,6 +59,7 @@ export const defaultLimits: RuntimeLimits = {
   actorBytes: 1024 * 1024 * 1024,
   crowd: Number.POSITIVE_INFINITY,
   workers: 16,
+  workerBytes: 1024 * 1024 * 1024,
   // About one journal.
   cacheBytes: 16 * 1024 * 1024,
   recordBytes: 64 * 1024 * 1024,

@@ -20,6 +20,7 @@ import {
   type LearnedCode,
   learn,
   newCode,
+  noteContent,
   type SourceFile,
 } from './known-code.ts'
 import { isOfThisPackage, isOwn, Project } from './project.ts'
@@ -40,14 +41,14 @@ const generated = new Map<string, string>()
 
 interface PeersCode {
   readonly code: KnownCode
-  /** Gets what this thread adds to `code`. */
+  /** Gets what this worker adds to `code`. */
   readonly onLearned: (learned: LearnedCode) => void
 }
 
-/** Set in the worker thread of an actor. */
+/** Set in the worker of an actor. */
 let ofPeer: PeersCode | undefined
 
-/** From now on, this thread imports the code of its peer, or nothing [worker-runs-peers-code]. */
+/** From now on, this worker imports the code of its peer, or nothing [worker-runs-peers-code]. */
 export function keepToPeersCode(peers: PeersCode): void {
   ofPeer = peers
 }
@@ -73,9 +74,10 @@ export async function importModule(
 }
 
 /** The URL under which the peer has the module at `url`. */
-function entryOfPeer(url: string, { files, since, query }: KnownCode): string {
+function entryOfPeer(url: string, code: KnownCode): string {
+  const { files, query } = code
   const path = fileURLToPath(url)
-  if (!files.has(path)) checkUnchanged(path, since)
+  if (!files.has(path)) checkUnchanged(path, code)
   const real = files.has(path) ? url : import.meta.resolve(url)
   return real.includes('?') ? real : real + query
 }
@@ -98,12 +100,12 @@ const importAt = (url: string, onFile?: (path: string) => void): AppImport =>
 class AppImport {
   readonly #code: KnownCode
   readonly #project: Project
-  /** The first error with which this thread has refused a changed file. */
+  /** The first error with which this worker has refused a changed file. */
   refusal: unknown
 
   constructor(url: string, onFile?: (path: string) => void) {
     this.#code = ofPeer?.code ?? newCode(new URL(url).search)
-    // A tsconfig.json decides what the files mean, so a thread checks it too.
+    // A tsconfig.json decides what the files mean, so a worker checks it too.
     const check = (path: string): void => void (existsSync(path) && this.check(path))
     this.#project = new Project(fileURLToPath(url), frameworkAliases(), ofPeer ? check : onFile)
     this.#read(fileURLToPath(url))
@@ -115,10 +117,13 @@ class AppImport {
     return hash('sha256', each.sort().join())
   }
 
-  /** In the thread of an actor, throws if the file may not be what the peer has loaded [worker-runs-peers-code]. */
+  /** In the worker of an actor, throws if the file may not be what the peer has loaded [worker-runs-peers-code]. */
   check(path: string): void {
+    if (ofPeer === undefined) return
     try {
-      if (ofPeer !== undefined) checkUnchanged(path, this.#code.since)
+      checkUnchanged(path, this.#code)
+      const learned = noteContent(path, this.#code)
+      if (learned !== undefined) ofPeer.onLearned(learned)
     } catch (error) {
       this.refusal ??= error
       throw error

@@ -1,12 +1,13 @@
-// A worker thread has to load the app's module again, perhaps after a `git pull`. The new code would then run on a state that the
+// A worker has to load the app's module again, perhaps after a `git pull`. The new code would then run on a state that the
 // peer has not migrated, and the peer would store the result under the old version.
 //
-// - [worker-runs-peers-code] A thread takes each file from its peer's memory. It reads a file that the peer does not have only
-//   if the file system says that the file has not changed since the peer got the class. Otherwise the import fails.
+// - [worker-runs-peers-code] A worker takes each file from its peer's memory. It reads a file that the peer does not have only
+//   if the file's times or its fingerprint show that it has not changed since the peer got the class. Otherwise the import fails.
 //
-// The peer has the app's own files if our loader has imported them. If Node.js alone has, the peer learns them from its threads.
+// The peer has the app's own files if our loader has imported them. If Node.js alone has, the peer learns them from its workers.
 
-import { existsSync, lstatSync, realpathSync, statSync } from 'node:fs'
+import { hash } from 'node:crypto'
+import { existsSync, lstatSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import type { ResolveFnOutput } from 'node:module'
 import { dirname } from 'node:path'
 import type { Compiled, CompileInput } from './compile.ts'
@@ -22,7 +23,7 @@ export interface Resolution extends Pick<ResolveFnOutput, 'url' | 'format'> {
   readonly source: string | undefined
 }
 
-/** Plain data, which can be sent to a thread. */
+/** Plain data, which can be sent to a worker. */
 export interface KnownCode {
   /** When the peer got the code, in milliseconds since the epoch. */
   readonly since: number
@@ -32,22 +33,27 @@ export interface KnownCode {
   readonly files: Map<string, SourceFile>
   /** By importer, specifier and conditions. */
   readonly resolutions: Map<string, Resolution>
+  /** By path, of files that have not changed between `since` and the time when they were read. */
+  readonly fingerprints: Map<string, string>
 }
 
-/** What a thread has added to its copy of a `KnownCode`. */
+/** What a worker has added to its copy of a `KnownCode`. */
 export type LearnedCode =
   | { readonly file: SourceFile }
   | { readonly request: string; readonly resolution: Resolution }
+  | { readonly path: string; readonly fingerprint: string }
 
 export const newCode = (query = ''): KnownCode => ({
   since: Date.now(),
   query,
   files: new Map(),
   resolutions: new Map(),
+  fingerprints: new Map(),
 })
 
 export function learn(code: KnownCode, learned: LearnedCode): void {
   if ('file' in learned) code.files.set(learned.file.file, learned.file)
+  else if ('path' in learned) code.fingerprints.set(learned.path, learned.fingerprint)
   else code.resolutions.set(learned.request, learned.resolution)
 }
 
@@ -63,15 +69,37 @@ export function codeOfClass(type: object): KnownCode {
   return code
 }
 
-/** Throws if `path` may no longer lead to what it had at the time `since`. Call it after reading the file. */
-export function checkUnchanged(path: string, since: number): void {
+/** With the real path, because a link to an equal file in another release would lead on to the other files of that release. */
+function fingerprintOf(path: string): string | undefined {
+  try {
+    return hash('sha256', realpathSync.native(path) + hash('sha256', readFileSync(path)), 'base64')
+  } catch {
+    return undefined
+  }
+}
+
+/** Gives `code` the file's fingerprint, if the file's times still show that it is unchanged. Returns what `code` has learned. */
+export function noteContent(path: string, code: KnownCode): LearnedCode | undefined {
+  const fingerprint = code.fingerprints.has(path) ? undefined : fingerprintOf(path)
+  if (fingerprint === undefined || findChange(path, code.since) !== undefined) return undefined
+  const learned = { path, fingerprint }
+  learn(code, learned)
+  return learned
+}
+
+/** The file, or a folder or a link on the way there, whose times allow that it has changed. */
+function findChange(path: string, since: number): string | undefined {
   const paths = new Set([path, existsSync(path) ? realpathSync.native(path) : path])
-  const changed = [...paths]
-    .flatMap((each) => [each, ...foldersAbove(each)])
-    .find((each) => hasChanged(each, since))
-  if (changed !== undefined)
+  return [...paths].flatMap((each) => [each, ...foldersAbove(each)]).find((each) => hasChanged(each, since))
+}
+
+/** Throws if `path` may no longer lead to what it had when the peer got `code`. Call it after reading the file. */
+export function checkUnchanged(path: string, { since, fingerprints }: KnownCode): void {
+  const changed = findChange(path, since)
+  const known = fingerprints.get(path)
+  if (changed !== undefined && (known === undefined || known !== fingerprintOf(path)))
     throw new Error(
-      `${changed} has changed since this peer loaded its code, and a thread must run the same code as its peer. Restart the peer. To avoid this, deploy each release into a folder of its own`,
+      `${changed} has changed since this peer loaded its code, and a worker must run the same code as its peer. Restart the peer. To avoid this, deploy each release into a folder of its own`,
     )
 }
 

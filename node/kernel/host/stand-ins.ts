@@ -3,6 +3,8 @@
 //
 // - [stand-in-only-reads] A stand-in runs only reads, and no hook. So it has nothing to store.
 // - [stand-in-expires] A stand-in ends shortly after its last call.
+// - [reading-worker-stays] With `isolation`, a stand-in stays for the class's `idleMs` instead, because a worker is dear to start, and
+//   may have loaded a model. The slots of workers bound their number: an idle stand-in ends when its slot is wanted.
 // - [stand-in-yields-to-actor] Once the actor exists, running reads get `LAST_READS_MS` to end. Then they are retried at
 //   the actor, because they may wait for a change, which a stand-in never sees.
 
@@ -36,6 +38,8 @@ import type { HostParts } from './residents.ts'
 
 /** The interval of the checks for [stand-in-expires] and [stand-in-yields-to-actor]. */
 const LOOK_MS = 100
+/** The same while no stand-in is in use [reading-worker-stays]. */
+const IDLE_LOOK_MS = 1000
 
 /** A read fails once it has lost this many stand-ins. It may be crashing their hosts, and there is no actor to quarantine. */
 const MOST_LOST = 2
@@ -56,10 +60,12 @@ export class StandIns {
   /** An actor has one stand-in for each list of constructor arguments that its callers give. */
   readonly #all = new Map<ActorKey, StandIn[]>()
   readonly #look: Debounce
+  readonly #idleLook: Debounce
 
   constructor(init: HostParts) {
     this.#init = init
     this.#look = new Debounce(init.clock, LOOK_MS, () => this.#lookAtAll())
+    this.#idleLook = new Debounce(init.clock, IDLE_LOOK_MS, () => this.#lookAtAll())
   }
 
   get count(): number {
@@ -80,22 +86,27 @@ export class StandIns {
   receive(frame: CallFrame, reply: Reply): void {
     const { actor: key, method, lost = 0 } = frame
     if (lost >= MOST_LOST)
-      return reply(errorAnswer(standInsLost({ key }, method, 'its host or thread has ended')))
+      return reply(errorAnswer(standInsLost({ key }, method, 'its host or worker has ended')))
     if (this.#init.residents.shardOf(key) === undefined) return reply(MOVED)
-    const standIn = this.#find(frame) ?? this.#make(frame)
+    const standIn = this.#standInFor(frame)
     standIn.receive(frame, (answer) => reply(withAdvice(answer, standIn.info)))
   }
 
   /** Passes a stand-in that has started or failed to `work`, and keeps it meanwhile. */
   async use(wanted: StandInRequest, work: (standIn: StandIn) => Promise<void>): Promise<void> {
-    const standIn = this.#find(wanted) ?? this.#make(wanted)
-    await standIn.use(work)
+    await this.#standInFor(wanted).use(work)
   }
 
   stop(answer: Answer): void {
     this.#look.stop()
+    this.#idleLook.stop()
     for (const standIn of [...this.#all.values()].flat()) standIn.end(answer)
     this.#all.clear()
+  }
+
+  #standInFor(wanted: StandInRequest): StandIn {
+    this.#look.ask()
+    return this.#find(wanted) ?? this.#make(wanted)
   }
 
   #find({ actor, init = NO_ARGUMENTS }: StandInRequest): StandIn | undefined {
@@ -108,18 +119,20 @@ export class StandIns {
     const entry = entryIn(must(residents.shardOf(actor), 'the shard of a stand-in'), actor, NO_INCARNATION)
     const standIn = new StandIn(entry, init, info, this.#init)
     this.#all.set(actor, [...(this.#all.get(actor) ?? []), standIn])
-    this.#look.ask()
     return standIn
   }
 
   #lookAtAll(): void {
+    let isAnyUrgent = false
     for (const [key, all] of this.#all) {
       for (const standIn of all) standIn.look()
       const left = all.filter(({ isOver }) => !isOver)
+      isAnyUrgent ||= left.some((each) => !each.isIdle || !each.mayStay)
       if (left.length > 0) this.#all.set(key, left)
       else this.#all.delete(key) // [stand-in-expires]
     }
-    if (this.#all.size > 0) this.#look.ask()
+    if (isAnyUrgent) this.#look.ask()
+    else if (this.#all.size > 0) this.#idleLook.ask()
   }
 }
 
@@ -175,9 +188,24 @@ class StandIn {
     return !this.isOver && !this.#hasGivenWay
   }
 
-  /** A steady stream of reads would keep the thread for ever. So further reads get a new stand-in, and this one expires. */
+  get isIdle(): boolean {
+    return (
+      this.pending.size === 0 && this.#users === 0 && !this.#live?.companions.some(({ isBusy }) => isBusy)
+    )
+  }
+
+  /** [reading-worker-stays] */
+  get mayStay(): boolean {
+    return this.info.isolation !== undefined && this.hasObject && !this.#hasGivenWay && !this.#mayExist
+  }
+
+  /** A steady stream of reads would keep the worker for ever. So further reads get a new stand-in, and this one expires. */
   #giveWay(): boolean {
     const live = this.#live
+    if (live !== undefined && this.isIdle) {
+      this.end(lost('it has ended')) // [reading-worker-stays]
+      return true
+    }
     this.#hasGivenWay = live?.executor.isWanted === true && !live.isBusy && this.#users === 0 // [busy-actors-take-turns]
     return this.#hasGivenWay
   }
@@ -202,11 +230,10 @@ class StandIn {
   }
 
   look(): void {
-    const { clock } = this.#services
+    const { clock, limits } = this.#services
     const now = clock.now()
-    const isUsed = this.#users > 0 || this.#live?.companions.some(({ isBusy }) => isBusy)
-    if (this.pending.size === 0 && !isUsed && now - this.pending.usedAt >= LOOK_MS)
-      return this.end(lost('it has ended')) // [stand-in-expires]
+    const idleMs = this.mayStay ? (this.info.idleMs ?? limits.idleMs) || Number.POSITIVE_INFINITY : LOOK_MS
+    if (this.isIdle && now - this.pending.usedAt >= idleMs) return this.end(lost('it has ended')) // [stand-in-expires]
     this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
     this.#createdAt = undefined

@@ -18,7 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
-import { checkUnchanged } from '../../loader/known-code.ts'
+import { checkUnchanged, newCode } from '../../loader/known-code.ts'
 
 function folderWith(files: Readonly<Record<string, string>>): string {
   const root = realpathSync(mkdtempSync(join(tmpdir(), 'changed-')))
@@ -39,15 +39,19 @@ const APP = {
   'one/actors.ts': `
     import { Actor } from '${import.meta.resolve('../../index.ts')}'
     import { rate } from './rate.js'
+    import tax from 'tax'
     import legacy from './legacy.cjs'
     import data from './unit.json' with { type: 'json' }
     export class Till extends Actor {
       static options = { isolation: { worker: import.meta.url } }
-      state = { amount: legacy.zero }
+      state = { amount: legacy.zero + tax }
       add(n: number) { return (this.state.amount += n * rate) + ' ' + data.unit }
       async fee() { return (await import('./lazy.js')).fee }
     }
     export class Other extends Till {}`,
+  'tsconfig.json': '{}',
+  'node_modules/tax/index.js': 'module.exports = require("./zero")',
+  'node_modules/tax/zero.js': 'module.exports = 0',
   'two/actors.ts': 'throw new Error("the next release")',
 }
 
@@ -110,6 +114,25 @@ test('any other peer gives them what an earlier thread has loaded, or they refus
   expect(after).toEqual(['100 euros'])
 }, 120_000)
 
+test('new permissions and times are no new code, but other content under the old times is', async () => {
+  const said = await run(
+    folderWith(APP),
+    "await import('./one/actors.ts')",
+    `const { codeOfClass } = await import('${import.meta.resolve('../../loader/known-code.ts')}')
+    while (!codeOfClass(Till).fingerprints.has(fs.realpathSync('node_modules/tax/zero.js'))) await new Promise(setImmediate)
+    for (const path of fs.globSync(['*.json', 'one/**', 'node_modules/tax/**'])) {
+      fs.chmodSync(path, 0o755)
+      fs.utimesSync(path, new Date(), new Date())
+    }
+    await say(node.actor(Till, 'a').add(20))
+    await say(node.actor(Till, 'a').fee())
+    fs.writeFileSync('node_modules/tax/zero.js', 'module.exports = 9')
+    fs.utimesSync('node_modules/tax/zero.js', 1, 1)
+    await say(node.actor(Till, 'b').add(20))`,
+  )
+  expect(said).toEqual(['20 euros', '1', refusal('zero.js')])
+}, 120_000)
+
 test.each<[string, boolean, (at: (name: string) => string) => void]>([
   ['a new file beside it', false, (at) => writeFileSync(at('current/log'), '')],
   ['a write', true, (at) => writeFileSync(at('one/rate.js'), '')],
@@ -148,10 +171,10 @@ test.each<[string, boolean, (at: (name: string) => string) => void]>([
   const at = (name: string): string => join(root, name)
   symlinkSync('one', at('current'))
   symlinkSync('two', at('next'))
-  const since = Date.now()
+  const code = newCode()
   await sleep(30) // The times of files are coarse.
   change(at)
-  const check = (): void => checkUnchanged(at('current/rate.js'), since)
+  const check = (): void => checkUnchanged(at('current/rate.js'), code)
   if (isChanged) expect(check).toThrow('has changed')
   else expect(check).not.toThrow()
 })
@@ -163,11 +186,11 @@ test('in a container, writes beside the files of the image change none of those'
   const layers = `lowerdir=${at('image')},upperdir=${at('upper')},workdir=${at('work')}`
   skip(spawnSync('mount', ['-t', 'overlay', 'overlay', '-o', layers, at('container')]).status !== 0)
   onTestFinished(() => void spawnSync('umount', [at('container')]))
-  const since = Date.now()
+  const code = newCode()
   await sleep(30)
   mkdirSync(at('container/app/data'))
   writeFileSync(at('container/app/node_modules/.cache/new'), '')
-  const check = (): void => checkUnchanged(at('container/app/node_modules/rate.js'), since)
+  const check = (): void => checkUnchanged(at('container/app/node_modules/rate.js'), code)
   expect(check).not.toThrow()
   writeFileSync(at('container/app/node_modules/rate.js'), '100')
   expect(check).toThrow('has changed')

@@ -193,6 +193,7 @@ class WorkerExecutor implements Executor {
       lost: (cause) => this.#lost(cause),
       ended: slot.release,
     })
+    slot.memoryBytes = () => this.#thread.memoryBytes()
     this.ready = this.#awaitObject()
   }
 

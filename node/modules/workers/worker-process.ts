@@ -7,17 +7,13 @@
 
 import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
-import { fileURLToPath } from 'node:url'
 import type { ActorClass } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { CLOSE_SERVICES_MS } from '../../api/services.ts'
-import { entryUrl } from '../../entries.ts'
-import { UnfitState } from '../../kernel/execute/migration.ts'
-import { textOf, toFrame } from '../../kernel/messages/remote-error.ts'
-import { moduleOf } from '../../kernel/type/class-origins.ts'
+import { toFrame } from '../../kernel/messages/remote-error.ts'
 import type { Isolation } from '../../kernel/type/isolation.ts'
 import { frameworkAliases } from '../../loader/framework.ts'
-import { checkUnchanged, codeByUrl, codeOfClass, type KnownCode, learn } from '../../loader/known-code.ts'
+import { type KnownCode, learn } from '../../loader/known-code.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { ChildUsage } from '../../ports/process-usage.ts'
 import { within } from '../../ports/timing.ts'
@@ -32,6 +28,7 @@ import {
   type WorkerRequest,
   type WorkerStart,
 } from './messages.ts'
+import { codeOf, workerProgram } from './peers-code.ts'
 import { listen, write, writeInBatch } from './wire.ts'
 import { workerCommand } from './worker-command.ts'
 import { relayOutput } from './worker-output.ts'
@@ -57,6 +54,7 @@ export interface WorkerProcess {
   post(message: ToWorker, written?: () => void): void
   /** The total time in which the worker's event loop was busy. This works also while the worker is blocked. */
   busyMs(): number
+  memoryBytes(): number
   /** Like a timer of the clock, but counts only the worker's own time [starved-is-not-stuck]. */
   setTimer(ms: number, expired: () => void): { cancel(): void }
   /** After this call, no message of the worker arrives [worker-ends-in-order]. */
@@ -65,8 +63,6 @@ export interface WorkerProcess {
 
 export type StartWorker = (init: WorkerInit) => WorkerProcess
 
-const MAIN = fileURLToPath(entryUrl('worker'))
-const LOADED_AT = Date.now()
 const IS_WINDOWS = process.platform === 'win32'
 
 /** A worker that has not noticed its end after this much of its own time computes without a break. */
@@ -91,10 +87,9 @@ export const workersEnded = (): Promise<unknown> => Promise.all(ending)
 export const startWorkers =
   (clock: Clock): StartWorker =>
   (init) => {
-    checkOwnProgram()
     const { file, flags, env } = workerCommand(init.isolation.memoryMb)
     const { spawn } = process.getBuiltinModule('node:child_process') // on demand: most peers start no worker
-    const child = spawn(file, [...flags, MAIN, nameForPs(init.start.context.key)], {
+    const child = spawn(file, [...flags, workerProgram(), nameForPs(init.start.context.key)], {
       env,
       argv0: process.execPath,
       stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
@@ -105,20 +100,17 @@ export const startWorkers =
     child.on('error', (error) => init.lost(`its worker could not be started: ${error.message}`))
     if (child.pid !== undefined) return new ChildWorker(child, child.pid, init, clock)
     // The system has refused the process, and the event `error` will say why.
-    return { post: (_, written) => written?.(), busyMs: () => 0, setTimer: clock.setTimer, end: init.ended }
+    return {
+      post: (_, written) => written?.(),
+      busyMs: () => 0,
+      memoryBytes: () => 0,
+      setTimer: clock.setTimer,
+      end: init.ended,
+    }
   }
 
 /** An actor's name may have any character, but an argument cannot, and `ps` prints it to a terminal. */
 const nameForPs = (key: string): string => key.replace(/\p{C}/gu, '?')
-
-/** An update of this package would give the worker another program than its peer has [worker-runs-peers-code]. */
-function checkOwnProgram(): void {
-  try {
-    checkUnchanged(MAIN, LOADED_AT)
-  } catch (error) {
-    throw new UnfitState(`its worker cannot start: ${textOf(error)}`)
-  }
-}
 
 class ChildWorker implements WorkerProcess {
   readonly #child: ChildProcess
@@ -148,7 +140,7 @@ class ChildWorker implements WorkerProcess {
     this.#pid = pid
     this.#init = init
     this.#clock = clock
-    this.#code = codeByUrl.get(moduleOf(actorClass)) ?? codeByUrl.get(module) ?? codeOfClass(actorClass)
+    this.#code = codeOf(actorClass, isolation)
     const stdio = child.stdio as readonly unknown[] as readonly Socket[]
     this.#pipes = stdio.slice(1)
     for (const pipe of this.#pipes) pipe.on('error', () => {}) // The exit says more.
@@ -179,6 +171,10 @@ class ChildWorker implements WorkerProcess {
 
   busyMs(): number {
     return this.#busyTime.read()
+  }
+
+  memoryBytes(): number {
+    return this.#usage.read().bytes
   }
 
   setTimer(ms: number, expired: () => void, progress?: () => number): { cancel(): void } {

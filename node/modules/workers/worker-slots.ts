@@ -15,8 +15,11 @@
 // - [users-share-workers] The next thread goes to the user who has the fewest, and among equals to the one who has waited longest.
 // - [busy-actors-take-turns] An actor with a steady stream of calls is never idle. So once work has waited for `TURN_MS`, actors
 //   that have served for as long stop between two calls, and wait in their turn. Those of users with fewer threads go on.
+// - [workers-fit-budget] A worker may hold a model of any size. While all workers take more than `workerBytes`, those that have been
+//   idle for `TURN_MS` end, the least recently used first. The latest stays, or it would load its model again for every call.
 
 import { NotNeeded, type WorkerClaimant } from '../../kernel/execute/executor.ts'
+import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 
@@ -26,6 +29,8 @@ const LOOK_MS = 100
 export const STALL_MS = 1000
 /** Long enough that the starts of threads take only a small share of the time. */
 export const TURN_MS = 10_000
+/** The interval at which the memory of the workers is measured. */
+const MEASURE_MS = 2000
 
 /** The room for one thread. Its executor sets the fields that can change. */
 export interface WorkerSlot {
@@ -42,6 +47,7 @@ export interface WorkerSlot {
   isWorking: () => boolean
   /** The depth of the deepest running method, if the thread only waits for other actors. Otherwise infinite. */
   waitingDepth: () => number
+  memoryBytes: () => number
   readonly release: () => void
 }
 
@@ -57,6 +63,7 @@ interface Waiter {
 export class WorkerSlots {
   readonly #clock: Clock
   readonly #size: number
+  readonly #mostBytes: number
   readonly #slots = new Set<WorkerSlot>()
   /** In the order of their arrival. */
   readonly #waiters = new Set<Waiter>()
@@ -64,15 +71,18 @@ export class WorkerSlots {
   readonly #lastTurns = new Map<string, number>()
   readonly #reserved = new WeakMap<WorkerClaimant, WorkerSlot>()
   readonly #nextLook: Debounce
+  readonly #nextMeasure: Debounce
   #turns = 0
   /** When a thread was last admitted, or work began to wait. */
   #movedAt = 0
   /** When the reserve last gave a thread to a user who had none. */
   #newUserAt = Number.NEGATIVE_INFINITY
 
-  constructor(clock: Clock, size: number) {
+  constructor(clock: Clock, { workers, workerBytes }: Pick<RuntimeLimits, 'workers' | 'workerBytes'>) {
     this.#clock = clock
-    this.#size = size
+    this.#size = workers
+    this.#mostBytes = workerBytes
+    this.#nextMeasure = new Debounce(clock, MEASURE_MS, () => this.#keepToBudget())
     this.#nextLook = new Debounce(clock, LOOK_MS, () => this.#look())
   }
 
@@ -123,6 +133,7 @@ export class WorkerSlots {
 
   stop(): void {
     this.#nextLook.stop()
+    this.#nextMeasure.stop()
   }
 
   #look(): void {
@@ -221,6 +232,7 @@ export class WorkerSlots {
       isWanted: false,
       isWorking: () => true,
       waitingDepth: () => Number.POSITIVE_INFINITY,
+      memoryBytes: () => 0,
       // The look comes later, because it calls other actors, and a thread may end in the middle of a step of its own actor.
       release: () => {
         this.#slots.delete(slot)
@@ -228,18 +240,41 @@ export class WorkerSlots {
       },
     }
     this.#slots.add(slot)
+    this.#nextMeasure.ask()
     return slot
   }
 
   /** Makes room for all waiters, as far as actors are idle. The least recently used go first. */
   #passivateIdle(): void {
-    const staying = [...this.#slots].filter(({ isLeaving }) => !isLeaving)
-    let excess = staying.length + this.#waiters.size - this.#size
-    for (const slot of staying.sort((a, b) => a.usedAt - b.usedAt)) {
-      if (excess <= 0) return
+    const staying = this.#staying()
+    this.#passivate(staying, staying.length + this.#waiters.size - this.#size, () => 1)
+  }
+
+  /** [workers-fit-budget] */
+  #keepToBudget(): void {
+    const staying = this.#staying()
+    if (staying.length < 2) return
+    this.#nextMeasure.ask()
+    const excess = staying.reduce((sum, slot) => sum + slot.memoryBytes(), 0) - this.#mostBytes
+    const longAgo = this.#clock.now() - TURN_MS
+    const idle = staying.slice(0, -1).filter(({ usedAt }) => usedAt <= longAgo)
+    this.#passivate(idle, excess, (slot) => slot.memoryBytes())
+  }
+
+  /** The least recently used first. */
+  #staying(): WorkerSlot[] {
+    return [...this.#slots].filter(({ isLeaving }) => !isLeaving).sort((a, b) => a.usedAt - b.usedAt)
+  }
+
+  /** Asks the actors of `slots` to give way, until the weights of those that do add up to `excess`. */
+  #passivate(slots: readonly WorkerSlot[], excess: number, weightOf: (slot: WorkerSlot) => number): void {
+    let freed = 0
+    for (const slot of slots) {
+      if (freed >= excess) return
+      const weight = weightOf(slot)
       if (slot.claimant?.giveWay() !== true) continue
       slot.isLeaving = true
-      excess--
+      freed += weight
     }
   }
 }

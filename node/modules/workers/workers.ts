@@ -1,17 +1,18 @@
-// Runs the actors of classes with the option `isolation` in worker threads. See README.md.
+// Runs the actors of classes with the option `isolation` in child processes, their workers. See README.md.
 
 import type { Target, VersionedReferent } from '../../kernel/call/target.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module, ProvidedApi } from '../../kernel/module.ts'
 import type { ConnectionsModule } from '../connections/connections.ts'
 import type { Queries } from '../queries/queries.ts'
+import { noteWorkersCode } from './peers-code.ts'
 import type { PeerCalls } from './requests.ts'
 import { openWorkerExecutor } from './worker-executor.ts'
 import { type StartWorker, startWorkers } from './worker-process.ts'
 import { WorkerSlots } from './worker-slots.ts'
 
 export interface WorkersOptions {
-  /** For actors with isolation. Default: a worker thread for each. */
+  /** For actors with isolation. Default: a child process for each. */
   readonly startWorker?: StartWorker
 }
 
@@ -36,10 +37,16 @@ export function workers(
     changes: (type, options) => queries.relayedChanges(type, options),
     connections: (scope, context) => connections.ofRun(scope, context),
   }
-  const pool = new WorkerSlots(clock, limits.workers)
+  const pool = new WorkerSlots(clock, limits)
   const parts = { clock, pause, maxBytes: limits.maxBytes, startWorker, pool, calls, types, makeRef }
   const openIsolated: ProvidedApi['openIsolated'] = async (wanted, isolation) =>
     openWorkerExecutor(wanted, isolation, await pool.take(wanted.claimant, wanted.signal), parts)
   const reserveWorker: ProvidedApi['reserveWorker'] = (claimant, signal) => pool.reserve(claimant, signal)
-  return { provides: { openIsolated, reserveWorker }, stop: () => pool.stop() }
+  const stopped = new AbortController()
+  if (options.startWorker === undefined) void noteWorkersCode(types.all, pause, stopped.signal)
+  const stop = (): void => {
+    stopped.abort()
+    pool.stop()
+  }
+  return { provides: { openIsolated, reserveWorker }, stop }
 }
