@@ -2,7 +2,7 @@
 
 import type { DeadLetter } from '../../node/api/dead-letters.ts'
 import type { Excuse } from './excuses.ts'
-import type { Note } from './note.ts'
+import type { Note, Saw } from './note.ts'
 import type { Outcome } from './play.ts'
 import { everyOp, type Op } from './program.ts'
 
@@ -72,6 +72,20 @@ export class Evidence {
     const beganAt = this.outcome.world.threw.get(id)
     return (
       beganAt !== undefined && beganAt < this.outcome.told.get(id)!.at + (key ? FENCING_MS : JUST_THEN_MS)
+    )
+  }
+
+  /** Whether a rerun with other delays may have given the answer of `read`, at most `count`, to an equal read outside its `all`. */
+  mayHaveSwapped(read: Op, saw: Saw, count: number): boolean {
+    const ops = everyOp(this.outcome.app)
+    const hasOtherDelays = ops.some(({ id, kind, varies }) => varies && kind !== 'call' && id in saw)
+    const siblings = ops.find((op) => op.ops?.includes(read))?.ops ?? []
+    const isEqual = (op: Op): boolean => op.kind === 'read' && op.actor === read.actor && !op.by
+    const hasItsAnswer = (op: Op): boolean => (saw[op.id]?.count ?? Number.POSITIVE_INFINITY) <= count
+    return (
+      hasOtherDelays &&
+      this.outcome.faults.begun.get(read.id)! > 1 &&
+      ops.some((op) => isEqual(op) && !siblings.includes(op) && hasItsAnswer(op))
     )
   }
 

@@ -9,6 +9,7 @@ export const EXCUSES = {
   'other arguments': "That key changes with a call's arguments",
   'key of app and method': 'between a keyed call of the app and one of a method',
   'node after a throw': 'A retry repeats what a branch does through the node after its method has thrown',
+  'equal calls': 'Equal calls of parallel branches can swap answers if the timing changes',
   'restored copy': 'A restored copy still delivers sends, so it can repeat their mails',
 } as const
 

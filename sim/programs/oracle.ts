@@ -364,9 +364,10 @@ class Oracle {
       for (const write of firsts.slice(index + 1)) {
         const place =
           write.actor === read.actor && !write.throughNode && !write.quiet && saw[write.id]?.note?.place
+        if (typeof place !== 'number' || place >= count) continue
         // A relaxed actor may have lost a note that the read has counted, and then gives the write an earlier place.
-        if (typeof place === 'number' && place < count)
-          this.#blame('a read has seen a later write', read, ifRelaxed(read))
+        const excuse = ifRelaxed(read) || (this.#evidence.mayHaveSwapped(read, saw, place) && 'equal calls')
+        this.#blame('a read has seen a later write', read, excuse)
       }
     }
   }

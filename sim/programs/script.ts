@@ -209,8 +209,10 @@ export class Script {
   }
 
   async #read(op: Op): Promise<Seen> {
+    // Asked before the read, because the first run's answer may come late, as on a host that is cut off.
+    const isRepeat = this.#world.unrepeatable.has(op.id)
     const count = await this.#count(op)
-    if (this.#world.unrepeatable.has(op.id)) this.#world.readAgain.add(op.id)
+    if (isRepeat) this.#world.readAgain.add(op.id)
     if (op.by === 'admin') this.#world.unrepeatable.add(op.id)
     if (op.throughNode || UNSTORED.includes(op.by)) this.#unstored.push(op.id)
     const seen =
