@@ -6,8 +6,8 @@ export interface Pool<Input, Output> {
    * Gives each input to a worker, and yields the results in the order in which they come. `inputs` is read as fast as the job
    * goes, and the job goes as fast as the loop. Leaving the loop ends the job.
    *
-   * If inputs have failed, it throws an AggregateError after the last result. Each of its `errors` has `index`, `input` and
-   * `worker`. It throws ACTOR_UNAVAILABLE if no worker can run, and CALL_CANCELLED if somebody has cancelled the job.
+   * If inputs have failed, it throws an AggregateError after the last result. Its `errors` are the first hundred, with `index`,
+   * `input` and `worker`. It throws ACTOR_UNAVAILABLE if no worker can run, and CALL_CANCELLED if somebody has cancelled the job.
    */
   map(inputs: Iterable<Input> | AsyncIterable<Input>): AsyncGenerator<PoolResult<Output>, void>
   /**
@@ -33,6 +33,7 @@ export interface PoolJob<Input = unknown, Output = unknown> {
   /**
    * The unread results, until the job is finished or cancelled. Failed inputs are not among them. The job forgets a result once the
    * loop has gone past it. So the next reader begins with the result at which this loop was left, or after a crash with its page.
+   * Throws like {@link Pool.map} if the job stands still because of its failures or its workers. The job stays.
    */
   results(): AsyncGenerator<PoolResult<Output>, void>
   /** The results after the `cursor` of an earlier page, or else the first unread ones. The job keeps them until `release`. */

@@ -9,6 +9,7 @@
 // The dispatcher knows nothing that the next one needs. That one begins with the stored inputs, and repeats the work of the last
 // moments [result-counts-once].
 
+import { setMaxListeners } from 'node:events'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { under } from '../../../checkpoint/records/seed.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
@@ -115,6 +116,7 @@ class Dispatcher {
     this.id = id
     this.#actor = actor
     this.#tickets = tickets
+    setMaxListeners(0, this.#cancelled.signal, this.#ended.signal) // Each lane's call listens.
     this.#reportSoon = new Debounce(services.clock, REPORT_MS, () => this.#queueReport())
     this.#parts = {
       services,
@@ -149,10 +151,9 @@ class Dispatcher {
   /** Gives inputs to the free workers, and decides when the next report is due. */
   look(): void {
     const state = stateOf(this.#actor)
-    const { results, failures } = this.#outcomes
+    const { results } = this.#outcomes
     const { workers } = state.plan
-    for (let worker = 0; worker < workers; worker++) {
-      if (limitReached(state, results, failures) !== undefined || this.#parts.backlog.isEmpty) break
+    for (let worker = 0; worker < workers && this.#needsWorkers; worker++) {
       const lane = this.#lane(worker)
       if (lane.isFree) this.#follow(lane.start((size) => this.#take(size, workers)))
     }
@@ -161,6 +162,11 @@ class Dispatcher {
     const isAwaited = this.#awaitingReport.length > 0 || (hasOutcomes && activity.running === 0)
     if ((isAwaited || reaches(results, FULL_REPORT)) && this.#report !== 'refused') this.#queueReport()
     else if (isAwaited || hasOutcomes || !isSame(activity, state.activity)) this.#reportSoon.ask()
+  }
+
+  get #needsWorkers(): boolean {
+    const { results, failures } = this.#outcomes
+    return limitReached(stateOf(this.#actor), results, failures) === undefined && !this.#parts.backlog.isEmpty
   }
 
   #lane(worker: number): Lane {
@@ -182,10 +188,15 @@ class Dispatcher {
   }
 
   #activity(): Activity {
+    const { workers } = stateOf(this.#actor).plan
     const lanes = [...this.#lanes.values()]
     const running = lanes.reduce((sum, lane) => sum + (lane.isWaiting ? 0 : lane.running), 0)
     const batchSize = Math.max(1, ...lanes.map((lane) => lane.batchSize))
-    const problems = running > 0 ? [] : lanes.filter(({ isFree }) => !isFree).map(({ problem }) => problem)
+    // A worker that cannot start holds nothing up while the job waits for inputs or for its reader.
+    const awaited = this.#needsWorkers
+      ? lanes.filter((lane) => lane.worker < workers)
+      : lanes.filter(({ assignment }) => assignment !== undefined)
+    const problems = running > 0 ? [] : awaited.map(({ problem }) => problem)
     const problem = problems.find((each) => each?.needsRepair) ?? problems.find((each) => each !== undefined)
     const isStuck = problems.length > 0 && problems.every((each) => each?.needsRepair)
     return { running, batchSize, problem: problem?.why, isStuck }

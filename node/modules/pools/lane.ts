@@ -13,9 +13,7 @@ import { isBytes } from '../../../checkpoint/realms.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorCaller, type ActorKey, actorKey } from '../../../mesh/ids.ts'
-import { MeshError } from '../../api/errors.ts'
 import type { Culprits } from '../../kernel/activation/poison/culprits.ts'
-import { WHY_QUARANTINED } from '../../kernel/activation/poison/culprits.ts'
 import type { HostServices } from '../../kernel/activation/shared/services.ts'
 import type { OutgoingCallInit } from '../../kernel/call/call-init.ts'
 import type { DeliveryOutcome } from '../../kernel/call/client.ts'
@@ -77,6 +75,7 @@ export interface LaneParts {
 type WorkerCall = Pick<OutgoingCallInit, 'method' | 'args'> & Partial<OutgoingCallInit>
 
 export class Lane {
+  readonly worker: number
   readonly key: ActorKey
   /** The number of inputs that the worker has. */
   running = 0
@@ -86,14 +85,13 @@ export class Lane {
   problem: { readonly why: string; readonly needsRepair: boolean } | undefined
   isFree = true
   readonly #parts: LaneParts
-  readonly #worker: number
   readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
   /** Undefined until the worker has answered `joinPool`, and after each failed call. */
   #kind: WorkerKind | undefined
 
   constructor(parts: LaneParts, worker: number) {
     this.#parts = parts
-    this.#worker = worker
+    this.worker = worker
     this.key = actorKey(parts.plan.type, workerName(worker))
   }
 
@@ -125,7 +123,7 @@ export class Lane {
   /** Fails an input that has ended a peer. False if no peer has named the input for this worker [culprit-ends-one-host]. */
   failsAsCulprit(item: Item): boolean {
     if (!this.#parts.culprits.holdsBack({ actor: this.key, method: 'work', args: item.input })) return false
-    this.#fail(item, storedError(toFrame(new MeshError('QUARANTINED', WHY_QUARANTINED))))
+    this.#fail(item, this.#quarantined())
     return true
   }
 
@@ -139,22 +137,27 @@ export class Lane {
 
   async #join(): Promise<void> {
     const onOutage = (why: string | undefined): void => this.#noteOutage(why)
-    const { result, error } = await this.#call({ method: 'joinPool', args: encode([]), onOutage })
-    if (result === undefined) return this.#rest(error)
-    this.#kind = decode(result) as WorkerKind
+    const outcome = await this.#call({ method: 'joinPool', args: encode([]), onOutage })
+    if (outcome.result === undefined) return this.#rest(outcome)
+    this.#kind = decode(outcome.result) as WorkerKind
+    this.problem = undefined
   }
 
   async #runBatch(items: readonly Item[]): Promise<void> {
     const { backlog, ended } = this.#parts
-    const outOfReach = new AbortController()
+    const givenUp = new AbortController()
+    const giveUp = (): void => givenUp.abort()
+    ended.addEventListener('abort', giveUp)
     this.running = items.length
+    this.problem = undefined
     const { result, error, answer } = await this.#call({
       ...this.#batchCall(items),
       retries: 0,
-      signal: AbortSignal.any([ended, outOfReach.signal]),
+      signal: givenUp.signal,
       // In a microtask, because the call is in the middle of a step [waiting-worker-holds-no-batch].
-      onOutage: (why) => why !== undefined && queueMicrotask(() => outOfReach.abort()),
+      onOutage: (why) => why !== undefined && queueMicrotask(giveUp),
     })
+    ended.removeEventListener('abort', giveUp)
     this.running = 0
     if (result !== undefined) return this.#takeBatch(items, result)
     this.#kind = undefined
@@ -162,7 +165,7 @@ export class Lane {
     const isInnocent = code === UNFIT_WORK || (answer?.isRefusal === true && code !== 'QUARANTINED')
     if (!isInnocent) return backlog.giveBackLost(items) // [lost-batch-is-split]
     backlog.giveBack(items)
-    if (code !== 'NOT_FOUND') await this.#rest(error) // The next `joinPool` creates a deleted worker again.
+    if (code !== 'NOT_FOUND') await this.#rest({ error }) // The next `joinPool` creates a deleted worker again.
   }
 
   /** A read in a process of its own keeps the lease of a call, so that the process stops computing if this host is lost. */
@@ -228,9 +231,9 @@ export class Lane {
         // A read has changed nothing, so any worker may take the input.
         this.#kind = undefined
         this.#parts.backlog.giveBack([item])
-        return this.#rest(error)
+        return this.#rest(outcome)
       }
-      await this.#rest(error)
+      await this.#rest(outcome)
     }
   }
 
@@ -261,7 +264,8 @@ export class Lane {
   }
 
   #failAssignment(item: Item, ticket: number | undefined, { error, answer }: DeliveryOutcome): void {
-    const stored = storedError(answer?.error ?? toFrame(error))
+    const isQuarantined = answer?.isRefusal === true && answer.error.code === 'QUARANTINED'
+    const stored = isQuarantined ? this.#quarantined() : storedError(answer?.error ?? toFrame(error))
     this.#recovered()
     if (ticket === undefined) return this.#fail(item, this.#withAdvice(stored))
     // A call that has neither returned nor thrown by itself may have made writes which its answer does not list.
@@ -270,8 +274,13 @@ export class Lane {
     this.#fail(item, stored, answer?.writes ?? (isKnown ? undefined : [`${this.key}.work`]))
   }
 
+  #quarantined(): StoredError {
+    const message = `this input has ended its worker or its peer. Look for process.exit, an endless loop, a full heap or a crash of native code. With the option isolation, these end no peer. A retry can run after a pause, or after "mesh actors restart ${this.key}"`
+    return { name: 'MeshError', message, code: 'QUARANTINED', stack: '' }
+  }
+
   #fail(item: Item, error: StoredError, repeats?: readonly string[]): void {
-    this.#parts.outcomes().addFailure(item, { worker: this.#worker, error, repeats })
+    this.#parts.outcomes().addFailure(item, { worker: this.worker, error, repeats })
   }
 
   /** The kernel's own advice is about a read that the app has declared, which `work` is not. */
@@ -295,12 +304,12 @@ export class Lane {
   }
 
   /** Shows the error as the worker's problem, and pauses before the next call. */
-  async #rest(error: unknown): Promise<void> {
+  async #rest({ error, answer }: DeliveryOutcome): Promise<void> {
     const { services, ended, changed } = this.#parts
     if (ended.aborted) return
     const { cause, code } = causeOf(error)
     this.running = 0
-    this.problem = { why: cause, needsRepair: !PASSING_CODES.has(code) }
+    this.problem = { why: cause, needsRepair: !PASSING_CODES.has(code) && !answer?.isInterrupted }
     changed()
     await sleep(services.clock, this.#pause.next())
   }

@@ -84,9 +84,9 @@ class WorkerPool implements Pool<unknown, unknown> {
     })
     try {
       const feeding = new Feeder(job.ref, opened, inputs, left.signal).done
-      const hasEnded = (view: JobView): boolean => view.isStuck || view.progress.waitsFor === 'failures'
-      const last = yield* readResults(job, { id: opened.id, feeding, release: RELEASE_OF_MAP, hasEnded })
-      await checkEndOfMap(job, last.progress)
+      const { status, failed } = yield* readResults(job, opened.id, feeding, RELEASE_OF_MAP)
+      if (status === 'cancelled') throw wasCancelled(job.name)
+      if (failed > 0) throw await failuresOf(job, failed === 1 ? 'an input has failed' : `${failed} inputs have failed`)
     } finally {
       left.abort()
       stopAnswering()
@@ -161,7 +161,7 @@ class WorkerPool implements Pool<unknown, unknown> {
       },
       async *results() {
         const { id } = await ownView()
-        yield* readResults(job, { id, feeding: submitted, release: RELEASE_EACH_PAGE, hasEnded: () => false })
+        yield* readResults(job, id, submitted, RELEASE_EACH_PAGE)
       },
       page: (after) => ownView().then(() => job.page(after)),
       release: (cursor) => checked(() => job.release(cursor)),
@@ -211,20 +211,11 @@ async function* viewsOf(job: JobClient, id: string, feeding: Promise<void>): Asy
   return job.explain(failure ? failure.error : wasCancelled(job.name))
 }
 
-interface Reading {
-  readonly id: string
-  readonly feeding: Promise<void>
-  /** How much the loop may have handled before the job is told. */
-  readonly release: Amount
-  /** Whether to stop at a job that is still running. */
-  readonly hasEnded: (view: JobView) => boolean
-}
-
-/** Yields the unread results until the job ends, and returns its last view. A result is released once the loop asks for the next. */
-async function* readResults(
-  job: JobClient,
-  { id, feeding, release, hasEnded }: Reading,
-): AsyncGenerator<PoolResult, JobView> {
+/**
+ * Yields the unread results until the job ends, and returns its last progress. A result counts as handled once the loop asks for the
+ * next one, and the job hears of that after each `release`. Throws if the job cannot go on by itself, or the loop would hang.
+ */
+async function* readResults(job: JobClient, id: string, feeding: Promise<void>, release: Amount): AsyncGenerator<PoolResult, PoolProgress> {
   let position: ResultPosition | undefined
   let handled = { count: 0, bytes: 0 }
   const releaseHandled = async (): Promise<void> => {
@@ -236,7 +227,7 @@ async function* readResults(
   try {
     for (;;) {
       const { value: view } = await views.next()
-      const { done, unread, status, waitsFor } = view.progress
+      const { type, done, failed, unread, status, waitsFor, why = '' } = view.progress
       position ??= { id, count: done - unread }
       while (position.count < done) {
         const page = await job.read(position)
@@ -248,7 +239,10 @@ async function* readResults(
         handled.bytes += page.bytes
         if (reaches(handled, release)) await releaseHandled()
       }
-      if (status !== 'running' || hasEnded(view)) return view
+      if (status !== 'running') return view.progress
+      if (waitsFor === 'failures') throw await failuresOf(job, `${failed} inputs have failed, so the job begins no others`)
+      if (waitsFor === 'workers' && view.isStuck)
+        throw new MeshError('ACTOR_UNAVAILABLE', `no worker of ${type} can run: ${why}`, { why, since: 0, executed: 'unknown' })
       if (waitsFor === 'reader') await releaseHandled()
     }
   } finally {
@@ -257,21 +251,9 @@ async function* readResults(
   }
 }
 
-/** Throws unless each input has had a result. */
-async function checkEndOfMap(job: JobClient, progress: PoolProgress): Promise<void> {
-  const { status, failed, waitsFor, why = '', type } = progress
-  if (status === 'cancelled') throw wasCancelled(job.name)
-  if (waitsFor === 'workers')
-    throw new MeshError('ACTOR_UNAVAILABLE', `no worker of ${type} can run: ${why}`, {
-      why,
-      since: 0,
-      executed: 'unknown',
-    })
-  if (failed === 0) return
+async function failuresOf(job: JobClient, summary: string): Promise<AggregateError> {
   const errors = (await job.failures()).map(errorOf)
-  const inputs = failed === 1 ? 'an input has failed' : `${failed} inputs have failed`
-  const rest = status === 'running' ? ', so the others were not begun' : ''
-  throw new AggregateError(errors, `${inputs}${rest}. ${errors[0]?.message}`)
+  return new AggregateError(errors, [summary, ...errors.slice(0, 1).map(({ message }) => message)].join('. '))
 }
 
 function errorOf({ error, ...about }: PoolFailure): Error {

@@ -269,6 +269,7 @@ describe('a submitted job', () => {
     expect(failed).toBeLessThan(FAILURES.count + 200)
     expect(await job.failures({ after: 2, limit: 2 })).toMatchObject([{ index: 3, input: 3 }, { index: 4 }])
     await expect(job.retry({ indexes: [1999] })).rejects.toThrow('input 1999 is not among the failures')
+    await expect(job.results().next()).rejects.toThrow('so the job begins no others')
     await job.skip({ indexes: [0] })
     broken.clear()
     broken.add(5)
@@ -318,6 +319,12 @@ describe('workers', () => {
     const mesh = await start({ actors: { OnGpu }, peers: [gpu, {}, {}] })
     const workers = pool(mesh.node, OnGpu, 3)
     expect(await collect(workers.map(upTo(50)))).toEqual(doubled(50))
+    async function* slowly(): AsyncGenerator<number> {
+      yield 0
+      await mesh.advance('1 minute')
+      yield 1
+    }
+    expect(await collect(workers.map(slowly()))).toEqual(doubled(2))
     await mesh.crash(0)
     const job = await workers.submit('a', upTo(50))
     expect((await until(job, ({ waitsFor }) => waitsFor === 'workers')).why).toMatch(/OnGpu\/pool-\d.*gpu/)
