@@ -16,7 +16,7 @@ import type {
   PoolRetryOptions,
 } from '../../api/pools.ts'
 import { MAX_NAME } from '../../kernel/call/target.ts'
-import { converted, needsConversion, type WorkReader } from '../../kernel/type/stored-work.ts'
+import { converted, needsConversion, UnfitWork, type WorkReader } from '../../kernel/type/stored-work.ts'
 import { JobActor, type ResultPosition } from './job.ts'
 import { type InputPosition, type ResultChunk, type StoredFailure, workerName } from './job-state.ts'
 import { inChunks, MAX_INPUT_BYTES, MAX_WORKERS } from './limits.ts'
@@ -106,6 +106,10 @@ export class JobClient {
   #decodeResult(value: Uint8Array, version: number): unknown {
     const reader = this.#reader
     if (reader === undefined || !needsConversion(reader, version)) return decodeUser(value, this.#makeRef)
+    if (version > reader.version && reader.type.migrateWork?.[version] === undefined)
+      throw new UnfitWork(
+        `the job ${JSON.stringify(this.name)} has results of version ${version} of ${reader.name}, which may mean something else in version ${reader.version}. Read them with the newer class`,
+      )
     const work = { method: 'work', args: encode([]), results: new Map([['work', value]]) }
     return decodeUser(
       converted(reader, work, version, this.#makeRef).results.get('work') ?? value,

@@ -86,7 +86,8 @@ class WorkerPool implements Pool<unknown, unknown> {
       const feeding = new Feeder(job.ref, opened, inputs, left.signal).done
       const { status, failed } = yield* readResults(job, opened.id, feeding, RELEASE_OF_MAP)
       if (status === 'cancelled') throw wasCancelled(job.name)
-      if (failed > 0) throw await failuresOf(job, failed === 1 ? 'an input has failed' : `${failed} inputs have failed`)
+      if (failed > 0)
+        throw await failuresOf(job, failed === 1 ? 'an input has failed' : `${failed} inputs have failed`)
     } finally {
       left.abort()
       stopAnswering()
@@ -215,7 +216,12 @@ async function* viewsOf(job: JobClient, id: string, feeding: Promise<void>): Asy
  * Yields the unread results until the job ends, and returns its last progress. A result counts as handled once the loop asks for the
  * next one, and the job hears of that after each `release`. Throws if the job cannot go on by itself, or the loop would hang.
  */
-async function* readResults(job: JobClient, id: string, feeding: Promise<void>, release: Amount): AsyncGenerator<PoolResult, PoolProgress> {
+async function* readResults(
+  job: JobClient,
+  id: string,
+  feeding: Promise<void>,
+  release: Amount,
+): AsyncGenerator<PoolResult, PoolProgress> {
   let position: ResultPosition | undefined
   let handled = { count: 0, bytes: 0 }
   const releaseHandled = async (): Promise<void> => {
@@ -240,9 +246,14 @@ async function* readResults(job: JobClient, id: string, feeding: Promise<void>, 
         if (reaches(handled, release)) await releaseHandled()
       }
       if (status !== 'running') return view.progress
-      if (waitsFor === 'failures') throw await failuresOf(job, `${failed} inputs have failed, so the job begins no others`)
+      if (waitsFor === 'failures')
+        throw await failuresOf(job, `${failed} inputs have failed, so the job begins no others`)
       if (waitsFor === 'workers' && view.isStuck)
-        throw new MeshError('ACTOR_UNAVAILABLE', `no worker of ${type} can run: ${why}`, { why, since: 0, executed: 'unknown' })
+        throw new MeshError('ACTOR_UNAVAILABLE', `no worker of ${type} can run: ${why}`, {
+          why,
+          since: 0,
+          executed: 'unknown',
+        })
       if (waitsFor === 'reader') await releaseHandled()
     }
   } finally {

@@ -9,7 +9,6 @@ import {
   Actor,
   currentCall,
   type MeshNode,
-  type PoolJob,
   type PoolProgress,
   type PoolResult,
   PoolWorker,
@@ -20,43 +19,19 @@ import { POOL_JOBS_TYPE } from '../../kernel/type/reserved.ts'
 import { JobActor } from './job.ts'
 import type { JobState } from './job-state.ts'
 import { FAILURES, MAX_VALUE_BYTES, READ_AHEAD, UNREAD_OF_JOB, UNREAD_OF_MAP } from './limits.ts'
-
-/** The inputs for which `Doubler` throws at present. */
-const broken = new Set<number>()
-
-class Doubler extends PoolWorker {
-  work(n: number): number {
-    if (broken.has(n)) throw Object.assign(new RangeError(`no ${n}`), { code: 'BROKEN' })
-    return 2 * n
-  }
-}
-
-class Tally extends Actor {
-  static readonly options = { methods: { seen: { read: true } } }
-  override state = { seen: [] as number[] }
-  add(n: number): void {
-    this.state.seen.push(n)
-  }
-  seen(): number[] {
-    return this.state.seen.toSorted((a, b) => a - b)
-  }
-}
-
-/** Changes its state, writes and sends for each input. */
-class Recorder extends PoolWorker {
-  static readonly options = { methods: { work: { read: false }, count: { read: true } } }
-  override state = { count: 0 }
-  async work(n: number): Promise<number> {
-    this.state.count++
-    await this.context.actor(Tally, 'written').add(n)
-    await this.context.actor(Tally, 'sent').send.add(n)
-    if (broken.has(n)) throw new RangeError(`no ${n}`)
-    return 2 * n
-  }
-  count(): number {
-    return this.state.count
-  }
-}
+import {
+  broken,
+  collect,
+  Doubler,
+  doubled,
+  ended,
+  mapsOnce,
+  Recorder,
+  recordsOnce,
+  Tally,
+  until,
+  upTo,
+} from './test-support/scenarios.ts'
 
 const meshes: TestMesh[] = []
 async function start(options: TestMeshOptions): Promise<TestMesh> {
@@ -68,31 +43,6 @@ afterEach(async () => {
   broken.clear()
   for (const mesh of meshes.splice(0)) await mesh.close()
 })
-
-const upTo = (count: number): number[] => Array.from({ length: count }, (_, n) => n)
-const doubled = (count: number): number[] => upTo(count).map((n) => 2 * n)
-
-/** The values by index. Fails if an index comes twice. */
-async function collect<Value>(
-  results: AsyncIterable<PoolResult<Value>>,
-  values: Value[] = [],
-): Promise<Value[]> {
-  for await (const { index, value } of results) {
-    if (index in values) throw new Error(`input ${index} has two results`)
-    values[index] = value
-  }
-  return values
-}
-
-async function until(
-  job: Pick<PoolJob, 'watch'>,
-  condition: (progress: PoolProgress) => boolean,
-): Promise<PoolProgress> {
-  for await (const progress of job.watch()) if (condition(progress)) return progress
-  throw new Error('the job has ended first')
-}
-const ended = (job: Pick<PoolJob, 'watch'>): Promise<PoolProgress> =>
-  until(job, ({ status }) => status !== 'running')
 
 /** An endless iterator that says how far it was read. */
 function counting(): { read: number; isClosed: boolean; readonly inputs: Iterable<number> } {
@@ -405,22 +355,48 @@ describe('workers', () => {
 })
 
 describe('faults', () => {
-  test('[result-counts-once] through every crash of a map', async () => {
-    await everyCrash({ actors: { Doubler } }, async (mesh) => {
-      expect(await collect(pool(mesh.node, Doubler, 2).map(upTo(40)))).toEqual(doubled(40))
-    })
+  // pools.night.test.ts tries all crashes.
+  test('[result-counts-once] through a crash after each record of a map', async () => {
+    await everyCrash({ actors: { Doubler }, only: (crash) => /^after \d+$/.test(crash) }, mapsOnce)
   })
 
-  test('[stored-input-stays-with-worker] changes, writes and sends count once through every crash', async () => {
-    await everyCrash({ actors: { Recorder, Tally } }, async (mesh) => {
-      const job = await pool(mesh.node, Recorder, 2).submit('a', upTo(2))
-      expect(await collect(job.results())).toEqual(doubled(2))
-      await mesh.advance('1 s')
-      const counts = await Promise.all(upTo(2).map((n) => mesh.actor(Recorder, `pool-${n}`).count()))
-      expect(counts[0]! + counts[1]!).toBe(2)
-      expect(await mesh.actor(Tally, 'written').seen()).toEqual([0, 1])
-      expect(await mesh.actor(Tally, 'sent').seen()).toEqual([0, 1])
-    })
+  test('[stored-input-stays-with-worker] changes, writes and sends count once through a crash before each record', async () => {
+    await everyCrash(
+      { actors: { Recorder, Tally }, only: (crash) => /^before \d+$/.test(crash) },
+      recordsOnce,
+    )
+  })
+
+  test('a job that writes goes on through a deployment which raises the version', async () => {
+    class Newer extends Recorder {
+      static readonly version = 1
+      static readonly migrateWork = { 0: 'unchanged' }
+      static migrate(state: object): object {
+        return state
+      }
+    }
+    const mesh = await start({ actors: { Recorder, Tally } })
+    const job = await pool(mesh.node, Recorder, 2).submit('a', upTo(40))
+    await mesh.deploy({ actors: { Recorder: Newer, Tally } })
+    expect(await collect(job.results())).toEqual(doubled(40))
+    expect(await mesh.actor(Tally, 'written').seen()).toEqual(upTo(40))
+  })
+
+  test('a job goes on after a crash of all peers, although nobody calls it', async () => {
+    let isOpen = false
+    const seen = new Set<number>()
+    class Gated extends PoolWorker {
+      work(n: number): unknown {
+        return isOpen ? seen.add(n).size : new Promise(() => {})
+      }
+    }
+    const mesh = await start({ actors: { Gated }, patienceMs: 1 })
+    await pool(mesh.node, Gated, 2).submit('a', upTo(10))
+    await mesh.crash(0, 1, 2)
+    isOpen = true
+    await Promise.all(mesh.peers.map((peer) => mesh.restart(peer)))
+    await mesh.advance('10 s')
+    expect(seen.size).toBe(10)
   })
 
   test('a raised version waits for migrateWork, which converts the inputs and the earlier results', async () => {
@@ -448,7 +424,7 @@ describe('faults', () => {
     expect((await until(job, ({ waitsFor }) => waitsFor === 'workers')).why).toContain('migrateWork')
     await mesh.deploy({ actors: { Doubler: Converting } })
     await mesh.advance('10 s')
-    await expect(job.page()).rejects.toMatchObject({ code: 'UNFIT_WORK' })
+    await expect(job.page()).rejects.toThrow('Read them with the newer class')
     expect(await collect(pool(mesh.node, Converting, 2).job('a').results())).toEqual([0, 200, 400, 600])
   })
 })

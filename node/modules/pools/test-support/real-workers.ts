@@ -1,0 +1,25 @@
+// The workers of tests with real processes.
+
+import { writeFileSync } from 'node:fs'
+import { PoolWorker } from '../../../index.ts'
+
+/** `exit` ends the process. `{ loop }` writes the process ID to that file, and computes for ever. */
+export type Task = number | Uint8Array | 'exit' | { readonly loop: string }
+
+export class Plain extends PoolWorker {
+  work(task: Task): number | Uint8Array {
+    if (typeof task === 'number') return 2 * task
+    if (task instanceof Uint8Array) return task.reverse()
+    if (task === 'exit') process.exit(1)
+    writeFileSync(task.loop, `${process.pid}`)
+    for (;;);
+  }
+}
+
+export class Isolated extends Plain {
+  static readonly options = { isolation: { worker: import.meta.url } }
+}
+
+export class IsolatedWriter extends Plain {
+  static readonly options = { isolation: { worker: import.meta.url }, methods: { work: { read: false } } }
+}
