@@ -102,7 +102,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     queries: ['past', 'watches'],
     workflows: ['kv'],
     erasure: ['queries', 'kv'],
-    workers: ['queries', 'workflows', 'connections'],
+    workers: ['queries', 'workflows', 'connections', 'pools'],
     'release-check': ['intervals', 'queries', 'jobs', 'kv'],
   },
   'node/modules/queries': {

@@ -183,7 +183,7 @@ export const ERRORS = catalogue({
   },
   PORT_IN_USE: { when: 'another process listens on the address', isForOperators: true },
   INCOMPATIBLE_VERSION: {
-    when: 'the releases of two peers have no common [mesh version](../operating/upgrades.md#upgrading-actor-mesh-itself)',
+    when: 'the releases of two peers have no common [mesh version](../operating/upgrades.md#upgrading-actor-mesh-itself), or a pool needs a higher one',
     isForOperators: true,
   },
   JOIN_FAILED: {

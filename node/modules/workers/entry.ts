@@ -9,6 +9,8 @@ export { currentCall } from '../../api/current-call.ts'
 export { defineMesh } from '../../api/definition.ts'
 export { ActorError, MeshError, PublicError } from '../../api/errors.ts'
 export { snapshot } from '../../api/snapshot.ts'
+export { pool } from '../pools/pool.ts'
+export { PoolWorker } from '../pools/worker.ts'
 
 /** A module may start a node when it is loaded in the main thread, but not in an actor's worker. */
 const onlyOutside = (name: string) => async (): Promise<never> => {
