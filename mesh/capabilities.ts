@@ -11,7 +11,7 @@ export interface ClassOptions {
   readonly labels: Readonly<Record<string, string>>
   /** Other demands on an owner, if it has any. */
   readonly placement?: PlacementDemands
-  /** Each actor has a thread of its own [workers-spread]. */
+  /** Each actor has a worker of its own [workers-spread]. */
   readonly isolated?: true
 }
 

@@ -41,7 +41,7 @@ export const WARNINGS = {
   INVITE_USED: 'a peer was refused because its invite is used up',
   INVITE_WITHDRAWN: 'a peer was refused because its invite was withdrawn',
   LONG_CALL:
-    'a method has run for over 5 s and three times as long as usual, or a transaction has held an actor for over 5 s. Methods that compute in a thread, make checkpoints or wait for such a method do not count',
+    'a method has run for over 5 s and three times as long as usual, or a transaction has held an actor for over 5 s. Methods that compute in a worker, make checkpoints or wait for such a method do not count',
   LONG_MAILBOX: 'at least ten calls wait for one actor, the first of them for over 2 s',
   NO_LINK: 'this peer has no link to another running peer: see `mesh doctor`',
   NO_MAJORITY: 'the registry has no quorum until the named peers return',

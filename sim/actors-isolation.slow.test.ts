@@ -1,4 +1,4 @@
-// Directed scenarios of actors in their own threads, which are lost while their host lives.
+// Directed scenarios of actors in their own workers, which are lost while their host lives.
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
@@ -20,7 +20,7 @@ class FieldsLedger extends OwnLedger {
   static readonly actorName = 'Ledger'
   static override readonly options = { ...OwnLedger.options, isolation: SIM_ISOLATION }
 }
-/** A ledger in the peer's own thread. */
+/** A ledger in the peer. */
 class Other extends Actor<{ added: string[] }> {
   static readonly actorName = 'WideLedger'
   override state = { added: [] as string[] }
@@ -43,7 +43,7 @@ const lose = (at: ActorMesh, name: string): void => {
 const others = (at: ActorMesh, name: string): Promise<unknown> =>
   at.mesh.await(at.runtimes.get(at.head)!.call('WideLedger', name, 'added', []))
 
-test('[states-in-commit-order]: a thread works on the state of the last record, however its host got that', async () => {
+test('[states-in-commit-order]: a worker works on the state of the last record, however its host got that', async () => {
   const at = await mesh()
   const [zero] = at.ids as [PeerId]
   const tokens = Array.from({ length: 30 }, (_, n) => `t${n}`)
@@ -51,7 +51,7 @@ test('[states-in-commit-order]: a thread works on the state of the last record, 
   expect(await at.tokens(zero, 'a')).toEqual(tokens)
 })
 
-test('[uncommitted-work-is-void], [exactly-once-in-state]: a thread is lost at every moment of a call: its effects happen once', async () => {
+test('[uncommitted-work-is-void], [exactly-once-in-state]: a worker is lost at every moment of a call: its effects happen once', async () => {
   for (let ms = 0; ms < 60; ms += 2) {
     const at = await mesh(3, ms + 1)
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -65,7 +65,7 @@ test('[uncommitted-work-is-void], [exactly-once-in-state]: a thread is lost at e
   }
 })
 
-test('[send-after-commit] [send-open-until-removed]: a thread is lost: its sends arrive once, and its alarms run', async () => {
+test('[send-after-commit] [send-open-until-removed]: a worker is lost: its sends arrive once, and its alarms run', async () => {
   for (let ms = 0; ms < 40; ms += 4) {
     const at = await mesh(3, ms + 1)
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -105,7 +105,7 @@ test('[send-open-until-removed]: a new object starts only when the answered call
   expect(await at.tokens(one, 'a')).toEqual(['first', 'p'])
 })
 
-test('[rewrite-after-roll]: a thread is lost, and a journal closes without its last record', async () => {
+test('[rewrite-after-roll]: a worker is lost, and a journal closes without its last record', async () => {
   const at = await meshOf(7, { types: [IsolatedLedger, Other] })
   const [, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -117,7 +117,7 @@ test('[rewrite-after-roll]: a thread is lost, and a journal closes without its l
   expect(await at.tokens(one, 'a')).toEqual(['first', 'second'])
 })
 
-test('a call without retries fails with the reason why the thread ended, and another call continues', async () => {
+test('a call without retries fails with the reason why the worker ended, and another call continues', async () => {
   const at = await mesh()
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -131,7 +131,7 @@ test('a call without retries fails with the reason why the thread ended, and ano
   expect(await at.tokens(zero, 'a')).toEqual(['first'])
 })
 
-test('[relaxed-only-to-caller]: a synced method in a thread: the saved changes survive the loss of the host', async () => {
+test('[relaxed-only-to-caller]: a synced method in a worker: the saved changes survive the loss of the host', async () => {
   const at = await meshOf(3, { types: [LooseLedger, Other] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -146,7 +146,7 @@ test('[relaxed-only-to-caller]: a synced method in a thread: the saved changes s
   expect(await at.tokens(zero, 'a')).toEqual(['first', 'saved', 'by itself'])
 })
 
-test('answers under a relaxed policy survive the loss of the thread', async () => {
+test('answers under a relaxed policy survive the loss of the worker', async () => {
   const at = await meshOf(3, { types: [LooseLedger, Other] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
@@ -174,7 +174,7 @@ test('[failure-discards-object], [atomic-calls]: an object with its own fields i
   expect(await at.tokens(zero, 'a')).toEqual(['first', ...Array.from({ length: 10 }, (_, n) => `${n * 3}`)])
 })
 
-test('the host dies just after a thread did, and while it starts another', async () => {
+test('the host dies just after a worker did, and while it starts another', async () => {
   for (const ms of [0, 5, 60]) {
     const at = await mesh(4, ms + 1)
     const [zero, one] = at.ids as [PeerId, PeerId]
@@ -193,7 +193,7 @@ test('the host dies just after a thread did, and while it starts another', async
   }
 })
 
-test('[executor-fails-alone]: a thread is lost at the moment when its object is made, for a new actor and for a stored one', async () => {
+test('[executor-fails-alone]: a worker is lost at the moment when its object is made, for a new actor and for a stored one', async () => {
   const at = await mesh()
   const [zero] = at.ids as [PeerId]
   for (const threads of at.threads.values()) threads.stillborn = 2
@@ -206,7 +206,7 @@ test('[executor-fails-alone]: a thread is lost at the moment when its object is 
   expect(await at.tokens(zero, 'a')).toEqual(['first', 'second'])
 })
 
-test('a host has no room for a thread for a while: even a new actor waits for it', async () => {
+test('a host has no room for a worker for a while: even a new actor waits for it', async () => {
   const at = await mesh()
   const [zero] = at.ids as [PeerId]
   for (const threads of at.threads.values()) threads.refused = 2
@@ -214,7 +214,7 @@ test('a host has no room for a thread for a while: even a new actor waits for it
   expect(await at.tokens(zero, 'a')).toEqual(['first'])
 })
 
-test('a thread that is still starting ends when its actor is stopped', async () => {
+test('a worker that is still starting ends when its actor is stopped', async () => {
   const at = await mesh()
   const [zero] = at.ids as [PeerId]
   const runtime = at.runtimes.get(zero)!
@@ -230,7 +230,7 @@ test('a thread that is still starting ends when its actor is stopped', async () 
   }
 })
 
-test('threads end with their objects: moved away, stopped, passive, of a fenced host', async () => {
+test('workers end with their objects: moved away, stopped, passive, of a fenced host', async () => {
   const at = await meshOf(3, { types: [IsolatedLedger, Other], idleMs: 2000 })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   const threads = (peer: PeerId): number => at.threads.get(peer)!.size
@@ -251,7 +251,7 @@ test('threads end with their objects: moved away, stopped, passive, of a fenced 
   expect(await at.tokens(zero, 'a')).toEqual(['first', 'there'])
 })
 
-test('[change-fits-indexes]: a thread does not keep a change that an index has refused', async () => {
+test('[change-fits-indexes]: a worker does not keep a change that an index has refused', async () => {
   class Exclusive extends Other {
     static readonly options = { isolation: SIM_ISOLATION }
     static indexes = { tokens: unique((s: Other['state']) => s.added.map((key) => ({ key }))) }
@@ -265,7 +265,7 @@ test('[change-fits-indexes]: a thread does not keep a change that an index has r
   expect(await others(at, 'b')).toEqual(['u'])
 })
 
-/** A method of `Computing` goes on only when a test lets it, so its thread can be blocked meanwhile. */
+/** A method of `Computing` goes on only when a test lets it, so its worker can be blocked meanwhile. */
 async function computation(seed: number) {
   const rounds: (() => void)[] = []
   const hooks: string[] = []
@@ -306,7 +306,7 @@ async function computation(seed: number) {
   return { at, host, other, training, compute, read, hooks }
 }
 
-test('[reader-has-same-state]: reads follow the checkpoints of a blocked thread, also at its next host, and the reader ends', async () => {
+test('[reader-has-same-state]: reads follow the checkpoints of a blocked worker, also at its next host, and the reader ends', async () => {
   const { at, host, training, compute, read } = await computation(1)
   for (const step of [0, 1]) {
     const endRound = await compute(5000)
@@ -325,7 +325,7 @@ test('[reader-has-same-state]: reads follow the checkpoints of a blocked thread,
   await at.mesh.until('the reader has ended', () => threads.size === 1, 15_000)
 })
 
-test('a call that moves at a checkpoint leaves its thread free for onDeactivate', async () => {
+test('a call that moves at a checkpoint leaves its worker free for onDeactivate', async () => {
   const { at, host, other, compute, hooks } = await computation(2)
   const endRound = await compute(1500)
   await at.mesh.clock.run(1000)
@@ -336,7 +336,7 @@ test('a call that moves at a checkpoint leaves its thread free for onDeactivate'
   expect([hooks, at.threads.get(host)!.size]).toEqual([['onDeactivate'], 0])
 })
 
-test('a move that cannot wait for a checkpoint ends the thread, and the call goes on at the next host', async () => {
+test('a move that cannot wait for a checkpoint ends the worker, and the call goes on at the next host', async () => {
   const { at, host, other, training, compute, hooks } = await computation(3)
   await compute(3600_000)
   const { key: shard, epoch } = at.entry('a')!
@@ -347,7 +347,7 @@ test('a move that cannot wait for a checkpoint ends the thread, and the call goe
   expect(await at.mesh.await(training)).toBe(3)
 })
 
-test('a watched actor ticks in its thread, and in the next one when that is lost', async () => {
+test('a watched actor ticks in its worker, and in the next one when that is lost', async () => {
   const lives: AbortSignal[] = []
   class Clock extends Actor {
     static readonly actorName = 'Ledger'

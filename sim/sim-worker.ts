@@ -1,5 +1,5 @@
-// Worker threads in virtual time: the real worker side and the real messages, but in this thread. Each message takes a
-// moment, and a thread can be lost at any time, with all of its running work.
+// Workers in virtual time: the real worker side and the real messages, but in this process. Each message takes a
+// moment, and a worker can be lost at any time, with all of its running work.
 
 import type { ActorClasses } from '../node/api/actor.ts'
 import { outside } from '../node/api/running-call.ts'
@@ -14,7 +14,7 @@ import type {
 import { FrameReader, frameOf, WorkerSide } from '../node/modules/workers/index.ts'
 import type { Clock } from '../node/ports/ports.ts'
 
-/** The isolation option of a class that runs in a simulated thread. */
+/** The isolation option of a class that runs in a simulated worker. */
 export const SIM_ISOLATION = { worker: 'file:///simulated.ts' } as const
 
 /** The memory that each simulated worker reports. */
@@ -28,11 +28,11 @@ export class SimWorkers {
   readonly #clock: Clock
   readonly #random: () => number
   readonly #running = new Set<SimWorker>()
-  /** Number of lost threads so far. */
+  /** Number of lost workers so far. */
   lost = 0
-  /** Number of next threads that are lost at the moment when their object is made. */
+  /** Number of next workers that are lost at the moment when their object is made. */
   stillborn = 0
-  /** Number of next threads for which there is no room. */
+  /** Number of next workers for which there is no room. */
   refused = 0
   /** Called with the encoded arguments of each run that {@link lose} cuts off. */
   onInterrupt: (args: Uint8Array) => void = () => {}
@@ -50,34 +50,34 @@ export class SimWorkers {
   readonly start: StartWorker = (init) => {
     if (this.refused > 0) {
       this.refused--
-      throw new Error('no room for another thread')
+      throw new Error('no room for another worker')
     }
     const isStillborn = this.stillborn > 0
     if (isStillborn) this.stillborn--
-    const thread = new SimWorker(
+    const worker = new SimWorker(
       isStillborn ? stillborn(init) : init,
       this.#classes,
       this.#clock,
       this.#random,
-      () => this.#running.delete(thread),
+      () => this.#running.delete(worker),
     )
-    this.#running.add(thread)
-    return thread
+    this.#running.add(worker)
+    return worker
   }
 
-  /** The oldest thread hears nothing for so long, as if it computed. */
+  /** The oldest worker hears nothing for so long, as if it computed. */
   block(ms: number): void {
     this.#running.values().next().value!.block(ms)
   }
 
-  /** Ends one of the threads. False if there is none. */
+  /** Ends one of the workers. False if there is none. */
   lose(): boolean {
     const all = [...this.#running]
-    const thread = all[Math.floor(this.#random() * all.length)]
-    thread?.lose(this.#random() < 0.5)
-    for (const args of thread?.unanswered.values() ?? []) this.onInterrupt(args)
-    if (thread !== undefined) this.lost++
-    return thread !== undefined
+    const worker = all[Math.floor(this.#random() * all.length)]
+    worker?.lose(this.#random() < 0.5)
+    for (const args of worker?.unanswered.values() ?? []) this.onInterrupt(args)
+    if (worker !== undefined) this.lost++
+    return worker !== undefined
   }
 }
 
@@ -91,7 +91,7 @@ const stillborn = (init: WorkerInit): WorkerInit => ({
   ...init,
   hear: (message) => {
     init.hear(message)
-    if (message.t === 'ready') init.lost('its thread is lost')
+    if (message.t === 'ready') init.lost('its worker is lost')
   },
 })
 
@@ -166,7 +166,7 @@ class SimWorker implements WorkerProcess {
   lose(isHeard: boolean): void {
     if (this.#over) return
     if (isHeard) for (const message of this.#outbox.splice(0)) this.#deliver(message)
-    this.#init.lost('its thread is lost')
+    this.#init.lost('its worker is lost')
   }
 
   #begin(classes: ActorClasses): void {

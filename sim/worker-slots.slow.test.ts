@@ -1,4 +1,4 @@
-// More actors need a thread than their peers have room for (node/modules/workers/worker-slots.ts).
+// More actors need a worker than their peers have room for (node/modules/workers/worker-slots.ts).
 
 import { expect, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
@@ -10,7 +10,7 @@ import { SIM_ISOLATION } from './sim-worker.ts'
 
 const SIZE = 4
 
-/** The mesh of the running test, the names whose work has begun in it, and the most threads that one of its peers has had. */
+/** The mesh of the running test, the names whose work has begun in it, and the most workers that one of its peers has had. */
 let at: ActorMesh
 let begun: string[]
 let mostThreads: number
@@ -76,7 +76,7 @@ class Task extends Actor {
   async peek(): Promise<void> {
     await sleep(100)
   }
-  /** Calls down through `depth` further threads, the last of which asks the shared `Plain`. */
+  /** Calls down through `depth` further workers, the last of which asks the shared `Plain`. */
   async descend(depth: number): Promise<void> {
     if (depth > 0) return this.context.actor(Task, `${this.context.name}-`).descend(depth - 1)
     await this.context.actor(Plain, 'shared').relay(0)
@@ -154,7 +154,7 @@ test('[deeper-work-gets-a-worker]: actors that were started as workers become co
   expect(begun).toHaveLength(32)
 })
 
-test('[stalled-pool-grows]: more actors than the pool has threads meet at a barrier', async () => {
+test('[stalled-pool-grows]: more actors than the pool has workers meet at a barrier', async () => {
   await start()
   await finish(namesOf('m', SIZE + 3).map((name) => call(name, 'meet', [SIZE + 3])))
 })
@@ -178,7 +178,7 @@ test.each([
   ['peek', 'actors'],
   ['peek', 'stand-ins'],
   ['spin', 'actors'],
-])('[busy-actors-take-turns]: calls of %s keep more %s busy than there are threads', async (method, kind) => {
+])('[busy-actors-take-turns]: calls of %s keep more %s busy than there are workers', async (method, kind) => {
   await start()
   const names = namesOf('busy', 3 * SIZE)
   if (kind === 'actors') await finish(names.map((name) => call(name, 'post', [[], 0])))
@@ -207,7 +207,7 @@ test.each([
 })
 
 test.each([1, 3])(
-  '[waiters-lend-depth]: all threads of %d peers wait behind a shallow call that needs one more',
+  '[waiters-lend-depth]: all workers of %d peers wait behind a shallow call that needs one more',
   async (peers) => {
     await start(peers)
     const shallow = at.runtimes.get(at.head)!.call('WideLedger', 'shared', 'relay', [15_000], {})
@@ -217,7 +217,7 @@ test.each([1, 3])(
   },
 )
 
-test('[blame-only-running-work]: a start that waits for its thread is not blamed for a crash', async () => {
+test('[blame-only-running-work]: a start that waits for its worker is not blamed for a crash', async () => {
   await start(3)
   const names = namesOf('t', 12 * SIZE)
   await finish(names.map((name) => call(name, 'work', [0])))
@@ -243,7 +243,7 @@ test('[blame-only-running-work]: a start that waits for its thread is not blamed
 })
 
 test.each(['new', 'sleeping'])(
-  'a caller that gives up learns why it has waited, and no thread starts for its %s actor',
+  'a caller that gives up learns why it has waited, and no worker starts for its %s actor',
   async (kind) => {
     await start()
     if (kind === 'sleeping') await finish([call('late', 'work', [0])])
@@ -252,7 +252,7 @@ test.each(['new', 'sleeping'])(
     await at.mesh.clock.run(2000)
     const late = call('late', 'work', [0], { timeoutMs: 5000 })
     await finish([code(late)])
-    await expect(late).rejects.toThrow('it waits for a thread')
+    await expect(late).rejects.toThrow('it waits for a worker')
     await finish(busy)
     await at.mesh.clock.run(1000)
     expect(made).toBe(SIZE)
@@ -260,7 +260,7 @@ test.each(['new', 'sleeping'])(
   },
 )
 
-test('an actor that has waited in vain for a thread still gets one for its alarm', async () => {
+test('an actor that has waited in vain for a worker still gets one for its alarm', async () => {
   await start()
   await finish([call('late', 'workAfter', [10_000])])
   const busy = namesOf('busy', SIZE).map((name) => call(name, 'work', [20_000]))
@@ -270,7 +270,7 @@ test('an actor that has waited in vain for a thread still gets one for its alarm
   expect(begun).toContain('late')
 })
 
-test('more actors are watched than there are threads, and the pool comes to rest', async () => {
+test('more actors are watched than there are workers, and the pool comes to rest', async () => {
   await start()
   const names = namesOf('w', 3 * SIZE)
   await finish(names.map((name) => call(name, 'work', [0])))
@@ -289,7 +289,7 @@ test('more actors are watched than there are threads, and the pool comes to rest
   expect(made).toBe(before)
 })
 
-test('peers crash and leave while calls wait for threads: each runs once, and no room is lost', async () => {
+test('peers crash and leave while calls wait for workers: each runs once, and no room is lost', async () => {
   await start(3)
   const names = namesOf('busy', 8 * SIZE)
   const answers = new Map<string, number>()

@@ -1,4 +1,4 @@
-// Actors in worker threads of real processes: threads that fail, and a host that is killed.
+// Actors in workers of real processes: workers that fail, and a host that is killed.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import type { Where } from './test-support/isolated-ledger.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
 
 const actors = new URL('./test-support/isolated-ledger.ts', import.meta.url).href
-/** Calls one neighbour after the other, while a thread is busy that continues only after all their answers. */
+/** Calls one neighbour after the other, while a worker is busy that continues only after all their answers. */
 const ANSWERS = 20
 
 /** Actors on the same host. */

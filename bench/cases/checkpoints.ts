@@ -1,4 +1,4 @@
-// What a large checkpoint costs on three peers, beside its floor and beside Ray. A thread changes all its weights, and makes a
+// What a large checkpoint costs on three peers, beside its floor and beside Ray. A worker changes all its weights, and makes a
 // checkpoint, again and again. Counters are called meanwhile. Then the host is killed. A round has two checkpoints.
 
 import assert from 'node:assert/strict'

@@ -89,7 +89,7 @@ export const training: Case = {
     const trial = { steps: CHECKPOINT_EVERY, passes: 50, trace }
     const passes = Math.ceil((bench.forMs * trial.steps * trial.passes) / plainLoop(trial).ms)
     const mesh = await startMesh(bench, 3)
-    const rows: Row[] = await rowsOf(bench, 'a thread on three peers', (round) =>
+    const rows: Row[] = await rowsOf(bench, 'a worker on three peers', (round) =>
       onMesh(mesh, `${round}`, { steps: STEPS, passes, trace }),
     )
     await Promise.all(mesh.all.map((peer) => peer.kill()))

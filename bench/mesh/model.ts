@@ -1,4 +1,4 @@
-// An actor in a thread that changes all its weights between two checkpoints, and times its own waits.
+// An actor in a worker that changes all its weights between two checkpoints, and times its own waits.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Actor, type ActorOptions } from '../../node/index.ts'

@@ -1,4 +1,4 @@
-// A long computation over 8 MB of weights, as a plain function and as an actor in a thread.
+// A long computation over 8 MB of weights, as a plain function and as an actor in a worker.
 
 import { appendFileSync } from 'node:fs'
 import { Actor, type ActorOptions } from '../../node/index.ts'

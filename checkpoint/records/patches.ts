@@ -158,7 +158,7 @@ function patchedText(text: string, pieces: readonly unknown[]): string {
   return spans.reduce((whole, { items, from, to }) => whole + items.slice(from, to), '')
 }
 
-/** By buffer, how many records or threads are still reading its bytes. No patch changes such a buffer [lent-bytes-stay]. */
+/** By buffer, how many records or workers are still reading its bytes. No patch changes such a buffer [lent-bytes-stay]. */
 export const lentBuffers = new WeakMap<ArrayBufferLike, number>()
 
 /** Works in place if no item moves. Otherwise a replay would copy megabytes for each record that has changed one number. */

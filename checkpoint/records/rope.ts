@@ -11,7 +11,7 @@ import { must } from '../../mesh/invariant.ts'
 import { assertNotFreed, free, hasOwnBuffer } from '../owned-bytes.ts'
 import { lentBuffers } from './patches.ts'
 
-/** Plain data, so that it can go to another thread. */
+/** Plain data, so that it can go to another process. */
 export interface Rope {
   readonly leaves: readonly Uint8Array[]
   readonly length: number

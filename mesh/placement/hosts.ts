@@ -5,14 +5,14 @@
 //   state, a steady link, another process of its last machine, a machine with its journal, the least busy peer, and the hash. The oldest class comes
 //   first because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and
 //   the upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can run.
-//   For a shard with busy threads, the fewest of those for each core come before the journal [workers-spread].
+//   For a shard with busy workers, the fewest of those for each core come before the journal [workers-spread].
 
 import { versionAt } from '../capabilities.ts'
 import { type ActorKey, type BootId, machineOf, type PeerId } from '../ids.ts'
 import { type HostCandidate, type HostedShard, hasRoom, isOpen, suits } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import type { Occupant } from './occupancy.ts'
-import { type HostSlot, shardsPerCore, threadsPerCore } from './workers.ts'
+import { type HostSlot, shardsPerCore, workersPerCore } from './workers.ts'
 
 /**
  * A peer with the oldest class starts a shard without a migration. So it may be busier than the mean, by this factor and
@@ -76,7 +76,7 @@ function forWorkers(
   able: readonly HostSlot[],
   nearness: (place: HostSlot) => number,
 ): HostSlot | undefined {
-  const idlest = shard.busyThreads ? smallest(able, (place) => threadsPerCore(place, shard, 1)) : able
+  const idlest = shard.busyThreads ? smallest(able, (place) => workersPerCore(place, shard, 1)) : able
   const near = smallest(idlest, nearness)
   const emptiest = smallest(near, (place) => shardsPerCore(place, shard, 1))
   return smallest(emptiest, ({ candidate }) => -rendezvousScore(shard.type, candidate.peer))[0]

@@ -1,6 +1,6 @@
 // The shards on one boot and the resources that they use, as sums that are updated when shards come and go.
 //
-// There are two halves: load (the shards and their busy threads) and room (the resources that they use). A moving shard
+// There are two halves: load (the shards and their busy workers) and room (the resources that they use). A moving shard
 // counts differently: it burdens only its next owner, but needs room at both.
 
 import { fromThousandths, type Resources, thousandths } from '../resources.ts'

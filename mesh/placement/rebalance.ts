@@ -3,7 +3,7 @@
 //
 // - [move-needs-reason] A move is proposed only for one of these reasons, tried in this order:
 //   1. the shard is pinned to the head and lives elsewhere;
-//   2. it has busy threads, and the move evens those out [workers-spread];
+//   2. it has busy workers, and the move evens those out [workers-spread];
 //   3. it has only idle workers, and its owner has more shards of their type for each core, by more than the margin;
 //   4. it has no workers, and its owner has more such shards than the target, by more than the margin.
 //   Reasons 2 to 4 move no pinned shard. If states would migrate, the owner also has to be far busier than the mean.
@@ -19,7 +19,7 @@ import type { ActorKey, BootId } from '../ids.ts'
 import type { HostedShard } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import { busiestPreferred, type Places } from './hosts.ts'
-import { type HostSlot, shardsPerCore, threadsPerCore } from './workers.ts'
+import { type HostSlot, shardsPerCore, workersPerCore } from './workers.ts'
 
 /**
  * The tolerated difference in shards between two owners. A move pauses callers, and placement causes such differences
@@ -62,7 +62,7 @@ export function chooseMoves(request: RebalanceRequest): Move[] {
       offTheHead(rest) ??
       (pinnedOnly
         ? undefined
-        : (bestMove(rest, gainInThreads) ?? bestMove(rest, gainInShards) ?? overload(rest)))
+        : (bestMove(rest, gainInWorkers) ?? bestMove(rest, gainInShards) ?? overload(rest)))
     if (!found) break
     const { shard, owner, to } = found
     places.send(shard, owner, to)
@@ -90,8 +90,8 @@ function offTheHead({ places, shards, steady }: RebalanceRequest): FoundMove {
 type Gain = (shard: HostedShard, from: HostSlot, to: HostSlot) => number
 
 /** Reason 2. */
-const gainInThreads: Gain = (shard, from, to) =>
-  shard.busyThreads ? threadsPerCore(from, shard, -1) - threadsPerCore(to, shard, 1) : 0
+const gainInWorkers: Gain = (shard, from, to) =>
+  shard.busyThreads ? workersPerCore(from, shard, -1) - workersPerCore(to, shard, 1) : 0
 
 /** Reason 3. */
 const gainInShards: Gain = (shard, from, to) =>

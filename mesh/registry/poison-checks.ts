@@ -106,7 +106,7 @@ const newest = (poisonChecks: readonly PoisonCheck[]): readonly PoisonCheck[] =>
         ...poisonChecks.filter((poisonCheck) => !isQuarantined(poisonCheck)).slice(-MAX_POISON_CHECKS),
       ]
 
-/** The work has ended without crashing its host. With `lostAt`, it has crashed its worker thread, or the last host. */
+/** The work has ended without crashing its host. With `lostAt`, it has crashed its worker, or the last host. */
 export function tried(
   table: RegistryTable,
   { boot, lostAt, isCulprit, works }: Command & { kind: 'tried' },
@@ -120,7 +120,7 @@ export function tried(
       if (lostAt === undefined) return []
       const next = { ...blamedOnce(poisonCheck, lostAt), epoch: 0 }
       if (isCulprit) return { ...next, lost: Math.max(RELAPSED_LOST, poisonCheck.lost), isCulprit }
-      // A thread runs one actor, and its host has survived. So neither a neighbour nor the machine was the cause.
+      // A worker runs one actor, and its host has survived. So neither a neighbour nor the machine was the cause.
       const wasAlone = works.every((other) => other === work || other.actor !== key)
       return wasAlone && isQuarantined(next) ? { ...next, isCulprit: true } : next
     })

@@ -138,7 +138,7 @@ export interface ShardEntry {
   readonly census?: Census
   /** Set for a dedicated shard that has only a tombstone. `wanted`: it moves to find resources for its next actor. */
   readonly vacancy?: 'vacant' | 'wanted'
-  /** How many of its workers compute, as its owner has last said; 0 if left out. A hint for [workers-spread]. */
+  /** How many of its workers compute, as its owner has last said; 0 if left out. A hint for [workers-spread]. The name is stored. */
   readonly busyThreads?: number
   /** How many of its owners have ended without a hand-over, so that deferred changes may be lost; 0 if left out. */
   readonly recoveries?: number
@@ -206,7 +206,7 @@ export interface PoisonCheck extends HostWork {
   readonly lost: number
   /** Wall-clock milliseconds of the last such loss; 0 before the first one. */
   readonly lostAt: number
-  /** A host has named the work, or it has ended its thread again with nothing beside it. */
+  /** A host has named the work, or it has ended its worker again with nothing beside it. */
   readonly isCulprit?: true
   /** The shard's epoch when the work last began. */
   readonly epoch: number
@@ -550,7 +550,7 @@ export type Command =
       readonly boot: BootId
       readonly notices: readonly (Notice & { readonly epoch: number })[]
     }
-  /** Retried work begins once this is committed. `tried` ends it; with `lostAt`, its thread was lost then. */
+  /** Retried work begins once this is committed. `tried` ends it; with `lostAt`, its worker was lost then. */
   | { readonly kind: 'trying'; readonly boot: BootId; readonly works: readonly ActorWork[] }
   | {
       readonly kind: 'tried'

@@ -127,10 +127,10 @@ export interface ActorOptions {
    */
   readonly idleMs?: number
   /**
-   * `'worker'`: each actor runs in its own worker thread, where a method may compute for as long as it likes. Reads are
-   * answered meanwhile. `process.exit` or a full heap ends only this thread. The actor then starts again from its log, which
-   * counts as a failed start (`maxRestarts`), and running calls are retried (`maxRetries`). The thread loads the class from
-   * the module that the mesh has loaded, as with `--actors`. With `createNode`, give `worker`.
+   * `'worker'`: each actor runs in a child process, its worker, where a method may compute for as long as it likes. Reads are
+   * answered meanwhile. `process.exit`, a full heap or a native crash ends only this worker. The actor then starts again from its
+   * log, which counts as a failed start (`maxRestarts`), and running calls are retried (`maxRetries`). The worker loads the class
+   * from the module that the mesh has loaded, as with `--actors`. With `createNode`, give `worker`.
    */
   readonly isolation?:
     | 'worker'
@@ -138,9 +138,9 @@ export interface ActorOptions {
     | {
         /** The module that exports the class, usually `import.meta.url`. */
         readonly worker?: URL | string
-        /** The thread is ended if it awaits nothing for this many milliseconds. At least 250. Default: no limit. */
+        /** The worker is ended if it awaits nothing for this many milliseconds. At least 250. Default: no limit. */
         readonly unresponsiveMs?: number
-        /** Limit of the JavaScript heap in megabytes, without typed arrays. Default: as Node.js sets it. At least 16. */
+        /** Limit of the JavaScript heap in megabytes, without typed arrays. Default: that of the peer. At least 16. */
         readonly memoryMb?: number
       }
     | undefined

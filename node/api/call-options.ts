@@ -4,7 +4,7 @@
 export interface CallOptions {
   /**
    * The call gives up with `CALL_TIMEOUT` after this many milliseconds, including retries, and is aborted as by `signal`.
-   * Without it, a call has 30 s, which begin anew while its method runs in a thread, makes checkpoints or waits for such a
+   * Without it, a call has 30 s, which begin anew while its method runs in a worker, makes checkpoints or waits for such a
    * call, and while the call is queued behind one. For a send, it limits only the time until that is stored.
    */
   readonly timeoutMs?: number

@@ -26,7 +26,7 @@ export interface MethodRan extends ActorName, Measured {
   readonly waitedMs: number
   /** The cause of the run. One run of a watch serves all its watchers. */
   readonly by: 'call' | 'alarm' | 'interval' | 'connection' | 'watch'
-  /** As in {@link CallEnded.error}. `INTERRUPTED`: its thread was lost, and the call is retried. */
+  /** As in {@link CallEnded.error}. `INTERRUPTED`: its worker was lost, and the call is retried. */
   readonly error?: string
   /** The message of the error, which may contain data of the app. */
   readonly errorText?: string

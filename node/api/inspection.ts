@@ -118,7 +118,7 @@ export interface CallsNow {
     readonly by: string
     /** The actors from which it waits for an answer, as `<type>/<name>`. */
     readonly waitsFor: readonly string[]
-    /** It does not hang: its thread is busy, or within 30 s it has made a checkpoint or waited for a computation. */
+    /** It does not hang: its worker is busy, or within 30 s it has made a checkpoint or waited for a computation. */
     readonly isComputing?: true
     /** How many checkpoints the call has made, also on earlier hosts, and how many milliseconds ago the last one. */
     readonly checkpoints?: { readonly count: number; readonly agoMs: number }

@@ -54,6 +54,6 @@ export function needed(services: Services | undefined): Services {
   if (services !== undefined) return services
   throw new MeshError(
     'BAD_STATE_CHANGE',
-    'there are no services here. Give them to defineMesh, createNode or createTestMesh, as in services: () => ({ mail }). An actor in a worker thread gets them if its module exports the result of defineMesh',
+    'there are no services here. Give them to defineMesh, createNode or createTestMesh, as in services: () => ({ mail }). An actor in a worker gets them if its module exports the result of defineMesh',
   )
 }

@@ -122,7 +122,7 @@ export interface UntilOptions extends TurnOptions {
 export interface StepOptions extends RetryOptions, TurnOptions {
   /**
    * An attempt fails with STEP_TIMEOUT after this many milliseconds. Default: ten minutes after its start, or after it has last
-   * waited for a method that runs in a thread or makes checkpoints. A step in a thread has no default limit.
+   * waited for a method that runs in a worker or makes checkpoints. A step in a worker has no default limit.
    */
   readonly timeoutMs?: number
   /** Each attempt first waits for a slot under this limit. That uses up neither an attempt nor its time. */

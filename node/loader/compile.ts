@@ -1,6 +1,6 @@
 // Turns one file of an app into JavaScript that Node.js runs. The compiler is SWC, as in Next.js. Its build for WebAssembly
 // runs on every platform, but takes a third of a second to start. So the results are kept in node_modules/.cache, and a
-// later process or thread does not load it.
+// later process does not load it.
 
 import { hash } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// Actors in workers, which peers and workers load from the same file, and one actor in the peer's own thread.
+// Actors in workers, which peers and workers load from the same file, and one actor in the peer.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import { threadId } from 'node:worker_threads'
@@ -7,7 +7,7 @@ import { Actor } from 'actor-mesh'
 /** Where an object of an actor runs. */
 export interface Where {
   readonly peer: string
-  /** 0: the peer's own thread. */
+  /** 0: the peer. */
   readonly thread: number
   readonly restored: boolean
 }
@@ -29,7 +29,7 @@ class Ledger extends Actor<{ tokens: string[] }> {
     const { peer, restored } = this.context
     return { peer, thread: threadId, restored }
   }
-  /** In the first object of the actor, this call never returns, or ends the thread. */
+  /** In the first object of the actor, this call never returns, or ends the worker. */
   fail(how: 'loop' | 'exit' | 'memory', token: string): number {
     if (!this.context.restored) failBy(how)
     return this.add(token)
@@ -49,7 +49,7 @@ export class FragileLedger extends Ledger {
 /** Never counts as hanging, however long it awaits nothing. */
 export class PatientLedger extends Ledger {
   static readonly options = { isolation: 'worker' }
-  /** Creates one file, and blocks its thread until another one exists. */
+  /** Creates one file, and blocks its worker until another one exists. */
   busyUntil(begun: string, enough: string, token: string): number {
     writeFileSync(begun, '')
     while (!existsSync(enough));

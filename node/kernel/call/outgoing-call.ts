@@ -539,7 +539,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
       if (answer.isHalted) attempt.framesThatMayRun--
       attempt.isSentBack = true
     } else if (answer.kind === 'lost') {
-      // Only a thread of the host is gone. That counts like a lost host, but the next attempt may go to the same one.
+      // Only a worker of the host is gone. That counts like a lost host, but the next attempt may go to the same one.
       this.#noteLostHost()
       this.#countRetry(answer.why)
       attempt.isDelivered = false

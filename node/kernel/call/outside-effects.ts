@@ -1,4 +1,4 @@
-// What a run stores around an effect outside the mesh, such as a payment. This side is in the peer's thread, which has the trail
+// What a run stores around an effect outside the mesh, such as a payment. This side is in the peer, which has the trail
 // (trail.ts). execute/once.ts is the side of the method.
 //
 //     const price = await lamp.price()                   asked `price`, answered 40

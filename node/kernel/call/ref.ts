@@ -21,7 +21,7 @@ export interface Invoke {
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
   watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
   connect(given: ConnectOptions | undefined, options: CallOptions): ActorSocket
-  /** These two serve `node.admin` and `hostOf` of a test mesh, and are missing in a worker thread. */
+  /** These two serve `node.admin` and `hostOf` of a test mesh, and are missing in a worker. */
   status?(): ActorStatus | undefined
   history?(options?: HistoryOptions): Promise<ActorHistory>
 }

@@ -18,7 +18,7 @@ import { OUTBOX_TYPE } from '../type/reserved.ts'
 import { hasArguments, withVersion } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
-/** The part of a target that can pass to another thread. */
+/** The part of a target that can pass to another process. */
 export interface VersionedReferent extends Referent {
   /** Of the class for which the caller was written. Undefined if that is unknown [calls-stay-in-their-version]. */
   readonly versions?: VersionRange | undefined

@@ -5,7 +5,7 @@
 // at hand. If it gave them together, the shorter path would win, and the rerun would make other calls.
 //
 // - [one-answer-at-a-time] In every run, an answer is given only when no microtask is left. So the code that one answer wakes has
-//   come to rest before the next, and the order of the answers alone decides how the branches interleave. A worker thread gets each
+//   come to rest before the next, and the order of the answers alone decides how the branches interleave. A worker gets each
 //   answer as a message of its own, and Node runs all microtasks between two messages (workers/answer-order.ts).
 
 import { afterMicrotasks } from '../../scheduling/after-microtasks.ts'

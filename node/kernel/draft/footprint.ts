@@ -8,7 +8,7 @@ import { KEYS, type Patch, PIECES } from '../../../checkpoint/records/patches.ts
 import { invariant } from '../../../mesh/invariant.ts'
 import { memberOf } from './diff.ts'
 
-/** A node of the tree, for one value of the state. Plain data, so that a worker can send it to the peer's thread. */
+/** A node of the tree, for one value of the state. Plain data, so that a worker can send it to the peer. */
 export interface FootprintNode {
   /** Everything inside the value was read or changed. */
   isWhole: boolean

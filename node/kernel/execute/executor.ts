@@ -1,5 +1,5 @@
-// An executor holds the object of an actor and runs its methods, either in this thread (local-executor.ts) or in a
-// worker thread (workers/worker-executor.ts). It only returns the encoded results and changes. The caller of the
+// An executor holds the object of an actor and runs its methods, either in this process (local-executor.ts) or in a
+// worker (workers/worker-executor.ts). It only returns the encoded results and changes. The caller of the
 // executor has the journal, and makes the calls to other actors.
 //
 // - [uncommitted-work-is-void] The work of an executor counts only once the caller has committed it. Unfinished work of
@@ -56,7 +56,7 @@ export interface Invocation {
 }
 
 /**
- * The part of a module that lives beside an object, in its thread. The first `Invocation` that names the type makes it.
+ * The part of a module that lives beside an object, in its process. The first `Invocation` that names the type makes it.
  * Workflows need one: it gives their methods the `flow`, and keeps the functions of steps until the host runs them.
  */
 export type ExtensionType = new (object: ExtensionInit) => Extension
@@ -119,13 +119,13 @@ export interface Executor {
    * After a failed call, makes a new object with this state [failure-discards-object]. Rejects like the constructor or `begin`.
    */
   renew(version: StateVersion): Promise<void>
-  /** The executor's worker thread has been busy with code of the app for a while. */
+  /** The executor's worker has been busy with code of the app for a while. */
   readonly isComputing?: boolean
-  /** The executor has had its turn at a thread, for which other actors have waited for long [busy-actors-take-turns]. */
+  /** The executor has had its turn at a worker, for which other actors have waited for long [busy-actors-take-turns]. */
   readonly isWanted?: boolean
   /**
    * Returns synchronously if the method returns no promise. Throws or rejects only with ExecutorLost, or for a read with
-   * RunAgain. A read in a thread of its own can also be lost with that thread, while the executor lives on.
+   * RunAgain. A read in a worker of its own can also be lost with that worker, while the executor lives on.
    */
   run(work: Invocation): MethodOutcome | Promise<MethodOutcome>
   /** A write has ignored its cancellation, and was recorded as ended. If its code still computes, the executor is lost. */
@@ -140,15 +140,15 @@ export interface Executor {
   end(): void
 }
 
-/** The work for which an actor needs a thread. */
+/** The work for which an actor needs a worker. */
 export interface WorkerDemand {
-  /** Who has caused the work. Users share the threads of a peer fairly. */
+  /** Who has caused the work. Users share the workers of a peer fairly. */
   readonly user: string
   /** How many calls of actors have led to the deepest of the work. */
   readonly depth: number
 }
 
-/** An actor that needs a thread or has one, as the pool of threads sees it (workers/worker-slots.ts). */
+/** An actor that needs a worker or has one, as the slots of workers see it (workers/worker-slots.ts). */
 export interface WorkerClaimant {
   /** Undefined if nobody needs the object any more. */
   demand(): WorkerDemand | undefined
@@ -173,7 +173,7 @@ export interface ExecutorInit {
   readonly signal: AbortSignal | undefined
   /**
    * Reports the loss of the executor [executor-fails-alone], perhaps before it was opened, but never after `end`. `wasCancelled`:
-   * the thread was ended to stop cancelled work, which does not count as a failure of the actor.
+   * the worker was ended to stop cancelled work, which does not count as a failure of the actor.
    */
   readonly lost: (executor: Executor, cause: string, wasCancelled: boolean) => void
   /** Reports an error of the object's code that nobody has caught, perhaps long after its end (stray-errors.ts). */
@@ -194,7 +194,7 @@ export class ExecutorLost extends Error {
   override name = 'ExecutorLost'
 }
 
-/** All callers have given up while an actor waited for its thread. Used only inside the host. */
+/** All callers have given up while an actor waited for its worker. Used only inside the host. */
 export class NotNeeded extends Error {
   override name = 'NotNeeded'
 }

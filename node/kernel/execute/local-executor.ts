@@ -1,4 +1,4 @@
-// The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
+// The executor in this process. It has an object of the class, and runs each method on a draft of the state.
 //
 // - [checkpoint-ends-method] `this.checkpoint()` ends the draft, and the method has to return what it gets. The host stores that
 //   change and calls the method again, or the one that the checkpoint names, with or without a fault (activation/run/checkpoints.ts).

@@ -1,4 +1,4 @@
-// `this.context.once`, in the thread of the method. It runs the app's function, and call/outside-effects.ts stores the answer.
+// `this.context.once`, in the process of the method. It runs the app's function, and call/outside-effects.ts stores the answer.
 //
 // - [work-leaves-no-trace] A rerun skips a work whose answer is stored. So the work may use nothing that the mesh would have to
 //   do again: no call, send, alarm, message or random ID, and no state.

@@ -1,9 +1,9 @@
-// Tells the registry how many threads compute in each shard of workers, so that the head can spread them
+// Tells the registry how many workers compute in each shard, so that the head can spread them
 // [workers-spread]. The numbers are hints: a wrong one costs an uneven load or a needless move, and nothing else.
 //
 // - [new-worker-counts-at-once] A shard keeps the number with which it has arrived for `IDLE_MS`. A new shard arrives with
 //   one. Otherwise workers that are made together would all find the same peer idle.
-// - [short-calls-do-not-count] A thread is busy once it has run a method at two checks in a row. So workers that only answer
+// - [short-calls-do-not-count] A worker is busy once it has run a method at two checks in a row. So workers that only answer
 //   short calls cause no commands and no moves.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -15,13 +15,13 @@ import { LONG_CALL_MS } from '../activation/shared/drain.ts'
 import type { HostParts } from './residents.ts'
 
 const CHECK_MS = 1000
-/** A thread counts as busy for this long after its last work, because a controller's next call usually comes soon. */
+/** A worker counts as busy for this long after its last work, because a controller's next call usually comes soon. */
 const IDLE_MS = 5000
-/** Once a thread is busy, its next call is expected to end soon, until that call has run for this long. */
+/** Once a worker is busy, its next call is expected to end soon, until that call has run for this long. */
 const ROUND_MS = 10_000
 
 interface BusyPeriod {
-  /** The times of the first and of the latest check that found the thread at work. */
+  /** The times of the first and of the latest check that found the worker at work. */
   readonly since: number
   readonly seenAt: number
 }
@@ -56,7 +56,7 @@ export class BusyWorkers {
     this.#soon.stop()
   }
 
-  /** Whether a shard of workers may move: its calls will end soon, and all threads that the head has counted are still busy. */
+  /** Whether a shard of workers may move: its calls will end soon, and all workers that the head has counted are still busy. */
   mayMove(shard: ShardEntry): boolean {
     const { residents, clock } = this.#init
     const awake = residents.awakeIn(shard)
@@ -109,7 +109,7 @@ export class BusyWorkers {
       })
   }
 
-  /** Forgets a thread at once if only one check has found it at work [short-calls-do-not-count]. */
+  /** Forgets a worker at once if only one check has found it at work [short-calls-do-not-count]. */
   #observe(activation: Activation, now: number): void {
     const work = this.#work.get(activation)
     if (isAtWork(activation)) this.#work.set(activation, { since: work?.since ?? now, seenAt: now })

@@ -101,7 +101,7 @@ export class Host {
   readonly #passivator: Passivator
   readonly #handOvers: HandOvers
   readonly #checks: ShardChecks
-  readonly #threads: BusyWorkers
+  readonly #workers: BusyWorkers
   readonly #scan: Debounce
   /** Whether the mesh was paused at the last `#followRegistry`. True at first, because the boot may have begun in a pause. */
   #wasPaused = true
@@ -114,7 +114,7 @@ export class Host {
       use: {
         used: (activation) => {
           this.#passivator.used(activation)
-          if (activation.info.isolation) this.#threads.look()
+          if (activation.info.isolation) this.#workers.look()
         },
         leaves: (activation) => this.#passivator.leaves(activation),
       },
@@ -136,7 +136,7 @@ export class Host {
     this.#waker = new Waker(init, uses, this.#wakeQueue, (read) => this.#revisits.addSegment(read))
     this.#handOvers = new HandOvers(init)
     this.#checks = new ShardChecks(init)
-    this.#threads = new BusyWorkers(init)
+    this.#workers = new BusyWorkers(init)
     this.#modules = modules.flatMap((module) => module.host?.(init, this) ?? [])
     this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#followRegistry())
     this.#scan.ask()
@@ -423,7 +423,7 @@ export class Host {
     const shard = this.residents.shardOf(key)
     if (shard === undefined) return true
     if (!shard.options.isolated) return !this.residents.awakeIn(shard).some(({ live }) => live?.isBusy)
-    const mayMove = this.#threads.mayMove(shard)
+    const mayMove = this.#workers.mayMove(shard)
     if (mayMove) this.#handOvers.spareCalls(shard)
     return mayMove
   }
@@ -502,7 +502,7 @@ export class Host {
     this.#handOvers.stop()
     for (const module of this.#modules) module.stop?.()
     this.#checks.stop()
-    this.#threads.stop()
+    this.#workers.stop()
     this.#init.poisonChecks.stop()
     this.#init.taskQueue.sleepers.stop()
     this.#wakeQueue.stop()
@@ -608,7 +608,7 @@ export class Host {
     for (const module of this.#modules) module.shardsChanged?.()
     this.#revisits.resume()
     this.#checks.look()
-    if (this.residents.running().some(({ busyThreads }) => busyThreads)) this.#threads.look()
+    if (this.residents.running().some(({ busyThreads }) => busyThreads)) this.#workers.look()
     markOwn('hand-over')
   }
 }

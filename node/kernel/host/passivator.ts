@@ -21,8 +21,8 @@ const ROOM_LOOK_MS = 100
 const STEP = 16
 /** Decoded objects take about this many times the bytes of their encoding. Strings take less, and tiny objects more. */
 const DECODED = 3
-/** The weight of a worker. Its thread takes 30 MB, but outside the heap, so the budget's room for garbage covers the rest. */
-const THREAD_BYTES = 6 * 1024 * 1024
+/** The weight of a worker. Its process takes 30 MB, but outside the peer's heap, so the budget's room for garbage covers the rest. */
+const WORKER_BYTES = 6 * 1024 * 1024
 /** The weight of a stored alarm, send, workflow or step, without its arguments and result (bench/waiting.ts). */
 const TASK_BYTES = 700
 /** The weight of the running delivery of an actor's sends to one target. */
@@ -42,7 +42,7 @@ const addBytes = (sum: number, { bytes = 0 }: Companion): number => sum + bytes
 function weightOf(recipient: CallRecipient): number {
   if (recipient instanceof SleepingReader) return ACTOR_BYTES / 2 + recipient.bytes * DECODED
   const [{ info, live }, log] = [recipient, recipient.log.now]
-  const fixed = info.isolation === undefined ? ACTOR_BYTES : THREAD_BYTES
+  const fixed = info.isolation === undefined ? ACTOR_BYTES : WORKER_BYTES
   if (log === undefined) return fixed
   const { bytes, keys, taskQueue } = log
   const stored = (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.size * TASK_BYTES

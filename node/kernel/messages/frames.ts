@@ -67,7 +67,7 @@ export interface CallFrame {
   readonly sender?: CallerId | undefined
   /** A nested call that is in no trail as a write, so the host runs only a read [trail-before-write]. */
   readonly readsOnly?: true | undefined
-  /** How many hosts or threads were lost with the call; missing if none. */
+  /** How many hosts or workers were lost with the call; missing if none. */
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have failed; missing if none [send-retry-keeps-number]. */
   readonly failures?: number | undefined
@@ -146,7 +146,7 @@ export type Answer =
    * restart, so only sends ask again. `needsInit`: ask again with the arguments of the constructor.
    */
   | { readonly kind: 'retry'; readonly why: string; readonly isHalted?: true; readonly needsInit?: true }
-  /** The thread that ran the call is gone, and its work does not count. The caller may retry. */
+  /** The worker that ran the call is gone, and its work does not count. The caller may retry. */
   | { readonly kind: 'lost'; readonly why: string }
   /** The caller is over for good, so the call is refused. `executed`: what this host knows about earlier copies. */
   | { readonly kind: 'expired'; readonly why: string; readonly executed: Executed }

@@ -66,7 +66,7 @@ export interface TaskCompanion {
   /** The actor falls asleep. Returns what the host has to remember for the next object, which gets that in `inherit`. */
   bequeath?(): Pick<SleepNote, 'dueAt' | 'claims'>
   inherit?(note: SleepNote): void
-  /** The object leaves, ends or is discarded, and begins no more work. `isLost`: its thread is gone. */
+  /** The object leaves, ends or is discarded, and begins no more work. `isLost`: its worker is gone. */
   stop?(isLost: boolean): void
 }
 
@@ -389,7 +389,7 @@ export class TaskQueueRunner {
     return false
   }
 
-  /** Sends and runs nothing more. The outbox may still write a last record. `isLost`: the object's thread is gone. */
+  /** Sends and runs nothing more. The outbox may still write a last record. `isLost`: the object's worker is gone. */
   stop(isLost = false): void {
     if (this.#stopped) return
     this.#alarms?.stop()

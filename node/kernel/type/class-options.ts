@@ -36,7 +36,7 @@ const FLAGS = ['read', 'volatile', 'transaction', 'creates', 'replay'] as const
 /**
  * JavaScript replaces the `options` of a base class as a whole. But a subclass with `{ idleMs: 5000 }` has the same code,
  * so it inherits all that it does not set. Otherwise `transfer` would stop being a transaction, or `train` would leave its
- * thread, without a word. Throws BAD_INPUT for an unknown name. The values are checked where they are used.
+ * worker, without a word. Throws BAD_INPUT for an unknown name. The values are checked where they are used.
  */
 export function optionsOf(name: string, type: ActorClass): ActorOptions {
   const base: ActorClass = Object.getPrototypeOf(type)

@@ -10,12 +10,12 @@ import { moduleOf } from './class-origins.ts'
 export interface Isolation {
   /** URL of the module that exports the class; undefined if it is unknown. */
   readonly module: string | undefined
-  /** How long the thread may compute without answering before it is ended. Undefined: no limit. */
+  /** How long the worker may compute without answering before it is ended. Undefined: no limit. */
   readonly unresponsiveMs: number | undefined
   readonly memoryMb: number | undefined
 }
 
-/** A lower limit would end healthy threads: on a busy machine, a thread may get no processor for this long. */
+/** A lower limit would end healthy workers: on a busy machine, a worker may get no processor for this long. */
 const MIN_UNRESPONSIVE_MS = 250
 /** With less memory, the runtime itself would not fit. */
 const MIN_MEMORY_MB = 16
@@ -29,7 +29,7 @@ const fields: ShapeFields<Exclude<ActorOptions['isolation'], string | undefined>
 }
 const options = object(fields)
 
-/** Undefined if the class runs in the peer's thread. Throws BAD_INPUT. */
+/** Undefined if the class runs in the peer's own process. Throws BAD_INPUT. */
 export function isolationOf(name: string, type: ActorClass, input: ActorOptions): Isolation | undefined {
   if (input.isolation === undefined) return undefined
   const given = tryRead(options, input.isolation === 'worker' ? {} : input.isolation)

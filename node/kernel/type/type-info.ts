@@ -48,7 +48,7 @@ export interface TypeInfo extends TypeEntry, MethodKinds, TypeDurability {
   readonly staysAwake: boolean
   /** The class has {@link OWN_STATE}, so its state is in its own fields. */
   readonly ownState: boolean
-  /** Undefined if the actors run in the peer's thread. */
+  /** Undefined if the actors run in the peer's own process. */
   readonly isolation: Isolation | undefined
   /** How often a caller repeats a call whose host was lost. -1: until the call's time-out. */
   readonly maxRetries: number

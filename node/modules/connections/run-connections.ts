@@ -1,4 +1,4 @@
-// The connections as one run sees them, or a timer. This is in the peer's thread, whichever thread the actor's code is in. It has
+// The connections as one run sees them, or a timer. This is in the peer, whichever process the actor's code is in. It has
 // the run's view of the table, and lets the kernel decide when the run's messages may leave.
 
 import type { ActorKey } from '../../../mesh/ids.ts'

@@ -83,7 +83,7 @@ export async function* runningRows(
   const indexed = new Set(wanted.filter((type) => indexesOf(types.find(type)).length > 0))
   if (indexed.size === 0) return
   const converted = new Set(migrations.flatMap(({ type, phase }) => (phase === 'done' ? type : [])))
-  // The constructor of a class with isolation costs a thread, so it runs only where it may be needed.
+  // The constructor of a class with isolation costs a worker, so it runs only where it may be needed.
   const stateOf = async (
     info: TypeInfo,
     actor: ActorKey,

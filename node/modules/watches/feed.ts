@@ -84,7 +84,7 @@ export class Feed implements WatchQuery {
   readonly #limits: FeedLimits
   /** The actor does not exist, so a stand-in runs the method. */
   readonly #isAbsent: boolean
-  /** The method may have crashed a host or a thread, so its next run gets a poison check (poison-checks.ts). */
+  /** The method may have crashed a host or a worker, so its next run gets a poison check (poison-checks.ts). */
   isSuspect = false
   /** The trace of the watcher that causes the next run. */
   trace: TraceHeaders | undefined

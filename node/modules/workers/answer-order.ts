@@ -1,10 +1,10 @@
-// The order in which a worker's code gets the answers of the peer's thread.
+// The order in which a worker's code gets the answers of the peer.
 //
-// In the peer's thread, `await ref.send.note()` takes only microtasks, so its branch goes on before the run gets its next answer
+// In the peer, `await ref.send.note()` takes only microtasks, so its branch goes on before the run gets its next answer
 // [one-answer-at-a-time]. In a worker, the send needs a message there and back. A rerun gets its stored answers without a pause, so
 // those would overtake the send, and the branches would interleave in another way than in the first run.
 //
-// - [send-comes-before-answers] While a send of a running method is unanswered, all other answers wait. The peer's thread answers
+// - [send-comes-before-answers] While a send of a running method is unanswered, all other answers wait. The peer answers
 //   such a send at once, so the wait always ends.
 
 import { afterMicrotasks } from '../../scheduling/after-microtasks.ts'

@@ -74,7 +74,7 @@ async function run(root: string, load: string, work: string): Promise<string[]> 
 
 const refusal = (file: string) => expect.stringMatching(`${file} has changed since .* Restart the peer`)
 
-test('a peer whose loader has imported the app gives that code to its threads', async () => {
+test('a peer whose loader has imported the app gives that code to its workers', async () => {
   const root = folderWith(APP)
   symlinkSync('one', join(root, 'current'))
   const said = await run(
@@ -92,7 +92,7 @@ test('a peer whose loader has imported the app gives that code to its threads', 
   expect(said).toEqual(['20 euros', refusal('lazy.js')])
 }, 120_000)
 
-test('any other peer gives them what an earlier thread has loaded, or they refuse until the restart', async () => {
+test('any other peer gives them what an earlier worker has loaded, or they refuse until the restart', async () => {
   const root = folderWith(APP)
   const load = "await import('./one/actors.ts')"
   const before = await run(

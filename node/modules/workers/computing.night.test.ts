@@ -1,4 +1,4 @@
-// Real threads that compute without an await: who is answered meanwhile, and what stops them.
+// Real workers that compute without an await: who is answered meanwhile, and what stops them.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -39,7 +39,7 @@ function newStep() {
 }
 
 test.concurrent.each([Trainer, FieldsTrainer])(
-  '[reader-has-same-state]: reads and watches of %o show the stored state while its thread computes',
+  '[reader-has-same-state]: reads and watches of %o show the stored state while its worker computes',
   async (type) => {
     const actor = node.actor(type as typeof Trainer, 'read').with(PATIENT)
     await actor.add()
@@ -141,7 +141,7 @@ async function connect(name: string, user: string) {
   return { socket, heard, hears }
 }
 
-test.concurrent('hooks, intervals and watches in a thread have its connections', async () => {
+test.concurrent('hooks, intervals and watches in a worker have its connections', async () => {
   const actor = node.actor(Streamer, 'hooks')
   const [ada, bob] = [await connect('hooks', 'ada'), await connect('hooks', 'bob')]
   using who = actor.watch.who()
@@ -171,7 +171,7 @@ test.concurrent('hooks, intervals and watches in a thread have its connections',
 test.concurrent.each([
   ['later', [[1, 1]], 4000],
   ['stream', ['unchanged'], 1011],
-])('in a thread, timers send and close, and a method streams: %s', async (message, expected, code) => {
+])('in a worker, timers send and close, and a method streams: %s', async (message, expected, code) => {
   const socket = node.actor(Timed, message).connect()
   const heard: unknown[] = []
   socket.subscribe((each) => heard.push(each))
@@ -179,7 +179,7 @@ test.concurrent.each([
   expect([(await socket.ended).code, heard]).toEqual([code, expected])
 })
 
-test.concurrent('[timer-ends-with-object]: the waiting call of a timer ends with its thread', async () => {
+test.concurrent('[timer-ends-with-object]: the waiting call of a timer ends with its worker', async () => {
   const actor = node.actor(Saver, 'x').with(PATIENT)
   const step = newStep()
   await actor.save('first')

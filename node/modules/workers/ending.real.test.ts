@@ -1,4 +1,4 @@
-// The signals of a thread fire before it ends [worker-ends-in-order].
+// The signals of a worker fire before it ends [worker-ends-in-order].
 
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,7 @@ test.each<[string, Parameters<Job['run']>[1], (node: MeshNode) => Promise<unknow
   ['its actor is deleted', 'wait', (node) => node.deleteActor(Job, 'a', { force: true }), ALL],
   ['it calls process.exit', 'exit', async () => {}, ['begun', 'lifetime', 'signal']],
 ])(
-  'a thread ends in the middle of a call, because %s',
+  'a worker ends in the middle of a call, because %s',
   async (_, then, end, expected) => {
     const root = mkdtempSync(join(tmpdir(), 'ending-'))
     onTestFinished(() => rmSync(root, { recursive: true, force: true }))

@@ -1,5 +1,5 @@
 // Stands for `actor-mesh` in a worker's module of actors. It has all exports, but no peer behind them: nodes belong in
-// the main thread. Actors reach others through `this.context.actor` and through references.
+// the peer. Actors reach others through `this.context.actor` and through references.
 
 import { MeshError } from '../../api/errors.ts'
 
@@ -12,7 +12,7 @@ export { snapshot } from '../../api/snapshot.ts'
 export { pool } from '../pools/pool.ts'
 export { PoolWorker } from '../pools/worker.ts'
 
-/** A module may start a node when it is loaded in the main thread, but not in an actor's worker. */
+/** A module may start a node when it is loaded in the peer, but not in an actor's worker. */
 const onlyOutside = (name: string) => async (): Promise<never> => {
   throw new MeshError(
     'BAD_INPUT',

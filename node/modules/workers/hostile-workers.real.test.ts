@@ -1,4 +1,4 @@
-// Attacks of a worker's code on the thread that started it.
+// Attacks of a worker's code on its peer.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -75,7 +75,7 @@ test('an actor with a state does not end because a worker cannot load its module
 })
 
 test.each([Hostile, HostileHere])(
-  'an error that can not be read ends its call, in a thread too',
+  'an error that can not be read ends its call, in a worker too',
   async (type) => {
     const actor = node.actor(type, 'odd')
     for (const what of Object.keys(ODD)) {
@@ -86,7 +86,7 @@ test.each([Hostile, HostileHere])(
   },
 )
 
-test.each([Hostile, HostileHere])('threads that wait for each other: one call is refused', async (type) => {
+test.each([Hostile, HostileHere])('workers that wait for each other: one call is refused', async (type) => {
   const [one, two] = [node.actor(type, 'one'), node.actor(type, 'two')]
   await Promise.all([one.hear(), two.hear()])
   const both = await Promise.all([failure(one.greet(type.name, 'two')), failure(two.greet(type.name, 'one'))])

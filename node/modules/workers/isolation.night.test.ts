@@ -1,4 +1,4 @@
-// Actors in real worker threads, on a real node.
+// Actors in real workers, on a real node.
 
 import type { ChildProcess } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
@@ -127,7 +127,7 @@ describe.each([
     expect(await reached).toBe(3)
   })
 
-  test('state, errors, context, another thread', async () => {
+  test('state, errors, context, another worker', async () => {
     const actor = node.actor(type, 'state', 5)
     expect(await actor.thread()).toBe(isMainThread)
     expect(await actor.add(2)).toBe(7)
@@ -231,14 +231,14 @@ describe.each([
   })
 })
 
-test('a state in its own fields survives the thread', async () => {
+test('a state in its own fields survives the worker', async () => {
   const actor = node.actor(Fields, 'lost')
   await actor.add('a', 5)
   await failure(actor.with({ maxRetries: 0 }).exit())
   expect(await actor.look()).toEqual({ total: 5, seen: [['a', 5]], starts: [true] })
 })
 
-describe('large typed arrays, which pass threads without copies and are patched in place', () => {
+describe('large typed arrays, which pass workers without copies and are patched in place', () => {
   const dense = new Float32Array(PARAMETERS).fill(1)
   const sparse = dense.map((_, at) => (at % 30_000 === 0 ? 100 : 0))
   /** After so many gradients of each kind. */
@@ -264,7 +264,7 @@ describe('large typed arrays, which pass threads without copies and are patched 
   )
 })
 
-test('a change that would miss the stored state fails in a thread, too', async () => {
+test('a change that would miss the stored state fails in a worker, too', async () => {
   const keeping = node.actor(Keeping, 'ada')
   expect(await keeping.learn()).toBe(1)
   await expect(keeping.learn()).rejects.toThrow(
@@ -352,7 +352,7 @@ describe('the end of a worker affects only its actor, which continues from its l
   })
 })
 
-test('a stopped actor leaves no thread behind, and onDeactivate may send', async () => {
+test('a stopped actor leaves no worker behind, and onDeactivate may send', async () => {
   await isolated('short').add(1)
   expect(threadsOf('Isolated/short')).toBeGreaterThan(0)
   const ends = await plain('ends').add(0)
@@ -361,7 +361,7 @@ test('a stopped actor leaves no thread behind, and onDeactivate may send', async
   await expect.poll(() => plain('ends').add(0)).toBe(ends + 1)
 })
 
-test('a workflow in a worker is cancelled in all its branches, and survives a step that ends the thread', async () => {
+test('a workflow in a worker is cancelled in all its branches, and survives a step that ends the worker', async () => {
   const actor = node.actor(Working, 'a')
   await actor.begin()
   for await (const notes of actor.watch.notes()) if (notes.includes('end')) break

@@ -29,10 +29,10 @@ export interface WorkerStart {
   readonly context: ContextData
   /** Encoded arguments of the constructor. */
   readonly init: Uint8Array
-  /** The `workVersion` of each class of the peer, for references that the thread makes from a type name. */
+  /** The `workVersion` of each class of the peer, for references that the worker makes from a type name. */
   readonly workVersions: ReadonlyMap<string, number>
   readonly maxBytes: number
-  /** The thread runs only reads and watches, beside the actor's own thread (reader.ts). */
+  /** The worker runs only reads and watches, beside the actor's own worker (reader.ts). */
   readonly isReader: boolean
   /** Undefined if the class sets no `unresponsiveMs`. */
   readonly beatMs: number | undefined
@@ -64,7 +64,7 @@ export type ProcessNews =
   /** The worker has loaded something that the peer did not have. Later workers get it from the peer. */
   | { readonly t: 'learned'; readonly code: LearnedCode }
 
-/** After its signals have fired and its services are closed, a thread that still has something to do gets this long. */
+/** After its signals have fired and its services are closed, a worker that still has something to do gets this long. */
 export const LAST_MOMENT_MS = 1000
 
 /**
@@ -126,16 +126,16 @@ export type FromWorker =
   /** The object, or its replacement, has begun with the state. */
   | { readonly t: 'begun' }
   | { readonly t: 'broken'; readonly error: ErrorFrame }
-  /** Nobody has caught an error in the thread. */
+  /** Nobody has caught an error in the worker. */
   | { readonly t: 'strayed'; readonly error: ErrorFrame }
   /** The worker begins a run with a shared claim, for which it has not asked. */
   | { readonly t: 'begins'; readonly run: number }
   /** A read or a watched method has returned a promise. */
   | { readonly t: 'detach'; readonly run: number }
-  /** A read in the reader has needed more than the state, and must run in the actor's own thread [reader-never-guesses]. */
+  /** A read in the reader has needed more than the state, and must run in the actor's own worker [reader-never-guesses]. */
   | { readonly t: 'needsObject'; readonly run: number }
   | { readonly t: 'done'; readonly run: number; readonly outcome: MethodOutcome }
-  /** The peer's thread replies with `answer` or `failed`, and the same number in `call`. */
+  /** The peer replies with `answer` or `failed`, and the same number in `call`. */
   | ({ readonly t: 'request'; readonly call: number } & WorkerRequest)
   /** Gets no answer. */
   | ({ readonly t: 'notice' } & WorkerRequest)

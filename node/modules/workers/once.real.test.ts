@@ -1,4 +1,4 @@
-// The peer's thread stores the outside effects of a method whose thread ends [trail-before-outside], [once-answer-is-durable].
+// The peer stores the outside effects of a method whose worker ends [trail-before-outside], [once-answer-is-durable].
 
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +8,7 @@ import { CLOSE } from '../../api/close.ts'
 import { createNode } from '../../on-demand.ts'
 import { Ticker, Till } from './test-support/paying.ts'
 
-test('a new thread gets the answers of once, and those from before the key was read', async () => {
+test('a new worker gets the answers of once, and those from before the key was read', async () => {
   const root = mkdtempSync(join(tmpdir(), 'once-'))
   onTestFinished(() => rmSync(root, { recursive: true, force: true }))
   const node = await createNode({ dataDir: join(root, 'data'), actors: { Ticker, Till } })

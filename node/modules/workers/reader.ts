@@ -1,14 +1,14 @@
-// A second thread, which answers reads and watches while the actor's own thread computes.
+// A second worker, which answers reads and watches while the actor's own worker computes.
 //
 // `train()` has been computing for a second, and `progress()` arrives. The reader starts, and gets the state of the last
 // record, and from then on every patch. It ends some time after the computation.
 //
 // - [reader-has-same-state] A read runs on the state with which it was issued, because its answer waits only for the record of
-//   that state. So a read that has had to wait for the reader, or that changes threads, is issued again (`RunAgain`).
+//   that state. So a read that has had to wait for the reader, or that changes workers, is issued again (`RunAgain`).
 // - [reader-never-guesses] The reader has no services, and no fields of the actor's object. A read that uses any runs again in
-//   the actor's own thread.
+//   the actor's own worker.
 // - [reader-sends-once] A read may have to run again, so its messages to connections wait until it has returned. An `async` read
-//   that sends may stream for long, and so runs in the actor's own thread instead.
+//   that sends may stream for long, and so runs in the actor's own worker instead.
 // - [reader-fails-alone] The loss of the reader ends only the reads that run there.
 
 import { type Bytes, isRope, lend } from '../../../checkpoint/records/rope.ts'
@@ -23,9 +23,9 @@ import {
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 
 export interface ReaderWorkerInit {
-  /** `lost`: the thread has ended by itself. */
+  /** `lost`: the worker has ended by itself. */
   readonly open: (signal: AbortSignal, lost: () => void) => Promise<Executor>
-  /** The reader could not start, so reads wait for the actor's own thread. */
+  /** The reader could not start, so reads wait for the actor's own worker. */
   readonly failed: (error: unknown) => void
 }
 

@@ -15,7 +15,7 @@ class Cents extends Account {
   static readonly migrateWork = { 0: (work: StoredWork) => ({ ...work, args: [100 * work.args[0]] }) }
 }
 
-test('[calls-stay-in-their-version], [references-know-their-version]: in a thread', async () => {
+test('[calls-stay-in-their-version], [references-know-their-version]: in a worker', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'releases-'))
   onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
   const before = await createNode({ dataDir, actors: { Account, Shop } })

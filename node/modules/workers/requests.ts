@@ -184,7 +184,7 @@ export class WorkerRequests {
       this.#watches.get(watchOrFeed)?.close()
       this.#watches.delete(watchOrFeed)
     },
-    /** The run has opened a feed or a watch, which the peer's thread follows outside of the run's scope. */
+    /** The run has opened a feed or a watch, which the peer follows outside of the run's scope. */
     unstorable: (run: number | undefined, what: string) =>
       (run === undefined ? undefined : this.#init.scope(run))?.usesUnstorable(what),
     drawId: (run: number) => {

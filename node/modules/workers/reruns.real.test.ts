@@ -1,4 +1,4 @@
-// A method in a thread follows its trail like any other, although the peer's thread keeps that trail.
+// A method in a worker follows its trail like any other, although the peer keeps that trail.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
-// Watches that code in a worker begins. The peer's thread watches for it, and the worker fetches one state after the
-// other. So nothing queues between the threads.
+// Watches that code in a worker begins. The peer watches for it, and the worker fetches one state after the
+// other. So nothing queues between the two processes.
 
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { VALUE } from '../../../checkpoint/records/patches.ts'
@@ -14,7 +14,7 @@ type State = WatchState<unknown>
 /** States can overtake each other, so each has a number. `value` is a patch that replaces the whole value. */
 type NumberedWatchState = readonly [n: number, state: Omit<State, 'value'>, value: Uint8Array]
 
-/** The side in the peer's thread. Its methods resolve with an encoded state, and reject with the error of the watch. */
+/** The side in the peer. Its methods resolve with an encoded state, and reject with the error of the watch. */
 export class RelayedWatch {
   readonly #watch: Watch<unknown> | undefined
   #state: State = NOT_BEGUN

@@ -1,11 +1,11 @@
-// An executor in a worker thread, one for each actor. An endless loop, a crash or a full heap stops only that actor.
-// This is the side in the peer's thread, which also makes the calls of the methods, each in the scope of its run.
+// An executor in a worker, one for each actor. An endless loop, a crash or a full heap stops only that actor.
+// This is the side in the peer, which also makes the calls of the methods, each in the scope of its run.
 //
-// A thread that computes receives no messages. So while it has runs, this side checks it five times a second. A check takes back
-// the reads that are held up and gives them to a second thread (reader.ts). It also ends the thread if cancelled work goes on.
+// A worker that computes receives no messages. So while it has runs, this side checks it five times a second. A check takes back
+// the reads that are held up and gives them to a second worker (reader.ts). It also ends the worker if cancelled work goes on.
 //
-// - [cancelled-worker-ends] A thread that still computes for a run `GRACE_MS` after its cancellation is ended. That is no failure
-//   of the actor. If the thread might be computing for another write or step, only the cancellation of a write ends it.
+// - [cancelled-worker-ends] A worker that still computes for a run `GRACE_MS` after its cancellation is ended. That is no failure
+//   of the actor. If the worker might be computing for another write or step, only the cancellation of a write ends it.
 // - [taken-back-run-never-begins] A run that waits behind others is taken back if it is cancelled, or goes to the reader. The worker
 //   claims such a run before it begins, and learns there what was taken back (`RunClaim`).
 
@@ -47,11 +47,11 @@ import type { StartWorker, WorkerInit, WorkerProcess } from './worker-process.ts
 import { STALL_MS, TURN_MS, type WorkerSlot, type WorkerSlots } from './worker-slots.ts'
 
 const CHECK_MS = 200
-/** The thread asks for a write's record at its first late call, which matters only in the moments after that write. */
+/** The worker asks for a write's record at its first late call, which matters only in the moments after that write. */
 const KEPT_RECORDS = 16
-/** A thread that was busy for over half an interval counts as computing for this many checks, which covers a checkpoint. */
+/** A worker that was busy for over half an interval counts as computing for this many checks, which covers a checkpoint. */
 const BUSY_CHECKS = 5
-/** A little more than `GRACE_MS`, so that the host has recorded the end of the run before its thread is ended. */
+/** A little more than `GRACE_MS`, so that the host has recorded the end of the run before its worker is ended. */
 const GRACE_CHECKS = GRACE_MS / CHECK_MS + 2
 /** A reader takes half a second to start, so it stays for this long after a computation, in case another follows. */
 const READER_IDLE_MS = 10_000
@@ -74,7 +74,7 @@ export interface WorkerExecutorSettings {
 
 /**
  * Rejects with the constructor's error, with the reason why the class cannot be loaded, or with ExecutorLost. Releases `slot` when
- * the thread has ended.
+ * the worker has ended.
  */
 export async function openWorkerExecutor(
   init: ExecutorInit,
@@ -116,13 +116,13 @@ const isRead = ({ work: { kind } }: Pick<WorkerRun, 'work'>): boolean => kind ==
 const isWorkflow = ({ work }: WorkerRun): boolean => work.scope.supervisor?.isLasting === true
 /** Whether the run is a write, a hook or a step, behind which reads go to the reader. */
 const mayHoldUpReads = (running: WorkerRun): boolean => !isRead(running) && !isWorkflow(running)
-/** A read that has not returned a promise has the thread to itself. */
+/** A read that has not returned a promise has the worker to itself. */
 const isSynchronous = (running: WorkerRun): boolean => isRead(running) && !running.isDetached
 
 class WorkerExecutor implements Executor {
   readonly ready: Promise<void>
   readonly #init: ExecutorInit
-  readonly #thread: WorkerProcess
+  readonly #worker: WorkerProcess
   readonly #slot: WorkerSlot
   readonly #requests: WorkerRequests
   readonly #isolation: Isolation
@@ -145,16 +145,16 @@ class WorkerExecutor implements Executor {
   #endedWith: ExecutorLost | undefined
   #reader: ReaderWorker | undefined
   #checks = 0
-  /** The thread's `busyMs` at the last check, and the time of that check. Undefined while the thread has no runs. */
+  /** The worker's `busyMs` at the last check, and the time of that check. Undefined while the worker has no runs. */
   #sample: { readonly busyMs: number; readonly at: number } | undefined
-  /** The numbers of the last check that has found the thread busy, and of the last one at which the reader was needed. */
+  /** The numbers of the last check that has found the worker busy, and of the last one at which the reader was needed. */
   #busyAt = Number.NEGATIVE_INFINITY
   #readerUsedAt = 0
   /** Whether a write or a step was computing at the last check. */
   #holdsUpReads = false
-  /** When the thread last made a request, such as a call. */
+  /** When the worker last made a request, such as a call. */
   #requestedAt = Number.NEGATIVE_INFINITY
-  /** When the first run ended. The thread's turn counts from then, because an `onActivate` may take all of it. */
+  /** When the first run ended. The worker's turn counts from then, because an `onActivate` may take all of it. */
   #servesSince: number | undefined
 
   constructor(init: ExecutorInit, isolation: Isolation, slot: WorkerSlot, settings: WorkerExecutorSettings) {
@@ -176,7 +176,7 @@ class WorkerExecutor implements Executor {
       claim: (run) => this.#claim(run),
       post: (message) => this.#post(message),
     })
-    this.#thread = started(startWorker, {
+    this.#worker = started(startWorker, {
       isolation,
       actorClass: info.type,
       start: {
@@ -193,7 +193,7 @@ class WorkerExecutor implements Executor {
       lost: (cause) => this.#lost(cause),
       ended: slot.release,
     })
-    slot.memoryBytes = () => this.#thread.memoryBytes()
+    slot.memoryBytes = () => this.#worker.memoryBytes()
     this.ready = this.#awaitObject()
   }
 
@@ -363,7 +363,7 @@ class WorkerExecutor implements Executor {
   }
 
   #checkWorker(): void {
-    const [last, sample] = [this.#sample, { busyMs: this.#thread.busyMs(), at: this.#settings.clock.now() }]
+    const [last, sample] = [this.#sample, { busyMs: this.#worker.busyMs(), at: this.#settings.clock.now() }]
     this.#checks++
     this.#slot.usedAt = sample.at
     if (last !== undefined && sample.busyMs - last.busyMs > (sample.at - last.at) / 2)
@@ -383,7 +383,7 @@ class WorkerExecutor implements Executor {
   }
 
   /**
-   * Whether to end the thread [cancelled-worker-ends]. It computes for one of the `suspects`. Which one is known only if there is
+   * Whether to end the worker [cancelled-worker-ends]. It computes for one of the `suspects`. Which one is known only if there is
    * a synchronous read among them, so otherwise all writes and steps must be overdue.
    */
   #computesForCancelledRun(suspects: readonly WorkerRun[]): boolean {
@@ -401,7 +401,7 @@ class WorkerExecutor implements Executor {
     for (const [run, running] of this.#runs)
       if (this.#goesToReader(running.work) && this.#withdraw(run, running))
         this.#remove(run)!.reject(new RunAgain())
-      // A watch that stays in this thread must not hold up the other watches.
+      // A watch that stays in this worker must not hold up the other watches.
       else if (!this.#init.info.ownState) running.work.detach?.()
   }
 
@@ -427,7 +427,7 @@ class WorkerExecutor implements Executor {
           failed: (error) =>
             init.strayed(
               new Error(
-                `its reads wait for the running method, because their own thread did not start: ${textOf(error)}`,
+                `its reads wait for the running method, because their own worker did not start: ${textOf(error)}`,
               ),
             ),
         },
@@ -439,12 +439,12 @@ class WorkerExecutor implements Executor {
   }
 
   #post(message: ToWorker, written?: () => void): void {
-    if (this.#endedWith === undefined) this.#thread.post(message, written)
+    if (this.#endedWith === undefined) this.#worker.post(message, written)
     else written?.()
   }
 
   #hear(message: FromWorker): void {
-    if (this.#endedWith !== undefined) return // Discard what a lost thread still sends [uncommitted-work-is-void].
+    if (this.#endedWith !== undefined) return // Discard what a lost worker still sends [uncommitted-work-is-void].
     switch (message.t) {
       case 'ready':
         this.#initial = message.initial
@@ -523,17 +523,17 @@ class WorkerExecutor implements Executor {
 
   /**
    * Waits for `ready` or `begun`. Only methods have no time limit: a module, a constructor or `loadState` that hangs ends the
-   * thread.
+   * worker.
    */
   #awaitObject(): Promise<void> {
     this.#objectReady = Promise.withResolvers()
-    const timer = this.#thread.setTimer(ACTIVATE_MS, () =>
+    const timer = this.#worker.setTimer(ACTIVATE_MS, () =>
       this.#lost(`its worker was not ready within ${ACTIVATE_MS} ms`),
     )
     return this.#objectReady.promise.finally(() => timer.cancel())
   }
 
-  /** Ends the thread, and reports its loss to the actor, once [executor-fails-alone]. */
+  /** Ends the worker, and reports its loss to the actor, once [executor-fails-alone]. */
   #lost(cause: string, wasCancelled = false): void {
     if (this.#endedWith !== undefined) return
     const error = new ExecutorLost(cause)
@@ -554,7 +554,7 @@ class WorkerExecutor implements Executor {
     }
     this.#runs.clear()
     this.#slot.isLeaving = true
-    this.#thread.end()
+    this.#worker.end()
   }
 }
 
@@ -571,7 +571,7 @@ function* shortPieces(state: object): Iterable<{ readonly bytes: Uint8Array; rea
         yield { bytes: bytes.subarray(at, at + ARRAY_PIECE_BYTES), isView }
 }
 
-/** Throws UnfitState or ExecutorLost, because a host that cannot start a thread is not the fault of the class. */
+/** Throws UnfitState or ExecutorLost, because a host that cannot start a worker is not the fault of the class. */
 function started(startWorker: StartWorker, init: WorkerInit): WorkerProcess {
   try {
     return startWorker(init)
@@ -582,7 +582,7 @@ function started(startWorker: StartWorker, init: WorkerInit): WorkerProcess {
   }
 }
 
-/** Rebuilds in this thread an error that the app's class has thrown in the worker. */
+/** Rebuilds in the peer an error that the app's class has thrown in the worker. */
 function thrownBy(frame: ErrorFrame): Error {
   if (frame.name === UNFIT) return new UnfitState(frame.message)
   return frame.kind === 'mesh' ? fromFrame(frame, () => undefined) : plainError(frame)

@@ -1,4 +1,4 @@
-// The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there
+// The worker's side of an executor. Runs methods for the peer, on the states that it gets from there
 // [states-in-commit-order].
 
 import { free, freeScratch } from '../../../checkpoint/owned-bytes.ts'
@@ -60,9 +60,9 @@ export class WorkerSide {
   #bytes = 0
   #fields: readonly string[] = []
   readonly #isReader: boolean
-  /** In a reader thread: the `chain` of each run that has needed more than the state [reader-never-guesses]. */
+  /** In a reader: the `chain` of each run that has needed more than the state [reader-never-guesses]. */
   readonly #declined = new WeakSet<readonly ActorKey[]>()
-  /** In a reader thread of a class with `getState`: an idle object with the newest state, for the next read. */
+  /** In a reader of a class with `getState`: an idle object with the newest state, for the next read. */
   #spare: LocalExecutor | undefined
   readonly #makeExecutor: () => LocalExecutor
 
@@ -84,7 +84,7 @@ export class WorkerSide {
       const chain = currentScope()?.chain
       if (chain !== undefined) this.#declined.add(chain)
       throw new TypeError(
-        `the second thread of ${start.context.key}, which answers reads, has only its state`,
+        `the second worker of ${start.context.key}, which answers reads, has only its state`,
       )
     }
     const reachable: ContextServices = {
@@ -114,7 +114,7 @@ export class WorkerSide {
     return this.#executor.initial
   }
 
-  /** The thread is about to end. Aborts the `signal` of each run, and then `lifetime` [worker-ends-in-order]. */
+  /** The worker is about to end. Aborts the `signal` of each run, and then `lifetime` [worker-ends-in-order]. */
   end(): void {
     for (const cancellation of this.#cancellations.values()) cancellation.cancel()
     this.#executor.end()
@@ -215,7 +215,7 @@ export class WorkerSide {
       ifAsync,
       detach: kind === 'tracked' || kind === 'read' ? () => this.#post({ t: 'detach', run }) : undefined,
       base: this.#version(),
-      // The peer's thread makes the calls of this run, and has their trail and time limits.
+      // The peer makes the calls of this run, and has their trail and time limits.
       scope: {
         seed: seed && (() => seed),
         remoteTrail: this.#peer.trail(run),
@@ -238,7 +238,7 @@ export class WorkerSide {
     )
   }
 
-  /** Runs a read in a reader thread. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
+  /** Runs a read in a reader. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
   async #read(work: Invocation): Promise<MethodOutcome | undefined> {
     const { ownState } = this.#info
     const outcome = await (ownState ? this.#readFields(work) : this.#executor.run(work))
@@ -263,7 +263,7 @@ export class WorkerSide {
     }
   }
 
-  /** A watched method returns its value unencoded, but only bytes may leave this thread. */
+  /** A watched method returns its value unencoded, but only bytes may leave this worker. */
   #encoded(method: string, outcome: MethodOutcome): MethodOutcome {
     if ('error' in outcome || outcome.result.length > 0) return outcome
     const { value, ...done } = outcome
@@ -298,7 +298,7 @@ function findClass(types: ActorTypes, type: string, module: string): TypeInfo {
 }
 
 /**
- * The object in a reader thread, for a class that keeps its state in `this.state`. Its constructor does not run, because the
+ * The object in a reader, for a class that keeps its state in `this.state`. Its constructor does not run, because the
  * real object's fields may have changed since. Using a public field calls `needsObject`, and a private one throws a TypeError.
  */
 function readingObject({ type }: TypeInfo, context: ActorContext, needsObject: () => never): Instance {

@@ -1,20 +1,20 @@
-// Bounds the threads of one peer. An actor that finds no room waits, and idle actors are passivated to make some.
+// Bounds the workers of one peer. An actor that finds no room waits, and idle actors are passivated to make some.
 //
-// A plain pool would deadlock: eight controllers take its eight threads, and each waits for a worker that needs a ninth.
-// A controller cannot lend its thread, which holds the stack of its method. So the pool keeps a reserve as large as its `size`.
+// A plain pool would deadlock: eight controllers take its eight workers, and each waits for a worker that needs a ninth.
+// A controller cannot lend its worker, which holds the stack of its method. So the pool keeps a reserve as large as its `size`.
 // The *depth* of work is the number of calls of actors that have led to it, on whichever peers.
 //
-// - [workers-are-bounded] There are at most `2 × size` threads, plus one for each depth of nested calls. Only a deadlock
-//   adds more, which takes an actor that has got its thread for deep work, and has since become a shallower controller.
-// - [deeper-work-gets-a-worker] Work never waits only for threads with shallower work, because those may be waiting for it.
+// - [workers-are-bounded] There are at most `2 × size` workers, plus one for each depth of nested calls. Only a deadlock
+//   adds more, which takes an actor that has got its worker for deep work, and has since become a shallower controller.
+// - [deeper-work-gets-a-worker] Work never waits only for workers with shallower work, because those may be waiting for it.
 //   So the deepest work of the mesh can always go on, and needs no knowledge of other peers for that.
-// - [waiters-lend-depth] Deep work may wait in the mailbox of a third actor, behind a shallow call that needs a thread. The probes for
+// - [waiters-lend-depth] Deep work may wait in the mailbox of a third actor, behind a shallow call that needs a worker. The probes for
 //   deadlocks follow such waits (call/cycles.ts), and give the shallow call the depth of what waits for it.
-// - [stalled-pool-grows] Threads may wait for others in ways that no depth shows, as at a barrier. So if none of those that could
-//   make room is working, the reserve gives one thread each `STALL_MS`. It always does for users who have no thread at all.
-// - [users-share-workers] The next thread goes to the user who has the fewest, and among equals to the one who has waited longest.
+// - [stalled-pool-grows] Workers may wait for others in ways that no depth shows, as at a barrier. So if none of those that could
+//   make room is working, the reserve gives one worker each `STALL_MS`. It always does for users who have no worker at all.
+// - [users-share-workers] The next worker goes to the user who has the fewest, and among equals to the one who has waited longest.
 // - [busy-actors-take-turns] An actor with a steady stream of calls is never idle. So once work has waited for `TURN_MS`, actors
-//   that have served for as long stop between two calls, and wait in their turn. Those of users with fewer threads go on.
+//   that have served for as long stop between two calls, and wait in their turn. Those of users with fewer workers go on.
 // - [workers-fit-budget] A worker may hold a model of any size. While all workers take more than `workerBytes`, those that have been
 //   idle for `TURN_MS` end, the least recently used first. The latest stays, or it would load its model again for every call.
 
@@ -25,27 +25,27 @@ import { Debounce } from '../../ports/timing.ts'
 
 /** While work waits, the pool looks this often for actors that have become idle. */
 const LOOK_MS = 100
-/** About the time that a thread needs to start, and to show what it does. */
+/** About the time that a worker needs to start, and to show what it does. */
 export const STALL_MS = 1000
-/** Long enough that the starts of threads take only a small share of the time. */
+/** Long enough that the starts of workers take only a small share of the time. */
 export const TURN_MS = 10_000
 /** The interval at which the memory of the workers is measured. */
 const MEASURE_MS = 2000
 
-/** The room for one thread. Its executor sets the fields that can change. */
+/** The room for one worker. Its executor sets the fields that can change. */
 export interface WorkerSlot {
   readonly user: string
   readonly claimant: WorkerClaimant | undefined
-  /** Of the work for which the thread was admitted. */
+  /** Of the work for which the worker was admitted. */
   readonly depth: number
   usedAt: number
-  /** The thread will soon end, and release its slot. */
+  /** The worker will soon end, and release its slot. */
   isLeaving: boolean
-  /** Set by the pool while work has waited for `TURN_MS`, and has as good a right to the thread. */
+  /** Set by the pool while work has waited for `TURN_MS`, and has as good a right to the worker. */
   isWanted: boolean
-  /** Whether the thread starts, or runs a long method that waits for no other actor. */
+  /** Whether the worker starts, or runs a long method that waits for no other actor. */
   isWorking: () => boolean
-  /** The depth of the deepest running method, if the thread only waits for other actors. Otherwise infinite. */
+  /** The depth of the deepest running method, if the worker only waits for other actors. Otherwise infinite. */
   waitingDepth: () => number
   memoryBytes: () => number
   readonly release: () => void
@@ -73,9 +73,9 @@ export class WorkerSlots {
   readonly #nextLook: Debounce
   readonly #nextMeasure: Debounce
   #turns = 0
-  /** When a thread was last admitted, or work began to wait. */
+  /** When a worker was last admitted, or work began to wait. */
   #movedAt = 0
-  /** When the reserve last gave a thread to a user who had none. */
+  /** When the reserve last gave a worker to a user who had none. */
   #newUserAt = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock, { workers, workerBytes }: Pick<RuntimeLimits, 'workers' | 'workerBytes'>) {
@@ -97,8 +97,8 @@ export class WorkerSlots {
   }
 
   /**
-   * Resolves in the claimant's turn. Rejects with the reason of `signal`, or with NotNeeded. Without a claimant, the thread only
-   * runs a constructor, for which any other thread may be waiting. So it counts as the deepest.
+   * Resolves in the claimant's turn. Rejects with the reason of `signal`, or with NotNeeded. Without a claimant, the worker only
+   * runs a constructor, for which any other worker may be waiting. So it counts as the deepest.
    */
   take(claimant: WorkerClaimant | undefined, signal: AbortSignal | undefined): Promise<WorkerSlot> {
     const reserved = claimant && this.#takeReserved(claimant)
@@ -161,37 +161,37 @@ export class WorkerSlots {
   /** The waiter whose turn it is, among those that may start now [users-share-workers]. */
   #next(): Waiter | undefined {
     const slots = [...this.#slots]
-    const threadsOf = this.#countThreads()
+    const workersOf = this.#countWorkers()
     const lastTurnOf = ({ user }: Waiter): number => this.#lastTurns.get(user) ?? 0
     const goesBefore = (a: Waiter, b: Waiter): boolean =>
-      (threadsOf(a) - threadsOf(b) || lastTurnOf(a) - lastTurnOf(b) || b.depth - a.depth) < 0
+      (workersOf(a) - workersOf(b) || lastTurnOf(a) - lastTurnOf(b) || b.depth - a.depth) < 0
     let next: Waiter | undefined
     for (const waiter of this.#waiters)
       if (
         (next === undefined || goesBefore(waiter, next)) &&
-        this.#mayStart(waiter, slots, threadsOf(waiter))
+        this.#mayStart(waiter, slots, workersOf(waiter))
       )
         next = waiter
     return next
   }
 
-  /** Returns a function that tells how many threads a user has now. */
-  #countThreads(): (of: Pick<Waiter, 'user'>) => number {
+  /** Returns a function that tells how many workers a user has now. */
+  #countWorkers(): (of: Pick<Waiter, 'user'>) => number {
     const byUser = Map.groupBy(this.#slots, ({ user }) => user)
     return ({ user }) => byUser.get(user)?.length ?? 0
   }
 
   /** [busy-actors-take-turns] */
   #markWanted(): void {
-    const threadsOf = this.#countThreads()
+    const workersOf = this.#countWorkers()
     const longAgo = this.#clock.now() - TURN_MS
     let fewest = Number.POSITIVE_INFINITY
     for (const waiter of this.#waiters)
-      if (waiter.since <= longAgo) fewest = Math.min(fewest, threadsOf(waiter))
-    for (const slot of this.#slots) slot.isWanted = threadsOf(slot) >= fewest
+      if (waiter.since <= longAgo) fewest = Math.min(fewest, workersOf(waiter))
+    for (const slot of this.#slots) slot.isWanted = workersOf(slot) >= fewest
   }
 
-  #mayStart(waiter: Waiter, slots: readonly WorkerSlot[], threadsOfUser: number): boolean {
+  #mayStart(waiter: Waiter, slots: readonly WorkerSlot[], workersOfUser: number): boolean {
     const { depth } = waiter
     if (slots.length < this.#size) return true
     const asDeep = slots.filter((slot) => slot.depth >= depth)
@@ -201,7 +201,7 @@ export class WorkerSlots {
     // Otherwise the workers of a pool that is full of controllers would run one at a time.
     if (asDeep.length < this.#size / 2) return true
     // The pool need not stall for a new user, because the workers of others may keep it moving for hours.
-    if (threadsOfUser === 0) return this.#isTimeForNewUser(waiter)
+    if (workersOfUser === 0) return this.#isTimeForNewUser(waiter)
     return this.#isStalled && !asDeep.some((slot) => slot.isLeaving || slot.isWorking()) // [stalled-pool-grows]
   }
 
@@ -213,7 +213,7 @@ export class WorkerSlots {
     this.#waiters.delete(waiter)
     this.#lastTurns.set(waiter.user, ++this.#turns)
     this.#movedAt = this.#clock.now()
-    const isNewUser = this.#slots.size >= this.#size && this.#countThreads()(waiter) === 0
+    const isNewUser = this.#slots.size >= this.#size && this.#countWorkers()(waiter) === 0
     if (isNewUser && this.#isTimeForNewUser(waiter)) this.#newUserAt = this.#movedAt
     waiter.admit(this.#newSlot(waiter))
   }
@@ -233,7 +233,7 @@ export class WorkerSlots {
       isWorking: () => true,
       waitingDepth: () => Number.POSITIVE_INFINITY,
       memoryBytes: () => 0,
-      // The look comes later, because it calls other actors, and a thread may end in the middle of a step of its own actor.
+      // The look comes later, because it calls other actors, and a worker may end in the middle of a step of its own actor.
       release: () => {
         this.#slots.delete(slot)
         if (this.#waiters.size > 0) queueMicrotask(() => this.#look())

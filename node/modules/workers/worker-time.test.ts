@@ -23,7 +23,7 @@ test.each([
   ['sleeps', sleeping, false, 800],
   ['waits for its peer', sleeping, true, undefined],
   ['runs on a system that says nothing', () => undefined, false, 800],
-])('[starved-is-not-stuck]: a limit of 800 ms for a thread that %s', (_, sample, isExcused, endsAt) => {
+])('[starved-is-not-stuck]: a limit of 800 ms for a worker that %s', (_, sample, isExcused, endsAt) => {
   vi.useFakeTimers({ now: 0 })
   let expiredAt: number | undefined
   setWorkerTimer(clock, { sample, isExcused: () => isExcused }, 800, () => {
@@ -33,6 +33,6 @@ test.each([
   expect(expiredAt).toBe(endsAt)
 })
 
-test.runIf(process.platform === 'linux')('a thread that looks at itself is running', () => {
+test.runIf(process.platform === 'linux')('a worker that looks at itself is running', () => {
   expect(sampleWorker(process.pid)).toEqual({ wantsToRun: true, processorMs: expect.any(Number) })
 })

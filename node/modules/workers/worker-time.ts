@@ -1,7 +1,7 @@
 // A worker's time: how much of it the worker computes, and limits that do not run while the machine keeps the worker from running.
 //
-// - [starved-is-not-stuck] Only the thread's own time counts against it: the time in which it computes, or sleeps by its own will.
-//   On an overloaded machine, a healthy thread can wait for a processor for longer than any limit.
+// - [starved-is-not-stuck] Only the worker's own time counts against it: the time in which it computes, or sleeps by its own will.
+//   On an overloaded machine, a healthy worker can wait for a processor for longer than any limit.
 //
 // Only Linux tells the two apart. Elsewhere, all time counts.
 
@@ -19,7 +19,7 @@ const PONG_MS = 100
 const PINGS_APART_MS = 500
 
 export interface WorkerSample {
-  /** The thread computes, or waits for a processor or for the disk. */
+  /** The worker computes, or waits for a processor or for the disk. */
   readonly wantsToRun: boolean
   readonly processorMs: number
 }
@@ -36,17 +36,17 @@ export function sampleWorker(pid: number): WorkerSample | undefined {
 
 export interface TimedWorker {
   readonly sample: () => WorkerSample | undefined
-  /** The thread runs no code of the app yet, or waits for the peer's thread. */
+  /** The worker runs no code of the app yet, or waits for the peer. */
   readonly isExcused: () => boolean
 }
 
 /**
- * Calls `expired` when the thread has had `limitMs` of its own time [starved-is-not-stuck], in which `progress` has stayed the same.
- * It adds up steps instead of reading the clock, so that a pause of the peer's own thread is not blamed on the worker.
+ * Calls `expired` when the worker has had `limitMs` of its own time [starved-is-not-stuck], in which `progress` has stayed the same.
+ * It adds up steps instead of reading the clock, so that a pause of the peer is not blamed on the worker.
  */
 export function setWorkerTimer(
   clock: Clock,
-  thread: TimedWorker,
+  worker: TimedWorker,
   limitMs: number,
   expired: () => void,
   progress: () => number = () => 0,
@@ -58,12 +58,12 @@ export function setWorkerTimer(
   const step = (): void => {
     const last = seen
     seen = progress()
-    // A thread that makes progress costs no look into /proc.
-    const sample = seen === last ? thread.sample() : undefined
+    // A worker that makes progress costs no look into /proc.
+    const sample = seen === last ? worker.sample() : undefined
     const computedMs = sample && before ? sample.processorMs - before.processorMs : 0
     before = sample
     if (seen !== last) ownMs = 0
-    else if (sample?.wantsToRun || thread.isExcused()) ownMs += Math.min(computedMs, stepMs)
+    else if (sample?.wantsToRun || worker.isExcused()) ownMs += Math.min(computedMs, stepMs)
     else ownMs += stepMs
     if (ownMs < limitMs) timer = clock.setTimer(stepMs, step)
     else expired()

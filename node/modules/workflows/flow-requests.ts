@@ -1,4 +1,4 @@
-// What the code of a workflow asks of its host. A request is plain data, because the code may run in another thread.
+// What the code of a workflow asks of its host. A request is plain data, because the code may run in another process.
 // `FlowScope` carries the requests, and knows what the code may do in each place.
 
 import type { ActorKey } from '../../../mesh/ids.ts'

@@ -30,7 +30,7 @@
 //   deduplicated. After a throw the number is new, because the step may have undone its calls (ADR 0108).
 // - [cancellation-keeps-results] A cancellation is the outcome of all cancellable names, open or later, once their
 //   attempts have ended. It never replaces a result.
-// - [crash-uses-no-attempt] An attempt that was lost with its host or its thread does not count against the step's limit.
+// - [crash-uses-no-attempt] An attempt that was lost with its host or its worker does not count against the step's limit.
 //   A step that causes such losses is quarantined (`beginPoisonCheck`).
 // - [bug-is-no-outcome] A mistake in the program is no outcome that the code could catch. It fails the workflow.
 // - [compensation-waits] A name that follows an error may compensate concurrent steps, so it waits for them.

@@ -27,7 +27,7 @@ export interface RunningMethod {
   readonly forMs: number
   /** The actor whose answer the method waits for, if it waits for nothing else. */
   readonly awaits?: ActorKey
-  /** The method does not hang: its thread is busy, or it has lately taken a checkpoint or waited for a computation. */
+  /** The method does not hang: its worker is busy, or it has lately taken a checkpoint or waited for a computation. */
   readonly isComputing?: true
   /** How many checkpoints the call has taken, and how many milliseconds ago it took the last. */
   readonly checkpoints?: { readonly count: number; readonly agoMs: number }
@@ -88,7 +88,7 @@ export function runsOf(pending: PendingCalls): readonly RunDetails[] {
 
 function progressOf({ owner }: PendingCalls, call: PendingCall, now: number): Partial<RunningMethod> {
   const { checkpoints } = call
-  // Ask whether the thread is busy right now, because a method in a thread may also hang in an `await`.
+  // Ask whether the worker is busy right now, because a method in a worker may also hang in an `await`.
   const isComputing = isComputation(call, now, owner.isComputing === true)
   return {
     ...(isComputing && { isComputing }),

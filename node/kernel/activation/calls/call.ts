@@ -61,7 +61,7 @@ interface MethodFields {
   endPoisonCheck?: EndPoisonCheck | undefined
   /** Set if the call has begun while a disk was full (execution.ts). */
   fullDisk?: FullDiskWrite | undefined
-  isInThread?: boolean
+  isInWorker?: boolean
   /** Watches `deadline` while the method awaits something (leases.ts). */
   timer?: { cancel(): void } | undefined
   /** The calls of the method's latest run. A companion's run has none. */
@@ -145,9 +145,9 @@ export function tell(call: PendingCall, answer: Answer): void {
 }
 
 /** Whether a method that runs, or has just ended, makes progress and so may outlast the time-out [only-computations-run-long]. */
-export function isComputation(call: PendingCall, now: number, isInThread = call.isInThread): boolean {
+export function isComputation(call: PendingCall, now: number, isInWorker = call.isInWorker): boolean {
   const progressedAt = Math.max(call.checkpoints?.at ?? -Infinity, call.waits?.computedAt ?? -Infinity)
-  return isInThread === true || now - progressedAt < DEFAULT_TIMEOUT_MS
+  return isInWorker === true || now - progressedAt < DEFAULT_TIMEOUT_MS
 }
 
 // What changes a call

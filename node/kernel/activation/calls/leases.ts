@@ -50,7 +50,7 @@ export function poll(pending: PendingCalls, { id, token, leftMs }: PollFrame): v
   pending.tellProblem(call)
 }
 
-/** Whether the call computes, or waits for a computation, a thread or a large record. Only then may it run long [only-computations-run-long]. */
+/** Whether the call computes, or waits for a computation, a worker or a large record. Only then may it run long [only-computations-run-long]. */
 function runsLong(pending: PendingCalls, call: PendingCall): boolean {
   const isLoading =
     !pending.owner.hasObject && (pending.services.reader.isReceiving || pending.awaitedWorkers > 0)

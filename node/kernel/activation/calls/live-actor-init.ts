@@ -27,7 +27,7 @@ export interface LiveActorInit {
   readonly delegate: {
     /** An admin call has reached the front of the mailbox, and is queued again for the activation to carry out. */
     administer(call: PendingCall): void
-    /** Stops the object, so that another actor gets its thread. The queued calls wait for the next object. */
+    /** Stops the object, so that another actor gets its worker. The queued calls wait for the next object. */
     requeue(): void
     /** The newest record deletes the actor. */
     deleted(): void

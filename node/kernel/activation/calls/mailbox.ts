@@ -103,7 +103,7 @@ interface WaitingRead {
 
 /**
  * The reads of a class with `getState` wait in the mailbox [own-state-is-exclusive], which may take hours. If the class has a
- * thread, they overtake a long method instead, and run on a second object (workers/reader.ts).
+ * worker, they overtake a long method instead, and run on a second object (workers/reader.ts).
  */
 export class Overtaking {
   readonly #look: Debounce

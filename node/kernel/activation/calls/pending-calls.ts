@@ -90,9 +90,9 @@ export class PendingCalls {
   hook: Waits | undefined
   /** Counts the runs of companions, over all objects of the activation. */
   ownRuns = 0
-  /** Above 0 while the actor waits for its thread. An aborted start may end after the next one has begun. */
+  /** Above 0 while the actor waits for its worker. An aborted start may end after the next one has begun. */
   awaitedWorkers = 0
-  /** The greatest depth with which a probe has reached a queued call while the actor waits for its thread [waiters-lend-depth]. */
+  /** The greatest depth with which a probe has reached a queued call while the actor waits for its worker [waiters-lend-depth]. */
   lentDepth = 0
 
   constructor(services: PendingCallServices, owner: PendingCallsOwner) {
@@ -377,7 +377,7 @@ export class PendingCalls {
     return true
   }
 
-  /** Running calls get `begun`, others `answer`. Keeps queued calls that `stays` picks. `isLost`: a thread died. */
+  /** Running calls get `begun`, others `answer`. Keeps queued calls that `stays` picks. `isLost`: a worker died. */
   answerAll(answer: Answer, begun = answer, isLost = false, stays?: (call: MethodCall) => boolean): void {
     for (const call of this.takeAll()) if (stays?.(call)) this.queue(call)
     for (const call of this.all()) {

@@ -30,7 +30,7 @@ export type CallStage =
   /** The answer waits at the output gate. */
   | 'answering'
 
-/** `ready` and `retrying` skip `running` if the call is refused or needs no method. `ended` to `ready`: a read changes its thread. */
+/** `ready` and `retrying` skip `running` if the call is refused or needs no method. `ended` to `ready`: a read changes its worker. */
 export const NEXT_STAGES: Readonly<Record<CallStage, readonly CallStage[]>> = {
   ready: ['queued', 'running', 'retrying', 'recorded', 'answering'],
   queued: ['ready'],

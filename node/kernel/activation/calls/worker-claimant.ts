@@ -1,4 +1,4 @@
-// Speaks for an actor or a stand-in at the pool of threads (workers/worker-slots.ts).
+// Claims a worker's slot for an actor or a stand-in (workers/worker-slots.ts).
 
 import { ownerIn } from '../../../../checkpoint/records/key-table.ts'
 import type { WorkerClaimant, WorkerDemand } from '../../execute/executor.ts'
@@ -8,7 +8,7 @@ import type { HostServices } from '../shared/services.ts'
 import { type PendingCalls, TOO_LATE } from './pending-calls.ts'
 
 const NO_ROOM =
-  'it waits for a thread, because its host runs as many as its memory and cores allow. Add peers, or raise memoryBytes'
+  'it waits for a worker, because its host runs as many as its memory and cores allow. Add peers, or raise memoryBytes'
 
 /** The demand of an actor that has woken for its own alarms or workflows. */
 const OWN_WORK: WorkerDemand = { user: '', depth: 0 }
@@ -29,7 +29,7 @@ export const workerClaimant = (
   giveWay: () => boolean,
 ): WorkerClaimant => ({
   demand() {
-    // A caller whose time is over sends no cancellation, and its call must not cost the start of a thread.
+    // A caller whose time is over sends no cancellation, and its call must not cost the start of a worker.
     const now = pending.clock.now()
     for (const call of [...pending.waiting]) if (call.deadline <= now) pending.answer(call, TOO_LATE)
     const { first } = pending
@@ -51,7 +51,7 @@ export const workerClaimant = (
   giveWay,
 })
 
-/** For `PoisonChecks.beginStart`. Undefined if the start needs no thread. */
+/** For `PoisonChecks.beginStart`. Undefined if the start needs no worker. */
 export const workerReservation = (
   { reserveWorker }: Pick<HostServices, 'reserveWorker'>,
   claimant: WorkerClaimant | undefined,

@@ -312,7 +312,7 @@ export class Activation {
     if (this.mayRest(isUrgent)) this.#send('passivate')
   }
 
-  /** Frees the actor's thread for another actor, if it is idle or has had its turn. True if the thread is about to end. */
+  /** Frees the actor's worker for another actor, if it is idle or has had its turn. True if the worker is about to end. */
   giveWay(): boolean {
     if (this.phase !== 'serving') return false
     if (this.mayRest(true)) this.#send('passivate')
@@ -357,7 +357,7 @@ export class Activation {
     return this.#outcomes.delivered(record)
   }
 
-  /** Called when the object has become unusable, for example because its thread has ended. */
+  /** Called when the object has become unusable, for example because its worker has ended. */
   lost(cause: string): void {
     this.#killed = { kind: 'lost', why: cause }
     this.#send('failed')

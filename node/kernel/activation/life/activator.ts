@@ -72,7 +72,7 @@ interface StartFailure {
   readonly cause: string
   /** The class cannot use the stored state. Another release may, so this failure does not count towards a halt. */
   readonly isUnfit?: boolean
-  /** The object's thread was ended to stop cancelled work, which counts as no failure. */
+  /** The object's worker was ended to stop cancelled work, which counts as no failure. */
   readonly wasCancelled?: boolean
   /** The call for which a new actor was being made. */
   readonly creator?: PendingCall | undefined
@@ -215,7 +215,7 @@ export class Activator {
     // A failed first start leaves no actor, even if `onActivate` has begun its log [first-success-creates].
     if (creator && living && !hasDeletedItself) living.commit(undefined, undefined, deletionOf(living))
     // Fail the creating call: its arguments would break each further attempt too. Only an actor with a stored state keeps trying.
-    // A send waits for a class that its thread cannot load: a restart of the peer mends that, and nobody would send it again.
+    // A send waits for a class that its worker cannot load: a restart of the peer mends that, and nobody would send it again.
     const mayWait = isUnfit && creator !== undefined && isSend(creator.frame.id)
     if (creator && !mayWait && (what === 'its constructor' || isUsedUp || hasDeletedItself)) {
       this.#streak = undefined

@@ -79,7 +79,7 @@ export type LifeEvent =
   | 'deleted'
   /** The actor is idle, and should leave memory. */
   | 'passivate'
-  /** The actor is busy, but leaves its thread to another, and waits for the next one. */
+  /** The actor is busy, but leaves its worker to another, and waits for the next one. */
   | 'requeue'
   | 'copy'
   | 'copied'
@@ -91,7 +91,7 @@ export type LifeEvent =
   /** The task of the current phase has ended. `failed`: a start has thrown, or the object is lost. */
   | 'done'
   | 'failed'
-  /** A start has given up its wait for a thread, because all its callers have. */
+  /** A start has given up its wait for a worker, because all its callers have. */
   | 'unneeded'
   /** A task or an effect has thrown, or an invariant of this actor is broken. */
   | 'broke'

@@ -88,7 +88,7 @@ export class LiveActor {
   readonly log: ActorLog
   readonly taskQueue: TaskQueueRunner
   companions = NO_COMPANIONS
-  /** The object's thread still computes for a call that was given up, so `onDeactivate` would never get to run. */
+  /** The object's worker still computes for a call that was given up, so `onDeactivate` would never get to run. */
   isBlocked = false
   readonly #init: LiveActorInit
   /** `#init`, and what this object adds for its helpers. */
@@ -319,7 +319,7 @@ export class LiveActor {
     return this.#pending.usedAt <= time && !isBusy && this.taskQueue.isQuiet(isUrgent)
   }
 
-  /** Whether a busy actor should leave its thread to others now, between two turns [busy-actors-take-turns]. */
+  /** Whether a busy actor should leave its worker to others now, between two turns [busy-actors-take-turns]. */
   get shouldRequeue(): boolean {
     return this.#turn === 'free' && this.#hasHadItsTurn
   }

@@ -221,7 +221,7 @@ export class SleepingReader {
       context: services.context(entry, true),
       init,
       signal: undefined,
-      lost: () => {}, // Only the thread of a worker can be lost.
+      lost: () => {}, // Only a worker can be lost.
       strayed: (error) => services.strayed(entry, error),
     })
   }

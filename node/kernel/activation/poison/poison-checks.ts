@@ -70,7 +70,7 @@ function itemOf(
 const jitterOf = (name: string): number =>
   0.25 + (0.75 * hash('sha256', name, 'buffer').readUInt16BE()) / 2 ** 16
 
-/** Reports that the work has ended without crashing its host. `isLost`: its thread has died. Idempotent. */
+/** Reports that the work has ended without crashing its host. `isLost`: its worker has died. Idempotent. */
 export type EndPoisonCheck = (isLost?: boolean) => void
 
 type PoisonCheckStage = 'trying' | 'tried' | 'lost'
@@ -175,7 +175,7 @@ export class PoisonChecks {
   }
 
   /**
-   * Like {@link begin}, for the start of an actor. A start that waits for its thread runs no code, and must not be blamed. Ending
+   * Like {@link begin}, for the start of an actor. A start that waits for its worker runs no code, and must not be blamed. Ending
    * its check meanwhile would clear its earlier blame. So `reserveWorker` comes first, unless the start is quarantined.
    */
   async beginStart(
@@ -183,19 +183,19 @@ export class PoisonChecks {
     reserveWorker: (() => Promise<() => void>) | undefined,
   ): Promise<EndPoisonCheck | undefined> {
     if (reserveWorker === undefined) return this.begin(entry, START)
-    let freeThread = (): void => {}
+    let freeWorker = (): void => {}
     let end: EndPoisonCheck | undefined
     try {
       end = await this.begin(entry, START, async () => {
-        freeThread = await reserveWorker() // [blame-only-running-work]
+        freeWorker = await reserveWorker() // [blame-only-running-work]
       })
     } finally {
-      if (end === undefined) freeThread()
+      if (end === undefined) freeWorker()
     }
     return (
       end &&
       ((isLost) => {
-        freeThread()
+        freeWorker()
         end(isLost)
       })
     )
@@ -218,7 +218,7 @@ export class PoisonChecks {
     if (prepare !== undefined) await prepare()
     const before = lost()
     const leave = before > 0 ? await this.#takeTurn(name, before) : undefined
-    // While this work waited, equal work may have crashed its thread, and so be quarantined now.
+    // While this work waited, equal work may have crashed its worker, and so be quarantined now.
     if (lost() > before && this.#isQuarantined(entry, work, name)) {
       leave?.()
       return undefined

@@ -302,7 +302,7 @@ export class Execution {
     return info.isolation ? read?.catch((error) => this.#readFailed(call, error)) : read
   }
 
-  /** A read in a worker may have to run again in another thread, or lose the thread that only reads (workers/reader.ts). */
+  /** A read in a worker may have to run again in another process, or lose the worker that only reads (workers/reader.ts). */
   #readFailed(call: IncomingCall, error: unknown): void {
     const { isOver, pending, readAgain } = this.#init
     const isLost = error instanceof ExecutorLost
@@ -406,7 +406,7 @@ export class Execution {
     }
     if ('error' in outcome) {
       threw(this.#init, this.#endings, call, outcome.error, base, this.#unchanged(call, base))
-      // Tell the executor now, or the next call could go to a thread that is still busy with the cancelled method.
+      // Tell the executor now, or the next call could go to a worker that is still busy with the cancelled method.
       if (call.cancellation.isCancelled) this.#init.executor.dropped?.()
       return
     }

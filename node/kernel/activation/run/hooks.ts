@@ -97,7 +97,7 @@ async function postSends({ log, gate, services }: HookParts, { sends, deadline }
 
 function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue, outputs }: HookChange): void {
   const { executor, gate, log, recordOwn } = parts
-  executor.check() // [uncommitted-work-is-void]: the work of a lost thread must not be committed
+  executor.check() // [uncommitted-work-is-void]: the work of a lost worker must not be committed
   const isFirst = hook.name === 'onActivate' && !hook.argument // [new-until-activated]
   const setUp: TaskQueueChange[] = isFirst ? [['health', { ...log.taskQueue.health, isSetUp: true }]] : []
   if (patches !== undefined || taskQueue.length > 0)

@@ -287,7 +287,7 @@ export class MethodRunner {
     const { services, info } = this.#init
     const { actor, method, trace } = call.frame
     call.waits = waits
-    if (info.isolation !== undefined) call.isInThread = true
+    if (info.isolation !== undefined) call.isInWorker = true
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, trace)
     const since = services.clock.now()
     advance(call, 'running', since)

@@ -45,7 +45,7 @@ export interface HostServices {
   readonly strayed: (entry: ActorEntry, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context
   readonly openExecutor: OpenExecutor
-  /** Undefined in a test mesh, which has no threads. */
+  /** Undefined in a test mesh, which has no workers. */
   readonly reserveWorker: ReserveWorker | undefined
   /** Lets a test mesh see each change. */
   readonly onChange: OnChange | undefined

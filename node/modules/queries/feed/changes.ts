@@ -72,7 +72,7 @@ export function changesOf(
   })
 }
 
-/** Like {@link changesOf}, for a reader that is in another thread or outlasts this peer, and applies `onceEach` itself. */
+/** Like {@link changesOf}, for a reader that is in another process or outlasts this peer, and applies `onceEach` itself. */
 export function relayedChangesOf(
   parts: QueryParts,
   followed: Followed,

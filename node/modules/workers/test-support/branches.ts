@@ -1,4 +1,4 @@
-// An actor in a thread whose parallel branches share a variable, and whose thread ends once in the middle of a call.
+// An actor in a worker whose parallel branches share a variable, and whose worker ends once in the middle of a call.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'

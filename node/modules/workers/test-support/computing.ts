@@ -1,4 +1,4 @@
-// Actors that compute in their threads until a test lets them go on, which it does with a file.
+// Actors that compute in their workers until a test lets them go on, which it does with a file.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import { threadId } from 'node:worker_threads'

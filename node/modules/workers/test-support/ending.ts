@@ -1,4 +1,4 @@
-// An actor in a thread that writes down which of its signals have fired.
+// An actor in a worker that writes down which of its signals have fired.
 
 import { appendFileSync } from 'node:fs'
 import { appendFile } from 'node:fs/promises'

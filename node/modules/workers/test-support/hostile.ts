@@ -1,4 +1,4 @@
-// Actors whose code misuses its worker thread, which must not harm the thread that started it.
+// Actors whose code misuses its worker, which must not harm its peer.
 
 import { isMainThread, parentPort } from 'node:worker_threads'
 import type { ActorOptions } from '../../../api/actor-options.ts'
@@ -50,7 +50,7 @@ export class Fragile extends Hostile {
   static override readonly options: ActorOptions = { isolation, maxRestarts: 1 }
 }
 
-/** The same class in the peer's own thread. */
+/** The same class in the peer. */
 export class HostileHere extends Hostile {
   static override readonly options: ActorOptions = { isolation: undefined }
 }

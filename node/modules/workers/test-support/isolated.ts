@@ -1,4 +1,4 @@
-// Actors in workers, for tests with real threads and for tests that compare both kinds of executor.
+// Actors in workers, for tests with real workers and for tests that compare both kinds of executor.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ActorRef, OwnState } from '../../../api/actor.ts'
@@ -15,7 +15,7 @@ interface Kept {
   starts: number
 }
 
-/** Runs in the peer's own thread. */
+/** Runs in the peer. */
 export class Plain extends Actor<{ count: number }> {
   static readonly options = { methods: { get: { read: true } } }
   override state = { count: 0 }
@@ -166,7 +166,7 @@ export class Isolated extends Actor<Kept> {
     }
     await sleep(60_000)
   }
-  /** The first run kills the thread after its nested call. The second run gets that call's first result. */
+  /** The first run kills the worker after its nested call. The second run gets that call's first result. */
   async crashOnce(name: string): Promise<number> {
     const count = await this.context.actor(Plain, name).add(1)
     const marker = await this.context.actor(Plain, `${name}-runs`).with({ timeoutMs: 20_000 }).add(1)
@@ -179,12 +179,12 @@ export class Isolated extends Actor<Kept> {
   }
 }
 
-/** The same class in the peer's own thread. */
+/** The same class in the peer. */
 export class Here extends Isolated {
   static override readonly options: ActorOptions = { isolation: undefined }
 }
 
-/** Ends its thread at every start. */
+/** Ends its worker at every start. */
 export class Doomed extends Actor<{ n: number }> {
   static readonly options: ActorOptions = { isolation, maxRestarts: 2 }
   override state = { n: 0 }
@@ -246,7 +246,7 @@ export class Fields extends Actor implements OwnState<Saved> {
   }
 }
 
-/** The same class in the peer's own thread, which it cannot end alone. */
+/** The same class in the peer, which it cannot end alone. */
 export class FieldsHere extends Fields {
   static override readonly options: ActorOptions = { isolation: undefined }
 }
@@ -284,7 +284,7 @@ export class Streaming extends Actor<{ texts: string[]; most: number }> {
   }
 }
 
-/** Its workflow is cancelled from the start, and then has a step that ends its thread once. */
+/** Its workflow is cancelled from the start, and then has a step that ends its worker once. */
 export class Working extends Actor<{ notes: string[] }> {
   static readonly options: ActorOptions = {
     isolation: { worker: import.meta.url },

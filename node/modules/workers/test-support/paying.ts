@@ -1,4 +1,4 @@
-// An actor in a thread that writes its outside effects into a file, and ends its thread at given moments.
+// An actor in a worker that writes its outside effects into a file, and ends its worker at given moments.
 
 import { appendFileSync, readFileSync } from 'node:fs'
 import { Actor } from '../../../index.ts'
@@ -27,7 +27,7 @@ export class Till extends Actor {
 
   open(): void {}
 
-  /** The first thread ends in the work `pay`. */
+  /** The first worker ends in the work `pay`. */
   async payOnce(file: string): Promise<unknown> {
     const ticker = this.context.actor(Ticker, 'a')
     const refusal = await this.context.once('ask', () => note(file, 'ask') && ticker.price()).catch(String)

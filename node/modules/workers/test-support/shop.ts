@@ -1,4 +1,4 @@
-// A shop in a thread, whose module has the accounts of the release that counts euros.
+// A shop in a worker, whose module has the accounts of the release that counts euros.
 
 import { Actor, type ActorRef } from '../../../api/actor.ts'
 
