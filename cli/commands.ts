@@ -12,6 +12,8 @@ const COMMANDS = {
   chaos: async () => (await import('./chaos.ts')).chaosCommand,
   check: async () => (await import('./check.ts')).checkCommand,
   wait: async () => (await import('./wait.ts')).waitCommand,
+  submit: async () => (await import('./submit.ts')).submitCommand,
+  pool: async () => (await import('./pool.ts')).poolCommand,
 
   status: async () => (await import('./status.ts')).statusCommand,
   dash: async () => (await import('./dash.ts')).dashCommand,

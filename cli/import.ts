@@ -4,15 +4,21 @@
 // find the last lines, and then to import those. Each actor is thus written once, and an import that was interrupted can simply
 // be run again.
 
-import { createReadStream, statSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { reasonOf } from '../checkpoint/store/errors.ts'
 import { fromLine } from '../node/ops/control/lines.ts'
-import { ControlError, MAX_BODY_BYTES, type WireError } from '../node/ops/control/wire.ts'
+import { ControlError, type WireError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { exitCodeOf } from './helpers/exit-codes.ts'
+import {
+  type Chunks,
+  type LineSource,
+  lineBatches,
+  REQUEST_BYTES,
+  sourceOf,
+  textOf,
+} from './helpers/input-lines.ts'
 import { waitFor } from './helpers/interrupts.ts'
 import { count } from './helpers/output.ts'
 
@@ -38,8 +44,6 @@ interface ImportTotals {
 
 /** The lines of a batch are imported side by side, so they share their writes. */
 const BATCH_LINES = 128
-/** What a request leaves for its lines. */
-const BATCH_BYTES = MAX_BODY_BYTES - 4096
 /** These errors concern one line. After any other, the following lines would fail as well. */
 const OF_ONE_LINE: ReadonlySet<string> = new Set(['BAD_INPUT', 'TAKEN', 'TOO_LARGE'])
 
@@ -70,7 +74,13 @@ Nothing is imported if a line is malformed. A line that its class or a unique in
         `import takes only the type, because the lines have the names: write ${type.split('/')[0]}`,
       )
     await run.services.control(run.options().dataDir).send('GET /v1/status') // before a long input is read in vain
-    const read = await sourceOf(run)
+    const read = await repeatable(
+      sourceOf(
+        run,
+        run.args[1],
+        'name a file that "mesh export" has written, or pipe its lines into this command',
+      ),
+    )
     const last = new Map<string, number>()
     for await (const { name, n } of linesIn(read())) last.set(name, n)
     const outcome: ImportTotals = { imported: 0, deleted: 0, skipped: 0, failed: [] }
@@ -93,64 +103,30 @@ Nothing is imported if a line is malformed. A line that its class or a unique in
 }
 
 /** A pipe can be read only once. It is kept in memory, because no disk should get the states unasked. */
-async function sourceOf({
-  args: [, given],
-  io,
-}: CommandRun): Promise<() => AsyncIterable<Buffer> | Iterable<Buffer>> {
-  const file = typeof given === 'string' && given !== '-' ? resolve(io.cwd, given) : undefined
-  if (file === undefined && io.isInteractive)
-    throw new UsageError('name a file that "mesh export" has written, or pipe its lines into this command')
-  try {
-    const found = file === undefined ? undefined : statSync(file)
-    // An export that follows may still be appending.
-    if (found?.isFile())
-      return () => (found.size === 0 ? [] : createReadStream(file!, { end: found.size - 1 }))
-    const chunks: Buffer[] = []
-    for await (const chunk of file === undefined ? io.input() : createReadStream(file)) chunks.push(chunk)
-    return () => chunks
-  } catch (error) {
-    throw new UsageError(`${file ?? 'the input'} cannot be read: ${reasonOf(error)}`)
-  }
-}
-
-/** Not `readline`, which also ends a line at characters that JSON leaves in its texts. */
-async function* split(chunks: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<Buffer> {
-  let pieces: Buffer[] = []
-  for await (let chunk of chunks) {
-    for (let end = chunk.indexOf('\n'); end >= 0; end = chunk.indexOf('\n')) {
-      yield Buffer.concat([...pieces, chunk.subarray(0, end)])
-      pieces = []
-      chunk = chunk.subarray(end + 1)
-    }
-    pieces.push(chunk)
-  }
-  yield Buffer.concat(pieces)
+async function repeatable(source: LineSource): Promise<() => Chunks> {
+  if (source.isRepeatable) return source.read
+  const chunks: Buffer[] = []
+  for await (const chunk of source.read()) chunks.push(chunk)
+  return () => chunks
 }
 
 /** `wanted`: only the lines with these numbers. Throws UsageError. */
-async function* linesIn(
-  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
-  wanted?: ReadonlySet<number>,
-): AsyncGenerator<ImportLine> {
-  let n = 0
-  for await (const bytes of split(chunks)) {
-    n++
-    try {
-      const line = wanted?.has(n) === false ? undefined : lineOf(bytes, n)
-      if (line !== undefined) yield line
-    } catch (error) {
-      throw new UsageError(`line ${n}: ${reasonOf(error)}${wanted ? '' : '. Nothing was imported'}`)
-    }
-  }
+async function* linesIn(chunks: Chunks, wanted?: ReadonlySet<number>): AsyncGenerator<ImportLine> {
+  for await (const batch of lineBatches(chunks))
+    for (const { n, bytes } of batch)
+      try {
+        const line = wanted?.has(n) === false ? undefined : lineOf(bytes, n)
+        if (line !== undefined) yield line
+      } catch (error) {
+        throw new UsageError(`line ${n}: ${reasonOf(error)}${wanted ? '' : '. Nothing was imported'}`)
+      }
 }
-
-const utf8 = new TextDecoder('utf-8', { fatal: true })
 
 /** Undefined for an empty line. */
 function lineOf(encoded: Buffer, n: number): ImportLine | undefined {
   let json: unknown
   try {
-    const text = utf8.decode(encoded)
+    const text = textOf(encoded)
     if (text.trim() === '') return undefined
     json = JSON.parse(text)
   } catch {
@@ -159,9 +135,9 @@ function lineOf(encoded: Buffer, n: number): ImportLine | undefined {
   }
   const { name, state } = fromLine(json)
   const bytes = Buffer.byteLength(JSON.stringify(json)) + 1
-  if (bytes > BATCH_BYTES)
+  if (bytes > REQUEST_BYTES)
     throw new Error(
-      `it has more than the ${BATCH_BYTES} bytes that a command can send. Use node.admin.actors.import for it`,
+      `it has more than the ${REQUEST_BYTES} bytes that a command can send. Use node.admin.actors.import for it`,
     )
   return { n, name, isDeletion: state === undefined, json, bytes }
 }
@@ -173,7 +149,7 @@ async function importAll(
 ): Promise<void> {
   let [batch, bytes] = [[] as ImportLine[], 0]
   for await (const line of lines) {
-    if (batch.length === BATCH_LINES || bytes + line.bytes > BATCH_BYTES) {
+    if (batch.length === BATCH_LINES || bytes + line.bytes > REQUEST_BYTES) {
       await importBatch(run, batch, outcome)
       batch = []
       bytes = 0

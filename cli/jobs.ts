@@ -17,7 +17,8 @@ const runCommand: CommandSpec = {
 
 export const jobsCommand: CommandSpec = {
   usage: 'jobs',
-  summary: 'List the jobs of the app.',
+  summary: 'List the cron jobs of the app.',
+  details: '"mesh pool" lists the jobs of pools.',
   subcommands: [runCommand],
   async run(run) {
     const jobs = await run.services.control(run.options().dataDir).send('POST /v1/jobs')

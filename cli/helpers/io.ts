@@ -13,8 +13,8 @@ export interface Io {
   err(text: string): void
   /** Resolves when stdout has taken all output. A slow pipe would fill the memory, and lose the rest at the exit. */
   flushed(): Promise<void>
-  /** Writes an escape sequence to stdout. A command's `out` and `err` escape them. */
-  steer(sequence: string): void
+  /** Writes an escape sequence, by default to stdout. A command's `out` and `err` escape them. */
+  steer(sequence: string, to?: 'out' | 'err'): void
   /** Resolves with the first line of standard input, or an empty text if there is none. */
   readLine(): Promise<string>
   /** All of standard input. */
@@ -47,7 +47,7 @@ export function processIo(): Io {
     out: (text) => void process.stdout.write(text),
     err: (text) => void process.stderr.write(text),
     flushed: () => new Promise((resolve) => process.stdout.write('', () => resolve())),
-    steer: (sequence) => void process.stdout.write(sequence),
+    steer: (sequence, to) => void (to === 'err' ? process.stderr : process.stdout).write(sequence),
     async readLine() {
       const lines = createInterface({ input: process.stdin })
       const { value = '' } = await lines[Symbol.asyncIterator]().next()

@@ -3,12 +3,12 @@
 import { type CommandSpec, nameOf } from './command.ts'
 
 const VERBS = `Usage: mesh <command> [options]                 "mesh help <command>" says more.
-
 Run an app
   init, dev        Create a new app; run it, and reload it on every save.
   node, leave      Run a peer; hand its actors over and stop it.
   testnet, chaos   Run several peers on this machine; attack them with faults.
   check, wait      Try a release on the stored states; wait until all is ready.
+  submit, pool     Start a job on a pool of workers; follow and steer such jobs.
 Inspect it
   status, dash     Show the mesh and its warnings, as text or as a web page.
   call, explain    Call an actor; say where it lives, and what it waits for.

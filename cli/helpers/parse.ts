@@ -70,7 +70,11 @@ export function parseActor(text: string): { readonly type: string; readonly name
 }
 
 /** An ID of 19 digits would arrive as another one. */
-function refuseRounding(_key: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
+export function refuseRounding(
+  _key: string,
+  value: unknown,
+  { source = '' }: { source?: string } = {},
+): unknown {
   if (!/^-?\d+$/.test(source) || Number.isSafeInteger(value)) return value
   throw new UsageError(
     `${source} has more digits than a number can keep; write it as a string: '"${source}"'`,

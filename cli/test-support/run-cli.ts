@@ -26,7 +26,7 @@ export interface CliSetup {
   readonly isInteractive?: boolean
   readonly env?: Io['env']
   /** Standard input. */
-  readonly input?: string
+  readonly input?: string | AsyncIterable<Buffer>
   /** Until then, nobody reads standard output. */
   readonly flushed?: Promise<void>
   readonly cwd?: string
@@ -41,6 +41,7 @@ export function tempDir(): string {
 
 export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun {
   const printed = { out: '', err: '' }
+  const { input = '' } = setup
   const exits: number[] = []
   const listeners = new Set<(signal: string) => void>()
   const io: Io = {
@@ -50,12 +51,12 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
     err: (text) => {
       printed.err += text
     },
-    steer: (sequence) => {
-      printed.out += sequence
+    steer: (sequence, to = 'out') => {
+      printed[to] += sequence
     },
     flushed: async () => setup.flushed,
-    readLine: async () => setup.input ?? '',
-    input: () => [Buffer.from(setup.input ?? '')],
+    readLine: async () => (typeof input === 'string' ? input : ''),
+    input: () => (typeof input === 'string' ? [Buffer.from(input)] : input),
     isTty: setup.isTty ?? false,
     isErrTty: setup.isErrTty ?? false,
     isInteractive: setup.isInteractive ?? false,

@@ -36,6 +36,7 @@ import { callRoutes } from './call-routes.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
 import { fromLine, toLine } from './lines.ts'
+import { poolRoutes } from './pool-routes.ts'
 import { toReadable } from './readable.ts'
 import { type AnswerFrom, type RouteHandler, readOrRefuse, route, type SentTo, stream } from './serve.ts'
 import { stateTable } from './state-table.ts'
@@ -79,6 +80,7 @@ const restores = new Map<string, RestoreProgress>()
 export const controlRoutes = (node: ControlledNode, actors: string | undefined, rowsIn: RowsIn) => ({
   ...operationRoutes(node),
   ...callRoutes(node),
+  ...poolRoutes(node),
 
   'POST /v1/actors': route(
     { type: optional(filled), prefix: someText, after: optional(filled), limit: optional(positive) },

@@ -10,7 +10,7 @@ import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshNode } from '../../api/node.ts'
-import { Actor, createNode, index, type Workflow } from '../../index.ts'
+import { Actor, createNode, index, PoolWorker, type Workflow } from '../../index.ts'
 import { CHROMIUM } from '../../test-support/chromium.ts'
 
 /** For a browser on a busy machine. */
@@ -59,6 +59,13 @@ class Brittle extends Actor {
   touch(): void {}
 }
 
+class Printer extends PoolWorker {
+  async work(text: string): Promise<string> {
+    if (text.startsWith('<')) throw new RangeError('no <b>paper</b>')
+    return text
+  }
+}
+
 const directory = mkdtempSync(join(tmpdir(), 'dash-'))
 let node: MeshNode
 const changes: string[] = []
@@ -70,7 +77,7 @@ beforeAll(async () => {
     name: 'berlin',
     archive: join(directory, 'archive'),
     release: 'example.com/shop/web:1.20.3',
-    actors: { Note, Brittle },
+    actors: { Note, Brittle, Printer },
     dashboard: true,
     logger,
   })
@@ -375,6 +382,23 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.locator('li', { hasText: 'Brittle/a' }).getByText('no start').waitFor()
     await node.deleteActor(Brittle, 'a')
     await page.locator('.verdict.bad').waitFor({ state: 'detached' })
+    expect(wrong).toEqual([])
+  })
+
+  test('it shows the progress and the failed inputs of a job, and cancels the job', PATIENCE, async () => {
+    const name = '<i>march</i>'
+    await node.admin.pools.submit('Printer', name, ['a', '<hr>', 'c'], { workers: 2, hasMore: true })
+    await open('Overview')
+    await see('2 of 3+ done')
+    await open('Jobs')
+    await see('needs inputs')
+    expect(await page.getByRole('progressbar', { name }).getAttribute('aria-valuenow')).toBe('3')
+    await page.getByText('1 failed input').click()
+    await see("failed on input 1 ('<hr>'): no <b>paper</b>")
+    await page.getByRole('button', { name: 'Cancel' }).click()
+    await page.getByRole('button', { name: 'Yes' }).click()
+    await see('0 running jobs')
+    expect(changes).toContain(`dashboard: cancel the job ${name}, asked from 127.0.0.1`)
     expect(wrong).toEqual([])
   })
 

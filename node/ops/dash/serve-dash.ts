@@ -72,6 +72,8 @@ const READS: ReadonlySet<string> = new Set<ControlRoute>([
   'POST /v1/dead-letters',
   'POST /v1/dead-letters/groups',
   'POST /v1/workflows',
+  'POST /v1/pools/list',
+  'POST /v1/pools/failures',
 ])
 const ACTOR_WATCH_ROUTE: ControlRoute = 'POST /v1/watch'
 /** What changes something, and is logged. */
@@ -81,6 +83,8 @@ const CHANGES: ReadonlySet<string> = new Set<ControlRoute>([
   'POST /v1/restart',
   'POST /v1/dead-letters/retry',
   'POST /v1/dead-letters/drop',
+  'POST /v1/pools/retry',
+  'POST /v1/pools/cancel',
 ])
 
 /** A call takes this long at most, as on the command line. */
@@ -208,6 +212,7 @@ function inWords(path: string, body: unknown, from = 'this machine'): string {
     const more = all.length > LOGGED_IDS ? ` and ${all.length - LOGGED_IDS} more` : ''
     return `dashboard: ${how} dead letters ${all.slice(0, LOGGED_IDS)}${more}, asked from ${from}`
   }
+  if (route === 'pools') return `dashboard: ${how} the job ${name}, asked from ${from}`
   const what = {
     call: `call ${method} of`,
     'restore-record': `restore record ${record} of`,

@@ -6,6 +6,7 @@ import { isAttached, peerId } from '../../../mesh/ids.ts'
 import type { ArchiveStatus } from '../../api/archive.ts'
 import type { ChannelMessages } from '../../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../../api/metrics.ts'
+import type { PoolProgress } from '../../api/pools.ts'
 import { ByMethod } from '../observe/by-method.ts'
 import type { Attributes, Meter, Observe } from './meter.ts'
 import type { MeasuredNode, PeerGauges, TypeCalls } from './peer-state.ts'
@@ -39,6 +40,19 @@ const ofMigrations =
   (field: 'progress' | 'failed'): Observed['values'] =>
   ({ migrations }) =>
     migrations.map((migration) => [migration[field], { 'actor_mesh.actor.type': migration.type }])
+
+/** Sums by the type of the workers, because the names of jobs have no limit. `parts` gives the amounts of one job, by `attribute`. */
+const ofPoolJobs =
+  (attribute: string, parts: (job: PoolProgress) => Readonly<Record<string, number>>): Observed['values'] =>
+  ({ poolJobs }) =>
+    [...Map.groupBy(poolJobs, ({ type }) => type)].flatMap(([type, jobs]) => {
+      const sums = new Map<string, number>()
+      for (const [part, amount] of jobs.flatMap((job) => Object.entries(parts(job))))
+        sums.set(part, (sums.get(part) ?? 0) + amount)
+      return [...sums].map(
+        ([part, sum]): Value => [sum, { 'actor_mesh.actor.type': type, [attribute]: part }],
+      )
+    })
 
 const ofArchive =
   (value: (archive: ArchiveStatus, now: number) => number | undefined): Observed['values'] =>
@@ -237,6 +251,25 @@ const OBSERVED: readonly Observed[] = [
       ].map(({ type }) => type)
       return migrations.map(({ type }) => [Number(failing.includes(type)), { 'actor_mesh.actor.type': type }])
     },
+  },
+  {
+    name: 'actor_mesh.pool.jobs',
+    isOfMachine: true,
+    unit: '{job}',
+    description:
+      'Running jobs of pools, by what they wait for. Only the head reports them. "mesh pool" lists them.',
+    values: ofPoolJobs('actor_mesh.pool.waits_for', ({ waitsFor = 'nothing' }) => ({ [waitsFor]: 1 })),
+  },
+  {
+    name: 'actor_mesh.pool.inputs',
+    isOfMachine: true,
+    unit: '{input}',
+    description: 'Inputs of the running jobs of pools, by state. Only the head reports them.',
+    values: ofPoolJobs('actor_mesh.pool.state', ({ total, done, failed }) => ({
+      done,
+      failed,
+      left: total - done - failed,
+    })),
   },
   {
     name: 'actor_mesh.watches',

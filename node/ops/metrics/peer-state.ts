@@ -6,13 +6,16 @@ import { type MigrationStatus, migrationsIn } from '../../../mesh/registry/migra
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { ArchiveStatus } from '../../api/archive.ts'
+import { CodedError } from '../../api/errors.ts'
 import type { BackgroundMetrics, DiskMetrics } from '../../api/metrics.ts'
+import type { PoolProgress } from '../../api/pools.ts'
 import type { Risk } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { isCounted } from '../../kernel/type/reserved.ts'
 import type { UnreadyType } from '../../modules/queries/migration/trials.ts'
 import type { ReplicaStatus } from '../../modules/queries/replica/index-service.ts'
+import { within } from '../../ports/timing.ts'
 import type { Runtime } from '../../runtime.ts'
 import { isUnfit, partsOf, stateOf } from '../observe/placed-actor.ts'
 import type { Readiness } from '../observe/readiness.ts'
@@ -59,6 +62,8 @@ export interface PeerGauges {
   readonly indexes: readonly ReplicaStatus[]
   /** Those that run here, by name. */
   readonly migrations: readonly MigrationStatus[]
+  /** The running jobs of all pools. Only the head has them, so that each counts once. */
+  readonly poolJobs: readonly PoolProgress[]
   /** Of the trials of this host's classes. */
   readonly verdicts: readonly UnreadyType[]
   /** The budget of the machine. */
@@ -86,7 +91,7 @@ export interface PeerStateParts {
     MeshDriver,
     'boot' | 'members' | 'registry' | 'isHead' | 'quota' | 'background' | 'wall'
   >
-  readonly runtime: Pick<Runtime, 'host' | 'watches' | 'queries' | 'past'>
+  readonly runtime: Pick<Runtime, 'host' | 'watches' | 'queries' | 'past' | 'pools' | 'parts'>
   readonly memoryBytes: number
   readonly diskReserveBytes: number
   readonly disk: (() => Promise<DiskMetrics>) | undefined
@@ -101,6 +106,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerGauges> {
   const shards = [...(driver.registry?.shards.values() ?? [])]
   return {
     disk: await disk?.(),
+    poolJobs: driver.isHead ? await runningJobs(runtime) : [],
     background: driver.background.metrics,
     isHead: driver.isHead,
     headChanges: headChanges.count,
@@ -126,6 +132,17 @@ export async function peerState(parts: PeerStateParts): Promise<PeerGauges> {
     now: driver.wall,
     actorMemory: runtime.host.actorMemory,
   }
+}
+
+/** A collection must not wait for an outage, which is when the other metrics matter most. */
+const JOBS_MS = 1000
+
+async function runningJobs({ pools, parts }: PeerStateParts['runtime']): Promise<readonly PoolProgress[]> {
+  const listed = pools.list().catch((error: unknown) => {
+    if (!(error instanceof CodedError)) throw error
+    return []
+  })
+  return (await within(parts.clock, listed, JOBS_MS, [])).filter(({ status }) => status === 'running')
 }
 
 function byStanding(shards: readonly ShardEntry[]): ReadonlyMap<string, number> {

@@ -205,6 +205,8 @@ test('a watch has a span until its first value, with the run that it causes', as
 test("an app's SDK reads the metrics of its nodes, until they are not wanted any more", async () => {
   const mesh = await peers('a')
   const { peer, runtime } = mesh.node('a')
+  const counts = { total: 10, done: 2, failed: 1, running: 1, unread: 0, workers: 1, startedAt: 0 }
+  const job = { ...counts, name: 'march', type: 'Embedder', status: 'running', hasAllInputs: true } as const
   const state = async (): Promise<PeerGauges> => ({
     isHead: true,
     background: {
@@ -223,6 +225,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     headChanges: 0,
     indexes: [],
     migrations: [],
+    poolJobs: [job, { ...job, done: 5 }],
     verdicts: [],
     wrongClocks: 0,
     memoryBytes: 0,
@@ -264,6 +267,11 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
   expect(first.get('rpc.client.call.duration')?.dataPoints).toHaveLength(1)
   expect(first.get('actor_mesh.members')?.dataPoints).toMatchObject([{ attributes: {}, value: 3 }])
   expect(first.get('actor_mesh.archive.age')?.dataPoints).toMatchObject([{ value: 2.5 }])
+  expect(first.get('actor_mesh.pool.inputs')?.dataPoints).toMatchObject([
+    { attributes: { 'actor_mesh.actor.type': 'Embedder', 'actor_mesh.pool.state': 'done' }, value: 7 },
+    { attributes: { 'actor_mesh.pool.state': 'failed' }, value: 2 },
+    { attributes: { 'actor_mesh.pool.state': 'left' }, value: 11 },
+  ])
   end()
   await call()
   expect((await read()).get('rpc.server.call.duration')?.dataPoints).toMatchObject([{ value: { count: 1 } }])

@@ -7,12 +7,14 @@ import { useMesh } from './mesh.js'
 import { OpenWorkflows } from './open-workflows.js'
 import { Overview } from './overview.js'
 import { Peers } from './peers.js'
+import { PoolJobs } from './pool-jobs.js'
 import { Reports } from './reports.js'
 
 const VIEWS = {
   '': ['Overview', Overview],
   actors: ['Actors', Actors],
   workflows: ['Workflows', OpenWorkflows],
+  jobs: ['Jobs', PoolJobs],
   peers: ['Peers', Peers],
   reports: ['Reports', Reports],
 }

@@ -15,6 +15,7 @@ import {
 } from './mesh.js'
 import { Migrations } from './migrations.js'
 import { PeerCard, Upgrade } from './peers.js'
+import { RunningJobs } from './pool-jobs.js'
 import { bytes, duration, plural, rate, sentence, time } from './words.js'
 
 const SHOWN = 10
@@ -30,6 +31,7 @@ export function Overview({ mesh }) {
     <${ActorLines} title="Actors that do not answer" actors=${down} />
     <${Migrations} mesh=${mesh} />
     <${DeadLetters} letters=${letters} />
+    <${RunningJobs} mesh=${mesh} />
     <div class="cards">${members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} />`)}</div>
     <div class="columns">
       <${Chart} title="Calls per second" times=${times} values=${calls} colour="#6d70f0" inWords=${rate} />

@@ -1,0 +1,87 @@
+// The lines of a file or of standard input, for `mesh import` and `mesh submit`.
+
+import { createReadStream, statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { reasonOf } from '../../checkpoint/store/errors.ts'
+import { MAX_BODY_BYTES } from '../../node/ops/control/wire.ts'
+import type { CommandRun } from './command.ts'
+import { UsageError } from './errors.ts'
+
+export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>
+
+export interface LineSource {
+  /** False for a pipe, whose bytes come only once. */
+  readonly isRepeatable: boolean
+  /** The chunks throw UsageError. */
+  read(): Chunks
+}
+
+export interface InputLine {
+  /** From 1. */
+  readonly n: number
+  /** Without its newline. */
+  readonly bytes: Buffer
+}
+
+/** What a request leaves for its lines. */
+export const REQUEST_BYTES = MAX_BODY_BYTES - 4096
+const CHUNK_BYTES = 2 ** 20
+
+/** `given`: the argument that may name a file. `ifMissing`: the advice for a person who has given neither a file nor a pipe. */
+export function sourceOf({ io }: CommandRun, given: unknown, ifMissing: string): LineSource {
+  const file = typeof given === 'string' && given !== '-' ? resolve(io.cwd, given) : undefined
+  if (file === undefined && io.isInteractive) throw new UsageError(ifMissing)
+  const unreadable = (error: unknown): Error =>
+    new UsageError(`${file ?? 'the input'} cannot be read: ${reasonOf(error)}`)
+  let size: number | undefined
+  try {
+    const found = file === undefined ? undefined : statSync(file)
+    if (found?.isFile()) size = found.size
+  } catch (error) {
+    throw unreadable(error)
+  }
+  async function* read(): AsyncGenerator<Buffer> {
+    try {
+      if (file === undefined) yield* io.input()
+      // Somebody may still be appending, such as an export that follows. Each reading has to end at the same byte.
+      else if (size !== 0)
+        yield* createReadStream(file, { highWaterMark: CHUNK_BYTES, ...(size && { end: size - 1 }) })
+    } catch (error) {
+      throw unreadable(error)
+    }
+  }
+  return { isRepeatable: size !== undefined, read }
+}
+
+/**
+ * Yields the lines that each chunk completes, so a slow pipe's lines come at once, and a fast one's in large batches.
+ * Not `readline`, which also ends a line at characters that JSON leaves in its texts. A line of more than `mostBytes` ends the batches,
+ * and is cut soon after that size.
+ */
+export async function* lineBatches(
+  chunks: Chunks,
+  mostBytes = Number.POSITIVE_INFINITY,
+): AsyncGenerator<readonly InputLine[]> {
+  let n = 0
+  let pieces: Buffer[] = []
+  let piecesBytes = 0
+  for await (let chunk of chunks) {
+    const batch: InputLine[] = []
+    for (let end = chunk.indexOf('\n'); end >= 0; end = chunk.indexOf('\n')) {
+      batch.push({ n: ++n, bytes: Buffer.concat([...pieces, chunk.subarray(0, end)]) })
+      pieces = []
+      piecesBytes = 0
+      chunk = chunk.subarray(end + 1)
+    }
+    if (batch.length > 0) yield batch
+    pieces.push(chunk)
+    piecesBytes += chunk.length
+    if (piecesBytes > mostBytes) break
+  }
+  yield [{ n: n + 1, bytes: Buffer.concat(pieces) }]
+}
+
+const utf8 = new TextDecoder('utf-8', { fatal: true })
+
+/** Without a BOM, and without the carriage return of Windows. Throws if the bytes are not UTF-8. */
+export const textOf = (bytes: Buffer): string => utf8.decode(bytes).replace(/\r$/, '')
