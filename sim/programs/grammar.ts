@@ -39,11 +39,12 @@ class Grammar {
   program(): fc.Arbitrary<Program> {
     const { isTame, upgrades, isBroad, sketch } = this.#style
     const type = fc.constantFrom(...TYPES, 'Plain', 'Plain', 'Plain', 'Plain')
+    const namesPeer = sketch?.[0]?.via !== undefined
     const mostFaults = isTame ? 1 : isBroad && !upgrades ? 6 : 2
     return fc.record({
       style: fc.constant(this.#style.name),
       seed: fc.nat(999),
-      peers: isBroad ? fc.constantFrom(1, 3, 3) : fc.constantFrom(1, 3),
+      peers: namesPeer ? fc.constant(3) : fc.constantFrom(1, 3, ...(isBroad ? [3] : [])),
       types: isBroad ? some(type, 5, 5) : fc.oneof(NEVER, some(type, 2, 2)),
       app: sketch ? this.#around(sketch) : some(this.#request(), 1, isBroad ? 3 : 1),
       faults: some(this.#fault(), this.#style.mayBeCalm ? 0 : 1, mostFaults),

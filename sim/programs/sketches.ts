@@ -12,7 +12,8 @@ const THROW = op('throw')
 const THROW_ONCE = op('throw', { failsOnce: true })
 const FORK = op('all', {}, op('seq', {}, op('nap', { ms: 3 }), WRITE), op('seq', {}, THROW_ONCE))
 
-const CALM = { features: ['read'], faults: ['crash'], mayBeCalm: true } as const
+const CRASHING = { features: ['read'], faults: ['crash'] } as const
+const CALM = { ...CRASHING, mayBeCalm: true } as const
 const DYING = { features: ['read'], requests: 'calls from hosts' } as const
 
 export const SKETCHES: readonly Style[] = [
@@ -51,9 +52,23 @@ export const SKETCHES: readonly Style[] = [
     sketch: [op('call', {}, op('all', {}, READ, WRITE, READ, WRITE))],
   },
   {
+    name: 'a step that throws after a write',
+    ...CALM,
+    sketch: [op('call', {}, op('flow', {}, op('step', {}, WRITE, THROW_ONCE)))],
+  },
+  {
+    name: 'a payment of a price that changes',
+    ...CRASHING,
+    sketch: [op('call', {}, op('read', { by: 'price' }, op('pay')))],
+  },
+  {
+    name: "an operator's change inside a method",
+    ...CRASHING,
+    sketch: [op('call', {}, op('read', { by: 'admin' }))],
+  },
+  {
     name: 'the last worker of a pool',
-    features: ['read'],
-    faults: ['crash'],
+    ...CRASHING,
     isTame: true,
     sketch: [op('call', {}, op('pool', { hops: 9 }, WRITE, WRITE), WRITE)],
   },
@@ -73,8 +88,9 @@ export const SKETCHES: readonly Style[] = [
   {
     name: 'a keyed call whose caller dies',
     ...DYING,
-    faults: ['crash of caller', 'crash with caller'],
-    sketch: [op('call', { key: 'fixed' }, WRITE, op('nap', { ms: 7000 }), THROW)],
+    faults: ['crash of caller', 'crash of caller', 'crash with caller'],
+    endsAtOnce: true,
+    sketch: [op('call', { key: 'fixed', via: 2 }, WRITE, op('nap', { ms: 7000 }), THROW)],
   },
   {
     name: 'the repeat of a call whose actor is deleted',
