@@ -71,6 +71,10 @@ export class SentValues {
     this.#mostBytes = mostBytes
   }
 
+  get isEmpty(): boolean {
+    return this.#values.length === 0
+  }
+
   /** Sends the frame that consists of `pieces`, each of which is searched for values. Returns the result of `put`. */
   send(pieces: readonly Uint8Array[], now: number, put: PutFrame): boolean {
     const lasting = pieces.map(unchanging)

@@ -12,7 +12,7 @@ import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
 import { Model } from './model.ts'
 import * as shapedActors from './shaped-actors.ts'
-import { TASKS, TaskWorker } from './tasks.ts'
+import { TASKS, TaskWorker, TinyWorker, WaitingWorker } from './tasks.ts'
 import { Trainer } from './trainer.ts'
 
 export { slowDisk } from '../../testnet/disk/slow.ts'
@@ -48,7 +48,7 @@ export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Pr
   node = await createNode({
     keep: true,
     ...options,
-    actors: { ...actors, ...shapedActors, Model, Trainer, TaskWorker },
+    actors: { ...actors, ...shapedActors, Model, Trainer, TaskWorker, TinyWorker, WaitingWorker },
   })
   return node.peerId
 }

@@ -183,7 +183,7 @@ export class CallClient {
 
   readonly #makeRefOfNode: MakeRef = (referent) => ofNode(this.#services.makeRef(referent) as AnyRef)
 
-  /** Same as `call`, with an encoded result. */
+  /** Same as `call`, with an encoded result. Takes `args` over if they are shared (checkpoint/shared-buffers.ts). */
   async callBytes(
     target: Target,
     method: string,
@@ -213,9 +213,9 @@ export class CallClient {
           (error: unknown) => Promise.reject(about(target.key, error)),
         )
       const prepared = this.#prepare(scope, how, target, method, args, options)
-      // Encoded arguments belong to whoever has passed them, and a transaction keeps its calls until it ends.
-      const ownsArgs = prepared.args.length >= LARGE_BYTES && !isBytes(args) && !scope?.transaction
-      if (ownsArgs) share(prepared.args)
+      // A transaction keeps its calls until it ends, so their arguments are left to the garbage collector.
+      const spendsArgs = prepared.args.length >= LARGE_BYTES && !scope?.transaction
+      if (spendsArgs && !isBytes(args)) share(prepared.args)
       const isRefused = scope !== undefined && this.#isFullForNested(prepared)
       const weight = scope === undefined || isRefused ? 0 : weightOfCall(prepared.args)
       const span =
@@ -230,7 +230,7 @@ export class CallClient {
         const done = (result: Pick<ResultAnswer, 'result'>): void => {
           nested.bytes -= weight
           span?.end(undefined)
-          if (ownsArgs) spend(prepared.args)
+          if (spendsArgs) spend(prepared.args)
           resolve(result)
         }
         const failed = (error: unknown): void => {

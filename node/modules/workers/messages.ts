@@ -90,6 +90,8 @@ export type ToWorker =
     }
   /** Replaces the object by a new one with the current state. */
   | { readonly t: 'renew' }
+  /** See large-arguments.ts. */
+  | { readonly t: 'arguments'; readonly pieces: readonly Uint8Array[] }
   | ({
       readonly t: 'run'
       readonly run: number

@@ -3,6 +3,7 @@
 
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
+import { share } from '../../../checkpoint/shared-buffers.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -107,7 +108,7 @@ export class WorkerRequests {
       if (run === undefined && actorKey(target.type, target.name) === this.#init.context.key)
         this.#ownCalls.add(call)
       return this.#inScope(run, () =>
-        this.#init.calls.call(target, method, args, this.#abortable(call, options)),
+        this.#init.calls.call(target, method, share(args), this.#abortable(call, options)),
       )
     },
     send: (call: number, { run, target, method, args, options }: Calling) =>

@@ -15,6 +15,7 @@ import { encodePieces } from '../../../checkpoint/records/pieces.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Bytes, isRope, lend } from '../../../checkpoint/records/rope.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
+import { share } from '../../../checkpoint/shared-buffers.ts'
 import { GRACE_MS } from '../../kernel/call/nested-calls.ts'
 import { CallScope, type PendingRecord, type RunOutput } from '../../kernel/call/scope.ts'
 import {
@@ -40,6 +41,7 @@ import type { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { flowOf } from '../workflows/flow-requests.ts'
+import { SentArguments } from './large-arguments.ts'
 import { EXTENSIONS, type FromWorker, type RunClaim, type ToWorker } from './messages.ts'
 import { mayUseReader, NeedsObject, ReaderWorker } from './reader.ts'
 import { type PeerCalls, WorkerRequests } from './requests.ts'
@@ -128,6 +130,7 @@ class WorkerExecutor implements Executor {
   readonly #isolation: Isolation
   readonly #settings: WorkerExecutorSettings
   readonly #nextCheck: Debounce
+  readonly #arguments: SentArguments
   readonly #runs = new Map<number, WorkerRun>()
   /** By run, the records of the latest writes [late-call-awaits-record]. */
   readonly #records = new Map<number, PendingRecord>()
@@ -167,6 +170,7 @@ class WorkerExecutor implements Executor {
     slot.waitingDepth = () => this.#waitingDepth()
     this.#settings = settings
     this.#nextCheck = new Debounce(clock, CHECK_MS, () => this.#checkWorker())
+    this.#arguments = new SentArguments(clock, (message) => this.#post(message))
     const { meshId, key, peer, restarts, restored, epoch } = context
     this.#requests = new WorkerRequests({
       calls,
@@ -295,7 +299,8 @@ class WorkerExecutor implements Executor {
   }
 
   #begin(run: number, running: WorkerRun): void {
-    const { kind, method, args, scope, closure } = running.work
+    const { kind, method, scope, closure } = running.work
+    const args = this.#arguments.send(running.work.args)
     const { chain, taskQueue, cancellation } = scope
     const hasTaskQueue = taskQueue !== undefined
     this.#post({
@@ -504,6 +509,7 @@ class WorkerExecutor implements Executor {
 
   #done(run: number, outcome: MethodOutcome): void {
     const running = this.#remove(run)
+    if ('result' in outcome) share(outcome.result) // The wire has given the result a buffer of its own.
     this.#servesSince ??= this.#settings.clock.now()
     for (const output of running?.outputs ?? []) running?.work.scope.emit?.(output)
     running?.resolve('error' in outcome ? outcome : { ...outcome, hasCalledOut: running.scope.hasCalledOut })
@@ -545,6 +551,7 @@ class WorkerExecutor implements Executor {
   #close(error: ExecutorLost): void {
     this.#endedWith = error
     this.#nextCheck.stop()
+    this.#arguments.end()
     this.#reader?.end()
     this.#requests.end()
     this.#objectReady?.reject(error)

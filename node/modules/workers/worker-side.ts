@@ -1,12 +1,13 @@
 // The worker's side of an executor. Runs methods for the peer, on the states that it gets from there
 // [states-in-commit-order].
 
-import { free, freeScratch } from '../../../checkpoint/owned-bytes.ts'
+import { free, freeScratch, hasOwnBuffer } from '../../../checkpoint/owned-bytes.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
 import { type Bytes, isRope } from '../../../checkpoint/records/rope.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import { share, spend } from '../../../checkpoint/shared-buffers.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorClasses, ActorContext, AnyActor } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
@@ -25,6 +26,7 @@ import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { connectionsByContext } from '../connections/actor-side.ts'
 import { declaredIndexes } from '../queries/rows/indexes.ts'
+import { ReceivedArguments } from './large-arguments.ts'
 import { EXTENSIONS, type ToWorker } from './messages.ts'
 import { type ParentConnection, PeerProxy } from './peer-proxy.ts'
 import type { WorkerSideStart } from './worker-process.ts'
@@ -45,6 +47,7 @@ const SHARED_CLAIM_MS = 20
 export class WorkerSide {
   readonly #info: TypeInfo
   readonly #post: ParentConnection['post']
+  readonly #arguments = new ReceivedArguments()
   readonly #executor: LocalExecutor
   readonly #peer: PeerProxy
   readonly #clock: Clock
@@ -132,8 +135,12 @@ export class WorkerSide {
         return this.#reportBegun(this.#executor.renew(this.#version()))
       case 'changed':
         return this.#changed(message)
-      case 'run':
-        return this.#mayBegin(message) ? this.#run(message) : undefined
+      case 'arguments':
+        return this.#arguments.hear(message.pieces)
+      case 'run': {
+        const args = this.#arguments.take(message.args)
+        return this.#mayBegin(message) ? this.#run(message, args) : spend(args)
+      }
       case 'cancel':
         this.#cancellations.get(message.run)?.cancel()
         this.#workflows.delete(message.run)
@@ -187,20 +194,22 @@ export class WorkerSide {
     return !this.#takenBack.delete(run)
   }
 
-  #run({
-    run,
-    kind,
-    method,
-    args,
-    hasTaskQueue,
-    mayCheckpoint,
-    closure,
-    extension,
-    ifAsync,
-    place,
-    seed,
-    chain,
-  }: ToWorker & { readonly t: 'run' }): void {
+  #run(
+    {
+      run,
+      kind,
+      method,
+      hasTaskQueue,
+      mayCheckpoint,
+      closure,
+      extension,
+      ifAsync,
+      place,
+      seed,
+      chain,
+    }: ToWorker & { readonly t: 'run' },
+    args: Uint8Array,
+  ): void {
     const cancellation = new Cancellation()
     this.#cancellations.set(run, cancellation)
     if (place === 'workflow') this.#workflows.add(run)
@@ -232,7 +241,10 @@ export class WorkerSide {
       },
     }
     const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))
-    new Promise<MethodOutcome | undefined>((resolve) => resolve(outside(execute))).then(
+    const ran = new Promise<MethodOutcome | undefined>((resolve) => resolve(outside(execute)))
+    const spendArgs = (): void => spend(args) // The method has got a copy.
+    if (hasOwnBuffer(args)) ran.then(spendArgs, spendArgs)
+    ran.then(
       (outcome) => this.#done(run, outcome && kind === 'tracked' ? this.#encoded(method, outcome) : outcome),
       (error: unknown) => this.#done(run, { error: toFrame(error) }),
     )
@@ -281,7 +293,7 @@ export class WorkerSide {
     this.#post({ t: 'done', run, outcome })
     if ('error' in outcome) return
     const { result, patches } = outcome
-    freeScratch(result)
+    spend(share(result))
     if (patches === undefined) return
     if (isRope(patches)) for (const leaf of patches.leaves) free(leaf)
     else freeScratch(patches)
