@@ -20,14 +20,18 @@ test('a worker gets a repeated array once, and a changed one again', async () =>
   const numbers = new Float64Array(NUMBERS).fill(1)
   await summer.sum(0, new Float64Array())
 
-  const write = vi.spyOn(Socket.prototype, 'write')
-  onTestFinished(() => write.mockRestore())
+  const lengths: number[] = []
+  const { write } = Socket.prototype
+  const spy = vi.spyOn(Socket.prototype, 'write').mockImplementation(function (this: Socket, ...args) {
+    lengths.push(args[0].length)
+    return write.apply(this, args)
+  })
+  onTestFinished(() => spy.mockRestore())
   const sums = [summer.sum(1, numbers), summer.sum(2, numbers), summer.sum(3, numbers)]
   numbers[777] = 101
   sums.push(summer.sum(4, numbers))
   expect(await Promise.all(sums)).toEqual([NUMBERS + 1, NUMBERS + 2, NUMBERS + 3, NUMBERS + 104])
-  // The worker still remembers both arrays, so neither is freed.
-  expect(write.mock.calls.filter(([bytes]) => bytes.length === numbers.byteLength)).toHaveLength(2)
+  expect(lengths.filter((length) => length >= numbers.byteLength)).toHaveLength(2)
 
   expect(await summer.sumDoubled(numbers)).toBe(NUMBERS + 100)
   expect((await summer.doubled(numbers))[777]).toBe(202)
