@@ -13,6 +13,7 @@ import { setMaxListeners } from 'node:events'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { under } from '../../../checkpoint/records/seed.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Culprits } from '../../kernel/activation/poison/culprits.ts'
 import type { Companion, CompanionParts } from '../../kernel/activation/run/actor-module.ts'
@@ -228,10 +229,14 @@ class Dispatcher {
     return { ...this.#outcomes.toReport(), assignments, tickets: this.#tickets, activity: this.#activity() }
   }
 
-  /** `_report` is synchronous, so no lane has changed anything since `#nextReport`. */
   #reported(report: Report | undefined, answer: Answer, gate: AnswerGate | undefined): void {
     this.#report = answer.kind === 'result' ? 'none' : 'refused'
     if (report !== undefined && answer.kind === 'result') {
+      const { results, failures } = this.#outcomes
+      invariant(
+        report.indexes.length === results.count + failures.count,
+        '`_report` is synchronous, so no outcome comes while it runs',
+      )
       const waiting = this.#awaitingReport
       this.#awaitingReport = []
       this.#outcomes = new Outcomes()

@@ -216,7 +216,7 @@ function standstillOf(state: JobState): Pick<PoolProgress, 'waitsFor' | 'why'> |
   if (waitsFor === 'reader')
     return {
       waitsFor,
-      why: `it keeps ${state.done - state.released} unread results, and goes on when they are read`,
+      why: `it keeps ${state.done - state.released} unread results, and goes on when they are read and released`,
     }
   if (waitsFor === 'failures')
     return {

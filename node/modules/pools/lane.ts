@@ -240,13 +240,16 @@ export class Lane {
   /** Like a nested write of the job. Only a cancellation aborts it, because the job's next host waits for the same call. */
   #writeCall({ index, input }: Item, ticket: number): WorkerCall {
     const { seed, plan, caller, cancelled } = this.#parts
+    const seedId = seedIdOf(seed.id, index)
+    // The path names the input, so that it never gets another's result, even if a loss of records has set the tickets back.
+    const id = { caller, n: ticket, path: seedId }
     return {
       method: 'work',
       args: input,
       // The lane's earlier tickets have ended in the record that has stored this one, or before.
-      identity: { id: { caller, n: ticket, path: 'input' }, lowWaterMarks: () => ({ own: 0, all: ticket }) },
+      identity: { id, lowWaterMarks: () => ({ own: 0, all: ticket }) },
       sender: caller,
-      seed: { ...seed, id: seedIdOf(seed.id, index) },
+      seed: { ...seed, id: seedId },
       versions: plan.versions, // A remembered result does not say which version has made it [calls-stay-in-their-version].
       timeoutMs: NO_LIMIT_MS,
       signal: cancelled,

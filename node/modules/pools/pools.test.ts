@@ -5,6 +5,7 @@ import {
   type TestMesh,
   type TestMeshOptions,
 } from '../../../testnet/in-process/index.ts'
+import { MESH } from '../../driver/mesh-handle.ts'
 import {
   Actor,
   currentCall,
@@ -16,6 +17,7 @@ import {
   type StoredWork,
 } from '../../index.ts'
 import { POOL_JOBS_TYPE } from '../../kernel/type/reserved.ts'
+import type { BaseNode } from '../../peer/base-node.ts'
 import { JobActor } from './job.ts'
 import type { JobState } from './job-state.ts'
 import { FAILURES, MAX_VALUE_BYTES, READ_AHEAD, UNREAD_OF_JOB, UNREAD_OF_MAP } from './limits.ts'
@@ -232,25 +234,32 @@ describe('a submitted job', () => {
   })
 
   test.each([true, false])(
-    'cancel aborts a running input, and the job can begin anew (read: %s)',
+    'cancel aborts a running input, also after a move, and the job can begin anew (read: %s)',
     async (read) => {
-      const aborted = Promise.withResolvers<void>()
+      let waiting = 0
       class Waiter extends PoolWorker {
-        static readonly options = { methods: { work: { read } } }
+        static readonly options = { labels: { role: 'worker' }, methods: { work: { read } } }
         async work(n: number): Promise<number> {
           const { signal } = this.context
           if (n >= 0) return n
+          waiting++
           await new Promise((resolve) => signal.addEventListener('abort', resolve))
-          aborted.resolve()
+          waiting--
           throw signal.reason
         }
       }
-      const mesh = await start({ actors: { Waiter } })
+      const mesh = await start({ actors: { Waiter }, peers: [{}, {}, { host: false }], patienceMs: 1 })
       const job = await pool(mesh.node, Waiter, 1).submit('a', [1, -1, 2])
-      await until(job, ({ done, running }) => done === 1 && running > 0)
+      const host = mesh.hostOf(mesh.actor(JobActor, 'a'))
+      await mesh.restart(2, { host: true, labels: { role: 'worker' } })
+      await mesh.advance('10 s')
+      await mesh.restart(host)
+      await mesh.advance('1 s')
+      expect([waiting, await job.progress()]).toMatchObject([1, { done: 1, running: 1 }])
       const { cursor } = await job.page()
       await job.cancel()
-      await aborted.promise
+      await mesh.advance('1 s')
+      expect(waiting).toBe(0)
       expect(await ended(job)).toMatchObject({ status: 'cancelled', done: 1, failed: 0, running: 0 })
       await expect(job.retry()).rejects.toThrow('was cancelled')
       const again = await pool(mesh.node, Waiter, 1).submit('a', [5, 6])
@@ -338,6 +347,13 @@ describe('workers', () => {
       'UNSERIALISABLE_STATE',
       'TOO_LARGE',
     ])
+  })
+
+  test('the workers hear that a job with writes is deleted, so they can forget its results', async () => {
+    const mesh = await start({ actors: { Recorder, Tally } })
+    expect(await collect(pool(mesh.node, Recorder, 1).map(upTo(3)))).toEqual(doubled(3))
+    await mesh.advance('1 s')
+    expect((mesh.node as unknown as BaseNode)[MESH].registry?.endedSenders.digests.size).toBe(1)
   })
 
   test('an input that has thrown after a write is retried only by force', async () => {

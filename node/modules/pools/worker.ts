@@ -117,7 +117,10 @@ export abstract class PoolWorker<State extends object = {}> extends Actor<State>
   }
 }
 
-const options: ActorOptions = { methods: { work: { read: true }, workOnBatch: { read: true } } }
+// `volatile` keeps a batch with the object that has loaded the model, also while a write of the app computes there.
+const options: ActorOptions = {
+  methods: { work: { read: true }, workOnBatch: { read: true, volatile: true } },
+}
 // Not declared in the class, or the compiler would want `override` before the `options` of each worker.
 Object.assign(PoolWorker, { options, [COMPUTES]: true })
 

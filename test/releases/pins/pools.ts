@@ -3,9 +3,7 @@
 
 import { PoolWorker } from '../../../node/index.ts'
 import { POOL_JOBS_TYPE } from '../../../node/kernel/type/reserved.ts'
-import type { JobState } from '../../../node/modules/pools/job-state.ts'
-import { seedIdOf } from '../../../node/modules/pools/values.ts'
-import type { Batch } from '../../../node/modules/pools/worker.ts'
+import { type Batch, type JobState, seedIdOf } from '../../../node/modules/pools/index.ts'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
 import type { Formats } from './format.ts'
 

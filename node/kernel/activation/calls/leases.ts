@@ -4,8 +4,9 @@
 // the lease ends, or the last attempt cancels, the call is cancelled [cancel-when-nobody-waits], unless the actor has promised to
 // finish it [enqueued-call-finishes].
 
+import { isBoot } from '../../../../mesh/ids.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
-import { MAX_TIMEOUT_MS } from '../../../ports/timing.ts'
+import { MAX_TIMEOUT_MS, NO_LIMIT_MS } from '../../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from '../../call/long-calls.ts'
 import { GRACE_MS } from '../../call/nested-calls.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../../messages/frames.ts'
@@ -64,7 +65,9 @@ export function cancel(pending: PendingCalls, { id, token }: CancelFrame): void 
   const call = pending.find(id)
   if (call === undefined || !sourceOf(call).hasCaller) return
   // Earlier attempts of an entered call may come from lost hosts, and never time out. So its latest attempt cancels for all.
-  if (call.isEntered && [...call.replies.keys()].at(-1) === token) call.replies.clear()
+  // The same holds for the call of an actor that has set no time limit, such as the job of a pool.
+  const hasStaleAttempts = call.isEntered || (!isBoot(id.caller) && call.frame.leftMs > NO_LIMIT_MS / 2)
+  if (hasStaleAttempts && [...call.replies.keys()].at(-1) === token) call.replies.clear()
   else if (!call.replies.delete(token) || call.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
   if (isQueued(call) && !call.resumedBy) pending.drop(call)
   for (const each of [call, ...pending.twinsOf(call)])
