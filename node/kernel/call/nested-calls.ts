@@ -100,6 +100,8 @@ export function requestOf(call: NestedCall, run?: Pick<NestedCalls, 'version'>):
 export class NestedCalls {
   readonly init: NestedCallsInit
   hasCleanedUp = false
+  /** The run has wanted to call an actor after its abort [refused-round-is-not-stored]. */
+  hasMissedCalls = false
   /** The run has read its idempotency key, or used `context.once`. So it may have changed something outside the mesh. */
   hasTakenKey = false
   /** The run has got a random ID or a time that a retry would not get [drawn-id-ends-retries]. */
@@ -134,6 +136,11 @@ export class NestedCalls {
 
   get hasCalled(): boolean {
     return this.#counts !== undefined
+  }
+
+  /** Whether this run or an earlier one has called an actor, or may have acted outside the mesh. */
+  get hasBegun(): boolean {
+    return this.hasCalled || this.hasTakenKey || Boolean(this.init.store?.lines.length)
   }
 
   /** The trail of the running code. Undefined in a read. */
@@ -227,6 +234,7 @@ export class NestedCalls {
   mayCleanUp({ key }: Target, method: string): boolean {
     const may = this.#written?.get(key)?.has(method) === false && this.init.isLast?.() === true
     this.hasCleanedUp ||= may
+    this.hasMissedCalls ||= !may
     return may
   }
 

@@ -629,7 +629,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const { target, method, outer, isOrphan } = this.#init
     // Cancelled code that has waited for this call [compensation-waits] has not told the host yet. A method that has taken a
     // checkpoint would go on there without a caller.
-    if (this.isLong && outer?.scope.signal.aborted && !isOrphan?.()) this.#cancelAtHost()
+    if (outer?.scope.signal.aborted && !isOrphan?.()) this.#cancelAtHost()
     const timeoutMs = this.#deadline - this.#startedAt
     const isForAnother = outer !== undefined && this.#deadline < this.#startedAt + outer.timeoutMs
     const executed = this.#executed

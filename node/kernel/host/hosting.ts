@@ -8,6 +8,7 @@ import { bootsOn, live } from '../../driver/presence.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
 import type { Culprits } from '../activation/poison/culprits.ts'
 import { PoisonChecks } from '../activation/poison/poison-checks.ts'
+import { MethodsWithRounds } from '../activation/calls/rounds.ts'
 import { Backlog } from '../activation/shared/backlog.ts'
 import { isOver } from '../activation/shared/callers.ts'
 import { Elsewhere } from '../activation/shared/elsewhere.ts'
@@ -127,6 +128,7 @@ export function makeHosting(init: HostingInit): Hosting {
       turns,
       drains: new Map(),
       backlog: new Backlog(clock, turns, init.limits),
+      methodsWithRounds: new MethodsWithRounds(),
       reports: new ShardReports({ mesh, clock, boot }),
       poisonChecks: new PoisonChecks({ mesh, clock, boot, culprits: init.culprits }),
       elsewhere: new Elsewhere({ mesh, clock }),

@@ -41,6 +41,10 @@ type ReportRefusal = (entry: CallEntry, error: ErrorFrame) => void
 /** Whether the call is a send or an alarm. Its sender repeats it without a time limit, or makes a dead letter of it. */
 const isTask = ({ waiter: { id } }: CallEntry): boolean => id.path === '' && !isBoot(id.caller)
 
+/** Whether the call is a computation of the app whose `timeoutMs` has passed at the time `wall`. */
+export const hasTimedOut = ({ progress, waiter: { id, deadline } }: CallEntry, wall: number): boolean =>
+  progress !== undefined && id.path === '' && deadline !== undefined && deadline <= wall
+
 export class Finisher {
   readonly #init: FinisherDelegate
   readonly #resume: ResumeCall
@@ -161,7 +165,9 @@ export class Finisher {
     const { id, deadline } = entry.waiter
     if (isTask(entry)) return NO_LIMIT_MS
     if (entry.progress === undefined) return FINISH_MS
-    const storedMs = deadline === undefined ? DEFAULT_TIMEOUT_MS : deadline - this.#init.services.clock.wall()
+    const wall = this.#init.services.clock.wall()
+    if (entry.n > 0 && hasTimedOut(entry, wall)) return DEFAULT_TIMEOUT_MS // [call-stops-between-rounds]
+    const storedMs = deadline === undefined ? DEFAULT_TIMEOUT_MS : deadline - wall
     // The deadline of a nested call may have been only the end of a lease, which was renewed after the checkpoint.
     return id.path === '' ? storedMs : Math.max(storedMs, DEFAULT_TIMEOUT_MS)
   }

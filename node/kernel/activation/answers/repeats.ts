@@ -14,6 +14,7 @@ import { type ErrorFrame, toFrame } from '../../messages/remote-error.ts'
 import { FINISH_MS } from '../../task-queue/finisher.ts'
 import { isResumedAlone, type MethodCall, type ResumableCall, replaceFrame } from '../calls/call.ts'
 import type { ActorParts, LiveActorInit } from '../calls/live-actor-init.ts'
+import { isOverdue } from '../calls/rounds.ts'
 import { sourceOf } from '../calls/sources.ts'
 import { isInsistent, isSend, kindOf, senderOf } from '../shared/callers.ts'
 import { type AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
@@ -50,7 +51,7 @@ export function outcomeOfThrow(
   // Stop finishing a call whose nested call always times out. It would hold back its caller's compensation for ever.
   if (outcome === 'unanswered' && isAlone && services.clock.wall() > seed.at + FINISH_MS)
     return ['overran', thrown]
-  if (services.clock.now() < call.deadline && !call.cancellation.isCancelled) {
+  if (!isOverdue(call, services.clock.now()) && !call.cancellation.isCancelled) {
     const effects = isSend(id) && (outcome === 'threw' || outcome === 'refused') && call.nested?.effects
     if (effects) return ['ambiguous', notRetried(`${actor}.${method}`, effects, thrown)] // [throw-after-effect-is-final]
     if (outcome !== 'threw') return [outcome, thrown]

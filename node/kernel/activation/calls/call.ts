@@ -51,6 +51,8 @@ export interface PendingWork {
   costMs: number
   /** The bytes that the trails of the call have stored, with those of its nested calls. A gateway's user pays for them. */
   trailBytes?: number
+  /** Its callers have cancelled the call, or its timeout has passed at an earlier host. It ends at its next checkpoint at the latest. */
+  isGivenUp?: true
   /** The calls for which the work waits, for the detection of deadlocks. Set once it has begun. */
   waits?: Waits
 }
@@ -87,6 +89,8 @@ interface ResumableFields {
   readonly resumedBy?: Reply
   /** How many checkpoints the call has taken, also at other hosts, and when it took the last (checkpoints.ts). */
   checkpoints?: { readonly count: number; readonly at: number }
+  /** The method is known to take checkpoints (rounds.ts). */
+  hasRounds?: true
   /** The arguments that a checkpoint has given the next run (checkpoints.ts). */
   nextArgs?: Uint8Array
   /** The method of the next run, if a checkpoint has named one. The frame keeps the method that was called. */

@@ -2,7 +2,7 @@
 //
 // Each attempt of a caller joins the call with some time left. While the call computes, the caller's polls renew that lease. When
 // the lease ends, or the last attempt cancels, the call is cancelled [cancel-when-nobody-waits], unless the actor has promised to
-// finish it [enqueued-call-finishes].
+// finish it [enqueued-call-finishes]. A computation first finishes its round [call-stops-between-rounds].
 
 import { isBoot } from '../../../../mesh/ids.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
@@ -10,9 +10,11 @@ import { MAX_TIMEOUT_MS, NO_LIMIT_MS } from '../../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from '../../call/long-calls.ts'
 import { GRACE_MS } from '../../call/nested-calls.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../../messages/frames.ts'
+import { FINISH_MS } from '../../task-queue/finisher.ts'
 import { isInsistent, isSend } from '../shared/callers.ts'
 import { keepUntil, type MethodCall, type PendingCall, tell, unwatch } from './call.ts'
 import type { PendingCalls } from './pending-calls.ts'
+import { isInRound } from './rounds.ts'
 import { sourceOf } from './sources.ts'
 import { isQueued } from './stages.ts'
 
@@ -70,18 +72,19 @@ export function cancel(pending: PendingCalls, { id, token }: CancelFrame): void 
   if (hasStaleAttempts && [...call.replies.keys()].at(-1) === token) call.replies.clear()
   else if (!call.replies.delete(token) || call.replies.size > 0) return // [cancel-when-nobody-waits]: another attempt may still wait for it
   if (isQueued(call) && !call.resumedBy) pending.drop(call)
-  for (const each of [call, ...pending.twinsOf(call)])
-    if (!isWanted(pending, each)) each.cancellation.cancel()
+  for (const each of [call, ...pending.twinsOf(call)]) {
+    if (each.replies.size > 0 || pending.repeatsOf(each).length > 0) continue // [repeats-share-answer]
+    each.isGivenUp = true
+    if (!isQueued(each)) abortIfGivenUp(each) // A resumed call learns only in its turn whether it has begun a round.
+  }
 }
 
-/**
- * Whether a cancellation has to leave the call running: an attempt or a repeat still waits [repeats-share-answer], or the call
- * insists [enqueued-call-finishes]. But a call with checkpoints stops at its next checkpoint.
- */
-function isWanted(pending: PendingCalls, call: PendingCall): boolean {
+/** Aborts a call that its callers have given up, unless it insists [enqueued-call-finishes], or is in a round. */
+export function abortIfGivenUp(call: PendingCall): void {
+  if (!call.isGivenUp || isInRound(call)) return // [call-stops-between-rounds]
   const isEntered = sourceOf(call).hasCaller && (call.isEntered || call.resumedBy !== undefined)
   const insists = isEntered && isInsistent(call.frame) && !call.checkpoints
-  return call.replies.size > 0 || insists || pending.repeatsOf(call).length > 0
+  if (!insists) call.cancellation.cancel()
 }
 
 /**
@@ -98,10 +101,16 @@ export function whileWanted<T>(
   const leftMs = (): number => Math.min(Math.max(0, call.deadline - pending.clock.now()), MAX_TIMEOUT_MS)
   // A lease is renewed long before its end, because nested calls have only the time that is left of it.
   const pauseMs = (): number => Math.max(leftMs() - DEFAULT_TIMEOUT_MS + POLL_MS, Math.min(leftMs(), POLL_MS))
+  let progressedAt = Number.NEGATIVE_INFINITY
+  const hangs = (): boolean => {
+    if (runsLong(pending, call)) progressedAt = pending.clock.now()
+    return pending.clock.now() >= Math.max(call.deadline, progressedAt) + FINISH_MS
+  }
   const look = (): void => {
     if (outlivesCaller(pending, call) && runsLong(pending, call))
       keepUntil(call, pending.clock.now() + DEFAULT_TIMEOUT_MS)
     if (leftMs() > 0) call.timer = pending.clock.setTimer(pauseMs(), look)
+    else if (isInRound(call) && !hangs()) call.timer = pending.clock.setTimer(POLL_MS, look)
     else call.cancellation.cancel()
   }
   call.timer = pending.clock.setTimer(pauseMs(), look)

@@ -18,6 +18,7 @@ import { type Answer, type CallFrame, type Reply, refusal } from '../../messages
 import { DELETE, IMPORT, RESTART, RESTORE } from '../../type/reserved.ts'
 import { rememberedAnswer } from '../answers/answered-calls.ts'
 import type { PendingCall } from '../calls/call.ts'
+import { isInRound } from '../calls/rounds.ts'
 import { isQueued } from '../calls/stages.ts'
 import type { ActivationParts } from '../log/activation-log.ts'
 import { quarantinedError, workOf } from '../poison/poison-checks.ts'
@@ -37,6 +38,8 @@ import type { LifePhase } from './life.ts'
 
 /** An admin call keeps its place in the mailbox for this long. Then it overtakes the other calls, if the actor is stuck. */
 const OVERTAKE_MS = 1000
+/** How often a forced restart looks whether an aborted round has ended. */
+const ABORTED_MS = 50
 
 type Parts = ActivationParts
 
@@ -56,10 +59,26 @@ export function receiveAdminCall(actor: Administered, frame: CallFrame, reply: R
   else {
     const call = pending.insert(frame, reply)
     pending.queue(call)
-    if (isForced) return actor.administer(call, 'kill')
+    if (isForced) return kill(actor, call)
     if (pending.queued === 1 || cannotStart(actor)) return actor.administer(call)
   }
   overtakeIfStuck(actor, frame)
+}
+
+/**
+ * Only force aborts a round [call-stops-between-rounds]. The next object would resume a round that a kill has merely interrupted.
+ * So a call that nobody wants any more is aborted first, and the kill waits for its end, which comes within `GRACE_MS`.
+ */
+function kill(actor: Administered, call: PendingCall): void {
+  const { pending } = actor
+  const { turn, clock } = pending
+  if (turn === undefined || !isInRound(turn)) return actor.administer(call, 'kill')
+  const isUnwanted = turn.isGivenUp === true || clock.now() >= turn.deadline
+  if (isUnwanted || call.frame.method === DELETE) turn.cancellation.cancel()
+  if (!isUnwanted || call.frame.method === DELETE) return actor.administer(call, 'kill')
+  clock.setTimer(ABORTED_MS, () => {
+    if (pending.has(call) && isQueued(call)) kill(actor, call)
+  })
 }
 
 function overtakeIfStuck(actor: Administered, frame: CallFrame): void {

@@ -69,10 +69,11 @@ export const lacksNextMethod = ({ name }: TypeInfo, entry: CallEntry): Error =>
 
 /** Shows `call` as a computation whose last checkpoint is `progress`. */
 export function noteProgress(
-  { services: { clock } }: WriteParts,
+  { info, services: { clock, methodsWithRounds } }: WriteParts,
   call: ResumableCall,
   progress: CallProgress,
 ): void {
+  methodsWithRounds.add(info.name, call)
   call.checkpoints = { count: progress.count, at: clock.now() - Math.max(0, clock.wall() - progress.at) }
 }
 
@@ -89,6 +90,10 @@ export async function passCheckpoint(
   const { info, services, log } = parts
   const { method, durability } = call.frame
   const isRelaxed = durability === undefined && info.relaxed(method) !== undefined
+  if (run.calls.hasMissedCalls && !run.calls.hasBegun) {
+    call.cancellation.cancel()
+    throw call.cancellation.signal.reason // [refused-round-is-not-stored]
+  }
   if (isRelaxed) await log.whenDurable(run.base) // [one-checkpoint-under-way]
   await record(parts, call, run, outcome)
   const clearsBlame = outcome.patches !== undefined && call.endPoisonCheck !== undefined
@@ -118,6 +123,7 @@ export async function passCheckpoint(
 function nextStep(parts: CheckpointParts, call: ResumableCall): 'run' | 'cancel' | 'yieldToAdmin' | 'park' {
   const now = parts.services.clock.now()
   if (now >= call.deadline || call.cancellation.isCancelled) return 'cancel'
+  if (call.isGivenUp && parts.pending.awaited(call) === undefined) return 'cancel' // [call-stops-between-rounds]
   if (
     Iterator.from(parts.pending.waiting).some(({ frame, deadline }) => isAdminCall(frame) && deadline > now)
   )

@@ -38,6 +38,7 @@ import type { Answer, AnswerGate } from '../../messages/frames.ts'
 import { isA } from '../../messages/thrown.ts'
 import { isWanted } from '../../task-queue/alarms.ts'
 import { checkOrder, isApplied } from '../../task-queue/failed-work.ts'
+import { hasTimedOut } from '../../task-queue/finisher.ts'
 import { CREATE, isForRuntime } from '../../type/reserved.ts'
 import { argumentsFor, needsConversion } from '../../type/stored-work.ts'
 import { rememberedBytes } from '../answers/answered-calls.ts'
@@ -387,6 +388,7 @@ export class Execution {
     const { progress, isPaused } = entry
     this.#init.entered().takeUp(call, entry)
     if (progress !== undefined) noteProgress(this.#init, call, progress)
+    if (isResumedAlone(call) && hasTimedOut(entry, this.#init.services.clock.wall())) call.isGivenUp = true
     if (progress?.isReplaced && !isPaused) throw endedByAdmin(call.frame)
   }
 

@@ -9,6 +9,7 @@ import { billedTime } from '../../../ports/timing.ts'
 import { stateAfter, viewOf } from '../../draft/draft.ts'
 import { addCost, type MethodCall } from '../calls/call.ts'
 import type { ActorParts, HostedActor } from '../calls/live-actor-init.ts'
+import { isOverdue } from '../calls/rounds.ts'
 import { sourceOf } from '../calls/sources.ts'
 import { awaitMove } from '../calls/stages.ts'
 import { blamedFor } from '../poison/poison-checks.ts'
@@ -89,7 +90,7 @@ export function checkCall(
 ): Promise<void> | undefined {
   const { isOver, services } = parts
   const isWanted = (): boolean => {
-    if (services.clock.now() >= call.deadline) call.cancellation.cancel() // [cancel-when-nobody-waits]
+    if (isOverdue(call, services.clock.now())) call.cancellation.cancel() // [cancel-when-nobody-waits]
     return !isOver() && !call.cancellation.isCancelled
   }
   const isPatient = !sourceOf(call).hasCaller || isSend(call.frame.id) || call.isEntered === true

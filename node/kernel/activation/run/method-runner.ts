@@ -17,7 +17,7 @@ import type { CallEntry, TaskQueue } from '../../../../checkpoint/records/task-q
 import { typeOfActor } from '../../../../mesh/ids.ts'
 import { InvariantError, invariant, must } from '../../../../mesh/invariant.ts'
 import { methodRan } from '../../../api/channels.ts'
-import { billedTime } from '../../../ports/timing.ts'
+import { billedTime, NO_LIMIT_MS } from '../../../ports/timing.ts'
 import { type RunSpan, tracing } from '../../../ports/tracing.ts'
 import { mark } from '../../../scheduling/blocked-loop.ts'
 import { dropped } from '../../call/call-errors.ts'
@@ -40,7 +40,7 @@ import { aborted } from '../../transaction/limits.ts'
 import { emittingBehind } from '../answers/output-gate.ts'
 import { callsOfRead } from '../answers/repeats.ts'
 import type { CompanionRun, IncomingCall, MethodCall, PendingCall, ResumableCall } from '../calls/call.ts'
-import { whileWanted } from '../calls/leases.ts'
+import { abortIfGivenUp, whileWanted } from '../calls/leases.ts'
 import { seedOfRun } from '../calls/own-runs.ts'
 import { advance, isRunning } from '../calls/stages.ts'
 import { blamedFor } from '../poison/poison-checks.ts'
@@ -178,6 +178,7 @@ export class MethodRunner {
 
   /** Runs a write, through all its checkpoints. `latest` has its first run, and gets each further one. */
   runWrite(call: ResumableCall, latest: LatestRun): Returned {
+    abortIfGivenUp(call)
     return this.#measured(call, true, (span) => {
       const first = this.#runOnce(call, latest.run, span)
       const mayGoOn = first instanceof Promise || isCheckpoint(first)
@@ -210,6 +211,8 @@ export class MethodRunner {
   /** Begins the next run of a write, where the call's entry says that the last one has stopped. */
   nextRun(call: ResumableCall): WriteRun {
     const run = new WriteRun(this.#init, call, entryOf(this.#init, call))
+    const { services, info } = this.#init
+    if (services.methodsWithRounds.has(info.name, call)) call.hasRounds = true
     call.nested = run.calls
     return run
   }
@@ -237,6 +240,7 @@ export class MethodRunner {
       emit: holdingFor(call),
       gateAhead: (isUnchanged) => this.#gateAhead(call, draft.changes.length > givenChanges, isUnchanged),
     }
+    const ownScope = call.hasRounds ? { ...scope, ...this.#withoutTimeLimit() } : scope
     const ended = (outcome: MethodOutcome): MethodOutcome => {
       if (!run.isRunning) return outcome
       const mismatch = calls.end('error' in outcome && call.cancellation.isCancelled)
@@ -245,8 +249,13 @@ export class MethodRunner {
       run.stage = error || 'error' in outcome ? 'failed' : 'returned'
       return error ? { error } : outcome
     }
-    const returned = this.#invoke(call, 'write', versionOf(log), scope, span)
+    const returned = this.#invoke(call, 'write', versionOf(log), ownScope, span)
     return returned instanceof Promise ? returned.then(ended) : ended(returned)
+  }
+
+  /** For a round, whose calls have only their own time limits [call-stops-between-rounds]. */
+  #withoutTimeLimit(): Partial<CallScopeInit> {
+    return { deadline: this.#init.services.clock.now() + NO_LIMIT_MS, lease: undefined, isTimed: undefined }
   }
 
   /** See `CallScopeInit.gateAhead`. No policy relaxes a change of the task queue [relaxed-only-to-caller]. */

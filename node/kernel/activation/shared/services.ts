@@ -21,6 +21,7 @@ import type { Coordinator } from '../../transaction/coordinator.ts'
 import type { RangeValidator } from '../../transaction/ranges.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
+import type { MethodsWithRounds } from '../calls/rounds.ts'
 import type { PoisonChecks } from '../poison/poison-checks.ts'
 import type { Backlog } from './backlog.ts'
 import type { Drain } from './drain.ts'
@@ -64,6 +65,7 @@ export interface HostServices {
   /** The drains of the shards that are being handed over, by `tenureKey`. */
   readonly drains: Map<string, Drain>
   readonly backlog: Backlog
+  readonly methodsWithRounds: MethodsWithRounds
   readonly reports: ShardReports
   readonly poisonChecks: PoisonChecks
   readonly elsewhere: Elsewhere

@@ -1,0 +1,40 @@
+// A computation that works with other actors goes in *rounds*: each run from one checkpoint to the next is a round.
+//
+//     await Promise.all(workers.map((worker) => worker.step()))      the fast worker has made its step. The caller cancels
+//     this.state.round++
+//     return this.checkpoint()
+//
+// An abort at that moment would undo the slow worker's step and the count, but not the fast worker's step. A new call would then
+// have the fast worker make that step again.
+//
+// - [call-stops-between-rounds] A cancellation or a time-out leaves a round alone once that has called another actor or acted
+//   outside the mesh. The call ends at its next checkpoint instead. So the calls of a round do not inherit the time limit either.
+//   Only force aborts a round, or `FINISH_MS` without progress after the call's time is over (leases.ts).
+// - [refused-round-is-not-stored] A round that has not begun is aborted like any run, and its calls are refused. If the method
+//   catches those errors and returns a checkpoint, that checkpoint is discarded. Otherwise a round would count that no worker has made.
+//
+// Only a checkpoint shows that a method has rounds. A host remembers such methods, so that their later calls have rounds from
+// the first line on.
+
+import type { PendingCall, ResumableCall } from './call.ts'
+
+/** Whether an abort could leave a round of the call half done [call-stops-between-rounds]. */
+export const isInRound = ({ hasRounds, nested }: PendingCall): boolean =>
+  hasRounds === true && nested?.hasBegun === true
+
+/** Whether the call's time is over at `now`, and no round has to be finished first. */
+export const isOverdue = (call: PendingCall, now: number): boolean => now >= call.deadline && !isInRound(call)
+
+/** The methods that have taken a checkpoint at this host. */
+export class MethodsWithRounds {
+  readonly #names = new Set<string>()
+
+  /** Call it when the call has taken a checkpoint, here or at an earlier host. */
+  add(type: string, { frame }: ResumableCall): void {
+    this.#names.add(`${type}.${frame.method}`)
+  }
+
+  has(type: string, { frame }: ResumableCall): boolean {
+    return this.#names.size > 0 && this.#names.has(`${type}.${frame.method}`)
+  }
+}
