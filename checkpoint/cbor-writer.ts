@@ -72,6 +72,13 @@ export const writePlain = (value: unknown): Uint8Array => write(value, 0, undefi
 export const writePlainInPieces = (value: unknown, leastBytes: number): readonly Uint8Array[] =>
   new CborWriter().inPieces(value, leastBytes)
 
+/** The bytes of {@link writeValue}, in pieces like those of {@link writePlainInPieces}. */
+export const writeValueInPieces = (
+  value: unknown,
+  leastBytes: number,
+  ownForm: OwnForm,
+): readonly Uint8Array[] => new CborWriter().inPieces(value, leastBytes, ownForm)
+
 function write(value: unknown, about: number, ownForm: OwnForm | undefined): Uint8Array {
   const writer = idle ?? new CborWriter()
   idle = undefined
@@ -108,10 +115,10 @@ class CborWriter {
     return this.#bytes.subarray(this.#start, this.#at)
   }
 
-  inPieces(value: unknown, leastBytes: number): readonly Uint8Array[] {
+  inPieces(value: unknown, leastBytes: number, ownForm?: OwnForm): readonly Uint8Array[] {
     const pieces: Uint8Array[] = []
     this.#apart = { leastBytes, pieces }
-    const rest = this.whole(value, 0, undefined)
+    const rest = this.whole(value, 0, ownForm)
     return rest.length === 0 ? pieces : [...pieces, rest]
   }
 

@@ -46,6 +46,7 @@ import {
   type Restated,
   type SnapshotBody,
   type Tags,
+  trailBytesIn,
   upkeepNote,
   wakeTimeOf,
 } from './records.ts'
@@ -95,6 +96,8 @@ interface Snapshot {
   readonly head: RecordHead
   /** `changes` of {@link ActorLog.unrecorded} when the snapshot was taken; -1 if the snapshot leaves that table out. */
   readonly unrecorded: number
+  /** `TaskQueue.largeTrailBytes` when the snapshot was taken. */
+  readonly trailBytes: number
   readonly folded: readonly FoldedChange[]
   readonly tags: Tags | undefined
 }
@@ -349,7 +352,11 @@ export class ActorLog implements RecordSource {
   get largeBytes(): number {
     if (this.#changed <= this.#durable) return 0 // [copies-roll-no-journal]
     if (this.#sliced !== undefined) return this.#sliced.body?.length ?? 0
-    return this.#isSmall ? 0 : this.#pending.reduce((sum, item) => sum + sizeOf(item), 0)
+    if (this.#isSmall) return 0
+    return this.#pending.reduce(
+      (sum, item) => sum + sizeOf(item) + trailBytesIn(item.change?.taskQueue ?? []),
+      0,
+    )
   }
   /** The next change should wait for the earlier ones, which would otherwise fill the memory. */
   get isCongested(): boolean {
@@ -386,7 +393,8 @@ export class ActorLog implements RecordSource {
   }
   /** A small state gets a snapshot in each new journal, instead of a delta with a base [snapshot-or-base-first]. */
   get #isSmall(): boolean {
-    return this.#chain.snapshotBytes <= (this.#options.smallBytes ?? Number.POSITIVE_INFINITY)
+    const { snapshotBytes, trailBytes } = this.#chain
+    return snapshotBytes + trailBytes <= (this.#options.smallBytes ?? Number.POSITIVE_INFINITY)
   }
   /** If the actor goes on changing as it did, its first record in the next journal is a snapshot, even without compaction. */
   get rewritesSoon(): boolean {
@@ -510,6 +518,7 @@ export class ActorLog implements RecordSource {
     )
     const before = this.#absence
     for (const each of taskQueue) this.taskQueue.apply(each)
+    this.#chain.trailBytes = this.taskQueue.largeTrailBytes
     for (const [kind, detail] of taskQueue)
       if (kind === 'deleted') this.#setAbsence(absenceAtEnd(before, this.#endedAt !== undefined, detail))
       // A vote that moves rows, and its outcome, count as changes. Otherwise indexes would not learn which rows are held
@@ -764,7 +773,7 @@ export class ActorLog implements RecordSource {
     if (slicing !== undefined && this.#stateBytes >= slicing.largeBytes) return undefined
     const head: RecordHead = { ...life, sequence: 1, kind: 'snapshot' }
     const body = encodeSnapshot({ state: encode(state), ...tables })
-    const snapshot: Snapshot = { head, unrecorded: this.unrecorded ? -1 : 0, folded: [], tags }
+    const snapshot: Snapshot = { head, unrecorded: this.unrecorded ? -1 : 0, trailBytes: 0, folded: [], tags }
     this.#beginChain(snapshot, body.length, journal)
     const deltas = this.#deltas(pending.slice(1))
     return deltas && [recordOf(snapshot, body), ...deltas]
@@ -793,12 +802,14 @@ export class ActorLog implements RecordSource {
     const snapshot: Snapshot = {
       head,
       unrecorded: this.unrecorded && !isAsleep ? -1 : (this.unrecorded?.changes ?? 0),
+      trailBytes: this.taskQueue.largeTrailBytes,
       folded: foldedOf(pending),
       tags:
         this.isRewriting && this.#rewrite?.isRepeated ? { ...this.#tags(), isRewrite: true } : this.#tags(),
     }
     const tables = this.#tables(answers !== undefined && answers.size > 0 ? answers.toData() : undefined)
-    if (slicing !== undefined && Math.max(this.#stateBytes, this.keys?.bytes ?? 0) >= slicing.largeBytes) {
+    const bytes = Math.max(this.#stateBytes, this.keys?.bytes ?? 0, snapshot.trailBytes)
+    if (slicing !== undefined && bytes >= slicing.largeBytes) {
       const copy = this.copy.hold() // [consistent-sliced-snapshot]
       void this.#encodeInSlices(snapshot, { state: copy.state, ...tables }, slicing)
         .catch((error: unknown) => this.#cannotEncode(error))
@@ -873,7 +884,7 @@ export class ActorLog implements RecordSource {
     }
   }
 
-  #beginChain({ head, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
+  #beginChain({ head, unrecorded, trailBytes, tags }: Snapshot, bytes: number, journal: LogKey): void {
     this.#wakeAtWritten = tags?.wakeAt
     this.#journal = journal
     this.#wasShortLived =
@@ -882,8 +893,9 @@ export class ActorLog implements RecordSource {
     this.#end = new ChainEnd()
     this.#end.begin(head.sequence)
     this.#unrecordedWritten = unrecorded
-    this.#stateBytes = bytes
-    this.#chain = new Chain(bytes)
+    this.#stateBytes = bytes - trailBytes
+    this.#chain = new Chain(bytes, trailBytes)
+    this.#chain.trailBytes = this.taskQueue.largeTrailBytes // A sliced snapshot may have been overtaken.
   }
 
   acknowledged(

@@ -6,7 +6,7 @@
 // number and their size have limits, too. Each limit has a part that is free, and grows with the snapshot.
 //
 // What the deltas have added to the state counts as a part of the snapshot. So a state that only grows is written once,
-// and not again each time that it has doubled.
+// and not again each time that it has doubled. The same goes for large trails, and a snapshot follows when those have ended.
 
 import { KEYS, type Patch, PIECES, VALUE } from './patches.ts'
 
@@ -37,10 +37,21 @@ export class Chain {
   #blocks = 0
   #blockBytes = 0
   /** The state is at least this many bytes larger than its snapshot. */
-  #grown = 0
+  #stateGrown = 0
+  readonly #snapshotTrailBytes: number
+  /** The present `TaskQueue.largeTrailBytes`. */
+  trailBytes: number
 
-  constructor(snapshotBytes: number) {
+  /** `trailBytes`: the part of the snapshot that large trails take. */
+  constructor(snapshotBytes: number, trailBytes = 0) {
     this.snapshotBytes = snapshotBytes
+    this.#snapshotTrailBytes = trailBytes
+    this.trailBytes = trailBytes
+  }
+
+  /** The next snapshot is at least this many bytes larger than the last. Negative if a trail of the last one has ended. */
+  get #grown(): number {
+    return this.#stateGrown + this.trailBytes - this.#snapshotTrailBytes
   }
 
   get hasDeltas(): boolean {
@@ -61,9 +72,9 @@ export class Chain {
   /** Counts the growth of `state`. Call this before `patch`, whose encoded size is `bytes`, is applied. */
   willPatch(state: object, patch: Patch, bytes: number): void {
     const counts = bytes >= LEAST_GROWING_BYTES
-    if (!counts && this.#grown === 0) return
+    if (!counts && this.#stateGrown === 0) return
     const growth = leastGrowthOf(state, patch, bytes)
-    this.#grown = Math.max(0, this.#grown + (counts ? growth : Math.min(0, growth)))
+    this.#stateGrown = Math.max(0, this.#stateGrown + (counts ? growth : Math.min(0, growth)))
   }
 
   /** Counts a block of the size `bytes` that has records of this chain. */
@@ -79,7 +90,7 @@ export class Chain {
 
   /** Whether a patch of `bytes`, which {@link willPatch} has counted, replaces most of the state. */
   isRewrittenBy(bytes: number): boolean {
-    return bytes >= REWRITTEN_SHARE * (this.snapshotBytes + this.#grown)
+    return bytes >= REWRITTEN_SHARE * (this.snapshotBytes - this.#snapshotTrailBytes + this.#stateGrown)
   }
 
   /** Whether a snapshot is cheaper than `records` further deltas with `bytes` together. */

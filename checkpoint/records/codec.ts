@@ -4,7 +4,7 @@
 
 import { REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
 import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
-import { type OwnForm, writeValue } from '../cbor-writer.ts'
+import { type OwnForm, writeValue, writeValueInPieces } from '../cbor-writer.ts'
 import { isBytes } from '../realms.ts'
 import { checkUser } from './checked.ts'
 import { isPlain } from './patches.ts'
@@ -17,6 +17,10 @@ export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
  * the expected length of the result, if known.
  */
 export const encode = (value: unknown, bytes = 0): Uint8Array => writeValue(value, bytes, ownForm)
+
+/** The bytes of {@link encode} in pieces. A byte array of at least `leastBytes` is a piece itself, so it must not change. */
+export const encodeInPieces = (value: unknown, leastBytes: number): readonly Uint8Array[] =>
+  writeValueInPieces(value, leastBytes, ownForm)
 
 /** Decodes bytes of {@link encode}. Throws on other bytes, which may come from another peer. */
 export const decode = (bytes: Uint8Array): unknown => readValue(bytes, ofOwnTag)

@@ -6,7 +6,7 @@
 
 import { framesOf05, isLargeOf05, type LargeBody } from '../old-formats/0.5-records.ts'
 import { tuple } from '../shapes.ts'
-import { decode, encode } from './codec.ts'
+import { decode, encode, encodeInPieces } from './codec.ts'
 import { type KeyTableData, keysIn, slicesOf } from './key-table.ts'
 import { readValue } from './large-value.ts'
 import { encodePieces, PIECE_BYTES } from './pieces.ts'
@@ -26,7 +26,8 @@ export function* encodeLarge(
   leafBytes = PART_BYTES,
 ): Sliced<Rope> {
   const writer = new RopeWriter(FORMATS.snapshot, leafBytes)
-  writer.frame(encode([calls, taskQueue ?? null, unrecorded ?? null, version, fields, null, init ?? null]))
+  const besides = [calls, taskQueue ?? null, unrecorded ?? null, version, fields, null, init ?? null]
+  writer.frameInPieces(encodeInPieces(besides, PART_BYTES))
   yield undefined
   for (const { bytes, isView } of encodePieces(state, pieceBytes)) {
     if (isView) writer.sharedFrame(bytes)

@@ -36,10 +36,11 @@ import {
   numberRange,
   type SettledCall,
 } from './call-table.ts'
-import { decode, encode } from './codec.ts'
+import { decode, encode, encodeInPieces } from './codec.ts'
 import { type KeyTableData, keysIn, type SettledKey } from './key-table.ts'
 import { type Bytes, FORMATS, formatOf, isRope, joined, RopeReader, RopeWriter } from './rope.ts'
 import { type TaskQueueChange, type TaskQueueData, taskQueueChange, taskQueueData } from './task-queue.ts'
+import { bytesOfLines, LARGE_TRAIL_BYTES } from './trails.ts'
 
 const VERSION = 4
 const PREFIX_BYTES = 5
@@ -304,22 +305,32 @@ export function snapshotOf<State>(
 
 const NOTHING = new Uint8Array()
 
+/** The size of the lines that `changes` add to trails. */
+export const trailBytesIn = (changes: readonly TaskQueueChange[]): number =>
+  changes.reduce((sum, change) => sum + (change[0] === 'trail' ? bytesOfLines(change[2]) : 0), 0)
+
 /**
- * A delta with a large patch is a rope, so that the patch is not copied. Its frames are the delta without its patch and without
+ * A delta with a large patch or trail is a rope, so that neither is copied. Its frames are the delta without its patch and without
  * the bodies that it restates, then the patch, and then those bodies.
  */
 export function encodeDelta(delta: DeltaBody): Bytes {
   const { patches, restated } = delta
-  if (!isRope(patches) && !restated?.some(([, body]) => isRope(body))) return encodeSmallDelta(delta)
+  const isLarge =
+    isRope(patches) ||
+    restated?.some(([, body]) => isRope(body)) ||
+    trailBytesIn(delta.taskQueue) >= LARGE_TRAIL_BYTES
+  if (!isLarge) return encode(lineOfDelta(delta), patches.length + (delta.calls[0]?.result.length ?? 0))
   const writer = new RopeWriter(FORMATS.delta, PART_BYTES)
   const sequences = restated?.map(([sequence]): Restated => [sequence, NOTHING])
-  writer.frame(encodeSmallDelta({ ...delta, patches: NOTHING, restated: sequences }))
+  writer.frameInPieces(
+    encodeInPieces(lineOfDelta({ ...delta, patches: NOTHING, restated: sequences }), PART_BYTES),
+  )
   writer.sharedFrame(patches)
   for (const [, body] of restated ?? []) writer.sharedFrame(body)
   return writer.finish()
 }
 
-function encodeSmallDelta(delta: DeltaBody): Uint8Array {
+function lineOfDelta(delta: DeltaBody): readonly unknown[] {
   const { patches, calls, taskQueue, key, restated, unrecorded, isHandOver, fields } = delta
   const lines = calls.map(
     ({ caller, n, path, lowWaterMarks: { own, all, confirmed }, result, retryOf }): SettledCallLine => {
@@ -328,13 +339,12 @@ function encodeSmallDelta(delta: DeltaBody): Uint8Array {
     },
   )
   const keyLine = key && keyLineOf(key, calls[0])
-  const about = patches.length + (calls[0]?.result.length ?? 0)
   if (restated?.length || unrecorded || isHandOver || fields) {
     const rest = [keyLine ?? null, restated ?? [], unrecorded ?? null, isHandOver === true, fields ?? null]
-    return encode([patches, lines, taskQueue, ...rest], about)
+    return [patches, lines, taskQueue, ...rest]
   }
-  if (keyLine !== undefined) return encode([patches, lines, taskQueue, keyLine], about)
-  return encode(taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue], about)
+  if (keyLine !== undefined) return [patches, lines, taskQueue, keyLine]
+  return taskQueue.length === 0 ? [patches, lines] : [patches, lines, taskQueue]
 }
 
 type SettledCallLine = [

@@ -121,10 +121,11 @@ export function* replaying(
   let { state, unrecorded, fields = [] } = snapshot
   let bytes = body.length
   let work = 0
-  const chain = new Chain(bytes)
-  for (const { length } of blocks) chain.addBlock(length)
   const calls = CallTable.from(snapshot.calls)
   const taskQueue = TaskQueue.from(snapshot.taskQueue)
+  const chain = new Chain(bytes, taskQueue.largeTrailBytes)
+  bytes -= taskQueue.largeTrailBytes
+  for (const { length } of blocks) chain.addBlock(length)
   let keys: KeyTable | undefined
   for (const lines of slicesOf(snapshot.keys ?? [], 8 * PIECE_BYTES)) {
     if (keys !== undefined) yield undefined
@@ -161,6 +162,7 @@ export function* replaying(
       kind = delta.isHandOver ? 'handOver' : 'delta'
       endsWithCall = delta.calls.length > 0
     }
+  chain.trailBytes = taskQueue.largeTrailBytes
   return {
     state,
     calls,

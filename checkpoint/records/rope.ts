@@ -92,6 +92,12 @@ export class RopeWriter {
     for (const leaf of leavesOf(bytes)) this.#leaves.push(leaf)
   }
 
+  /** Makes a frame of the result of `encodeInPieces`. Copies a single piece, which has nothing large, like {@link frame}. */
+  frameInPieces(pieces: readonly Uint8Array[]): void {
+    if (pieces.length === 1) this.frame(must(pieces[0], 'the only piece'))
+    else this.sharedFrame(ropeOf(pieces))
+  }
+
   finish(): Rope {
     this.#endLeaf()
     return ropeOf(this.#leaves)

@@ -35,7 +35,15 @@ import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
 import { type SectionChange, Sections, type SectionType } from './sections.ts'
 import { afterThrow, MAX_SEED_ID, type Seed, seed } from './seed.ts'
-import { erasedTrail, isQuote, keptLine, type TrailLine, trailLine } from './trails.ts'
+import {
+  bytesOfLines,
+  erasedTrail,
+  isQuote,
+  keptLine,
+  LARGE_TRAIL_BYTES,
+  type TrailLine,
+  trailLine,
+} from './trails.ts'
 
 /** The caller's tracing context, as HTTP headers. */
 type TraceContext = Readonly<Record<string, string>>
@@ -460,7 +468,7 @@ export class TaskQueue {
   #firstAlarm: AlarmEntry | undefined
   #alarmList: readonly AlarmEntry[] | undefined
   #calls: Map<string, CallEntry> | undefined
-  #trails: Map<number, { lines: TrailLine[]; hasQuotes: boolean }> | undefined
+  #trails: Map<number, { lines: TrailLine[]; hasQuotes: boolean; bytes: number }> | undefined
   #decisions = NO_DECISIONS
   #prepared: PreparedEntry | undefined
 
@@ -563,6 +571,13 @@ export class TaskQueue {
   trail(n: number): readonly TrailLine[] {
     return this.#trails?.get(n)?.lines.slice() ?? NO_LINES
   }
+  /** The size of the large trails together. */
+  get largeTrailBytes(): number {
+    let sum = 0
+    if (this.#trails?.size)
+      for (const { bytes } of this.#trails.values()) if (bytes >= LARGE_TRAIL_BYTES) sum += bytes
+    return sum
+  }
   /** Whether a trail has answers of other actors; see `isQuote`. */
   get hasQuotes(): boolean {
     return this.#trails?.values().some(({ hasQuotes }) => hasQuotes) === true
@@ -571,7 +586,7 @@ export class TaskQueue {
   eraseTrails(): boolean {
     const { hasQuotes: hadQuotes } = this
     for (const [n, { lines, hasQuotes }] of this.#trails ?? [])
-      if (hasQuotes) this.#trails?.set(n, { lines: erasedTrail(lines), hasQuotes: false })
+      if (hasQuotes) this.#trails?.set(n, { lines: erasedTrail(lines), hasQuotes: false, bytes: 0 })
     return hadQuotes
   }
   send(n: number): SendEntry | undefined {
@@ -675,9 +690,10 @@ export class TaskQueue {
       case 'trail': {
         const [, n, added] = change
         this.#trails ??= new Map()
-        const trail = this.#trails.get(n) ?? { lines: [], hasQuotes: false }
+        const trail = this.#trails.get(n) ?? { lines: [], hasQuotes: false, bytes: 0 }
         for (const line of added) trail.lines.push(keptLine(line))
         trail.hasQuotes ||= added.some(isQuote)
+        trail.bytes += bytesOfLines(added)
         this.#trails.set(n, trail)
         break
       }

@@ -56,6 +56,16 @@ export const askedLine = (
     ? ['asked', title, args, kind, version]
     : ['asked', title, args, kind, version, details]
 
+/** About what the line takes in a record. */
+export const bytesOfLine = (line: TrailLine): number =>
+  (line[2]?.length ?? 0) + (line[0] === 'asked' ? line[1].length : 0)
+
+/** From this size on, a trail is stored like a large state: once, and without a copy of its large answers. */
+export const LARGE_TRAIL_BYTES = 256 * 1024
+
+export const bytesOfLines = (lines: readonly TrailLine[]): number =>
+  lines.reduce((sum, line) => sum + bytesOfLine(line), 0)
+
 /** A copy that does not keep the buffer of its record or frame alive. */
 export function keptLine(line: TrailLine): TrailLine {
   if (line[0] === 'asked') return askedLine(line[1], kept(line[2]), line[3], line[4], line[5])

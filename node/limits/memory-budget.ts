@@ -43,6 +43,7 @@ export interface MemoryBudget {
     | 'workers'
     | 'workerBytes'
     | 'pendingBytes'
+    | 'trailBytes'
     | 'keyBytes'
     | 'watchBytes'
     | 'readBytes'
@@ -76,6 +77,8 @@ export function memoryBudget(
       workers: Math.max(2, part(WORKERS_SHARE / WORKER_BYTES, workersForCores)),
       workerBytes: Math.floor(bytes * 2 * WORKERS_SHARE),
       pendingBytes: part(1 / 8, defaultLimits.pendingBytes),
+      // Trails are buffers outside the heap, and last only for a round.
+      trailBytes: part(Math.max(1 / 8, (2 / 3) * (1 - BASE_BYTES / bytes)), defaultLimits.trailBytes),
       readBytes: part(1 / 64, defaultLimits.readBytes),
       keyBytes: part(1 / 8, defaultLimits.keyBytes),
       watchBytes: part(1 / 16, defaultLimits.watchBytes),

@@ -9,6 +9,8 @@ export interface RuntimeLimits {
   readonly mailboxLimit: number
   /** The weight of the app's unanswered calls. More are refused, because they would fill the memory. See {@link weightOfCall}. */
   readonly pendingBytes: number
+  /** For the large trails of all running work. Beyond that, a run cannot store its answers, so its next write fails. */
+  readonly trailBytes: number
   /** For the idempotency keys and sessions of one actor. More are refused. */
   readonly keyBytes: number
   /** For the rows that queries are reading at one time, and again for the states. Further ones wait. */
@@ -47,6 +49,8 @@ export const defaultLimits: RuntimeLimits = {
   mailboxLimit: 10_000,
   // More than 100,000 small calls, which a mesh answers within seconds.
   pendingBytes: 256 * 1024 * 1024,
+  // The weights and three gradients of a model of 512 MB. A rerun reads the whole trail into one buffer.
+  trailBytes: 2 * 1024 * 1024 * 1024,
   keyBytes: MAX_ANSWER_BYTES,
   // More at a time would only wait for the threads of the store.
   readBytes: 32 * 1024 * 1024,

@@ -180,7 +180,11 @@ describe('[call-stops-between-rounds]', () => {
     await job.train(1)
     const reached = reach('slow', 2)
     const caller = 1 - mesh.hostOf(job)
-    mesh.peer(caller).actor(Job, 'one').train(5).catch(() => {})
+    mesh
+      .peer(caller)
+      .actor(Job, 'one')
+      .train(5)
+      .catch(() => {})
     const slow = await reached
     await mesh.crash(caller)
     await mesh.advance('2m')
@@ -200,17 +204,20 @@ describe('[call-stops-between-rounds]', () => {
     await expectRounds(3)
   })
 
-  test.each(['restart', 'deletion'])('a forced %s aborts the calls of the round, which is not resumed', async (how) => {
-    const { mesh, node, job, cancelIn } = await stage()
-    const { signal } = await cancelIn(2, (own) => job.with(own).train(5))
-    expect(signal.aborted).toBe(false)
-    if (how === 'restart') await node.admin.actors.restart(Job, 'one', { force: true })
-    else await node.deleteActor(Job, 'one', { force: true })
-    await mesh.advance('1s')
-    expect(signal.aborted).toBe(true)
-    await mesh.advance('1m')
-    expect(await node.actor(Worker, 'server').steps()).toBe(2)
-  })
+  test.each(['restart', 'deletion'])(
+    'a forced %s aborts the calls of the round, which is not resumed',
+    async (how) => {
+      const { mesh, node, job, cancelIn } = await stage()
+      const { signal } = await cancelIn(2, (own) => job.with(own).train(5))
+      expect(signal.aborted).toBe(false)
+      if (how === 'restart') await node.admin.actors.restart(Job, 'one', { force: true })
+      else await node.deleteActor(Job, 'one', { force: true })
+      await mesh.advance('1s')
+      expect(signal.aborted).toBe(true)
+      await mesh.advance('1m')
+      expect(await node.actor(Worker, 'server').steps()).toBe(2)
+    },
+  )
 })
 
 test('a round that has called nobody is aborted at once', async () => {

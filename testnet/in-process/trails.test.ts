@@ -143,10 +143,9 @@ class Desk extends Actor {
     await this.#stock.with({ idempotencyKey: 'k' }).note(world.runs++)
     return this.#ends('done')
   }
-  async unstorable(how: 'watch' | 'feed' | 'node' | 'node.kv' | 'node.send' | 'size') {
+  async unstorable(how: 'watch' | 'feed' | 'node' | 'node.kv' | 'node.send') {
     if (how === 'watch') for await (const _ of this.#stock.watch.left()) break
     if (how === 'feed') for await (const _ of this.context.changes(Stock)) break
-    if (how === 'size') for (let n = 0; n < 17; n++) await this.context.actor(Stock, 'large').log()
     if (how === 'node') await world.node.actor(Stock, 'a').note('once')
     else if (how === 'node.send') await world.node.actor(Stock, 'a').send.note('once')
     else {
@@ -296,11 +295,10 @@ describe('[rerun-follows-trail]', () => {
   })
 })
 
-test.for(['watch', 'feed', 'node', 'node.kv', 'node.send', 'size'] as const)(
+test.for(['watch', 'feed', 'node', 'node.kv', 'node.send'] as const)(
   '[unstored-input-forbids-rerun]: %s',
   async (how) => {
     const { mesh, desk, stock } = await stage()
-    if (how === 'size') await mesh.actor(Stock, 'large').note(new Uint8Array(2 ** 20))
     await expect(interrupted(mesh, () => desk.unstorable(how))).rejects.toMatchObject({
       code: 'AMBIGUOUS_RERUN',
       message: expect.stringContaining('cannot run again'),

@@ -126,7 +126,13 @@ export class NestedCalls {
 
   constructor(init: NestedCallsInit) {
     this.init = init
-    if (init.store?.lines.length) this.#trails = new TrailParts(init.store)
+    if (init.store?.lines.length) this.#trails = this.#beginTrails(init.store)
+  }
+
+  #beginTrails(store: TrailStore): TrailParts {
+    const trails = new TrailParts(store)
+    if (this.version === FIRST_VERSION) trails.open(NO_PART).allowOverflow() // [work-keeps-its-version]
+    return trails
   }
 
   /** The mesh version whose rules the run follows [work-keeps-its-version]. */
@@ -145,7 +151,7 @@ export class NestedCalls {
 
   /** The trail of the running code. Undefined in a read. */
   get trail(): Trail | undefined {
-    this.#trails ??= this.init.store && new TrailParts(this.init.store)
+    this.#trails ??= this.init.store && this.#beginTrails(this.init.store)
     return this.#trails?.open(this.partOf?.() ?? NO_PART)
   }
 

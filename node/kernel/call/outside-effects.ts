@@ -28,18 +28,23 @@ const ONCE = 'this.context.once'
 const END_OF_ONCE = `the end of ${ONCE}`
 const NOTHING = new Uint8Array()
 
-/** Call it when the code reads its idempotency key [trail-before-outside]. */
-export function takeKey(scope: CallScope): void {
+/** Call it when the code reads its idempotency key [trail-before-outside]. Returns the error to throw instead [full-trail-refuses-writes]. */
+export function takeKey(scope: CallScope): MeshError | undefined {
   const { calls, remoteTrail } = scope
-  if (remoteTrail) return remoteTrail.takeKey()
-  if (calls === undefined) return
-  calls.hasTakenKey = true
+  remoteTrail?.takeKey()
+  if (calls === undefined) return undefined
   const trail = calls.begunTrail
-  if (!trail?.hasInputs) return
+  const refusal = trail?.overflow
+  if (refusal) {
+    trail.failWith(refusal) // A worker does not wait for this function, so its method has got the key, and only fails at its end.
+    return refusal
+  }
+  calls.hasTakenKey = true
+  if (!trail?.hasInputs) return undefined
   trail.keep()
-  if (!trail.hasUnsavedInputs || scope.signal.aborted) return
   // The run goes on without the record if the disk is full. Its own record then meets that error.
-  trail.saveAll().catch(() => {})
+  if (trail.hasUnsavedInputs && !scope.signal.aborted) trail.saveAll().catch(() => {})
+  return undefined
 }
 
 /** Call it when the code draws its first random ID [drawn-id-ends-retries]. */
@@ -74,6 +79,8 @@ export async function answerOnce(scope: CallScope, name: string, work: EncodedWo
   }
   const storeAndWork = async (place: TrailPlace): Promise<Uint8Array> => {
     if (scope.signal.aborted && !isCleanUp) throw cancelled(scope, name)
+    const refusal = trail.overflow
+    if (refusal) throw refusal // [full-trail-refuses-writes]
     await store(place) // [trail-before-outside]
     return work()
   }

@@ -10,6 +10,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { invariant, type Stoppable } from '../../../mesh/invariant.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep, within } from '../../ports/timing.ts'
+import type { Overflow } from './trail-errors.ts'
 import type { NewLines } from './trail-lines.ts'
 
 /** How long a write waits for the answers of earlier reads of other actors. */
@@ -20,6 +21,9 @@ interface WaitingRun {
   readonly clock: Clock
   readonly owner: Stoppable | undefined
 }
+
+/** Throws if a full trail keeps a write from leaving [full-trail-refuses-writes]. */
+type RefuseIf = (overflow: Overflow | undefined) => void
 
 interface OpenRead {
   readonly place: number
@@ -33,6 +37,7 @@ export class Departures {
   readonly #run: WaitingRun
   readonly #lines: NewLines
   readonly #main: Departures | undefined
+  readonly #refuseIf: RefuseIf
   /** The place after that of the latest request. */
   #nextPlace = 0
   /** How many requests of this run have failed. */
@@ -44,10 +49,11 @@ export class Departures {
   #awaitedReads: Set<ReadonlySet<OpenRead>> | undefined
 
   /** `main`: for a part (trail-parts.ts), the departures of the code around the part. */
-  constructor(run: WaitingRun, lines: NewLines, main: Departures | undefined) {
+  constructor(run: WaitingRun, lines: NewLines, main: Departures | undefined, refuseIf: RefuseIf) {
     this.#run = run
     this.#lines = lines
     this.#main = main
+    this.#refuseIf = refuseIf
   }
 
   /** Resolves when the latest write has left, or has failed to leave. Undefined before the first write. */
@@ -70,7 +76,8 @@ export class Departures {
 
   /**
    * Resolves when a write to `actor` may leave. Rejects like `TrailStore.save`. A write without a `place` in this trail comes after
-   * all requests so far. The save waits for a microtask, so that the writes of a `Promise.all` share one record.
+   * all requests so far. One without an `actor` goes through the node, and forbids the rerun anyway.
+   * The save waits for a microtask, so that the writes of a `Promise.all` share one record.
    */
   beforeWrite(actor: ActorKey | undefined, place?: number): Promise<void> {
     if (place !== undefined) this.#enter(place)
@@ -79,10 +86,14 @@ export class Departures {
     const ofMain = this.#main?.beforeWrite(actor)
     const isFirst = this.#lastWrite === undefined && ofMain === undefined
     const ready = isFirst ? needed : Promise.all([needed, this.#lastWrite, ofMain]).then(([count]) => count)
+    const save = (count: number): Promise<void> | undefined => {
+      if (actor !== undefined) this.#refuseIf(this.#lines.overflowUpTo(count))
+      return this.#lines.saveUpTo(count)
+    }
     const saved = ready.then((count) => {
-      if (this.#errors === errors) return this.#lines.saveUpTo(count)
+      if (this.#errors === errors) return save(count)
       // The new error may end the run. If it were stored, every retry would get it again, even after an outage is over.
-      return sleep(this.#run.clock, 0).then(() => this.#lines.saveUpTo(count))
+      return sleep(this.#run.clock, 0).then(() => save(count))
     })
     this.#lastWrite = saved.catch(() => {})
     return saved

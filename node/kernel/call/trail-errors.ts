@@ -30,6 +30,33 @@ const MISMATCH_ADVICE =
 const UNREPEATABLE_ADVICE =
   'Take references from this.context, and read through the node inside this.context.once. Pass on what a feed or a watch gives with ref.send, or put it into this.state and return this.checkpoint() before the calls. A checkpoint also begins a new trail of calls'
 
+const SHORTER_ADVICE =
+  'Return this.checkpoint() after fewer calls, or split a step into several. Or make the writes with ref.send, or give replay: false to a read whose answer may differ in a rerun'
+
+/** A limit that a trail has passed. `why` completes the sentence "It cannot run again, because …". */
+export interface Overflow {
+  readonly why: string
+  readonly advice: string
+}
+
+export const tooManyCalls = (mostCalls: number): Overflow => ({
+  why: `it has made more than ${mostCalls} calls`,
+  advice: SHORTER_ADVICE,
+})
+
+export const tooManyBytes = (mostBytes: number): Overflow => ({
+  why: `the results of its calls do not fit into the ${Math.floor(mostBytes / 2 ** 20)} MiB that the large trails of its peer share`,
+  advice: `${SHORTER_ADVICE}. The room for trails grows with the peer's memoryBytes, up to 2 GiB`,
+})
+
+/** [full-trail-refuses-writes] */
+export const couldNotRunAgain = (trail: FailedTrail, { why, advice }: Overflow): MeshError =>
+  new MeshError(
+    'AMBIGUOUS_RERUN',
+    `${trail.store.title} could not run again after a crash, because ${why}. So this write is not made.${halfDone(trail)} ${advice}`,
+    { executed: 'no' },
+  )
+
 /** `why`: from the line `unrepeatable` [unstored-input-forbids-rerun]. */
 export const cannotRunAgain = (trail: FailedTrail, why: string): MeshError =>
   ambiguous(trail, `cannot run again, because ${why}`, UNREPEATABLE_ADVICE)
@@ -69,10 +96,14 @@ export function rerunDiffers(
   return ambiguous(trail, `has run again, but ${now} where its first run called ${first}`, MISMATCH_ADVICE)
 }
 
-function ambiguous({ store, effects }: FailedTrail, how: string, advice: string): MeshError {
-  const halfDone = effects === undefined ? '' : ` It may be half done, so check the effect of ${effects}.`
-  return new MeshError('AMBIGUOUS_RERUN', `${store.title} was interrupted, and ${how}.${halfDone} ${advice}`)
-}
+const ambiguous = (trail: FailedTrail, how: string, advice: string): MeshError =>
+  new MeshError(
+    'AMBIGUOUS_RERUN',
+    `${trail.store.title} was interrupted, and ${how}.${halfDone(trail)} ${advice}`,
+  )
+
+const halfDone = ({ effects }: FailedTrail): string =>
+  effects === undefined ? '' : ` It may be half done, so check the effect of ${effects}.`
 
 /** A request for an error. Arguments may be secrets, so only those are shown in which it differs from `other`. */
 function shown(title: string, args: Uint8Array, other: Uint8Array | undefined): string {

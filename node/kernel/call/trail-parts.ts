@@ -82,6 +82,10 @@ export class TrailParts {
     return {
       title: store.title,
       lines: this.#stored.get(part) ?? [],
+      room: store.room,
+      get isRunning() {
+        return store.isRunning
+      },
       clock: store.clock,
       makeRef: store.makeRef,
       owner: store.owner,

@@ -8,6 +8,7 @@ import { Reference } from '../../../checkpoint/records/reference.ts'
 import type { TrailLine } from '../../../checkpoint/records/trails.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { Trail, type TrailAnswer, type TrailPlace, type TrailRequest, type TrailStore } from './trail.ts'
+import { TrailRoom } from './trail-room.ts'
 
 const step = fc.record({
   kind: fc.constantFrom('read' as const, 'write' as const),
@@ -29,6 +30,8 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 /** One run of a method, on a clock of its own. All events of one millisecond happen together, like the frames of one packet. */
 class Run implements TrailStore {
   readonly title = 'Desk/a.work'
+  readonly room = new TrailRoom(0)
+  readonly isRunning = true
   readonly makeRef: TrailStore['makeRef'] = (referent) => new Reference(referent)
   readonly owner = { fail: (error: Error): void => void this.faults.push(error.message) }
   readonly lines: readonly TrailLine[]

@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import type { RequestKind, TrailLine } from '../../../checkpoint/records/trails.ts'
@@ -6,11 +6,12 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { Trail, type TrailAnswer, type TrailStore } from './trail.ts'
 import { NO_PART, TrailParts } from './trail-parts.ts'
+import { TrailRoom } from './trail-room.ts'
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** A run whose requests, records and time are in the test's hands. */
-function run(lines: readonly TrailLine[] = [], main?: Trail, timeMs = 0) {
+function run(lines: readonly TrailLine[] = [], main?: Trail, timeMs = 0, room = new TrailRoom(0)) {
   const records: TrailLine[][] = []
   const sent = new Map<string, (answer: TrailAnswer) => void>()
   const heard: string[] = []
@@ -20,6 +21,8 @@ function run(lines: readonly TrailLine[] = [], main?: Trail, timeMs = 0) {
   const halt = vi.fn()
   const store: TrailStore = {
     owner: { fail: halt },
+    room,
+    isRunning: true,
     title: 'Desk/a.book',
     lines,
     makeRef: (referent) => new Reference(referent),
@@ -213,4 +216,59 @@ test('a broken rule halts the actor, even if the method catches the error', asyn
   const { ask, halt } = run([a!, answerOfB!, b!])
   await ask('a').catch(() => {})
   expect(halt.mock.calls[0]![0].message).toContain('an answer is stored after its request')
+})
+
+describe('[trails-are-bounded], [full-trail-refuses-writes]', () => {
+  const MIB = 2 ** 20
+  const mebibyte = encode(new Uint8Array(MIB))
+  const request = (kind: RequestKind) => ({
+    title: `a.${kind}`,
+    actor: 'a' as ActorKey,
+    kind,
+    args: encode([]),
+  })
+  const read = async (trail: Trail, times: number, result = mebibyte): Promise<void> => {
+    const perform = async (): Promise<TrailAnswer> => ({ result, hasEffect: false })
+    await Promise.all(Array.from({ length: times }, () => trail.ask(request('read'), perform)))
+  }
+  /** The message of the refusal, or 'left'. */
+  const write = async (trail: Trail): Promise<string> => {
+    const answer = await trail.ask(request('write'), async () => ({ result: encode(0), hasEffect: true }))
+    return 'error' in answer ? (answer.error as Error).message : 'left'
+  }
+
+  test('a write after more answers than the peer has room for fails, and nothing is stored', async () => {
+    const { trail, records } = run([], undefined, 0, new TrailRoom(50 * MIB))
+    await read(trail, 40)
+    expect(await write(trail)).toBe('left')
+    await read(trail, 11)
+    expect(await write(trail)).toMatch(/do not fit into the 50 MiB.*half done.*this\.checkpoint/)
+    expect(records.length).toBe(1)
+  })
+
+  test('the trail with the most unsaved answers gives way, and a small one never does', async () => {
+    const room = new TrailRoom(60 * MIB)
+    const [small, reader, trainer] = [0, 1, 2].map(() => run([], undefined, 0, room).trail)
+    await read(small!, 15)
+    await read(reader!, 40)
+    await read(trainer!, 50)
+    const outcomes = await Promise.all([small!, reader!, trainer!].map(write))
+    expect(outcomes).toEqual(['left', expect.stringContaining('do not fit'), 'left'])
+  })
+
+  test('work of mesh version 1 still writes, and its trail forbids the rerun', async () => {
+    const { trail, records } = run()
+    trail.allowOverflow()
+    await read(trail, 17)
+    expect([await write(trail), records.flat().at(-1)?.[0]]).toEqual(['left', 'unrepeatable'])
+  })
+
+  test('a write after more than 100,000 calls fails', async () => {
+    const { trail } = run([], undefined, 0, new TrailRoom(100 * MIB))
+    await read(trail, 99_999, encode(0))
+    expect([await write(trail), await write(trail)]).toEqual([
+      'left',
+      expect.stringContaining('100000 calls'),
+    ])
+  })
 })

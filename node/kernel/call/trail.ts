@@ -25,6 +25,9 @@
 // - [unreplayed-call-is-new] A call of a method with `replay: false` has no line, no effect and no lasting ID. Each run makes it
 //   anew, or leaves it out.
 // - [unstored-input-forbids-rerun] What cannot be stored, such as a feed, ends the trail with a line that no rerun can follow.
+// - [full-trail-refuses-writes] Once a trail has passed a limit (trail-lines.ts), the run's writes fail before they leave, and so
+//   does its work outside the mesh. Otherwise the limit would show only at a crash. Work of mesh version 1 goes on, and cannot
+//   run again.
 // - [void-trail-is-dropped] A run that an outage has ended before it changed anything binds no rerun. So work that an old release
 //   has begun, and whose first write a newer host has refused, goes on in the new release with the arguments of that.
 // - [throw-after-effect-is-final] The mesh does not retry work that has thrown after it has changed another actor. The new
@@ -47,7 +50,7 @@ import { sleep } from '../../ports/timing.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import { Departures } from './trail-departures.ts'
-import { cannotRunAgain, rerunDiffers, standsStill } from './trail-errors.ts'
+import { cannotRunAgain, couldNotRunAgain, type Overflow, rerunDiffers, standsStill } from './trail-errors.ts'
 import { type LineStore, NewLines } from './trail-lines.ts'
 import { Standstill, type TimedRun } from './trail-standstill.ts'
 import { AnswerTurns } from './trail-turns.ts'
@@ -179,6 +182,7 @@ export class Trail {
   /** How many writes of this run have no answer. Those that have not left yet are not in `#effects`. */
   #openWrites = 0
   #isKept = false
+  #mayOverflow = false
   /** Each function gives a new answer that the stage holds back. */
   readonly #heldAnswers: (() => void)[] = []
   readonly #lines: NewLines
@@ -191,7 +195,10 @@ export class Trail {
     this.store = store
     this.#main = main
     this.#lines = new NewLines(store)
-    this.#departures = new Departures(store, this.#lines, main ? main.#departures : undefined)
+    this.#departures = new Departures(store, this.#lines, main ? main.#departures : undefined, (overflow) => {
+      const error = this.#errorFor(overflow)
+      if (error) throw error
+    })
     this.#turns = main ? main.#turns : new AnswerTurns()
     this.#state = store.lines.length === 0 ? ADDING : this.#readStoredLines()
   }
@@ -320,6 +327,22 @@ export class Trail {
   /** Notes that the run has an input that cannot be stored. That matters only if a write follows [unstored-input-forbids-rerun]. */
   forbidRerun(why: string): void {
     this.#lines.forbidRerun(why)
+  }
+
+  /** For work of mesh version 1: the writes of the run and of all its parts leave even if their trail is full. */
+  allowOverflow(): void {
+    this.#mayOverflow = true
+  }
+
+  /** The error for a run that wants to act outside the mesh, if its trail is full. */
+  get overflow(): MeshError | undefined {
+    return this.#errorFor(this.#lines.overflowUpTo(this.#lines.count)) ?? this.#main?.overflow
+  }
+
+  /** [full-trail-refuses-writes]. The writes that outlast a run need no trail. */
+  #errorFor(overflow: Overflow | undefined): MeshError | undefined {
+    if (overflow === undefined || (this.#main ?? this).#mayOverflow || !this.store.isRunning) return undefined
+    return couldNotRunAgain(this, overflow)
   }
 
   /** Resolves when a write may leave that cannot be in the trail. Rejects like `TrailStore.save`. */

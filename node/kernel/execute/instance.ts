@@ -138,7 +138,8 @@ export function idOf(context: ActorContext, meshId: string, wanted: IdName): str
   if (wanted !== 'randomUUID') scope.supervisor?.check(wanted)
   const seed = seedIn(scope, wanted)
   if (wanted === 'randomUUID') scope.checkNotInWork('use randomUUID')
-  if (wanted === 'idempotencyKey') takeKey(scope)
+  const refusal = wanted === 'idempotencyKey' ? takeKey(scope) : undefined
+  if (refusal) throw refusal
   if (wanted === 'randomUUID' && !scope.drawn) drawId(scope)
   const { id, key, throws = 0 } = seed
   scope.drawn ??= 0

@@ -6,15 +6,16 @@ import { workVersionAt } from '../../../checkpoint/records/seed.ts'
 import { isBoot } from '../../../mesh/ids.ts'
 import { bootsOn, live } from '../../driver/presence.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
+import { MethodsWithRounds } from '../activation/calls/rounds.ts'
 import type { Culprits } from '../activation/poison/culprits.ts'
 import { PoisonChecks } from '../activation/poison/poison-checks.ts'
-import { MethodsWithRounds } from '../activation/calls/rounds.ts'
 import { Backlog } from '../activation/shared/backlog.ts'
 import { isOver } from '../activation/shared/callers.ts'
 import { Elsewhere } from '../activation/shared/elsewhere.ts'
 import { Observers } from '../activation/shared/observers.ts'
 import { ShardReports } from '../activation/shared/shard-reports.ts'
 import { ActorTurns } from '../activation/shared/turns.ts'
+import { TrailRoom } from '../call/trail-room.ts'
 import { Context, type ContextServices } from '../execute/context.ts'
 import type { ConstructInitialState } from '../execute/shapes.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
@@ -129,6 +130,7 @@ export function makeHosting(init: HostingInit): Hosting {
       drains: new Map(),
       backlog: new Backlog(clock, turns, init.limits),
       methodsWithRounds: new MethodsWithRounds(),
+      trailRoom: new TrailRoom(init.limits.trailBytes),
       reports: new ShardReports({ mesh, clock, boot }),
       poisonChecks: new PoisonChecks({ mesh, clock, boot, culprits: init.culprits }),
       elsewhere: new Elsewhere({ mesh, clock }),

@@ -45,7 +45,8 @@ function weightOf(recipient: CallRecipient): number {
   const fixed = info.isolation === undefined ? ACTOR_BYTES : WORKER_BYTES
   if (log === undefined) return fixed
   const { bytes, keys, taskQueue } = log
-  const stored = (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.size * TASK_BYTES
+  const stored =
+    (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.largeTrailBytes + taskQueue.size * TASK_BYTES
   const running = live ? live.companions.reduce(addBytes, live.taskQueue.lines * LINE_BYTES) : 0
   const cached = rememberedBytes(log) + log.cachedBytes
   return fixed + stored + running + cached + bytes * DECODED * (info.ownState ? 2 : 1)

@@ -205,9 +205,14 @@ export class StepAttempt {
     timeFrom: TrailStore['timeFrom'],
   ): TrailStore {
     const { entry, log, taskQueue, services } = this.#parts
+    const isOver = (): boolean => this.#isOver
     return {
       title: `the step "${name}" of ${entry.key}`,
       lines: log.taskQueue.trail(n),
+      room: services.trailRoom,
+      get isRunning() {
+        return !isOver()
+      },
       clock: services.clock,
       makeRef: services.makeRef,
       owner: log.owner,

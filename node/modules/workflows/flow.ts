@@ -284,7 +284,8 @@ function attemptsOf(name: string, work: (step: Step) => unknown, updates: Update
     }
     return work({
       get key(): string {
-        takeKey(scope)
+        const refusal = takeKey(scope)
+        if (refusal) throw refusal
         return key
       },
       attempt,

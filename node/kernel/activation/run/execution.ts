@@ -161,6 +161,8 @@ export class Execution {
     const { log, info, pending, services } = this.#init
     if (isForRuntime(info.name)) return false
     if (services.backlog.isFull && pending.size > 1) return true
+    // The results of a method's writes stay until its run ends, so waiting cannot help. Its trail limits them [trails-are-bounded].
+    if (id.path !== '') return false
     return !info.readOnly.has(method) && rememberedBytes(log, id.caller) >= services.limits.pendingBytes / 4
   }
 

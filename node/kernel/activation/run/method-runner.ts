@@ -254,7 +254,7 @@ export class MethodRunner {
   }
 
   /** For a round, whose calls have only their own time limits [call-stops-between-rounds]. */
-  #withoutTimeLimit(): Partial<CallScopeInit> {
+  #withoutTimeLimit(): Pick<CallScopeInit, 'deadline' | 'lease' | 'isTimed'> {
     return { deadline: this.#init.services.clock.now() + NO_LIMIT_MS, lease: undefined, isTimed: undefined }
   }
 

@@ -5,7 +5,7 @@ import type { CallId } from '../../../../checkpoint/records/call-table.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../../checkpoint/records/seed.ts'
 import type { CallEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
-import type { TrailLine } from '../../../../checkpoint/records/trails.ts'
+import { bytesOfLines, type TrailLine } from '../../../../checkpoint/records/trails.ts'
 import { type ActorKey, actorCaller } from '../../../../mesh/ids.ts'
 import type { Stoppable } from '../../../../mesh/invariant.ts'
 import type { Clock } from '../../../ports/ports.ts'
@@ -15,7 +15,7 @@ import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
 import { NestedCalls } from '../../call/nested-calls.ts'
 import { seedAtRoot } from '../../call/old-work.ts'
 import type { TrailStore } from '../../call/trail.ts'
-import { bytesOf } from '../../call/trail-lines.ts'
+import type { TrailRoom } from '../../call/trail-room.ts'
 import { checkpointWithOpenCall, type OpenWrites } from '../../call/unanswered.ts'
 import type { TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import { type EnteredCalls, seedOfEntry } from '../answers/entered-calls.ts'
@@ -79,6 +79,9 @@ export class WriteRun implements TrailStore {
   get clock(): Clock {
     return this.#parts.services.clock
   }
+  get room(): TrailRoom {
+    return this.#parts.services.trailRoom
+  }
   get makeRef(): MakeRef {
     return this.#parts.services.makeRef
   }
@@ -124,7 +127,7 @@ export class WriteRun implements TrailStore {
       changes.push(entered().store(call, { n: this.#n })) // [enqueue-before-calling-out]
     }
     changes.push(['trail', this.#n, lines])
-    for (const line of lines) this.charge(bytesOf(line))
+    this.charge(bytesOfLines(lines))
     const durable = taskQueue.record(changes, () => log.commitTaskQueue(changes))
     entered().noteEntered(call)
     return call.waits?.leaving(durable) ?? durable

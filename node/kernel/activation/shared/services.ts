@@ -9,6 +9,7 @@ import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../../limits/runtime-limits.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { RuntimeEvents } from '../../../ports/runtime-events.ts'
+import type { TrailRoom } from '../../call/trail-room.ts'
 import type { Waits } from '../../call/waits.ts'
 import type { Context } from '../../execute/context.ts'
 import type { OpenExecutor, ReserveWorker } from '../../execute/executor.ts'
@@ -65,6 +66,7 @@ export interface HostServices {
   /** The drains of the shards that are being handed over, by `tenureKey`. */
   readonly drains: Map<string, Drain>
   readonly backlog: Backlog
+  readonly trailRoom: TrailRoom
   readonly methodsWithRounds: MethodsWithRounds
   readonly reports: ShardReports
   readonly poisonChecks: PoisonChecks
