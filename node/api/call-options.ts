@@ -14,6 +14,7 @@ export interface CallOptions {
    * Aborting it rejects the call at once with `CALL_CANCELLED`. If the call still waits for its turn, it never runs. If
    * it is running, its `this.context.signal` is aborted, and so are those of the calls that it made. If the
    * method returns within five seconds, its changes are kept. Otherwise the actor goes on without them.
+   * A method with checkpoints that has called another actor since its last one is not aborted, and ends at its next.
    */
   readonly signal?: AbortSignal
   /**
