@@ -28,17 +28,15 @@ const ONCE = 'this.context.once'
 const END_OF_ONCE = `the end of ${ONCE}`
 const NOTHING = new Uint8Array()
 
-/** Call it when the code reads its idempotency key [trail-before-outside]. Returns the error to throw instead [full-trail-refuses-writes]. */
+/** Call it when the code reads its idempotency key [trail-before-outside]. Throw its result, if any [full-trail-refuses-writes]. */
 export function takeKey(scope: CallScope): MeshError | undefined {
   const { calls, remoteTrail } = scope
   remoteTrail?.takeKey()
   if (calls === undefined) return undefined
   const trail = calls.begunTrail
-  const refusal = trail?.overflow
-  if (refusal) {
-    trail.failWith(refusal) // A worker does not wait for this function, so its method has got the key, and only fails at its end.
-    return refusal
-  }
+  // A worker does not wait for this function, so its method gets the key, and fails only at its end.
+  const refusal = trail?.failIfFull()
+  if (refusal) return refusal
   calls.hasTakenKey = true
   if (!trail?.hasInputs) return undefined
   trail.keep()
@@ -79,7 +77,7 @@ export async function answerOnce(scope: CallScope, name: string, work: EncodedWo
   }
   const storeAndWork = async (place: TrailPlace): Promise<Uint8Array> => {
     if (scope.signal.aborted && !isCleanUp) throw cancelled(scope, name)
-    const refusal = trail.overflow
+    const refusal = trail.failIfFull()
     if (refusal) throw refusal // [full-trail-refuses-writes]
     await store(place) // [trail-before-outside]
     return work()

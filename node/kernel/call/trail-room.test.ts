@@ -6,6 +6,7 @@ import { Actor } from '../../api/actor.ts'
 
 const MIB = 2 ** 20
 let payments = 0
+let added = 0
 
 class Source extends Actor {
   static readonly options = { methods: { part: { read: true }, count: { read: true } } }
@@ -14,6 +15,7 @@ class Source extends Actor {
     return new Uint8Array(7 * MIB)
   }
   add(bytes = 0): Uint8Array {
+    added++
     this.state.count++
     return new Uint8Array(bytes)
   }
@@ -54,9 +56,8 @@ test('[full-trail-refuses-writes]: a write or a payment fails without any crash,
     })
   expect([await count(), payments]).toEqual([0, 0])
   for (const then of ['checkpoint', 'send'] as const) await mesh.await(reader.work(3, then))
-  await mesh.await(reader.work(0, 'write'))
-  await mesh.await(reader.work(0, 'write'))
-  expect(await count()).toBe(4)
+  await mesh.until('the send', () => added === 2)
+  expect(await count()).toBe(2)
 })
 
 test('[trails-are-bounded]: an actor keeps the large results of one run, however many those are', async () => {

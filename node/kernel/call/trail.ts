@@ -25,9 +25,9 @@
 // - [unreplayed-call-is-new] A call of a method with `replay: false` has no line, no effect and no lasting ID. Each run makes it
 //   anew, or leaves it out.
 // - [unstored-input-forbids-rerun] What cannot be stored, such as a feed, ends the trail with a line that no rerun can follow.
-// - [full-trail-refuses-writes] Once a trail has passed a limit (trail-lines.ts), the run's writes fail before they leave, and so
-//   does its work outside the mesh. Otherwise the limit would show only at a crash. Work of mesh version 1 goes on, and cannot
-//   run again.
+// - [full-trail-refuses-writes] Once a trail has passed a limit (trail-lines.ts), the run fails before its next write leaves, or
+//   its next work outside the mesh begins. Otherwise the limit would show only at a crash. Work of mesh version 1 goes on, and
+//   cannot run again.
 // - [void-trail-is-dropped] A run that an outage has ended before it changed anything binds no rerun. So work that an old release
 //   has begun, and whose first write a newer host has refused, goes on in the new release with the arguments of that.
 // - [throw-after-effect-is-final] The mesh does not retry work that has thrown after it has changed another actor. The new
@@ -196,7 +196,7 @@ export class Trail {
     this.#main = main
     this.#lines = new NewLines(store)
     this.#departures = new Departures(store, this.#lines, main ? main.#departures : undefined, (overflow) => {
-      const error = this.#errorFor(overflow)
+      const error = this.#failFor(overflow)
       if (error) throw error
     })
     this.#turns = main ? main.#turns : new AnswerTurns()
@@ -334,15 +334,16 @@ export class Trail {
     this.#mayOverflow = true
   }
 
-  /** The error for a run that wants to act outside the mesh, if its trail is full. */
-  get overflow(): MeshError | undefined {
-    return this.#errorFor(this.#lines.overflowUpTo(this.#lines.count)) ?? this.#main?.overflow
+  /** For a run that wants to act outside the mesh: fails the run if its trail is full, and returns that error. */
+  failIfFull(): MeshError | undefined {
+    return this.#failFor(this.#lines.overflowUpTo(this.#lines.count)) ?? this.#main?.failIfFull()
   }
 
   /** [full-trail-refuses-writes]. The writes that outlast a run need no trail. */
-  #errorFor(overflow: Overflow | undefined): MeshError | undefined {
+  #failFor(overflow: Overflow | undefined): MeshError | undefined {
     if (overflow === undefined || (this.#main ?? this).#mayOverflow || !this.store.isRunning) return undefined
-    return couldNotRunAgain(this, overflow)
+    this.failWith(couldNotRunAgain(this, overflow))
+    return this.mismatch
   }
 
   /** Resolves when a write may leave that cannot be in the trail. Rejects like `TrailStore.save`. */

@@ -6,7 +6,6 @@ import { workVersionAt } from '../../../checkpoint/records/seed.ts'
 import { isBoot } from '../../../mesh/ids.ts'
 import { bootsOn, live } from '../../driver/presence.ts'
 import { type RuntimeLogger, reportSend, whatFollows } from '../../ports/runtime-events.ts'
-import { MethodsWithRounds } from '../activation/calls/rounds.ts'
 import type { Culprits } from '../activation/poison/culprits.ts'
 import { PoisonChecks } from '../activation/poison/poison-checks.ts'
 import { Backlog } from '../activation/shared/backlog.ts'
@@ -129,7 +128,7 @@ export function makeHosting(init: HostingInit): Hosting {
       turns,
       drains: new Map(),
       backlog: new Backlog(clock, turns, init.limits),
-      methodsWithRounds: new MethodsWithRounds(),
+      methodsWithRounds: new Set(),
       trailRoom: new TrailRoom(init.limits.trailBytes),
       reports: new ShardReports({ mesh, clock, boot }),
       poisonChecks: new PoisonChecks({ mesh, clock, boot, culprits: init.culprits }),

@@ -16,7 +16,7 @@
 // Only a checkpoint shows that a method has rounds. A host remembers such methods, so that their later calls have rounds from
 // the first line on.
 
-import type { PendingCall, ResumableCall } from './call.ts'
+import type { PendingCall } from './call.ts'
 
 /** Whether an abort could leave a round of the call half done [call-stops-between-rounds]. */
 export const isInRound = ({ hasRounds, nested }: PendingCall): boolean =>
@@ -25,16 +25,5 @@ export const isInRound = ({ hasRounds, nested }: PendingCall): boolean =>
 /** Whether the call's time is over at `now`, and no round has to be finished first. */
 export const isOverdue = (call: PendingCall, now: number): boolean => now >= call.deadline && !isInRound(call)
 
-/** The methods that have taken a checkpoint at this host. */
-export class MethodsWithRounds {
-  readonly #names = new Set<string>()
-
-  /** Call it when the call has taken a checkpoint, here or at an earlier host. */
-  add(type: string, { frame }: ResumableCall): void {
-    this.#names.add(`${type}.${frame.method}`)
-  }
-
-  has(type: string, { frame }: ResumableCall): boolean {
-    return this.#names.size > 0 && this.#names.has(`${type}.${frame.method}`)
-  }
-}
+/** The name of the call's method in `HostServices.methodsWithRounds`. */
+export const methodNameOf = (type: string, { frame }: PendingCall): string => `${type}.${frame.method}`

@@ -36,6 +36,7 @@ import { UnfitWork } from '../../type/stored-work.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
 import { release } from '../answers/output-gate.ts'
 import { type ResumableCall, takeOutputs } from '../calls/call.ts'
+import { methodNameOf } from '../calls/rounds.ts'
 import { advance, isRunning } from '../calls/stages.ts'
 import { isSend } from '../shared/callers.ts'
 import { LONG_CALL_MS } from '../shared/drain.ts'
@@ -73,7 +74,7 @@ export function noteProgress(
   call: ResumableCall,
   progress: CallProgress,
 ): void {
-  methodsWithRounds.add(info.name, call)
+  methodsWithRounds.add(methodNameOf(info.name, call))
   call.checkpoints = { count: progress.count, at: clock.now() - Math.max(0, clock.wall() - progress.at) }
 }
 

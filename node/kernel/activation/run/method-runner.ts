@@ -42,6 +42,7 @@ import { callsOfRead } from '../answers/repeats.ts'
 import type { CompanionRun, IncomingCall, MethodCall, PendingCall, ResumableCall } from '../calls/call.ts'
 import { abortIfGivenUp, whileWanted } from '../calls/leases.ts'
 import { seedOfRun } from '../calls/own-runs.ts'
+import { methodNameOf } from '../calls/rounds.ts'
 import { advance, isRunning } from '../calls/stages.ts'
 import { blamedFor } from '../poison/poison-checks.ts'
 import { type CheckpointParts, passCheckpoint } from './checkpoints.ts'
@@ -212,7 +213,9 @@ export class MethodRunner {
   nextRun(call: ResumableCall): WriteRun {
     const run = new WriteRun(this.#init, call, entryOf(this.#init, call))
     const { services, info } = this.#init
-    if (services.methodsWithRounds.has(info.name, call)) call.hasRounds = true
+    const { methodsWithRounds } = services
+    if (methodsWithRounds.size > 0 && methodsWithRounds.has(methodNameOf(info.name, call)))
+      call.hasRounds = true
     call.nested = run.calls
     return run
   }

@@ -22,7 +22,6 @@ import type { Coordinator } from '../../transaction/coordinator.ts'
 import type { RangeValidator } from '../../transaction/ranges.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
-import type { MethodsWithRounds } from '../calls/rounds.ts'
 import type { PoisonChecks } from '../poison/poison-checks.ts'
 import type { Backlog } from './backlog.ts'
 import type { Drain } from './drain.ts'
@@ -67,7 +66,8 @@ export interface HostServices {
   readonly drains: Map<string, Drain>
   readonly backlog: Backlog
   readonly trailRoom: TrailRoom
-  readonly methodsWithRounds: MethodsWithRounds
+  /** The methods whose calls have had a checkpoint at this host (calls/rounds.ts). */
+  readonly methodsWithRounds: Set<string>
   readonly reports: ShardReports
   readonly poisonChecks: PoisonChecks
   readonly elsewhere: Elsewhere
