@@ -12,6 +12,7 @@
 
 import { hash } from 'node:crypto'
 import type { CallFrame } from '../messages/frames.ts'
+import { splitVersion } from '../type/stored-work.ts'
 import type { Target } from './target.ts'
 
 /** The first mesh version whose trails have details. */
@@ -39,9 +40,10 @@ export function textOfDetails(details: RequestDetails): string | undefined {
 /** A reference with large arguments for its constructor may make many calls, and is hashed only once. */
 const hashes = new WeakMap<Uint8Array, string>()
 
+/** Leaves out the version of the class, or a retry in the next release would get other keys [keys-follow-the-work]. */
 function hashOfInit(init: Uint8Array): string | undefined {
   if (init.length === 0) return undefined
-  const known = hashes.get(init) ?? hash('sha256', init, 'base64url')
+  const known = hashes.get(init) ?? hash('sha256', splitVersion(init).args, 'base64url')
   hashes.set(init, known)
   return known
 }
