@@ -155,6 +155,17 @@ export class Plan {
   }
 
   /**
+   * The replicas of a journal that `boot` opens. A stopping peer gives up its copies, unless it is the only one that may keep this
+   * journal. Otherwise a write that has already reached that peer would wait, and with it the stop, until both time out.
+   */
+  replicasToOpen(state: RegistryState, boot: BootId, wanted: JournalClass): readonly Replica[] {
+    const replicas = this.journalReplicas(state, boot, wanted, boot)
+    if (replicas.length > 0 || state.copies > 1) return replicas
+    const [only, ...others] = this.#replicaCandidates(state, 0).filter((each) => mayKeep(each, wanted))
+    return only?.stopping && others.length === 0 ? [asReplica(only)] : []
+  }
+
+  /**
    * Leaves out replicas without a working link to the host, and marks those with a relayed one.
    * The host reaches itself, even if the head does not reach it.
    * If only one replica is left, all stay: it is better that writes wait than that they are on one disk only.

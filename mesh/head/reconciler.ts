@@ -159,7 +159,7 @@ export class Reconciler {
       case 'open':
         return {
           ...command,
-          replicas: plan.journalReplicas(state, command.boot, command.class, command.boot),
+          replicas: plan.replicasToOpen(state, command.boot, command.class),
         }
       case 'shard': {
         const shard = freshShard(state, command.actor)

@@ -256,7 +256,8 @@ class Oracle {
     this.#method(op, claim, seen ?? {}, isInOrder ? known : new Map(), above)
     const { bank } = this.#evidence.outcome.world
     for (const [id, { key }] of Object.entries(seen?.note?.saw ?? {}))
-      if (bank.find(id, key)?.isRefunded) this.#blame('a payment counts, but was refunded', op)
+      if (bank.find(id, key)?.isRefunded)
+        this.#blame('a payment counts, but was refunded', op, this.#evidence.wasRestored && 'restored copy')
   }
 
   /** A send or an alarm. Its attempts are its own, so most of what is above it does not matter. */

@@ -66,6 +66,40 @@ test.each<[string, Program]>([
       faults: [{ kind: 'crash of all', at: 'nap', downMs: 45_000 }],
     },
   ],
+  [
+    'a call that creates its actor keeps its key if its caller is retried in the next release',
+    {
+      seed: 254,
+      peers: 3,
+      app: [
+        call('early', { ops: [{ kind: 'nap', id: 'nap' }] }),
+        {
+          kind: 'send',
+          id: 'send',
+          ops: [
+            call('create', {
+              creates: true,
+              ops: [
+                { kind: 'pay', id: 'pay' },
+                { kind: 'throw', id: 'throw' },
+              ],
+            }),
+          ],
+        },
+      ],
+      faults: [{ kind: 'release', at: 'nap' }],
+    },
+  ],
+  [
+    'the only host stores a write that reaches it just as it stops, although it has no journal yet',
+    {
+      seed: 679,
+      peers: 1,
+      isTame: true,
+      app: [{ kind: 'transaction', id: 'transaction', ops: [call('write')] }],
+      faults: [{ kind: 'deployment', at: 'write', events: 1 }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])
