@@ -121,7 +121,8 @@ test('a file is read as people save it, and a wrong one submits nothing', async 
     return mesh(`submit Echo in --name march${flags}`)
   }
   const wrong: [string | Buffer, string][] = [
-    ['1\n2\nthree\n', 'line 3: it is not JSON. For lines of plain text, add --text'],
+    ['1\n2\nthree\n', 'line 3: it is not JSON'],
+    ['[1e999]', 'line 1: 1e999 has more digits'],
     ['{"id":9007199254740993}', 'line 1: 9007199254740993 has more digits'],
     ['{"$data":1}', 'line 1: "$data" is not a tag'],
     [Buffer.from('\ufeff1\n', 'utf16le'), 'line 1: it is not UTF-8'],

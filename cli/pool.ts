@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Option } from 'commander'
 import type { PoolProgress } from '../node/api/pools.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
-import { stepsText } from './helpers/advice.ts'
+import { type NextStep, stepsText } from './helpers/advice.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -143,19 +143,26 @@ async function follow(job: Job): Promise<ExitCode> {
     bar.explain(now)
     return 'later'
   })
-  const results = progress.unread > 0 ? stepsText(stepsFor(run, name, '--results')) : ''
-  const text = await endingText(job, progress)
-  run.print(progress, () => text + results)
+  const text = await endingText(job, progress, progress.unread > 0 ? stepsFor(run, name, '--results') : [])
+  run.print(progress, () => text)
   return exitCodeOf(progress)
 }
 
-async function endingText({ run, control, name }: Job, progress: PoolProgress): Promise<string> {
+async function endingText(
+  { run, control, name }: Job,
+  progress: PoolProgress,
+  steps: readonly NextStep[],
+): Promise<string> {
   const summary = summaryText(progress) + waitText(progress)
   const first =
     progress.failed > 0 ? await control.send('POST /v1/pools/failures', { name, limit: FIRST_FAILURES }) : []
-  if (first.length === 0) return summary // Skipped inputs count as failed, but are not kept.
+  if (first.length === 0) return summary + stepsText(steps) // Skipped inputs count as failed, but are not kept.
   const mends = progress.status === 'cancelled' ? [] : stepsFor(run, name, '--retry', '--skip')
-  return summary + first.map(failureText).join('') + stepsText([...stepsFor(run, name, '--failed'), ...mends])
+  return (
+    summary +
+    first.map(failureText).join('') +
+    stepsText([...stepsFor(run, name, '--failed'), ...mends, ...steps])
+  )
 }
 
 async function writeResults(job: Job, isTaking: boolean): Promise<ExitCode> {
@@ -179,12 +186,10 @@ async function writeResults(job: Job, isTaking: boolean): Promise<ExitCode> {
     return 'again'
   })
   const taken = progress.done - written
-  const notes = [
-    taken > 0 ? wrap(`${count(taken, 'result was', 'results were')} taken before, and not written now`) : '',
-    await endingText(job, progress),
-    progress.waitsFor === 'reader' ? stepsText(stepsFor(run, name, '--take')) : '',
-  ]
-  if (!run.options().json) run.io.err(notes.join(''))
+  const missing =
+    taken > 0 ? wrap(`${count(taken, 'result was', 'results were')} taken before, and not written now`) : ''
+  const steps = progress.waitsFor === 'reader' ? stepsFor(run, name, '--take') : []
+  if (!run.options().json) run.io.err(missing + (await endingText(job, progress, steps)))
   return exitCodeOf(progress)
 }
 

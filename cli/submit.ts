@@ -168,7 +168,7 @@ function inputOf(
   } catch (error) {
     if (error instanceof SyntaxError)
       throw wrong(
-        `it is not JSON. For lines of plain text, add --text. For a JSON array, pipe it through jq -c '.[]'`,
+        `it is not JSON (${error.message}). For lines of plain text, add --text. For a JSON array, pipe it through jq -c '.[]'`,
       )
     throw wrong(
       error instanceof TypeError ? 'it is not UTF-8. Save the file in that encoding' : reasonOf(error),

@@ -69,13 +69,16 @@ export function parseActor(text: string): { readonly type: string; readonly name
   return { type: text.slice(0, at), name: text.slice(at + 1) }
 }
 
-/** An ID of 19 digits would arrive as another one. */
+/** An ID of 19 digits would arrive as another one, and 1e999 as null. */
 export function refuseRounding(
   _key: string,
   value: unknown,
   { source = '' }: { source?: string } = {},
 ): unknown {
-  if (!/^-?\d+$/.test(source) || Number.isSafeInteger(value)) return value
+  const isKept = /^-?\d+$/.test(source)
+    ? Number.isSafeInteger(value)
+    : typeof value !== 'number' || Number.isFinite(value)
+  if (isKept) return value
   throw new UsageError(
     `${source} has more digits than a number can keep; write it as a string: '"${source}"'`,
   )

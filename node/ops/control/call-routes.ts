@@ -44,7 +44,7 @@ export function callRoutes(node: Pick<MeshNode, 'actor' | 'call' | 'admin'>) {
     }),
     /** Answers once the send is stored. */
     'POST /v1/call/send': route({ ...call, timeoutMs }, ({ type, name, method, args, ...options }) => {
-      // A send would wait for a host with that class, so a mistyped one would wait for ever.
+      // A send waits for a host with its class. So a mistyped type would be reported only minutes later, as a dead letter.
       if (!node.admin.members.list().some(({ types }) => types.includes(type)))
         throw new MeshError('UNKNOWN_TYPE', `no peer has a class ${type}. "mesh status" shows the types`)
       return invokeOf(node.actor(type, name)).send(method, args, options)
