@@ -112,7 +112,10 @@ export class ProgressBar {
     if (progress.waitsFor !== undefined) return `, ${statusText(progress)}`
     if (now.ended <= first.ended) return `, ${progress.running} running`
     const perMs = (now.ended - first.ended) / (now.at - first.at)
-    const left = progress.hasAllInputs ? `, about ${duration((progress.total - now.ended) / perMs)} left` : ''
+    const left =
+      progress.hasAllInputs && now.ended < progress.total
+        ? `, about ${duration((progress.total - now.ended) / perMs)} left`
+        : ''
     return `, ${Number((1000 * perMs).toPrecision(2))}/s${left}`
   }
 }
