@@ -99,145 +99,151 @@ async function expectBudgetForEachVisitor(origin: string): Promise<void> {
   for (const request of open) request.destroy()
 }
 
-describe.skipIf(lacks('docker-compose') || lacks('caddy'))('a new app, with docker-compose and caddy', () => {
-  const app = join(folder, 'app')
-  let image: Image
+describe.skipIf(['docker-compose', 'caddy', 'tini'].some(lacks))(
+  'a new app, with docker-compose and caddy',
+  () => {
+    const app = join(folder, 'app')
+    let image: Image
 
-  beforeAll(async () => {
-    expect(await cli(['init', app, '--no-install', '--use=npm'], { env: process.env })).toMatchObject({
-      code: 0,
+    beforeAll(async () => {
+      expect(await cli(['init', app, '--no-install', '--use=npm'], { env: process.env })).toMatchObject({
+        code: 0,
+      })
+      mkdirSync(join(app, 'mesh-data'))
+      for (const file of ['.env', 'mesh.secret', 'mesh-data/identity.key'])
+        writeFileSync(join(app, file), 'x')
+      image = await buildImage(app, join(folder, 'stages'))
+    }, LONG_MS)
+
+    /** A container cannot change these. The loader does without its cache there. */
+    const filesOfImage = (): readonly string[] =>
+      readdirSync(image.folder, { recursive: true, encoding: 'utf8' }).filter(
+        (file) => !file.startsWith('node_modules/.cache'),
+      )
+
+    async function threeMachines(): Promise<Machine[]> {
+      const [http, mesh, metrics, proxy] = await freePorts(4)
+      const ports = { 8080: http!, 4001: mesh!, 9464: metrics!, proxy: proxy! }
+      return ADDRESSES.map((address) => {
+        const own = mkdtempSync(join(folder, 'machine-'))
+        for (const file of ['compose.yaml', 'compose.three.yaml']) cpSync(join(app, file), join(own, file))
+        return { folder: own, address, ports }
+      })
+    }
+
+    /** Writes the .env of production.md, with a shared folder for the archive. */
+    function configure({ folder, address }: Machine, secret: string, archive: string): void {
+      const settings = /^COMPOSE_FILE=[^`]+/m
+        .exec(read(ROOT, 'docs/operating/production.md'))![0]
+        .replaceAll('10.0.0.', NETWORK)
+        .replace(/^ADDRESS=.*/m, `ADDRESS=${address}`)
+        .replace(/^MESH_ARCHIVE=.*/m, `MESH_ARCHIVE=/archive/mesh\nARCHIVE_DIR=${archive}`)
+      writeFileSync(join(folder, '.env'), settings)
+      writeFileSync(join(folder, 'mesh.secret'), secret, { mode: 0o600 })
+    }
+
+    /** Runs the Caddyfile, without TLS. Resolves with its origin. */
+    async function startProxy(machine: Machine): Promise<string> {
+      const origin = `http://127.0.0.1:${machine.ports['proxy']}`
+      const site = onLoopback(read(DEPLOY, 'Caddyfile'), machine)
+        .replaceAll('10.0.0.', NETWORK)
+        .replace('app.example.com', origin)
+      writeFileSync(join(machine.folder, 'Caddyfile'), `{\nadmin off\ndefault_bind 127.0.0.1\n}\n${site}`)
+      await startProgram(['caddy', 'run'], machine.folder, { HOME: machine.folder }).until(() =>
+        expectPage(origin),
+      )
+      return origin
+    }
+
+    test('its image has no secret and no data, and git takes none', () => {
+      const isPrivate = (name: string): boolean => ['.env', 'mesh.secret', 'mesh-data'].includes(name)
+      expect(readdirSync(image.folder).filter(isPrivate)).toEqual([])
+      expect(read(app, '.gitignore').split('\n')).toEqual(expect.arrayContaining(['.env*', '*.secret']))
     })
-    mkdirSync(join(app, 'mesh-data'))
-    for (const file of ['.env', 'mesh.secret', 'mesh-data/identity.key']) writeFileSync(join(app, file), 'x')
-    image = await buildImage(app, join(folder, 'stages'))
-  }, LONG_MS)
 
-  /** A container cannot change these. The loader does without its cache there. */
-  const filesOfImage = (): readonly string[] =>
-    readdirSync(image.folder, { recursive: true, encoding: 'utf8' }).filter(
-      (file) => !file.startsWith('node_modules/.cache'),
-    )
-
-  async function threeMachines(): Promise<Machine[]> {
-    const [http, mesh, metrics, proxy] = await freePorts(4)
-    const ports = { 8080: http!, 4001: mesh!, 9464: metrics!, proxy: proxy! }
-    return ADDRESSES.map((address) => {
-      const own = mkdtempSync(join(folder, 'machine-'))
-      for (const file of ['compose.yaml', 'compose.three.yaml']) cpSync(join(app, file), join(own, file))
-      return { folder: own, address, ports }
+    test('its image has no development tool, and binaries only for its own processor', () => {
+      const files = filesOfImage()
+      expect(files.filter((file) => /node_modules\/(vite|rolldown|typescript)$/.test(file))).toEqual([])
+      const binaries = files.filter((file) => /\.(node|bare)$/.test(file))
+      expect(binaries).toContain(
+        `node_modules/rocksdb-native/prebuilds/linux-${process.arch}/rocksdb-native.node`,
+      )
+      expect(binaries.filter((file) => !matchesGlob(file, `**/linux-${process.arch}/*.node`))).toEqual([])
     })
-  }
 
-  /** Writes the .env of production.md, with a shared folder for the archive. */
-  function configure({ folder, address }: Machine, secret: string, archive: string): void {
-    const settings = /^COMPOSE_FILE=[^`]+/m
-      .exec(read(ROOT, 'docs/operating/production.md'))![0]
-      .replaceAll('10.0.0.', NETWORK)
-      .replace(/^ADDRESS=.*/m, `ADDRESS=${address}`)
-      .replace(/^MESH_ARCHIVE=.*/m, `MESH_ARCHIVE=/archive/mesh\nARCHIVE_DIR=${archive}`)
-    writeFileSync(join(folder, '.env'), settings)
-    writeFileSync(join(folder, 'mesh.secret'), secret, { mode: 0o600 })
-  }
+    test('serves on one machine, grows to three behind a proxy, and outlives a kill and an update', {
+      timeout: LONG_MS,
+    }, async () => {
+      const machines = await threeMachines()
+      const first = machines[0]!
+      const filesBefore = filesOfImage()
 
-  /** Runs the Caddyfile, without TLS. Resolves with its origin. */
-  async function startProxy(machine: Machine): Promise<string> {
-    const origin = `http://127.0.0.1:${machine.ports['proxy']}`
-    const site = onLoopback(read(DEPLOY, 'Caddyfile'), machine)
-      .replaceAll('10.0.0.', NETWORK)
-      .replace('app.example.com', origin)
-    writeFileSync(join(machine.folder, 'Caddyfile'), `{\nadmin off\ndefault_bind 127.0.0.1\n}\n${site}`)
-    await startProgram(['caddy', 'run'], machine.folder, { HOME: machine.folder }).until(() =>
-      expectPage(origin),
-    )
-    return origin
-  }
+      const alone = await composeUp(image, first)
+      expect(alone.published).toEqual(['127.0.0.1:8080:8080'])
+      await alone.healthy()
+      const direct = onLoopback('http://127.0.0.1:8080', first)
+      await expectPage(direct)
+      expect(await addNote(direct)).toBe(1)
+      await expectBudgetForEachVisitor(direct)
+      const secret = await alone.exec('cat', '/data/mesh.secret')
+      expect(await alone.stop()).toBe(0)
+      const archive = join(first.folder, 'volumes/archive')
+      expect(readdirSync(join(archive, 'mesh'))).not.toEqual([])
 
-  test('its image has no secret and no data, and git takes none', () => {
-    const isPrivate = (name: string): boolean => ['.env', 'mesh.secret', 'mesh-data'].includes(name)
-    expect(readdirSync(image.folder).filter(isPrivate)).toEqual([])
-    expect(read(app, '.gitignore').split('\n')).toEqual(expect.arrayContaining(['.env*', '*.secret']))
-  })
+      for (const machine of machines) configure(machine, secret, archive)
+      const peers = await Promise.all(machines.map((machine) => composeUp(image, machine)))
+      expect(peers[0]!.published).toEqual(
+        [4001, 8080, 9464].map((port) => `${first.address}:${port}:${port}`),
+      )
+      await peers[0]!.healthy()
+      await peers[0]!.exec('mesh', 'wait', '--for', 'members=3,replicas-ok')
+      for (const peer of peers) await peer.healthy()
+      const origin = await startProxy(first)
+      expect(await addNote(origin)).toBe(2)
+      await expectBudgetForEachVisitor(origin)
+      const socket = new WebSocket(`${origin}/mesh`, SUBPROTOCOL, { origin })
+      onTestFinished(() => socket.terminate())
+      await once(socket, 'open')
 
-  test('its image has no development tool, and binaries only for its own processor', () => {
-    const files = filesOfImage()
-    expect(files.filter((file) => /node_modules\/(vite|rolldown|typescript)$/.test(file))).toEqual([])
-    const binaries = files.filter((file) => /\.(node|bare)$/.test(file))
-    expect(binaries).toContain(
-      `node_modules/rocksdb-native/prebuilds/linux-${process.arch}/rocksdb-native.node`,
-    )
-    expect(binaries.filter((file) => !matchesGlob(file, `**/linux-${process.arch}/*.node`))).toEqual([])
-  })
-
-  test('serves on one machine, grows to three behind a proxy, and outlives a kill and an update', {
-    timeout: LONG_MS,
-  }, async () => {
-    const machines = await threeMachines()
-    const first = machines[0]!
-    const filesBefore = filesOfImage()
-
-    const alone = await composeUp(image, first)
-    expect(alone.published).toEqual(['127.0.0.1:8080:8080'])
-    await alone.healthy()
-    const direct = onLoopback('http://127.0.0.1:8080', first)
-    await expectPage(direct)
-    expect(await addNote(direct)).toBe(1)
-    await expectBudgetForEachVisitor(direct)
-    const secret = await alone.exec('cat', '/data/mesh.secret')
-    expect(await alone.stop()).toBe(0)
-    const archive = join(first.folder, 'volumes/archive')
-    expect(readdirSync(join(archive, 'mesh'))).not.toEqual([])
-
-    for (const machine of machines) configure(machine, secret, archive)
-    const peers = await Promise.all(machines.map((machine) => composeUp(image, machine)))
-    expect(peers[0]!.published).toEqual([4001, 8080, 9464].map((port) => `${first.address}:${port}:${port}`))
-    await peers[0]!.healthy()
-    await peers[0]!.exec('mesh', 'wait', '--for', 'members=3,replicas-ok')
-    for (const peer of peers) await peer.healthy()
-    const origin = await startProxy(first)
-    expect(await addNote(origin)).toBe(2)
-    await expectBudgetForEachVisitor(origin)
-    const socket = new WebSocket(`${origin}/mesh`, SUBPROTOCOL, { origin })
-    onTestFinished(() => socket.terminate())
-    await once(socket, 'open')
-
-    await peers[0]!.kill()
-    expect(await addNote(origin)).toBe(3)
-    await (await composeUp(image, first)).healthy()
-    expect(await peers[1]!.stop()).toBe(0)
-    expect(await addNote(origin)).toBe(4)
-    expect(filesOfImage()).toEqual(filesBefore)
-  })
-
-  test('the commands of Compose, systemd and Kubernetes found a mesh together', {
-    timeout: LONG_MS,
-  }, async () => {
-    const [first, ...others] = await threeMachines()
-    configure(first!, randomBytes(32).toString('hex'), join(first!.folder, 'archive'))
-    const composed = await composeUp(image, first!)
-
-    const unit = read(DEPLOY, 'mesh.service').replaceAll('\\\n', '')
-    const pod = read(DEPLOY, 'kubernetes.yaml')
-    const commands = [
-      /^ExecStart=\S*\/(.*)/m.exec(unit)![1]!.split(/ +/),
-      [...image.entrypoint, ...pod.match(/(?<=^ +- )--.*/gm)!],
-    ]
-    const probes = pod.match(/(?<=httpGet: \{ path: )\S+(?=, port: metrics)/g)!
-    const started = others.map(async (machine, n) => {
-      const data = join(machine.folder, 'data')
-      const command = commands[n]!.flatMap((word) => {
-        if (word.startsWith('--join=')) return ADDRESSES.map((to) => word.replace(/=[^:]+/, `=${to}`))
-        if (word.startsWith('--secret-file=')) return `--secret-file=${join(first!.folder, 'mesh.secret')}`
-        return word.replace('/var/lib/mesh', data)
-      }).map((word) => onLoopback(word, machine))
-      const env = { ...image.env, MESH_DATA_DIR: data, MESH_ARCHIVE: join(first!.folder, 'archive/mesh') }
-      const { until } = startProgram(command, image.folder, env)
-      const statusOf = async (path: string) =>
-        (await fetch(onLoopback(`http://0.0.0.0:9464${path}`, machine))).status
-      for (const path of probes) await until(async () => expect(await statusOf(path)).toBe(200))
-      await until(() => expectPage(onLoopback('http://0.0.0.0:8080', machine)))
+      await peers[0]!.kill()
+      expect(await addNote(origin)).toBe(3)
+      await (await composeUp(image, first)).healthy()
+      expect(await peers[1]!.stop()).toBe(0)
+      expect(await addNote(origin)).toBe(4)
+      expect(filesOfImage()).toEqual(filesBefore)
     })
-    await Promise.all([composed.healthy(), ...started])
-    for (const [n, machine] of [first!, ...others].entries())
-      expect(await addNote(onLoopback('http://0.0.0.0:8080', machine))).toBe(n + 1)
-  })
-})
+
+    test('the commands of Compose, systemd and Kubernetes found a mesh together', {
+      timeout: LONG_MS,
+    }, async () => {
+      const [first, ...others] = await threeMachines()
+      configure(first!, randomBytes(32).toString('hex'), join(first!.folder, 'archive'))
+      const composed = await composeUp(image, first!)
+
+      const unit = read(DEPLOY, 'mesh.service').replaceAll('\\\n', '')
+      const pod = read(DEPLOY, 'kubernetes.yaml')
+      const commands = [
+        /^ExecStart=\S*\/(.*)/m.exec(unit)![1]!.split(/ +/),
+        [...image.entrypoint, ...pod.match(/(?<=^ +- )--.*/gm)!],
+      ]
+      const probes = pod.match(/(?<=httpGet: \{ path: )\S+(?=, port: metrics)/g)!
+      const started = others.map(async (machine, n) => {
+        const data = join(machine.folder, 'data')
+        const command = commands[n]!.flatMap((word) => {
+          if (word.startsWith('--join=')) return ADDRESSES.map((to) => word.replace(/=[^:]+/, `=${to}`))
+          if (word.startsWith('--secret-file=')) return `--secret-file=${join(first!.folder, 'mesh.secret')}`
+          return word.replace('/var/lib/mesh', data)
+        }).map((word) => onLoopback(word, machine))
+        const env = { ...image.env, MESH_DATA_DIR: data, MESH_ARCHIVE: join(first!.folder, 'archive/mesh') }
+        const { until } = startProgram(command, image.folder, env)
+        const statusOf = async (path: string) =>
+          (await fetch(onLoopback(`http://0.0.0.0:9464${path}`, machine))).status
+        for (const path of probes) await until(async () => expect(await statusOf(path)).toBe(200))
+        await until(() => expectPage(onLoopback('http://0.0.0.0:8080', machine)))
+      })
+      await Promise.all([composed.healthy(), ...started])
+      for (const [n, machine] of [first!, ...others].entries())
+        expect(await addNote(onLoopback('http://0.0.0.0:8080', machine))).toBe(n + 1)
+    })
+  },
+)

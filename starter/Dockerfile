@@ -3,7 +3,7 @@
 # The storage engine needs glibc and libatomic, so Alpine does not work.
 FROM node:24-bookworm-slim AS base
 # hadolint ignore=DL3008
-RUN apt-get update && apt-get install -y --no-install-recommends libatomic1 && apt-get clean && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends libatomic1 tini && apt-get clean && rm -rf /var/lib/apt/lists/*
 # A new volume gets the owner of its mount point.
 RUN install -d -o node -g node -m 700 /data /archive
 WORKDIR /app
@@ -35,5 +35,6 @@ VOLUME /data
 EXPOSE 8080 9464 4001
 HEALTHCHECK --interval=10s --timeout=8s --start-period=5m \
   CMD ["node", "-e", "fetch('http://127.0.0.1:9464/servingz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
-# With a shell or npm in between, SIGTERM would not reach the peer.
-ENTRYPOINT ["mesh", "node", "--actors=mesh.ts", "--page=dist", "--http=0.0.0.0:8080", "--metrics=0.0.0.0:9464"]
+# When a worker ends, its child processes pass to process 1. Node would keep them as zombies, and tini collects them.
+# tini passes SIGTERM on to the peer. With a shell or npm in between, the signal would not arrive.
+ENTRYPOINT ["tini", "-s", "--", "mesh", "node", "--actors=mesh.ts", "--page=dist", "--http=0.0.0.0:8080", "--metrics=0.0.0.0:9464"]

@@ -22,7 +22,8 @@ services:
     restart: unless-stopped
     # A peer takes up to 31 s for its requests, and 34 s to leave. The last one waits up to 15 s for its archive.
     stop_grace_period: 90s
-    init: true
+    # A worker whose heap is full aborts, and would write all its memory into a core dump each time.
+    ulimits: { core: 0 }
     read_only: true
     tmpfs: [/tmp]
     cap_drop: [ALL]

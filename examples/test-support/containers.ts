@@ -93,6 +93,10 @@ export const onLoopback = (text: string, { address, ports }: Machine): string =>
     .replaceAll(/(0\.0\.0\.0|127\.0\.0\.1):/g, `${address}:`)
     .replaceAll(/(?<=[: ])\d{4}\b/g, (port) => String(ports[port] ?? port))
 
+/** The IDs of the processes that a process has started, or has adopted. */
+export const childrenOf = (pid: number): number[] =>
+  (readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? []).map(Number)
+
 /** Runs a program until the test ends. */
 export function startProgram([program, ...args]: readonly string[], cwd: string, env: Environment) {
   const child = spawn(program!, args, { cwd, env: { PATH, ...env } })
@@ -104,6 +108,9 @@ export function startProgram([program, ...args]: readonly string[], cwd: string,
   const closed = once(child, 'close')
   /** Resolves with the exit code. */
   const end = async (signal: NodeJS.Signals): Promise<number | null> => {
+    const isRunning = child.exitCode === null && child.signalCode === null
+    // A container ends with its first process, but an init cannot pass SIGKILL on.
+    if (signal === 'SIGKILL' && isRunning) for (const pid of childrenOf(child.pid!)) process.kill(pid, signal)
     child.kill(signal)
     return (await closed)[0]
   }
@@ -111,7 +118,7 @@ export function startProgram([program, ...args]: readonly string[], cwd: string,
   /** Repeats `check` until it passes. Otherwise the error has the program's output. */
   const until = (check: () => Promise<unknown>) =>
     vi.waitFor(check, PATIENCE).catch((cause: unknown) => Promise.reject(new Error(printed, { cause })))
-  return { end, until }
+  return { pid: child.pid!, end, until }
 }
 
 /** Like `docker compose up --detach`. Compose itself reads the files, with .env, and checks them against its schema. */

@@ -101,6 +101,8 @@ spec:
             periodSeconds: 2
             failureThreshold: 2
           # The peer's memory budget is three quarters of this limit, unless --memory says otherwise.
+          # The peer's workers share the limit, so add what their models and native libraries take.
+          # At the limit, Kubernetes kills the peer with its workers, unless the kubelet has singleProcessOOMKill: true.
           # No processor limit: a throttled peer answers late, and the others may consider it lost.
           resources:
             requests: { cpu: 500m, memory: 1Gi }
