@@ -40,7 +40,7 @@ createNode({ dataDir: './adapters', actors: { ...authActors, ...langGraphActors 
 // @ts-expect-error
 export const wrong = () => meshAdapter('node')`
 
-/** A class in a thread of its own, the web page and a second process need the package's other files. */
+/** An isolated class, the web page and a second process need the package's other files. */
 export const EVERYTHING = {
   'actors.mjs': `${IMPORT}\nexport ${PLAIN}\nCounter.options = { isolation: { worker: import.meta.url } }`,
   'app.mjs': `${IMPORT}
@@ -126,13 +126,14 @@ export class Counter extends Actor {
 }
 export class Apart extends Actor {
   static options = { isolation: 'worker' }
-  ping() {}
+  ping() { return { pid: process.pid, release: 'first' } }
+  crash() { process.kill(process.pid, 'SIGKILL') }
 }`,
   'mesh.js': `import { defineMesh } from 'actor-mesh'
 import { defineGateway } from 'actor-mesh/http'
-import { Counter } from './counter.js'
+import { Apart, Counter } from './counter.js'
 export const app = defineMesh({
-  actors: { Counter },
+  actors: { Apart, Counter },
   gateway: defineGateway({
     user: () => ({ id: 'guest' }),
     actors: (expose) => ({ Counter: expose(Counter, { allow: () => true, methods: { read: [] } }) }),
@@ -140,16 +141,24 @@ export const app = defineMesh({
 })`,
 }
 
-/** `slow` goes on only after the signal. */
+/** `slow` goes on only after the signal. `apart` kills a worker, and answers with the release that the next worker runs. */
 const HANDLERS = `const count = async (node) => 'count ' + (await node.actor(Counter, 'visits').increment())
 async function slow(node) {
   console.log('asked')
   await new Promise((resolve) => process.once('SIGTERM', () => setTimeout(resolve, 500)))
   return count(node)
+}
+async function apart(node) {
+  const actor = node.actor(Apart, crypto.randomUUID())
+  const before = await actor.ping()
+  await actor.with({ maxRetries: 0 }).crash().catch(() => {})
+  const after = await actor.ping()
+  if (new Set([process.pid, before.pid, after.pid]).size < 3) throw new Error('no process of its own')
+  return after.release
 }`
 
 const SERVER = `import { startMesh } from 'actor-mesh/server'
-import { Counter } from './counter.js'
+import { Apart, Counter } from './counter.js'
 import { app } from './mesh.js'
 ${HANDLERS}
 const mesh = await startMesh(app)`
@@ -160,6 +169,7 @@ export const EXPRESS = {
 ${SERVER}
 const web = express()
 web.get('/count', async (_, response) => response.send(await count(mesh.node)))
+web.get('/apart', async (_, response) => response.send(await apart(mesh.node)))
 web.get('/slow', async (_, response) => response.send(await slow(mesh.node)))
 const server = web.listen(0, '127.0.0.1', () => console.log('http://127.0.0.1:' + server.address().port))
 mesh.attach(server)`,
@@ -172,6 +182,7 @@ import { Hono } from 'hono'
 ${SERVER}
 const web = new Hono()
 web.get('/count', async (c) => c.text(await count(mesh.node)))
+web.get('/apart', async (c) => c.text(await apart(mesh.node)))
 web.get('/slow', async (c) => c.text(await slow(mesh.node)))
 export default web
 if (!import.meta.env?.DEV)
@@ -182,7 +193,7 @@ export default { plugins: [mesh('./mesh.js'), devServer({ entry: 'server.js' })]
 }
 
 const IN_SVELTEKIT = `import { startMesh } from 'actor-mesh/server'
-import { Counter } from '../../../counter.js'
+import { Apart, Counter } from '../../../counter.js'
 import { app } from '../../../mesh.js'
 ${HANDLERS}`
 
@@ -205,6 +216,8 @@ export const fallback = async ({ request }) => (await startMesh(app)).gateway.fe
   'src/routes/count/+server.js': `${IN_SVELTEKIT}
 if (process.env.TOO_EARLY) await startMesh(app)
 export const GET = async () => new Response(await count((await startMesh(app)).node))`,
+  'src/routes/apart/+server.js': `${IN_SVELTEKIT}
+export const GET = async () => new Response(await apart((await startMesh(app)).node))`,
   'src/routes/slow/+server.js': `${IN_SVELTEKIT}
 export const GET = async () => new Response(await slow((await startMesh(app)).node))`,
 }
@@ -216,9 +229,7 @@ ${HANDLERS}`
 
 export const NEXT = {
   ...APP,
-  'mesh.js': APP['mesh.js']
-    .replaceAll('{ Counter }', '{ Apart, Counter }')
-    .replace("'./counter.js'", "'@/counter'; import 'server-only'"),
+  'mesh.js': APP['mesh.js'].replace("'./counter.js'", "'@/counter'; import 'server-only'"),
   'jsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
   'next.config.js': `import { withMesh } from 'actor-mesh/next'
 export default withMesh({ output: process.env.OUTPUT, cacheComponents: !!process.env.CACHE })`,
@@ -239,13 +250,14 @@ export async function GET({ headers }) {
 }`,
   'app/count/route.js': `${IN_NEXT}
 export const GET = async () => new Response(await count((await startMesh(app)).node))`,
+  'app/apart/route.js': `${IN_NEXT}
+export const GET = async () => new Response(await apart((await startMesh(app)).node))`,
   'app/slow/route.js': `${IN_NEXT}
 export const GET = async () => new Response(await slow((await startMesh(app)).node))`,
   'app/rendered/page.js': `import { PublicError } from 'actor-mesh'
 ${IN_NEXT}
 export default async function Page() {
   const { node } = await startMesh(app)
-  await node.actor(Apart, 'a').ping()
   await node.actor(Counter, 'visits').refuse().catch((error) => error instanceof PublicError || Promise.reject(error))
   return <p>{await node.actor(Counter, 'visits').read()}</p>
 }`,

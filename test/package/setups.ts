@@ -126,7 +126,7 @@ const withNext = (name: string, build: string | undefined, app: string): Setup =
   files: apps.NEXT,
   steps: build === undefined ? [] : [build, 'test ! -e mesh-data'],
   app,
-  visit: ['/count', READ, '/rendered', '/live/1', '/fresh'],
+  visit: ['/count', READ, '/apart', '/rendered', '/live/1', '/fresh'],
   ...(build === undefined ? { edit: 'counter.js' } : { slow: '/slow' }),
 })
 
@@ -145,7 +145,7 @@ const served = (name: string, tools: readonly string[], files: Setup['files']): 
   tools,
   files,
   app: 'node server.js',
-  visit: ['/count', READ],
+  visit: ['/count', READ, '/apart'],
   slow: '/slow',
 })
 
@@ -299,7 +299,7 @@ export const SETUPS: readonly Setup[] = [
     tools: [...HONO, VITE_DEV_SERVER, VITE],
     files: apps.HONO,
     app: 'vite --host 127.0.0.1 --port 0',
-    visit: ['/count', READ],
+    visit: ['/count', READ, '/apart'],
     edit: 'counter.js',
   },
   {

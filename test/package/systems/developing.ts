@@ -72,11 +72,15 @@ async function peer(data: string, flags = '') {
   return running
 }
 
-const countByTens = (): void =>
-  writeFileSync('counter.js', COUNTER.replace('++this.state.count', 'this.state.count += 10'))
+/** The second release counts by tens. */
+const saveSecondRelease = (): void =>
+  writeFileSync(
+    'counter.js',
+    COUNTER.replace('++this.state.count', 'this.state.count += 10').replace("'first'", "'second'"),
+  )
 
 describe('commands', { skip: process.argv[2] !== 'commands' }, () => {
-  test('a test mesh, a thread and the dashboard', async () => {
+  test('a test mesh, a worker and the dashboard', async () => {
     await start('--test a.test.mjs', 'none').succeeds()
     await start('app.mjs', 'none').prints(/^count 1$/m)
   })
@@ -113,7 +117,7 @@ describe('commands', { skip: process.argv[2] !== 'commands' }, () => {
     const dev = start(`${MESH} dev mesh.js`, 'dev')
     await dev.prints(/save a file/)
     await counts(1, 'dev')
-    countByTens()
+    saveSecondRelease()
     await dev.prints(/loaded counter\.js/)
     await counts(11, 'dev')
   })
@@ -143,9 +147,11 @@ describe('frameworks', { skip: process.argv[2] !== 'frameworks' }, () => {
     test(`the dev server of ${name} loads an edit`, async () => {
       const server = start(line, name)
       await server.answers('/count', /^count 1$/)
-      countByTens()
+      await server.answers('/apart', /^first$/)
+      saveSecondRelease()
       await server.prints(/loaded /)
       await server.answers('/count', /^count 11$/)
+      await server.answers('/apart', /^second$/)
       await server.answers('/mesh/Counter/visits/read', /11/)
     })
 })
