@@ -151,7 +151,9 @@ export async function composeUp(image: Image, machine: Machine) {
     kill: () => end('SIGKILL'),
     /** Resolves with the exit code, which is null if the grace period was too short. */
     stop() {
-      const graceMs = Number(/^(\d+)s$/.exec(config.services.app.stop_grace_period)![1]) * 1000
+      // Compose prints 90s as 1m30s.
+      const [, minutes = 0, seconds] = /^(?:(\d+)m)?(\d+)s$/.exec(config.services.app.stop_grace_period)!
+      const graceMs = (Number(minutes) * 60 + Number(seconds)) * 1000
       const timer = setTimeout(end, graceMs, 'SIGKILL')
       return end('SIGTERM').finally(() => clearTimeout(timer))
     },
