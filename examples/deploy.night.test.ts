@@ -16,6 +16,7 @@ import { networkOf } from '../starter/visitor.ts'
 import { ROOT } from '../test/package/install.ts'
 import {
   buildImage,
+  childrenOf,
   composeUp,
   type Image,
   type Machine,
@@ -99,6 +100,24 @@ async function expectBudgetForEachVisitor(origin: string): Promise<void> {
   for (const request of open) request.destroy()
 }
 
+/** Runs a program as process 1, as a container does. */
+const AS_FIRST = ['unshare', '--map-root-user', '--pid', '--mount-proc', '--kill-child']
+const canBeFirst = (): boolean => spawnSync(AS_FIRST[0]!, [...AS_FIRST.slice(1), 'true']).status === 0
+
+/** The names of all processes below one, including zombies. */
+const programsBelow = (pid: number): string[] =>
+  childrenOf(pid).flatMap((child) => [read(`/proc/${child}/comm`).trim(), ...programsBelow(child)])
+
+const CONVERTER = `import { spawn } from 'node:child_process'
+import { Actor } from 'actor-mesh'
+export class Converter extends Actor {
+  static options = { isolation: 'worker' }
+  begin() { spawn('sleep', ['600']); return process.pid }
+}
+export class Killer extends Actor {
+  kill(pid) { process.kill(pid, 'SIGKILL') }
+}`
+
 describe.skipIf(['docker-compose', 'caddy', 'tini'].some(lacks))(
   'a new app, with docker-compose and caddy',
   () => {
@@ -170,6 +189,31 @@ describe.skipIf(['docker-compose', 'caddy', 'tini'].some(lacks))(
       )
       expect(binaries.filter((file) => !matchesGlob(file, `**/linux-${process.arch}/*.node`))).toEqual([])
     })
+
+    test.skipIf(!canBeFirst())(
+      'its image leaves no zombie of a program that a killed worker had started',
+      {
+        timeout: LONG_MS,
+      },
+      async () => {
+        const [machine] = await threeMachines()
+        writeFileSync(join(image.folder, 'converter.js'), CONVERTER)
+        onTestFinished(() => rmSync(join(image.folder, 'converter.js')))
+        const command = image.entrypoint
+          .filter((word) => !/^--(page|http)=/.test(word))
+          .map((word) => onLoopback(word.replace('mesh.ts', 'converter.js'), machine!))
+        const env = { ...image.env, MESH_DATA_DIR: join(machine!.folder, 'data') }
+        const { pid, until } = startProgram([...AS_FIRST, ...command], image.folder, env)
+        const mesh = async (...args: string[]) => (await run('mesh', args, { env })).stdout.trim()
+        await until(() => mesh('wait', '--for', 'members=1'))
+
+        const worker = await mesh('call', 'Converter/a', 'begin')
+        expect(programsBelow(pid)).toContain('sleep')
+        await mesh('call', 'Killer/a', 'kill', worker)
+        await until(async () => expect(programsBelow(pid)).not.toContain('sleep'))
+        expect(await mesh('call', 'Converter/a', 'begin')).not.toBe(worker)
+      },
+    )
 
     test('serves on one machine, grows to three behind a proxy, and outlives a kill and an update', {
       timeout: LONG_MS,
