@@ -125,7 +125,7 @@ export class Counter extends Actor {
   async onDeactivate() { await new Promise((resolve) => setTimeout(resolve, 300)); console.log('left') }
 }
 export class Apart extends Actor {
-  static options = { isolation: 'worker' }
+  static options = { isolation: { worker: import.meta.url } }
   ping() { return { pid: process.pid, release: 'first' } }
   crash() { process.kill(process.pid, 'SIGKILL') }
 }`,
@@ -230,6 +230,8 @@ ${HANDLERS}`
 export const NEXT = {
   ...APP,
   'mesh.js': APP['mesh.js'].replace("'./counter.js'", "'@/counter'; import 'server-only'"),
+  // The adapter loads the module, so the class need not name it.
+  'counter.js': APP['counter.js'].replace('{ worker: import.meta.url }', "'worker'"),
   'jsconfig.json': '{ "compilerOptions": { "paths": { "@/*": ["./*"] } } }',
   'next.config.js': `import { withMesh } from 'actor-mesh/next'
 export default withMesh({ output: process.env.OUTPUT, cacheComponents: !!process.env.CACHE })`,
