@@ -22,6 +22,17 @@ export const COMMON_JS = [REQUIRE, PLAIN, COUNT].join('\n')
 export const ONCE = `${REQUIRE}\ncreateNode({ dataDir: './once' }).then((node) => node.leave())`
 export const TYPESCRIPT = [IMPORT, TYPED, COUNT].join('\n')
 
+/** For a bundler with both files as its entry points. */
+export const BUNDLED_WORKER = {
+  'counter.ts': `${IMPORT}\nexport ${TYPED}`.replace(
+    '  override state',
+    `  static readonly actorName = 'Counter'
+  static readonly options = { isolation: { worker: import.meta.url } }
+  override state`,
+  ),
+  'app.ts': [IMPORT, "import { Counter } from './counter.ts'", COUNT].join('\n'),
+}
+
 /** Uses the types of every entry but those in ADAPTERS. The last line is an error only if references have types. */
 export const ALL_TYPES = `${TYPESCRIPT}
 export type Entries = [typeof import('actor-mesh/test'), typeof import('actor-mesh/testnet'), typeof import('actor-mesh/http'), typeof import('actor-mesh/client'), typeof import('actor-mesh/react'), typeof import('actor-mesh/otel'), typeof import('actor-mesh/server'), typeof import('actor-mesh/next'), typeof import('actor-mesh/vite')]

@@ -115,8 +115,11 @@ const bundled = (name: string, options: string, out: string): Setup => ({
 const withVite = (name: string, config: string): Setup => ({
   name,
   tools: [VITE],
-  files: { 'app.ts': apps.TYPESCRIPT, 'vite.config.mjs': `export default ${config}` },
-  steps: ['vite build --ssr app.ts'],
+  files: {
+    ...apps.BUNDLED_WORKER,
+    'vite.config.mjs': `export default { ...${config}, build: { rolldownOptions: { input: ['app.ts', 'counter.ts'] } } }`,
+  },
+  steps: ['vite build --ssr'],
   app: 'node dist/app.mjs',
 })
 

@@ -305,7 +305,7 @@ function findClass(types: ActorTypes, type: string, module: string): TypeInfo {
   if (info !== undefined) return info
   const has = types.names.length === 0 ? 'it exports none' : `it exports ${types.names.join(', ')}`
   throw new UnfitState(
-    `${module} has no actor class ${type} for its worker: ${has}. Export the class under that name from the module that isolation names: export { … as ${type} }`,
+    `${module} has no actor class ${type} for its worker: ${has}. Export the class under that name from the module that isolation names: export { … as ${type} }. If a bundler has renamed the export, give the class static actorName = '${type}'`,
   )
 }
 
