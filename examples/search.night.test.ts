@@ -15,7 +15,7 @@ import { edit, installExample, npm } from './test-support/tracker.ts'
 
 const JOB = 'mesh:pool-jobs/passages'
 const LONG_MS = 1_200_000
-const PATIENCE = { timeout: 240_000, interval: 250 }
+const PATIENCE = { timeout: 400_000, interval: 250 }
 
 const PRINT = `const print = ({ file, line, text }, vector) =>
   console.log(JSON.stringify([file, line, text, Buffer.from(vector.slice().buffer).toString('hex')]))`
@@ -36,11 +36,13 @@ await inMesh(async (node) => {
   for (const entry of await node.actor(Library, 'main').search(new Float32Array(384), Infinity)) print(entry, entry.vector)
 })`
 
-/** While the file `slow` exists, a worker repeats each text for a second. So the job outlasts the faults, and they meet native calls. */
-const SLOW_WORK = `const { existsSync } = await import('node:fs')
-    const end = Date.now() + 1000
-    while (existsSync(import.meta.dirname + '/slow') && Date.now() < end) await embed(text)
+/** A worker repeats each text for as long as the file `pace-ms` says. So the job outlasts the faults, and they meet native calls. */
+const SLOW_WORK = `const { readFileSync } = await import('node:fs')
+    const start = Date.now()
+    while (Date.now() - start < Number(readFileSync(import.meta.dirname + '/pace-ms', 'utf8'))) await embed(text)
     return embed(text)`
+/** Short enough for a peer that leaves to finish its inputs. */
+const DURING_FAULTS_MS = 10_000
 
 const folder = mkdtempSync(join(tmpdir(), 'search-'))
 let project: string
@@ -59,6 +61,8 @@ const ask = async (line: string) => JSON.parse(await mesh(`${line} --json --data
 const linesOf = async (script: string): Promise<string[]> =>
   (await node('--input-type=module', '--eval', script)).trim().split('\n').sort()
 
+const setPace = (ms: number): void => writeFileSync(join(project, 'pace-ms'), String(ms))
+
 /** Starts an npm script that embeds the folder `texts`. */
 function embedWith(script: string) {
   const child = spawn('npm', ['run', script, '--', 'texts'], { cwd: project, detached: true })
@@ -74,7 +78,9 @@ function embedWith(script: string) {
   const done = (): number => Number(printed.match(/(?<=\] )\d+(?=\/)/g)?.at(-1) ?? 0)
   async function goesOn(): Promise<void> {
     const goal = done() + 6
+    setPace(1000)
     await vi.waitFor(() => expect(done(), printed).toBeGreaterThanOrEqual(goal), PATIENCE)
+    setPace(DURING_FAULTS_MS)
   }
   return { ended, goesOn }
 }
@@ -110,7 +116,6 @@ test("its vectors equal a plain script's through a cancellation, two kills and a
   writeFileSync(join(project, 'texts/empty.txt'), '')
   edit(join(project, 'server.ts'), 'work(text', 'async work(text')
   edit(join(project, 'server.ts'), 'return embed(text)', SLOW_WORK)
-  writeFileSync(join(project, 'slow'), '')
   onTestFinished(async () => void (await npm(project, ['stop'])), LONG_MS)
 
   const first = embedWith('start')
@@ -139,12 +144,12 @@ test("its vectors equal a plain script's through a cancellation, two kills and a
   await kill(workerHosts.find((host) => host !== jobHost)!)
   await kill(await hostOf(JOB))
 
-  edit(join(project, 'server.ts'), 'Date.now() + 1000', 'Date.now() + 900')
+  edit(join(project, 'server.ts'), 'return embed(text)', 'return await embed(text)')
   const { deployed }: { deployed: DeployStep[] } = JSON.parse(await mesh('testnet deploy --json'))
   expect(deployed.map(({ handedOver }) => handedOver)).toEqual([true, true, true])
   const lastPeers = await runningPeers()
   await second.goesOn()
-  rmSync(join(project, 'slow'))
+  setPace(0)
 
   const { code, printed } = await second.ended
   expect(code, printed).toBe(0)
