@@ -22,6 +22,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'lists',
     'lifecycle',
     'placement',
+    'pools',
     'history',
     'gateway',
     'client',
