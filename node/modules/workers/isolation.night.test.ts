@@ -34,15 +34,14 @@ const SERVERS = { Server, ServerInThread, ServerWithFields }
 
 let node: MeshNode
 let dataDir: string
-/** The last argument of each worker is the name of its actor. Those of earlier tests may still be starting or ending. */
+/** The workers of earlier tests may still be starting or ending. */
 const workers = new Set<ChildProcess>()
 const follow = (message: unknown): void => {
   const child = (message as { process: ChildProcess }).process
   workers.add(child)
   child.once('exit', () => workers.delete(child))
 }
-const threadsOf = (actor: string): number =>
-  [...workers].filter(({ spawnargs }) => spawnargs.at(-1) === actor).length
+const pids = (): (number | undefined)[] => Array.from(workers, ({ pid }) => pid)
 
 beforeAll(async () => {
   subscribe('child_process', follow)
@@ -69,7 +68,7 @@ afterAll(async () => {
   await node[CLOSE]()
   await rm(dataDir, { recursive: true, force: true })
   unsubscribe('child_process', follow)
-  await vi.waitFor(() => expect([...workers].map(({ spawnargs }) => spawnargs.at(-1))).toEqual([]), {
+  await vi.waitFor(() => expect(pids()).toEqual([]), {
     timeout: 30_000,
   })
 })
@@ -354,10 +353,11 @@ describe('the end of a worker affects only its actor, which continues from its l
 
 test('a stopped actor leaves no worker behind, and onDeactivate may send', async () => {
   await isolated('short').add(1)
-  expect(threadsOf('Isolated/short')).toBeGreaterThan(0)
+  const pid = await isolated('short').pid()
+  expect(pids()).toContain(pid)
   const ends = await plain('ends').add(0)
   await node.deleteActor('Isolated', 'short', { keepName: true })
-  await expect.poll(() => threadsOf('Isolated/short'), { timeout: 30_000 }).toBe(0)
+  await expect.poll(pids, { timeout: 30_000 }).not.toContain(pid)
   await expect.poll(() => plain('ends').add(0)).toBe(ends + 1)
 })
 

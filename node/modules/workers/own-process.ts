@@ -34,7 +34,7 @@ export function prepareOwnProcess(): void {
   Object.assign(threads, { isMainThread: false, threadId: process.pid, parentPort, workerData: {} })
   syncBuiltinESMExports()
 
-  process.argv.length = 2 // The actor's key is there only for `ps`.
+  process.argv.length = 2 // The actor's type is there only for `ps`.
 }
 
 /** [worker-ends-with-peer] For a worker that finds its peer gone. It might otherwise exit before the guard has ended its children. */

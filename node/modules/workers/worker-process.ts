@@ -89,7 +89,8 @@ export const startWorkers =
   (init) => {
     const { file, flags, env } = workerCommand(init.isolation.memoryMb)
     const { spawn } = process.getBuiltinModule('node:child_process') // on demand: most peers start no worker
-    const child = spawn(file, [...flags, workerProgram(), nameForPs(init.start.context.key)], {
+    // The type is for `ps`. Every user of the machine can read it there, so the actor's name, which may be a secret, is left out.
+    const child = spawn(file, [...flags, workerProgram(), init.start.type], {
       env,
       argv0: process.execPath,
       stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
@@ -108,9 +109,6 @@ export const startWorkers =
       end: init.ended,
     }
   }
-
-/** An actor's name may have any character, but an argument cannot, and `ps` prints it to a terminal. */
-const nameForPs = (key: string): string => key.replace(/\p{C}/gu, '?')
 
 class ChildWorker implements WorkerProcess {
   readonly #child: ChildProcess
@@ -178,12 +176,12 @@ class ChildWorker implements WorkerProcess {
   }
 
   setTimer(ms: number, expired: () => void, progress?: () => number): { cancel(): void } {
-    let bytesHeard = this.#up.bytesRead
+    let traffic = this.#traffic()
     const isExcused = (): boolean => {
-      // A worker that has just written to its peer may be asleep until the peer has read that, or has answered.
-      const hasWritten = this.#up.bytesRead > bytesHeard
-      bytesHeard = this.#up.bytesRead
-      return hasWritten || this.#phase === 'starting'
+      // While bytes move through its pipes, a sleeping worker may be waiting for a busy peer to write, to read or to answer.
+      const before = traffic
+      traffic = this.#traffic()
+      return traffic !== before || this.#phase === 'starting'
     }
     const sample = () => sampleWorker(this.#pid)
     return setWorkerTimer(this.#clock, { sample, isExcused }, ms, expired, progress)
@@ -198,6 +196,11 @@ class ChildWorker implements WorkerProcess {
       this.#init.ended()
     })
     ending.add(over)
+  }
+
+  /** Changes when the worker writes, or reads a part of a long write. The stream itself counts only whole writes. */
+  #traffic(): string {
+    return `${this.#up.bytesRead} ${Reflect.get(this.#line, '_handle')?.writeQueueSize}`
   }
 
   /** Reads all that the worker says. See `#gone`. */

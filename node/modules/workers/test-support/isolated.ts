@@ -82,6 +82,9 @@ export class Isolated extends Actor<Kept> {
     const { key, restored, epoch, callId } = this.context
     return { key, restored, epoch, callId }
   }
+  pid(): number {
+    return process.pid
+  }
   async thread(): Promise<boolean> {
     const { isMainThread } = await import('node:worker_threads')
     return isMainThread
