@@ -9,7 +9,7 @@ import { type Logger, pino } from 'pino'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { callEnded } from '../../api/channels.ts'
 import { CLOSE } from '../../api/close.ts'
-import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../index.ts'
+import { Actor, createNode, index, type MeshNode, type NodeOptions, PoolWorker } from '../../index.ts'
 import { readExposition, type Sample } from './test-support/exposition.ts'
 
 class Counter extends Actor<{ count: number }> {
@@ -31,6 +31,12 @@ class Counter extends Actor<{ count: number }> {
   }
   fail(): void {
     throw Object.assign(new Error('no'), { code: 'NOPE' })
+  }
+}
+
+class Echo extends PoolWorker {
+  work(input: string): string {
+    return input
   }
 }
 
@@ -75,7 +81,8 @@ const namesIn = (text: string): string[] => [
 ]
 
 test('a node serves what it measures, and never the names of its actors', async () => {
-  const { node, url } = await start()
+  const { node, url } = await start({ actors: { Counter, Echo } })
+  await node.admin.pools.submit('Echo', 'job-of-somebody', [], { workers: 1, hasMore: true })
   expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/)
   const counter = node.actor(Counter, 'of-somebody')
   for (let call = 0; call < 3; call++) await counter.increment()
@@ -108,6 +115,7 @@ test('a node serves what it measures, and never the names of its actors', async 
   expect(
     sampleOf(samples, 'actor_mesh_disk_used_bytes', { actor_mesh_disk_content: 'journals' }),
   ).toBeGreaterThan(0)
+  expect(sampleOf(samples, 'actor_mesh_pool_jobs', { actor_mesh_pool_waits_for: 'inputs' })).toBe(1)
   expect(text).not.toContain('of-somebody')
   for (const file of ['grafana.json', 'alerts.yml'])
     expect(namesIn(text)).toEqual(
