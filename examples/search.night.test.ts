@@ -25,7 +25,7 @@ const PLAIN_SCRIPT = `import { passagesIn } from './passages.ts'
 ${PRINT}
 process.env.ORT_DISABLE_TELEMETRY = '1'
 const { pipeline } = await import('@huggingface/transformers')
-const model = await pipeline('feature-extraction', 'Xenova/all-MiniLM-L6-v2', { dtype: 'fp32' })
+const model = await pipeline('feature-extraction', 'Xenova/all-MiniLM-L6-v2', { dtype: 'fp32', session_options: { intraOpNumThreads: 1 } })
 for (const passage of passagesIn('texts', () => {}))
   print(passage, (await model(passage.text, { pooling: 'mean', normalize: true })).data)`
 
@@ -36,10 +36,15 @@ await inMesh(async (node) => {
   for (const entry of await node.actor(Library, 'main').search(new Float32Array(384), Infinity)) print(entry, entry.vector)
 })`
 
-/** A worker repeats each text for as long as the file `pace-ms` says. So the job outlasts the faults, and they meet native calls. */
-const SLOW_WORK = `const { readFileSync } = await import('node:fs')
+/**
+ * Each text takes as long as the file `pace-ms` says, so that the job outlasts the faults.
+ * While the file `busy` exists, a worker spends that time in native calls, and otherwise asleep.
+ */
+const SLOW_WORK = `const { existsSync, readFileSync } = await import('node:fs')
+    const { setTimeout: sleep } = await import('node:timers/promises')
     const start = Date.now()
-    while (Date.now() - start < Number(readFileSync(import.meta.dirname + '/pace-ms', 'utf8'))) await embed(text)
+    while (Date.now() - start < Number(readFileSync(import.meta.dirname + '/pace-ms', 'utf8')))
+      await (existsSync(import.meta.dirname + '/busy') ? embed(text) : sleep(100))
     return embed(text)`
 /** Short enough for a peer that leaves to finish its inputs. */
 const DURING_FAULTS_MS = 10_000
@@ -118,12 +123,14 @@ test("its vectors equal a plain script's through a cancellation, two kills and a
   edit(join(project, 'server.ts'), 'return embed(text)', SLOW_WORK)
   onTestFinished(async () => void (await npm(project, ['stop'])), LONG_MS)
 
+  writeFileSync(join(project, 'busy'), '')
   const first = embedWith('start')
   await first.goesOn()
   const firstPeers = await runningPeers()
   await ask('pool passages --cancel')
   expect(await first.ended).toEqual({ code: 1, printed: expect.stringContaining('The job was cancelled') })
 
+  rmSync(join(project, 'busy'))
   const second = embedWith('embed')
   await second.goesOn()
   expect(await runningPeers()).toEqual(firstPeers)
