@@ -182,8 +182,12 @@ class Oracle {
     if (claim === 'done' && !isDeepStrictEqual(last, seen.note))
       this.#blame(last ? 'the answer is not that of the run that counts' : LOST, op, ifRelaxed(op))
     if (last || evidence.hasLetter(op)) return
-    if (claim === 'owed')
-      this.#blame('work is lost in silence', op, evidence.isDeleted(op.actor) && 'send to a deleted actor')
+    if (claim === 'owed') {
+      // An open call that its relaxed actor has answered is no more durable than an awaited one.
+      const wasAnswered = seen.isOpen === true && evidence.hasRunOnce(op) && ifRelaxed(op)
+      const excuse = evidence.isDeleted(op.actor) ? 'send to a deleted actor' : wasAnswered
+      this.#blame('work is lost in silence', op, excuse)
+    }
     if (seen.executed === 'died' && evidence.hasEffect(op.ops)) {
       const hasEnded =
         evidence.hasThrownToDeadCaller(op) || evidence.isDeleted(op.actor) || op.timeoutMs !== undefined
