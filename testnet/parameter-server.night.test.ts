@@ -21,10 +21,13 @@ const actors = import.meta.resolve('./test-support/parameter-server.ts')
 
 const start = (): Promise<Testnet> => createTestnet(3, { teardown: onTestFinished, peer: () => ({ actors }) })
 
-test.for([Textbook, IsolatedTextbook])(
-  "$name: the textbook's training ends equal bit for bit after a kill of its coordinator's peer",
+test.for([
+  ['plain', Textbook],
+  ['isolated', IsolatedTextbook],
+] as const)(
+  "%s: the textbook's training ends equal bit for bit after a kill of its coordinator's peer",
   { timeout: TEST_MS },
-  async (type) => {
+  async ([, type]) => {
     const net = await start()
     const pause = join(net.dir, 'pause')
     await net.actor(0, Parameters, 'model').allocate(FLOATS)
