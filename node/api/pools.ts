@@ -28,7 +28,7 @@ export interface PoolJob<Input = unknown, Output = unknown> {
   /** Resolves when this process has nothing more to submit: the last input is stored, or the job is cancelled or removed. */
   readonly submitted: Promise<void>
   progress(): Promise<PoolProgress>
-  /** The progress, a few times a second, until the job is finished or cancelled. */
+  /** The progress, as it changes, until the job is finished or cancelled. */
   watch(): AsyncGenerator<PoolProgress, void>
   /**
    * The unread results, until the job is finished or cancelled. Failed inputs are not among them. The job forgets a result once the

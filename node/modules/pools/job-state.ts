@@ -174,7 +174,7 @@ export function limitReached(
 }
 
 /** Enough to keep a worker busy until a report and the next inputs have gone round. */
-const BATCHES_AHEAD = 16
+const BATCHES_AHEAD = 32
 
 /** How many inputs an iterator may have given by now. It rises in steps, so that inputs come in few chunks. */
 export function inputsWanted(state: JobState): number {

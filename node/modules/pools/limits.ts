@@ -16,7 +16,7 @@ export const CHUNK_ITEMS = 2000
 /** A batch should take this long: enough to make its call cheap, and short enough for a worker that shares its peer's thread. */
 export const BATCH_MS = 50
 /** Results are stored together after this time at the latest. A crash of the job's host repeats so much work. */
-export const REPORT_MS = 250
+export const REPORT_MS = 500
 
 export interface Amount {
   readonly count: number
