@@ -9,7 +9,7 @@ import type { CallFrame } from '../messages/frames.ts'
 import type { CallIdentity, CallNumbers } from './call-numbers.ts'
 import type { Exchange } from './exchange.ts'
 import type { UnusedShards } from './locate.ts'
-import type { Repeats } from './retries.ts'
+import type { OutageListener, Repeats } from './retries.ts'
 import type { CallScope } from './scope.ts'
 import { initFor, type Target } from './target.ts'
 
@@ -58,8 +58,7 @@ export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly lost?: number
   /** Called whenever a host is lost while it has this call. */
   readonly onLost?: () => void
-  /** Is told why the actor cannot take the call at present, and gets undefined when the call is sent again. */
-  readonly onOutage?: (why: string | undefined) => void
+  readonly onOutage?: OutageListener
   /** For a send of the app, which may have misspelled the type: the send fails if no peer has that class, and does not wait. */
   readonly needsKnownType?: boolean
   /** The call began after `Client.shut`, so it is never sent, and fails when the node closes. */

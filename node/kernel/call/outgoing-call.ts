@@ -298,7 +298,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
       this.isFinal = true
       noteExists(target, true)
       this.#end(answer)
-    } else if (answer.kind === 'waiting') this.#outage.note(answer.why)
+    } else if (answer.kind === 'waiting') this.#outage.note(answer.why, answer.keepsFailing)
     else if (answer.kind === 'running') this.#hearRunning(must(this.#attempt, 'the attempt that is answered'))
     else if (answer.kind === 'missing') this.#hearMissing(must(this.#attempt, 'the attempt that is answered'))
     else {

@@ -17,6 +17,12 @@ const MISSING_PAUSE_MS = 25
 /** Paces resends of unanswered calls, which their host nearly always has: 100 a second. */
 const LATE_PAUSE_MS = 1000
 
+/**
+ * Is told why the actor cannot take the call at present, and gets undefined when the call is sent again. `keepsFailing`: the actor's
+ * start has failed for long.
+ */
+export type OutageListener = (why: string | undefined, keepsFailing?: boolean) => void
+
 /** A call that waits for its turn. */
 interface QueuedRepeat {
   /** From {@link Repeats.nextOrder}. */
@@ -110,17 +116,17 @@ export class Outage {
   why: string | undefined
   #since: number | undefined
   #pauses = 0
-  readonly #listener: ((why: string | undefined) => void) | undefined
+  readonly #listener: OutageListener | undefined
 
-  constructor(clock: Clock, listener?: (why: string | undefined) => void) {
+  constructor(clock: Clock, listener?: OutageListener) {
     this.#clock = clock
     this.#listener = listener
   }
 
-  note(why: string): void {
+  note(why: string, keepsFailing = false): void {
     this.why = why
     this.#since ??= this.#clock.now()
-    this.#listener?.(why)
+    this.#listener?.(why, keepsFailing)
   }
 
   resent(): void {

@@ -150,8 +150,8 @@ export type Answer =
   | { readonly kind: 'lost'; readonly why: string }
   /** The caller is over for good, so the call is refused. `executed`: what this host knows about earlier copies. */
   | { readonly kind: 'expired'; readonly why: string; readonly executed: Executed }
-  /** The call is still waiting here, for the given reason. More answers follow. */
-  | { readonly kind: 'waiting'; readonly why: string }
+  /** The call is still waiting here, for the given reason. More answers follow. `keepsFailing`: the actor's start has failed for long. */
+  | { readonly kind: 'waiting'; readonly why: string; readonly keepsFailing?: true }
   /** The call is a computation, or waits behind one [only-computations-run-long]. More answers follow. */
   | { readonly kind: 'running' }
   /** For a `poll` with `isLarge`: the call has not arrived, or its answer was lost. The caller sends it again. */
@@ -298,7 +298,7 @@ const answer = variants<Answer, 'kind'>('kind', {
   retry: { why: name, isHalted: yes, needsInit: yes },
   lost: { why: name },
   expired: { why: name, executed },
-  waiting: { why: name },
+  waiting: { why: name, keepsFailing: yes },
   running: {},
   missing: {},
 })

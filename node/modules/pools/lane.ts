@@ -18,6 +18,7 @@ import type { HostServices } from '../../kernel/activation/shared/services.ts'
 import type { OutgoingCallInit } from '../../kernel/call/call-init.ts'
 import type { DeliveryOutcome } from '../../kernel/call/client.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
+import type { OutageListener } from '../../kernel/call/retries.ts'
 import { NO_ARGUMENTS } from '../../kernel/call/target.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { causeOf } from '../../kernel/task-queue/failed-work.ts'
@@ -136,7 +137,7 @@ export class Lane {
   }
 
   async #join(): Promise<void> {
-    const onOutage = (why: string | undefined): void => this.#noteOutage(why)
+    const onOutage: OutageListener = (why, keepsFailing) => this.#noteOutage(why, keepsFailing)
     const outcome = await this.#call({ method: 'joinPool', args: encode([]), onOutage })
     if (outcome.result === undefined) return this.#rest(outcome)
     this.#kind = decode(outcome.result) as WorkerKind
@@ -294,10 +295,9 @@ export class Lane {
     return { ...error, message }
   }
 
-  #noteOutage(why: string | undefined): void {
+  #noteOutage(why: string | undefined, needsRepair = false): void {
     if (this.problem?.needsRepair) return
-    this.problem =
-      why === undefined ? undefined : { why: `${this.key} is unavailable: ${why}`, needsRepair: false }
+    this.problem = why === undefined ? undefined : { why: `${this.key} is unavailable: ${why}`, needsRepair }
     this.#parts.changed()
   }
 

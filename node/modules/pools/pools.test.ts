@@ -132,6 +132,35 @@ describe('map', () => {
     expect(await mesh.node.admin.pools.list()).toEqual([])
   })
 
+  test('waits for an onActivate that fails for a moment, and throws if that keeps failing', async () => {
+    let failuresLeft = Number.POSITIVE_INFINITY
+    class Loader extends Doubler {
+      protected override onActivate(): void {
+        if (failuresLeft-- > 0) throw new Error('no model')
+      }
+    }
+    const mesh = await start({ actors: { Loader } })
+    const loaders = pool(mesh.node, Loader, 3)
+    const thrown = collect(loaders.map([1, 2])).catch((error: unknown) => error)
+    const job = await loaders.submit('a', [1, 2])
+    await mesh.advance('1 minute')
+    expect(await thrown).toMatchObject({
+      code: 'ACTOR_UNAVAILABLE',
+      message: expect.stringMatching(/no worker of Loader can run.*onActivate failed.*no model/),
+    })
+
+    failuresLeft = 0
+    await mesh.advance('1 minute')
+    expect(await collect(job.results())).toEqual([2, 4])
+
+    failuresLeft = 15
+    for (const worker of upTo(3)) await mesh.node.admin.actors.restart(Loader, `pool-${worker}`)
+    const values = collect(loaders.map([3]))
+    await mesh.advance('1 minute')
+    expect(await values).toEqual([6])
+    expect(failuresLeft).toBeLessThan(0)
+  })
+
   test('[map-ends-with-caller] the job of a dead caller deletes itself', async () => {
     const mesh = await start({ actors: { Doubler }, peers: [{}, {}, {}, { host: false, keep: false }] })
     await pool(mesh.peer(3), Doubler, 1).map(upTo(10)).next()

@@ -86,6 +86,7 @@ export class PendingCalls {
   #usedAt = 0
   #computedAt = Number.NEGATIVE_INFINITY
   #problem = ''
+  #keepsFailing = false
   /** The nested calls of the latest hook or of a deletion. Queued calls wait behind them, which can close a deadlock. */
   hook: Waits | undefined
   /** Counts the runs of companions, over all objects of the activation. */
@@ -333,16 +334,17 @@ export class PendingCalls {
   }
 
   /** Tells queued and future calls why the actor has no object. An empty text clears the problem. */
-  report(problem: string): void {
-    if (problem === this.#problem) return
+  report(problem: string, keepsFailing = false): void {
+    if (problem === this.#problem && keepsFailing === this.#keepsFailing) return
     this.#problem = problem
+    this.#keepsFailing = keepsFailing
     for (const call of this.waiting) this.tellProblem(call)
   }
 
   /** Tells a queued call why the actor has no object, if there is a problem. */
   tellProblem(call: PendingCall): void {
     if (this.#problem !== '' && isQueued(call) && !this.owner.hasObject)
-      tell(call, { kind: 'waiting', why: this.#problem })
+      tell(call, { kind: 'waiting', why: this.#problem, ...(this.#keepsFailing && { keepsFailing: true }) })
   }
 
   /** Answers a queued call. Does nothing if the call has begun, or is not pending. */

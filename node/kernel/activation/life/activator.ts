@@ -50,6 +50,8 @@ import { LiveActor } from './live-actor.ts'
 /** Pauses after starts that throw. The longest is short enough that a repaired actor is soon back. */
 const PAUSE_FIRST_MS = 50
 export const START_MOST_MS = 15_000
+/** Starts that fail for this long probably need a repair. Callers without a time limit are told so, and may give up. */
+const KEEPS_FAILING_MS = 20_000
 /** Beyond this many crashes in a row, a shard's actors pause before they start. Only briefly: usually the peers are to blame. */
 const FREE_CRASHES = 3
 const CRASH_PAUSE_MS = 500
@@ -88,6 +90,8 @@ export class Activator {
   #failure: StartFailure | undefined
   #streak: { count: number; readonly pause: Backoff } | undefined
   #servedAt = Number.POSITIVE_INFINITY
+  /** The time of the first failure since the last successful start. */
+  #failingSince: number | undefined
   /** The object of the actor's reader, until the first start uses it. */
   #inherited: Executor | undefined
 
@@ -223,7 +227,9 @@ export class Activator {
       if (!signal.aborted) pending.answer(creator, answer ?? refusal(notCreated(entry.key, cause)))
       return
     }
-    pending.report(`${cause} (on ${services.mesh.self})`)
+    this.#failingSince ??= services.clock.now()
+    const keepsFailing = services.clock.now() - this.#failingSince >= KEEPS_FAILING_MS
+    pending.report(`${cause} (on ${services.mesh.self})`, keepsFailing)
     const shown = clipped(cause)
     if (living !== undefined && !isEnding(living) && !isUnfit)
       this.#record(afterFailure(living.taskQueue.health, entry.key, info, shown))
@@ -395,6 +401,7 @@ export class Activator {
     const { entry } = log
     const { restored } = live
     this.#servedAt = services.clock.now()
+    this.#failingSince = undefined
     const durationMs = this.#servedAt - since
     pending.report('')
     this.#report(entry, live.log)
