@@ -66,6 +66,12 @@ async function stage(isIsolated = false) {
       if (rounds > 1) return this.checkpoint(rounds - 1)
       await world.afterWrite()
     }
+    /** Like `payInRounds`, but its last round calls nobody. */
+    async payAndWait(rounds: number): Promise<void> {
+      if (rounds === 1) return world.afterWrite()
+      await this.context.actor(Payer, 'bank').add(rounds > 1 ? 'round' : 'last')
+      return this.checkpoint(rounds - 1)
+    }
     ignoreCheckpoint(isFirst: boolean): string {
       if (isFirst) this.checkpoint(false)
       return 'done'
@@ -266,16 +272,22 @@ test('a call with a key leaves a dead letter if only its caller has died, and a 
 
 // After a restart of all peers, the registry lists the caller as live for some seconds more, although the caller has ended.
 test.for([
-  { ending: 'its time-out has expired', timeoutMs: 5000, cause: 'expired before the call could continue' },
+  {
+    ending: 'its time-out has expired',
+    method: 'payAndWait',
+    timeoutMs: 5000,
+    cause: 'expired before the call could continue',
+  },
+  { ending: 'the round that it finishes after its time-out throws', timeoutMs: 5000, cause: 'no paper' },
   { ending: 'its rerun throws', timeoutMs: 600_000, cause: 'no paper' },
 ])(
   '[missing-caller-hears-nothing]: a call leaves a dead letter if $ending before its caller is known to be dead',
-  async ({ timeoutMs, cause }) => {
+  async ({ method = 'payInRounds', timeoutMs, cause }) => {
     const { at, mesh, world, held, letters } = await stage()
     const caller = at.ids[4]!
     const others = at.ids.filter((id) => id !== caller)
     await at.place('a', at.ids[2]!, 'open')
-    watch(at.runtimes.get(caller)!.call('Ledger', 'a', 'payInRounds', [2], { timeoutMs }))
+    watch(at.runtimes.get(caller)!.call('Ledger', 'a', method, [2], { timeoutMs }))
     await held()
     for (const id of at.ids) mesh.kill(id)
     world.afterWrite = () => Promise.reject(new Error('no paper'))
