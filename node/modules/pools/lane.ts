@@ -291,8 +291,9 @@ export class Lane {
   #withAdvice(error: StoredError): StoredError {
     if (error.code !== 'BAD_STATE_CHANGE') return error
     const { type } = this.#parts.plan
-    const message = `${type}.work is a read, so that inputs can go in batches. To let it change the state, send or write, give ${type} the option methods: { work: { read: false } }. The refusal was: ${error.message}`
-    return { ...error, message }
+    const advice = `${type}.work is a read, so that inputs can go in batches. To let it change the state, send or write, give ${type} the option methods: { work: { read: false } }`
+    const isAboutBatch = error.message.includes('workOnBatch') // The app has never declared that method.
+    return { ...error, message: isAboutBatch ? advice : `${advice}. The refusal was: ${error.message}` }
   }
 
   #noteOutage(why: string | undefined, needsRepair = false): void {

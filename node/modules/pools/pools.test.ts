@@ -337,7 +337,10 @@ describe('workers', () => {
     expect(Object.entries(await collect(job.results()))).toEqual([0, 1, 3, 6].map((index) => [`${index}`, 0]))
     const failures = await job.failures()
     expect(failures.map(({ input }) => input)).toEqual(['state', 'write', 'send'])
-    for (const { error } of failures) expect(error.message).toContain('methods: { work: { read: false } }')
+    for (const { error } of failures) {
+      expect(error.message).toContain('methods: { work: { read: false } }')
+      expect(error.message).not.toContain('workOnBatch')
+    }
     expect(await mesh.actor(Tally, 'main').seen()).toEqual([])
   })
 
