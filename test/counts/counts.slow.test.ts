@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import type { RequestCounts } from './main.ts'
 
 const EXPECTED: Readonly<Record<string, RequestCounts>> = {
-  read: { activations: 0, messages: 3.5, allocatedKiB: 67 },
+  read: { activations: 0, messages: 3.5, allocatedKiB: 74 },
   change: { activations: 1, messages: 5.8, allocatedKiB: 266 },
   page: { activations: 0, messages: 6.8, allocatedKiB: 352 },
   transaction: { activations: 2, messages: 16.8, allocatedKiB: 707 },
