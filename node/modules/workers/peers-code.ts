@@ -8,7 +8,6 @@ import { textOf } from '../../kernel/messages/remote-error.ts'
 import { moduleOf } from '../../kernel/type/class-origins.ts'
 import type { Isolation } from '../../kernel/type/isolation.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
-import { fingerprinting } from '../../loader/fingerprints.ts'
 import {
   checkUnchanged,
   codeByUrl,
@@ -43,6 +42,7 @@ export async function noteWorkersCode(
   for (const [module, ofModule] of Map.groupBy(types, ({ isolation }) => isolation?.module)) {
     if (!module?.startsWith('file:')) continue
     noteContent(MAIN, ofThisPackage)
+    const { fingerprinting } = await import('../../loader/fingerprints.ts') // on demand: most peers have no workers
     const codes = new Set(ofModule.map(({ type, isolation }) => codeOf(type, isolation!)))
     for (const _ of fingerprinting(fileURLToPath(module), [...codes])) {
       await pause()
