@@ -368,7 +368,8 @@ class WorkerExecutor implements Executor {
   }
 
   #checkWorker(): void {
-    const [last, sample] = [this.#sample, { busyMs: this.#worker.busyMs(), at: this.#settings.clock.now() }]
+    const last = this.#sample
+    const sample = { busyMs: this.#worker.busyMs(), at: this.#settings.clock.now() }
     this.#checks++
     this.#slot.usedAt = sample.at
     if (last !== undefined && sample.busyMs - last.busyMs > (sample.at - last.at) / 2)
