@@ -28,6 +28,10 @@ export class SimWorkers {
   readonly #clock: Clock
   readonly #random: () => number
   readonly #running = new Set<SimWorker>()
+  /** Number of started workers so far. */
+  started = 0
+  /** How long the next workers take to load their class. */
+  startMs = 0
   /** Number of lost workers so far. */
   lost = 0
   /** Number of next workers that are lost at the moment when their object is made. */
@@ -54,13 +58,11 @@ export class SimWorkers {
     }
     const isStillborn = this.stillborn > 0
     if (isStillborn) this.stillborn--
-    const worker = new SimWorker(
-      isStillborn ? stillborn(init) : init,
-      this.#classes,
-      this.#clock,
-      this.#random,
-      () => this.#running.delete(worker),
+    const worker = new SimWorker(isStillborn ? stillborn(init) : init, this.#clock, this.#random, () =>
+      this.#running.delete(worker),
     )
+    worker.start(this.#classes, this.startMs)
+    this.started++
     this.#running.add(worker)
     return worker
   }
@@ -109,18 +111,15 @@ class SimWorker implements WorkerProcess {
   /** The latest time for which it was blocked, and the length of all earlier ones. */
   #block = { from: 0, until: 0, earlierMs: 0 }
 
-  constructor(
-    init: WorkerInit,
-    classes: ActorClasses,
-    clock: Clock,
-    random: () => number,
-    ended: () => void,
-  ) {
+  constructor(init: WorkerInit, clock: Clock, random: () => number, ended: () => void) {
     this.#init = init
     this.#clock = clock
     this.#random = random
     this.#ended = ended
-    this.#later(() => this.#begin(classes))
+  }
+
+  start(classes: ActorClasses, afterMs: number): void {
+    this.#later(() => this.#begin(classes), afterMs)
   }
 
   post(message: ToWorker, written?: () => void): void {
@@ -192,9 +191,9 @@ class SimWorker implements WorkerProcess {
     this.#init.hear(message)
   }
 
-  #later(work: () => void): void {
+  #later(work: () => void, extraMs = 0): void {
     outside(() =>
-      this.#clock.setTimer(this.#random() * MOST_MS, () => {
+      this.#clock.setTimer(extraMs + this.#random() * MOST_MS, () => {
         if (!this.#over) work()
       }),
     )

@@ -154,6 +154,52 @@ test('finished workers keep no new ones from their peer, but busy ones do', asyn
   expect(onEach(namesOf('w', 6))).toEqual([2, 0, 2, 2])
 })
 
+/** The workers of `EIGHT` on the first peer, and the others. */
+function byFirstPeer(): { readonly first: string[]; readonly others: string[] } {
+  const isFirst = (name: string): boolean => at.owner(name) === at.ids[0]
+  return { first: EIGHT.filter(isFirst), others: EIGHT.filter((name) => !isFirst(name)) }
+}
+
+test('[imbalance-must-last] workers stay where they are, although those of one peer begin earlier and end later', async () => {
+  await start(2)
+  await at.mesh.await(all(EIGHT, 'step'))
+  await at.mesh.clock.run(30_000)
+  const { first, others } = byFirstPeer()
+  const done = all(first, 'train', 13, 4000)
+  await at.mesh.clock.run(8000)
+  await at.mesh.await(Promise.all([done, all(others, 'train', 9, 4000)]), 90_000)
+  await at.mesh.clock.run(30_000)
+  expect([onEach(EIGHT), moves(EIGHT)]).toEqual([[4, 4], 0])
+})
+
+test('[imbalance-must-last] workers spread if only those of one peer go on computing', async () => {
+  await start(2)
+  await at.mesh.await(all(EIGHT, 'step', 8000))
+  const { first } = byFirstPeer()
+  watch(all(first, 'train', 100, 4000))
+  await at.mesh.until('two are on each', () => onEach(first).join() === '2,2', 40_000)
+})
+
+const startedWorkers = (): number[] => at.ids.slice(0, 2).map((id) => at.threads.get(id)!.started)
+
+test('[shape-comes-from-start] a peer starts no second worker to learn the fields of a class while its first one starts', async () => {
+  await start(2)
+  at.threads.get(at.ids[1]!)!.startMs = 10_000
+  await at.mesh.await(all(namesOf('w', 2), 'step'))
+  await at.mesh.clock.run(10_000)
+  expect(startedWorkers()).toEqual([1, 1])
+})
+
+test('[start-is-work] a peer whose workers are slow to wake does not look idle', async () => {
+  await start(2, { idleMs: 1000 })
+  await at.mesh.await(all(EIGHT, 'step'))
+  await at.mesh.clock.run(30_000)
+  at.threads.get(at.ids[1]!)!.startMs = 27_000
+  const { first, others } = byFirstPeer()
+  await at.mesh.await(Promise.all([all(first, 'train', 12, 3000), all(others, 'train', 3, 3000)]), 90_000)
+  expect([onEach(EIGHT), moves(EIGHT)]).toEqual([[4, 4], 0])
+})
+
 test('sleeping workers spread over peers that join, before their next job', async () => {
   await start(1, { idleMs: 1000 })
   await at.mesh.await(all(EIGHT, 'step'))

@@ -13,6 +13,7 @@ import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import type { MeshParts } from '../parts.ts'
 import type { Places } from '../placement/hosts.ts'
 import { chooseMoves } from '../placement/rebalance.ts'
+import { RecentLoad } from '../placement/recent-load.ts'
 import type { JournalEntry, MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
 import type { Head } from './head.ts'
 import { hostedShardOf } from './owner-plan.ts'
@@ -39,6 +40,7 @@ export class Balancer {
   readonly #parts: BalancerParts
   #lookedAt = Number.NEGATIVE_INFINITY
   readonly #suggested = new Map<ActorKey, Suggestion>()
+  readonly #recentLoad = new RecentLoad()
 
   constructor(parts: BalancerParts) {
     this.#parts = parts
@@ -55,8 +57,9 @@ export class Balancer {
     const moving = state.shards
       .unusual()
       .filter(({ status, busyThreads }) => status.kind === 'moving' && !busyThreads).length
-    // Shards that must follow the head move even if rebalancing is off, one at a time.
     const { places } = plan.owners(state)
+    this.#recentLoad.note(places.open, env.now)
+    // Shards that must follow the head move even if rebalancing is off, one at a time.
     const most = Math.max(1, rebalanceMoves) - moving - this.#countSuggested(state, places)
     if (most <= 0) return []
     const shards = [...state.shards.values()].flatMap((entry) =>
@@ -71,6 +74,7 @@ export class Balancer {
       places,
       shards,
       steady: this.#steady(state),
+      swings: this.#recentLoad.swings(),
       most,
       pinnedOnly: rebalanceMoves === 0 || rollOut.isUnderWay || this.#isCopying(state), // [balancer-rests-in-roll-out]
     })

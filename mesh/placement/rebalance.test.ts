@@ -46,6 +46,7 @@ class Town {
       places: new Places(candidatesOf(this.peers, this.owners)),
       shards: [...this.owners.values()],
       steady: new Set(this.peers.map(({ boot }) => boot)),
+      swings: new Map(),
       most,
       pinnedOnly,
     })
@@ -215,7 +216,7 @@ test('nothing is sent to a peer that has just come', () => {
   const town = new Town(counters(20))
   town.join(plain('a'))
   town.join(plain('b'))
-  const request = { shards: [...town.owners.values()], most: 3, pinnedOnly: false }
+  const request = { swings: new Map(), shards: [...town.owners.values()], most: 3, pinnedOnly: false }
   const places = () => new Places(candidatesOf(town.peers, town.owners))
   expect(chooseMoves({ ...request, places: places(), steady: new Set([town.peers[0]!.boot]) })).toEqual([])
   expect(chooseMoves({ ...request, places: places(), steady: new Set([town.peers[1]!.boot]) }).length).toBe(3)

@@ -3,7 +3,7 @@
 //
 // - [move-needs-reason] A move is proposed only for one of these reasons, tried in this order:
 //   1. the shard is pinned to the head and lives elsewhere;
-//   2. it has busy workers, and the move evens those out [workers-spread];
+//   2. it has busy workers, and the move evens those out [workers-spread], [imbalance-must-last];
 //   3. it has only idle workers, and its owner has more shards of their type for each core, by more than the margin;
 //   4. it has no workers, and its owner has more such shards than the target, by more than the margin.
 //   Reasons 2 to 4 move no pinned shard. If states would migrate, the owner also has to be far busier than the mean.
@@ -19,6 +19,7 @@ import type { ActorKey, BootId } from '../ids.ts'
 import type { HostedShard } from './fit.ts'
 import { rendezvousScore } from './hash.ts'
 import { busiestPreferred, type Places } from './hosts.ts'
+import type { Swing } from './recent-load.ts'
 import { type HostSlot, shardsPerCore, workersPerCore } from './workers.ts'
 
 /**
@@ -46,6 +47,8 @@ export interface RebalanceRequest {
   readonly shards: readonly Settled[]
   /** The boots that have been stable for long enough to get shards. */
   readonly steady: ReadonlySet<BootId>
+  /** A boot without an entry has always had its present number of busy workers. */
+  readonly swings: ReadonlyMap<BootId, Swing>
   readonly most: number
   /** Moves only shards that are pinned to the head. */
   readonly pinnedOnly: boolean
@@ -62,7 +65,7 @@ export function chooseMoves(request: RebalanceRequest): Move[] {
       offTheHead(rest) ??
       (pinnedOnly
         ? undefined
-        : (bestMove(rest, gainInWorkers) ?? bestMove(rest, gainInShards) ?? overload(rest)))
+        : (bestMove(rest, gainInWorkers(rest)) ?? bestMove(rest, gainInShards) ?? overload(rest)))
     if (!found) break
     const { shard, owner, to } = found
     places.send(shard, owner, to)
@@ -89,9 +92,15 @@ function offTheHead({ places, shards, steady }: RebalanceRequest): FoundMove {
 /** By how much a move of the shard would even out the load; 0 or less if it is no reason for one. */
 type Gain = (shard: HostedShard, from: HostSlot, to: HostSlot) => number
 
-/** Reason 2. */
-const gainInWorkers: Gain = (shard, from, to) =>
-  shard.busyThreads ? workersPerCore(from, shard, -1) - workersPerCore(to, shard, 1) : 0
+/** Reason 2. Compares the owner at its idlest with the target at its busiest [imbalance-must-last]. */
+const gainInWorkers =
+  ({ swings }: RebalanceRequest): Gain =>
+  (shard, from, to) => {
+    if (!shard.busyThreads) return 0
+    const below = swings.get(from.candidate.boot)?.below ?? 0
+    const above = swings.get(to.candidate.boot)?.above ?? 0
+    return workersPerCore(from, shard, -1, -below) - workersPerCore(to, shard, 1, above)
+  }
 
 /** Reason 3. */
 const gainInShards: Gain = (shard, from, to) =>

@@ -25,12 +25,13 @@ const coresOf = ({ resources }: HostCandidate): number => Math.max(FEWEST_CORES,
 /** Whether the shard is about to come to the place (1), or is counted there and about to go (-1). */
 type Direction = 1 | -1
 
-/** The busy workers for each core, halfway through the shard's move. */
+/** The busy workers for each core, halfway through the shard's move, if the place had `more` of them. */
 export const workersPerCore = (
   place: HostSlot,
   { busyThreads = 0 }: Occupant,
   direction: Direction,
-): number => (place.occupancy.busyThreads + (direction * busyThreads) / 2) / coresOf(place.candidate)
+  more = 0,
+): number => (place.occupancy.busyThreads + more + (direction * busyThreads) / 2) / coresOf(place.candidate)
 
 /** The same for the shards that have workers of the shard's type. */
 export const shardsPerCore = (place: HostSlot, { type }: Occupant, direction: Direction): number =>

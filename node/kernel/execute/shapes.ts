@@ -5,6 +5,8 @@
 //   that tries a release. If that code ends its peer, the actor's start is blamed. While the start is quarantined, only its
 //   owner tries the code again, after a poison check. But code that only reads, like an index function, is withheld only from
 //   an actor that was named as the culprit, or has met a crash after its quarantine: three crashes in a row also hit innocent starts.
+// - [shape-comes-from-start] While a worker of the class starts here, the peer waits for that worker's object. An object of its own
+//   would need a second process, whose constructor may load a second model.
 
 import { hash } from 'node:crypto'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -52,6 +54,7 @@ interface Shape {
 export class Shapes {
   readonly #init: ShapesInit
   readonly #known = new WeakMap<ActorClass, Shape>()
+  readonly #starts = new WeakMap<ActorClass, Promise<unknown>>()
 
   constructor(init: ShapesInit) {
     this.#init = init
@@ -60,6 +63,18 @@ export class Shapes {
   /** Undefined until this peer has made an object of the class. */
   digestOf({ type }: TypeInfo): string | undefined {
     return this.#known.get(type)?.digest
+  }
+
+  /** Notes the first start of a worker that is under way. `learned` settles after its {@link learn}, or with its failure. */
+  expect({ type, isolation }: TypeInfo, learned: Promise<unknown>): void {
+    if (isolation === undefined || this.#known.has(type) || this.#starts.has(type)) return
+    const forget = (): boolean => this.#starts.delete(type)
+    this.#starts.set(type, learned.then(forget, forget))
+  }
+
+  /** Resolves when the start that was noted with {@link expect} has made its object, or has failed. */
+  expected({ type }: TypeInfo): Promise<unknown> | undefined {
+    return this.#starts.get(type)
   }
 
   learn({ type }: TypeInfo, initial: object): readonly string[] {

@@ -5,6 +5,7 @@
 //   one. Otherwise workers that are made together would all find the same peer idle.
 // - [short-calls-do-not-count] A worker is busy once it has run a method at two checks in a row. So workers that only answer
 //   short calls cause no commands and no moves.
+// - [start-is-work] A worker that starts takes a core, too. Otherwise workers would move to the peer that loads a model most slowly.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
@@ -30,8 +31,10 @@ const isBusy = (work: BusyPeriod | undefined): work is BusyPeriod =>
   work !== undefined && work.seenAt > work.since
 
 /** A method that waits for other actors, as that of a controller does, takes no core. */
-const isAtWork = ({ pending, live }: Activation): boolean =>
-  pending.running().some(({ waits }) => !waits?.actors.length) || live?.hasRunningCompanion === true
+const isAtWork = ({ phase, pending, live }: Activation): boolean =>
+  (phase === 'starting' && !pending.hook?.actors.length) || // [start-is-work]
+  pending.running().some(({ waits }) => !waits?.actors.length) ||
+  live?.hasRunningCompanion === true
 
 export class BusyWorkers {
   readonly #init: HostParts
@@ -56,7 +59,7 @@ export class BusyWorkers {
     this.#soon.stop()
   }
 
-  /** Whether a shard of workers may move: its calls will end soon, and all workers that the head has counted are still busy. */
+  /** Whether a shard of workers may move: its calls will end soon, and all workers that the head has counted have started and are still busy. */
   mayMove(shard: ShardEntry): boolean {
     const { residents, clock } = this.#init
     const awake = residents.awakeIn(shard)
@@ -65,7 +68,7 @@ export class BusyWorkers {
       return checkpoints !== undefined || clock.now() - runsSince <= (followsOthers ? ROUND_MS : LONG_CALL_MS)
     }
     return (
-      this.#busyAmong(awake) >= (shard.busyThreads ?? 0) &&
+      this.#busyAmong(awake.filter(({ live }) => live !== undefined)) >= (shard.busyThreads ?? 0) &&
       awake.every(
         (each) =>
           !each.live?.hasRunningCompanion && each.pending.running().every((call) => endsSoon(each, call)),

@@ -309,7 +309,7 @@ export class Activator {
     const context = services.context({ ...entry, restarts }, restored)
     let executor: Executor | undefined
     const opened = (): Executor => must(executor, 'the executor of a start')
-    const construct = async (init: Uint8Array = NO_ARGUMENTS): Promise<object> => {
+    const open = async (init: Uint8Array): Promise<object> => {
       executor =
         this.#inherited ??
         (await services.openExecutor({ info, context, init, claimant, signal, ...handlers }))
@@ -320,6 +320,11 @@ export class Activator {
       )
       signal.throwIfAborted()
       if (services.shapes.digestOf(info) === undefined) services.shapes.learn(info, initial)
+      return initial
+    }
+    const construct = (init: Uint8Array = NO_ARGUMENTS): Promise<object> => {
+      const initial = open(init)
+      services.shapes.expect(info, initial) // [shape-comes-from-start]
       return initial
     }
     const fresh = async (): Promise<ActorLog> => {

@@ -42,9 +42,10 @@ import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { MigrateOptions } from '../../../api/migrations.ts'
 import { checkOptions, SIGNAL } from '../../../api/option-names.ts'
 import { checkHost } from '../../../driver/rights.ts'
+import { ACTIVATE_MS } from '../../../kernel/execute/executor.ts'
 import { isReserved } from '../../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
-import { Backoff, Debounce, PacedDebounce, sleep } from '../../../ports/timing.ts'
+import { Backoff, Debounce, PacedDebounce, sleep, within } from '../../../ports/timing.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
 import { checkKnown } from '../feed/changes.ts'
 import { cursorOf, eraOf, textOfCursor } from '../feed/cursor.ts'
@@ -306,12 +307,15 @@ export class Migrator {
 
   /** The digest of the class's fields. If no constructor succeeds, the boot stands in, so a pass runs and lists the failures. */
   async #learnShape(type: string): Promise<string> {
-    const { types, shapes, mesh } = this.#parts
+    const { types, shapes, mesh, clock } = this.#parts
     const info = types.find(type)!
     if (shapes.digestOf(info) === undefined)
       // The constructor needs only an actor's arguments, so an empty state can stand in for a huge one.
       for await (const [actor, stored] of someStates(this.#parts, type, WITNESSES, {})) {
-        await shapes.learnFrom(info, actor, stored)
+        // [shape-comes-from-start] The wait is bounded, because that start may itself wait for a free worker.
+        const start = shapes.expected(info)
+        if (start !== undefined) await within(clock, start, ACTIVATE_MS, undefined)
+        if (shapes.digestOf(info) === undefined) await shapes.learnFrom(info, actor, stored)
         if (shapes.digestOf(info) !== undefined) break
       }
     return shapes.digestOf(info) ?? mesh.boot
