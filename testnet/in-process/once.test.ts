@@ -270,6 +270,22 @@ test('[abort-is-not-stored]: the retry of a step does not get the error of its t
   expect([works, world.outcomes, await lamp.sold()]).toEqual([['first', 'slow', 'slow'], ['done'], [1]])
 })
 
+test('[once-answer-is-durable]: a step does not go on with what its work returns after the time limit', async () => {
+  let works = 0
+  const receipts: number[] = []
+  const { mesh, shop } = await stage(async ({ context }) => {
+    const { signal } = context
+    const receipt = await context.once('slow', async () => {
+      if (++works === 1) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+      return works
+    })
+    return receipts.push(receipt)
+  })
+  await shop.start('step')
+  await mesh.advance('20s')
+  expect(receipts).toEqual([2])
+})
+
 test('an outage after a work does not drop its answer [void-trail-is-dropped]', async () => {
   let works = 0
   const { mesh, shop, lamp } = await stage(

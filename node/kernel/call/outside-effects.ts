@@ -16,7 +16,8 @@
 //   was lost, that payment would get another key. So a call that has drawn an ID, and whose writes may have acted, has changed
 //   something. The same holds for `context.time` below a call of the app, because the repeat of a keyed call has a new time.
 // - [abort-is-not-stored] An abort makes calls and works fail, and the retry of an aborted run must not get those errors again.
-//   So an aborted run stores no answer, and begins a work only to clean up [last-run-cleans-up].
+//   So an aborted run that may be retried stores no error, and no answer of a work, which may have caught the abort. Its `once`
+//   throws instead. Only the last run stores all, and begins a work to clean up [last-run-cleans-up].
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -41,7 +42,8 @@ export function takeKey(scope: CallScope): MeshError | undefined {
   if (!trail?.hasInputs) return undefined
   trail.keep()
   // The run goes on without the record if the disk is full. Its own record then meets that error.
-  if (trail.hasUnsavedInputs && !scope.signal.aborted) trail.saveAll().catch(() => {})
+  const mayStore = !(awaitsRetry(scope) && trail.hasUnsavedError) // [abort-is-not-stored]
+  if (trail.hasUnsavedInputs && mayStore) trail.saveAll().catch(() => {})
   return undefined
 }
 
@@ -64,19 +66,19 @@ export async function answerOnce(scope: CallScope, name: string, work: EncodedWo
   const trail = calls?.trail
   if (calls === undefined || trail === undefined) throw hasNoTrail(scope, name)
   const isCleanUp = scope.signal.aborted
-  if (isCleanUp && calls.init.isLast?.() !== true) throw cancelled(scope, name)
+  if (awaitsRetry(scope)) throw cancelled(scope, name, 'has not begun')
   calls.hasTakenKey = true
   trail.keep()
 
   /** An earlier run has stored the lines of a repeat, so only the output gate shows that this peer still owns the actor. */
   const store = async ({ isRepeat }: TrailPlace): Promise<Uint8Array> => {
-    if (scope.signal.aborted && !isCleanUp) return NOTHING // [abort-is-not-stored]
+    if (awaitsRetry(scope)) throw cancelled(scope, name, 'has not stored its answer') // [abort-is-not-stored]
     await trail.saveAll()
     await scope.pass(!isRepeat)
     return NOTHING
   }
   const storeAndWork = async (place: TrailPlace): Promise<Uint8Array> => {
-    if (scope.signal.aborted && !isCleanUp) throw cancelled(scope, name)
+    if (scope.signal.aborted && !isCleanUp) throw cancelled(scope, name, 'has not begun')
     const refusal = trail.failIfFull()
     if (refusal) throw refusal // [full-trail-refuses-writes]
     await store(place) // [trail-before-outside]
@@ -100,8 +102,15 @@ export async function answerOnce(scope: CallScope, name: string, work: EncodedWo
   return answer.result
 }
 
-const cancelled = ({ chain, signal }: CallScope, name: string): MeshError<'CALL_CANCELLED'> =>
-  new MeshError('CALL_CANCELLED', `a call of ${chain.at(-1)} was aborted, so once("${name}") has not begun`, {
+const awaitsRetry = ({ signal, calls }: CallScope): boolean =>
+  signal.aborted && calls?.init.isLast?.() !== true
+
+const cancelled = (
+  { chain, signal }: CallScope,
+  name: string,
+  outcome: string,
+): MeshError<'CALL_CANCELLED'> =>
+  new MeshError('CALL_CANCELLED', `a call of ${chain.at(-1)} was aborted, so once("${name}") ${outcome}`, {
     cause: signal.reason,
   })
 

@@ -5,6 +5,8 @@
 
 import type { Clock } from '../../ports/ports.ts'
 
+/** After this time the rerun tries whether two branches have swapped equal requests. */
+const SWAP_AFTER_MS = 1000
 /** After this time the log tells of the standstill. A rerun whose call has less time waits this long, too. */
 const WARN_AFTER_MS = 10_000
 /** The share of its time for which a rerun waits. */
@@ -18,6 +20,7 @@ export interface TimedRun {
 }
 
 export interface StandstillEvents {
+  readonly mayBeSwap: () => void
   /** The rerun has waited for `waitedMs`, and will wait for `leftMs` more. */
   readonly isLong: (waitedMs: number, leftMs: number) => void
   readonly isOver: () => void
@@ -28,11 +31,13 @@ export class Standstill {
   readonly since: number
   dueAt: number
   #timer: { cancel(): void }
+  readonly #swapTimer: { cancel(): void }
 
-  constructor(run: TimedRun, { isLong, isOver }: StandstillEvents) {
+  constructor(run: TimedRun, { mayBeSwap, isLong, isOver }: StandstillEvents) {
     const { clock } = run
     this.since = clock.now()
     this.dueAt = this.since + WARN_AFTER_MS
+    this.#swapTimer = clock.setTimer(SWAP_AFTER_MS, mayBeSwap)
     // The limit is asked for only now, because after a failover the caller's retry may arrive later than the rerun begins.
     this.#timer = clock.setTimer(WARN_AFTER_MS, () => {
       this.dueAt = this.since + SHARE * run.timeFrom(this.since)
@@ -45,5 +50,6 @@ export class Standstill {
 
   end(): void {
     this.#timer.cancel()
+    this.#swapTimer.cancel()
   }
 }

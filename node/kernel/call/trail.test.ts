@@ -18,6 +18,7 @@ function run(lines: readonly TrailLine[] = [], main?: Trail, timeMs = 0, room = 
   const timers = new Set<() => void>()
   const delays: number[] = []
   const warnings: string[] = []
+  let now = 0
   const halt = vi.fn()
   const store: TrailStore = {
     owner: { fail: halt },
@@ -27,10 +28,12 @@ function run(lines: readonly TrailLine[] = [], main?: Trail, timeMs = 0, room = 
     lines,
     makeRef: (referent) => new Reference(referent),
     clock: {
-      now: () => delays.reduce((sum, ms) => sum + ms, 0),
+      now: () => now,
       wall: () => 0,
       setTimer(ms, fire) {
+        const dueAt = now + ms
         const callback = (): void => {
+          now = dueAt
           delays.push(ms)
           fire()
         }
@@ -152,7 +155,7 @@ test('a rerun warns after ten seconds, and waits for nine tenths of its time', a
   expect([trail.mismatch, trail.standstill?.dueAt]).toEqual([undefined, 27_000])
   expect(warnings).toEqual([expect.stringMatching(/has waited 10 s for its own call of a, .* 17 s more/)])
   await losePatience()
-  expect([trail.mismatch?.code, delays]).toEqual(['AMBIGUOUS_RERUN', [10_000, 17_000]])
+  expect([trail.mismatch?.code, delays]).toEqual(['AMBIGUOUS_RERUN', [1000, 10_000, 17_000]])
 })
 
 test('[one-answer-at-a-time]: also across the parts of a run', async () => {

@@ -22,6 +22,8 @@
 //   time (trail-turns.ts). So parallel branches, a race and a pool of workers take the same turns again. A request that is not
 //   next waits, because another branch may be slower this time (trail-standstill.ts). Nothing new leaves before all stored
 //   requests are made. A rerun that differs fails.
+// - [equal-requests-may-swap] A line does not say which branch has made its request. So the answer that leads to the next stored
+//   request may go to another branch with an equal request. After a short standstill, such requests get their answers out of turn.
 // - [unreplayed-call-is-new] A call of a method with `replay: false` has no line, no effect and no lasting ID. Each run makes it
 //   anew, or leaves it out.
 // - [unstored-input-forbids-rerun] What cannot be stored, such as a feed, ends the trail with a line that no rerun can follow.
@@ -136,6 +138,8 @@ interface Following {
   readonly held: OpenRequest[]
   /** By place, the requests that wait for the turn of their stored answer. */
   readonly answerable: Map<number, OpenRequest>
+  /** The requests that have got their stored answers. */
+  readonly answered: TrailRequest[]
   /** Defined while a request or an answer waits, and the cursor stands still. */
   standstill: Standstill | undefined
 }
@@ -160,6 +164,9 @@ const STAGES: Readonly<Record<TrailState['stage'], StageRules>> = {
   failed: { request: 'refuse', newAnswer: 'give', next: [] },
 }
 
+type RequestFilter = (request: TrailRequest) => boolean
+const ALL: RequestFilter = () => true
+
 const ADDING: TrailState = { stage: 'adding' }
 
 /** What tells a request from others with its title: its encoded arguments, or a hash of those. */
@@ -183,8 +190,8 @@ export class Trail {
   #openWrites = 0
   #isKept = false
   #mayOverflow = false
-  /** Each function gives a new answer that the stage holds back. */
-  readonly #heldAnswers: (() => void)[] = []
+  /** For each request whose new answer the stage holds back, the function that gives that answer. */
+  readonly #heldAnswers = new Map<TrailRequest, () => void>()
   readonly #lines: NewLines
   readonly #departures: Departures
   /** The parts of a run share their turns, because their code shares its variables. */
@@ -227,6 +234,7 @@ export class Trail {
       storedAnswers,
       held: [],
       answerable: new Map(),
+      answered: [],
       standstill: undefined,
     }
   }
@@ -260,6 +268,10 @@ export class Trail {
   /** Whether a rerun could be told something else than this run has been so far, and go on. */
   get hasUnsavedInputs(): boolean {
     return this.#lines.hasUnsavedInputs || this.#main?.hasUnsavedInputs === true
+  }
+
+  get hasUnsavedError(): boolean {
+    return this.#lines.hasUnsavedError || this.#main?.hasUnsavedError === true
   }
 
   /** Begins to store all lines so far, and resolves when they are durable. Rejects like `TrailStore.save`. */
@@ -411,14 +423,19 @@ export class Trail {
     }
     if (mark !== undefined && 'result' in answer && this.#turns.takeAtOnce(mark)) return give()
     const { promise: given, resolve } = Promise.withResolvers<void>()
-    this.#heldAnswers.push(() => resolve(give()))
-    if (STAGES[this.#state.stage].newAnswer === 'give') this.#giveHeldAnswers()
-    else this.#follow()
+    const giveInTurn = (): void => resolve(give())
+    if (STAGES[this.#state.stage].newAnswer === 'give')
+      this.#turns.add(giveInTurn) // [one-answer-at-a-time]
+    else {
+      this.#heldAnswers.set(request, giveInTurn)
+      this.#follow()
+    }
     return given
   }
 
-  #giveHeldAnswers(): void {
-    for (const give of this.#heldAnswers.splice(0)) this.#turns.add(give) // [one-answer-at-a-time]
+  #giveHeldAnswers(isDue: RequestFilter = ALL): void {
+    for (const [request, give] of this.#heldAnswers)
+      if (isDue(request) && this.#heldAnswers.delete(request)) this.#turns.add(give)
   }
 
   #assert(holds: boolean, rule: string): asserts holds {
@@ -441,8 +458,9 @@ export class Trail {
       endStandstill(following)
       if (++following.cursor === lines.length) return this.#enter(ADDING)
     }
-    if (following.held.length + following.answerable.size + this.#heldAnswers.length > 0)
+    if (following.held.length + following.answerable.size + this.#heldAnswers.size > 0)
       following.standstill ??= new Standstill(this.store, {
+        mayBeSwap: () => this.#giveOutOfTurn(equalToOneOf(following.answered)), // [equal-requests-may-swap]
         isLong: (waitedMs, leftMs) =>
           this.store.warn(standsStill(this, this.#missing(following)[1], waitedMs, leftMs)),
         isOver: () => this.#losePatience(),
@@ -465,25 +483,32 @@ export class Trail {
     return true
   }
 
-  #giveStoredAnswer({ storedAnswers, answerable }: Following, place: number): void {
+  #giveStoredAnswer({ storedAnswers, answerable, answered }: Following, place: number): void {
     this.#assert(place < this.#places, 'an answer is stored after its request')
     const [, , value, isError, hasEffect] = must(storedAnswers.get(place), 'a stored answer')
-    const request = answerable.get(place) // Undefined if `#losePatience` has given the answer out of turn.
+    const request = answerable.get(place) // Undefined if the answer was given out of turn.
     if (request === undefined) return
     answerable.delete(place)
+    answered.push(request)
     const answer = isError
       ? { error: fromFrame(decode(value) as ErrorFrame, this.store.makeRef), hasEffect }
       : { result: value, hasEffect }
     this.#turns.add(() => request.settle(answer)) // [one-answer-at-a-time]
   }
 
-  /** An answer out of turn does no harm by itself, and the run may need one to go on. A request out of turn does. */
   #losePatience(): void {
     const following = this.#following
     endStandstill(following)
     if (following.held.length > 0) return this.#failAsDifferent(following)
-    for (const place of [...following.answerable.keys()]) this.#giveStoredAnswer(following, place)
-    this.#giveHeldAnswers()
+    this.#giveOutOfTurn(ALL)
+  }
+
+  /** An answer out of turn does no harm by itself, and the run may need one to go on. A request out of turn does. */
+  #giveOutOfTurn(isDue: RequestFilter): void {
+    const following = this.#following
+    for (const [place, request] of following.answerable)
+      if (isDue(request)) this.#giveStoredAnswer(following, place)
+    this.#giveHeldAnswers(isDue)
   }
 
   /** The stored request at the cursor, which the rerun has not made. */
@@ -539,6 +564,13 @@ function endStandstill(following: Following): void {
 function lineOf(place: number, answer: TrailAnswer): AnsweredLine {
   if ('result' in answer) return ['answered', place, kept(answer.result), false, answer.hasEffect]
   return ['answered', place, encode(toFrame(answer.error)), true, answer.hasEffect]
+}
+
+function equalToOneOf(requests: readonly TrailRequest[]): RequestFilter {
+  const textOf = ({ title, args, details }: TrailRequest): string =>
+    JSON.stringify([title, details, Buffer.from(args).toString('latin1')])
+  const texts = new Set(requests.map(textOf))
+  return (request) => texts.has(textOf(request))
 }
 
 const isSame = (request: TrailRequest, [, title, args, , version, details]: AskedLine): boolean =>
