@@ -506,6 +506,7 @@ export class Kernel {
       target: (key, bytes) => ({ ...this.target(typeOfActor(key), nameOfActor(key)), init: bytes }),
       deliver: (call, over, waits) => this.client.deliver(call, over, waits),
       eraseLetters: (actor, signal) => this.deadLetters.eraseWithRetries(actor, signal),
+      withdrawLetter: (name) => outside(() => this.deadLetters.withdraw(name)),
       modules: this.#modules,
       guardsOf: this.#guardsOf,
       ranges: this.provided.ranges,

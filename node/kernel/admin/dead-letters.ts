@@ -499,6 +499,10 @@ export class DeadLetters {
     return ids.length > 0 ? await this.#call(how, [ids, force]) : undefined
   }
 
+  async withdraw(name: string): Promise<void> {
+    await this.#call('withdraw', [name])
+  }
+
   /** Erases the letters of an actor or type before its deletion [letters-go-with-actor]. Rejects if the store is out of reach. */
   async erase(deleted: string): Promise<void> {
     const { mesh, clock } = this.#init

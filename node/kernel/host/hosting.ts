@@ -61,7 +61,10 @@ export interface HostingInit
       | 'coordinator'
       | 'waits'
     >,
-    Pick<TaskQueueServices, 'target' | 'deliver' | 'eraseLetters' | 'holdAlarm' | 'isLeaving' | 'workflows'> {
+    Pick<
+      TaskQueueServices,
+      'target' | 'deliver' | 'eraseLetters' | 'withdrawLetter' | 'holdAlarm' | 'isLeaving' | 'workflows'
+    > {
   readonly reachable: ContextServices
   readonly modules: readonly HostedModule[]
   readonly culprits: Culprits

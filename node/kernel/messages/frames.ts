@@ -136,6 +136,8 @@ export type Answer =
       readonly isHalfDone?: true
       readonly isUnchanged?: true
       readonly writes?: readonly string[]
+      /** In a stored error: the name of the dead letter that the call has got while its caller was away. */
+      readonly letter?: string
       readonly isComputed?: true
       readonly costMs?: number
       readonly trailBytes?: number
@@ -158,6 +160,9 @@ export type Answer =
   | { readonly kind: 'missing' }
 
 export type ErrorAnswer = Extract<Answer, { readonly kind: 'error' }>
+
+export const letterOf = (answer: Answer): string | undefined =>
+  answer.kind === 'error' ? answer.letter : undefined
 
 /** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: that answers the call. */
 export type AnswerGate = (open: () => void) => void
@@ -293,6 +298,7 @@ const answer = variants<Answer, 'kind'>('kind', {
     isInterrupted: yes,
     isPostponed: yes,
     isHalfDone: yes,
+    letter: optional(name),
     ...extras,
   },
   retry: { why: name, isHalted: yes, needsInit: yes },

@@ -43,7 +43,7 @@ import { MeshError } from '../../../api/errors.ts'
 import { hashOf, seedAt, seedOf } from '../../call/keys.ts'
 import type { RepeatRule } from '../../call/repeat-rules.ts'
 import { joinWrites, type Writes, writesIn } from '../../call/writes.ts'
-import type { CallFrame, ErrorAnswer } from '../../messages/frames.ts'
+import { type Answer, type CallFrame, type ErrorAnswer, letterOf } from '../../messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../../messages/remote-error.ts'
 import { causeOf, deadLetter, runName, withdrawLetter } from '../../task-queue/failed-work.ts'
 import { FINISH_MS, Finisher, type ResumeCall } from '../../task-queue/finisher.ts'
@@ -125,8 +125,9 @@ export class EnteredCalls {
   }
 
   /** Withdraws the dead letter of a call that has failed unheard, because its caller now gets the error. */
-  withdrawLetter(frame: CallFrame): void {
-    this.#delegate.commit([this.#withdrawal(entryIdOf(frame))], '#dead letter')
+  withdrawLetter(frame: CallFrame, error: Answer): void {
+    const name = letterOf(error) ?? this.#letterName(entryIdOf(frame))
+    this.#delegate.commit([withdrawLetter(this.#taskQueue.takeNumber(), name)], '#dead letter')
   }
 
   /** Lets `call` go on from its entry. If that is paused, a record makes the actor responsible for the call again. */
@@ -233,7 +234,9 @@ export class EnteredCalls {
     // Without the error in the call table, a late copy of the call could run after its caller had that error. And an alarm would
     // run again if its host crashed before the alarm's own record of the failure.
     const lowWaterMarks = call.alarm ? this.#taskQueue.marksOfNested(id.n, frame.actor) : frame.lowWaterMarks
-    const settled = { ...errorIdOf(frame), lowWaterMarks, result: encode(answer) }
+    // The name is stored because the repeat may reach a tombstone or the next incarnation, if this was the actor's first call.
+    const stored = entry && letter.length > 0 ? { ...answer, letter: this.#letterName(entry.id) } : answer
+    const settled = { ...errorIdOf(frame), lowWaterMarks, result: encode(stored) }
     return {
       keyEntry: keyEntry || undefined,
       call: settled,

@@ -2,7 +2,6 @@
 // the repeats that need no run.
 
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
-import { isBoot } from '../../../../mesh/ids.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { seedOf } from '../../call/keys.ts'
 import { NestedCalls } from '../../call/nested-calls.ts'
@@ -16,7 +15,7 @@ import { isResumedAlone, type MethodCall, type ResumableCall, replaceFrame } fro
 import type { ActorParts, LiveActorInit } from '../calls/live-actor-init.ts'
 import { isOverdue } from '../calls/rounds.ts'
 import { sourceOf } from '../calls/sources.ts'
-import { isInsistent, isSend, kindOf, senderOf } from '../shared/callers.ts'
+import { isInsistent, isSend, kindOf, senderOf, withdrawsLetter } from '../shared/callers.ts'
 import { type AnsweredCalls, rememberedAnswer, storedError } from './answered-calls.ts'
 import { answerByKey, ifNoRoom } from './keyed-calls.ts'
 import type { OutputGate } from './output-gate.ts'
@@ -87,7 +86,10 @@ export function callsOfRead(frame: CallFrame): NestedCalls {
 interface RepeatParts extends LiveActorInit {
   readonly gate: OutputGate
   readonly answeredCalls: AnsweredCalls
-  readonly entered: () => { entryOf(frame: CallFrame): unknown; withdrawLetter(frame: CallFrame): void }
+  readonly entered: () => {
+    entryOf(frame: CallFrame): unknown
+    withdrawLetter(frame: CallFrame, error: Answer): void
+  }
 }
 
 /** True if a call that has its turn is answered without running. Its first run may have ended while it waited. */
@@ -99,9 +101,7 @@ export function answersRepeat(parts: RepeatParts, call: ResumableCall, reply: Re
   }
   const error = storedError(log, call.frame)
   if (error !== undefined) {
-    // The call may have a dead letter, if it failed while its step or its process was away [missing-caller-hears-nothing].
-    const { ofStep, id, key } = call.frame
-    if (ofStep || (isBoot(id.caller) && key === undefined)) entered().withdrawLetter(call.frame)
+    if (withdrawsLetter(call.frame)) entered().withdrawLetter(call.frame, error)
     return answerWith(error)
   }
   // A resumed call has to be finished even if its caller has moved on, which has expired its ID [enqueued-call-finishes].

@@ -17,7 +17,14 @@ import {
   recreated,
   wasStopped,
 } from '../../call/call-errors.ts'
-import { type Answer, type CallFrame, errorAnswer, type Reply, refusal } from '../../messages/frames.ts'
+import {
+  type Answer,
+  type CallFrame,
+  errorAnswer,
+  letterOf,
+  type Reply,
+  refusal,
+} from '../../messages/frames.ts'
 import { CREATE, isReserved } from '../../type/reserved.ts'
 import { splitVersion } from '../../type/stored-work.ts'
 import { checkMethod, type TypeInfo } from '../../type/type-info.ts'
@@ -29,7 +36,7 @@ import { TOO_LATE } from '../calls/pending-calls.ts'
 import { isQueued } from '../calls/stages.ts'
 import { systemMethodOf } from '../run/actor-module.ts'
 import { isAdminCall, optionsOfAdminCall } from '../run/system-calls.ts'
-import { isSend } from '../shared/callers.ts'
+import { isSend, withdrawsLetter } from '../shared/callers.ts'
 import { diskFullAnswer, mayGrow, permitFor } from '../shared/full-disk.ts'
 import type { ActivationLog, ActivationParts } from './activation-log.ts'
 
@@ -111,7 +118,7 @@ export interface AbsentParts extends ActivationParts {
 
 /** Answers the queued calls up to the first that needs an object. `delivered`: see `Outcomes.delivered`. */
 export async function answerQueued(parts: AbsentParts, delivered: () => Promise<void>): Promise<undefined> {
-  const { pending, log } = parts
+  const { pending, log, services } = parts
   const answers = new Map<PendingCall, Answer>()
   for (let call = pending.first; call !== undefined; call = pending.first) {
     const answer = answerWithoutObject(call, log.now, parts)
@@ -123,10 +130,14 @@ export async function answerQueued(parts: AbsentParts, delivered: () => Promise<
   // Another owner may have created or restarted the actor by now [durable-before-output].
   if (answers.size > 0) await log.confirmed()
   // A result may be that of a transaction whose participant has no host. Other calls, such as a restart, must not wait for it.
-  for (const [call, answer] of answers)
-    if (answer.kind === 'result' && log.now?.taskQueue.decisions.length)
-      void delivered().then(() => pending.answer(call, answer))
-    else pending.answer(call, answer)
+  for (const [call, answer] of answers) {
+    const give = (): void => void pending.answer(call, answer)
+    const letter = withdrawsLetter(call.frame) ? letterOf(answer) : undefined
+    // A tombstone has no outbox. It is written after the last sends, so the letter has arrived.
+    if (letter !== undefined) void services.taskQueue.withdrawLetter(letter).then(give, give)
+    else if (answer.kind === 'result' && log.now?.taskQueue.decisions.length) void delivered().then(give)
+    else give()
+  }
 }
 
 /** Adds the token with which a transaction checks at its commit that the actor is still absent. */

@@ -59,3 +59,10 @@ export const finalErrorIdOf = (id: CallId): CallId => ({ ...id, path: `${id.path
 export function isOver(registry: RegistryState | undefined, caller: CallerId): boolean {
   return registry === undefined || standingOf(registry, caller) !== 'live'
 }
+
+/**
+ * Whether a repeat that gets a stored error ends the call's dead letter. The call has one if it has failed while its step or its
+ * process was away [missing-caller-hears-nothing].
+ */
+export const withdrawsLetter = ({ ofStep, id, key }: CallFrame): boolean =>
+  Boolean(ofStep) || (isBoot(id.caller) && key === undefined)
