@@ -107,6 +107,7 @@ function scriptedOf({ Actor }: Library) {
       const { id, ops = [] } = body
       const { around, inputs } = stage.world
       const beganAt = around.now()
+      stage.world.runs(body)
       const input = body.creates ? this.dump().init : given
       inputs.set(id, (inputs.get(id) ?? new Set<number | undefined>()).add(input))
       const stop = ops.findIndex(({ kind }, index) => index >= from && kind === 'checkpoint')
@@ -130,7 +131,10 @@ function scriptedOf({ Actor }: Library) {
       const { world } = stage
       world.around.begins(op, this.context.key, this.context.peer)
       // The mesh refuses such a checkpoint, which is like a throw.
-      if (op.misused || Object.values(saw).some(({ isOpen }) => isOpen)) world.threw.set(body.id, beganAt)
+      if (op.misused || Object.values(saw).some(({ isOpen }) => isOpen)) {
+        world.threw.set(body.id, beganAt)
+        world.hasOwnError = true
+      }
       if (op.misused === 'inner') return this._checkpoint(next)
       const checkpoint: Result = op.named ? this.checkpoint(this._resume, ...next) : this.checkpoint(...next)
       return op.misused === 'goes on' ? ([] as never) : checkpoint

@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { type Finding, judge, type Verdict } from './oracle.ts'
 import { type Outcome, play } from './play.ts'
 import type { Program } from './program.ts'
+import { judgeRepeats } from './repeats.ts'
 import { shrink } from './shrink.ts'
 
 export interface Checked extends Verdict {
@@ -48,10 +49,17 @@ async function checkOnce(program: Program): Promise<Checked> {
   Error.stackTraceLimit = stackTraceLimit
   if (!outcome) return { program, log, outcome: undefined, findings: troubles.map(findingOf), excuses: [] }
   troubles.push(...outcome.troubles, ...log.filter((line) => BROKEN_RULE.test(line)))
-  if (outcome.faults.struck.length === 0 && outcome.letters.some(({ code }) => code === 'CALL_EXPIRED'))
-    troubles.push('work has expired without a fault')
+  const hasExpired =
+    outcome.world.hasExpiredCall || outcome.letters.some(({ code }) => code === 'CALL_EXPIRED')
+  if (hasExpired && outcome.faults.struck.length === 0) troubles.push('work has expired without a fault')
   const { findings, excuses } = judge(outcome)
-  return { program, log, outcome, findings: [...troubles.map(findingOf), ...findings], excuses }
+  return {
+    program,
+    log,
+    outcome,
+    findings: [...troubles.map(findingOf), ...findings, ...judgeRepeats(outcome)],
+    excuses,
+  }
 }
 
 export async function check(program: Program): Promise<Checked> {

@@ -4,7 +4,7 @@
 // In an upgrade, a peer of the last release has that release's real runtime, on the present protocol as sim/mesh-versions disguises it.
 
 import { openMemoryStore } from '../../checkpoint/store/memory-store.ts'
-import { type PeerId, peerId } from '../../mesh/ids.ts'
+import { type ActorKey, type PeerId, peerId, peerOfBoot } from '../../mesh/ids.ts'
 import { NEWEST_VERSION } from '../../mesh/versions.ts'
 import type { Job } from '../../node/api/definition.ts'
 import type { MeshNode } from '../../node/api/node.ts'
@@ -28,7 +28,7 @@ import { MESSAGE_MS, Time } from './time.ts'
 /** Sorts after the IDs of the hosts, so it is the last peer that tries to become the head. */
 export const CLIENT = peerId('the-client')
 /** A few seconds before the only time of a program's job. */
-const START_AT = Date.UTC(2030, 0, 1) - 4000
+export const START_AT = Date.UTC(2030, 0, 1) - 4000
 export const JOB_CRON = '0 0 1 1 *'
 
 const DISK_SLOWNESS = 0.05
@@ -114,6 +114,12 @@ export class Cluster {
   /** Undefined while the peer is down. */
   process(id: PeerId): Process | undefined {
     return this.#processes.get(id)
+  }
+
+  /** As the client knows it. */
+  ownerOf(actor: string | undefined): PeerId | undefined {
+    const owner = actor && this.process(CLIENT)?.peer.driver.registry?.shards.of(actor as ActorKey)?.owner
+    return owner ? peerOfBoot(owner) : undefined
   }
 
   async found(): Promise<void> {

@@ -11,7 +11,7 @@ const JUST_THEN_MS = 100
 /** The registry fences a killed caller within this time, also if it needs a new head for that. */
 const FENCING_MS = 3000
 
-const isAbout = ({ args, workflow, job }: DeadLetter, { id }: Op): boolean =>
+export const isAbout = ({ args, workflow, job }: DeadLetter, { id }: Op): boolean =>
   (args[0] as Op | undefined)?.id === id || workflow === id || job === id
 
 export class Evidence {

@@ -11,6 +11,10 @@ import type { Fault, Op } from './program.ts'
 const LOOK_MS = 500
 /** Long enough for the rerun of a short method. */
 const LAST_MS = 1000
+/** Long enough for a restart and a rerun, but too short for the registry to fence a peer. */
+const CUT_OFF_MS = 600
+/** By then, the others miss a peer that is cut off. */
+const MISSED_AFTER_MS = 3000
 
 export interface FaultsInit {
   readonly cluster: Cluster
@@ -46,12 +50,13 @@ export class Faults {
     return !this.#taken.has(peer)
   }
 
-  begins({ id }: Op, actor: string | undefined, host: PeerId | undefined): void {
+  begins({ id, actor: target }: Op, actor: string | undefined, host: PeerId | undefined): void {
     const before = this.begun.get(id) ?? 0
     this.begun.set(id, before + 1)
     for (const fault of this.#init.faults) {
       const { at, skips = 0, times = 1 } = fault
-      if (at === id && before >= skips && before < skips + times) this.#arm(fault, actor, host)
+      if (at === id && before >= skips && before < skips + times)
+        this.#arm(fault, fault.kind === 'crash of target' ? target : actor, host)
     }
   }
 
@@ -78,6 +83,10 @@ export class Faults {
         return this.#take(fault, hosts, (peers) => this.#crash(fault, peers))
       case 'crash of all, caller last':
         return this.#take(fault, hosts, (peers) => this.#crash({ downMs: 0, ...fault }, peers, caller))
+      case 'crash of target':
+        return this.#take(fault, [this.#cluster.ownerOf(actor)], (peers) => this.#crash(fault, peers))
+      case 'crash of others':
+        return this.#take(fault, hosts, (peers) => this.#crashOthers(fault, peers, caller))
       case 'partition':
         return this.#take(fault, [host], (peers) => this.#partition(fault, peers))
       case 'partition of caller':
@@ -135,6 +144,17 @@ export class Faults {
     if (last === undefined || !peers.includes(last)) return
     await this.#cluster.time.withoutLeaps(this.#cluster.time.sleep(LAST_MS))
     await this.#cluster.start(last)
+  }
+
+  /** The peer `spared` is cut off while the others recover. So it is missing for a while, and then comes back with its open calls. */
+  async #crashOthers({ losesPower }: Fault, peers: PeerId[], spared: PeerId | undefined): Promise<void> {
+    const others = peers.filter((peer) => peer !== spared)
+    for (const peer of others) this.#cluster.kill(peer, losesPower)
+    const heal = await this.#cluster.partition(peers.filter((peer) => peer === spared))
+    const { time } = this.#cluster
+    await time.withoutLeaps(time.sleep(MISSED_AFTER_MS))
+    const healed = time.withoutLeaps(time.sleep(CUT_OFF_MS)).then(heal)
+    await Promise.all([this.#cluster.start(...others), healed])
   }
 
   async #partition({ downMs = 0 }: Fault, peers: PeerId[]): Promise<void> {

@@ -3,13 +3,15 @@
 import fc from 'fast-check'
 import { link } from './link.ts'
 import { everyOp, type Fault, type Op, type OpKind, type Program, TYPES } from './program.ts'
-import { SKETCHES } from './sketches.ts'
+import { AIM, SKETCHES } from './sketches.ts'
 import { type Feature, type Style, styles } from './styles.ts'
 
 /** Smaller programs show nothing, and larger ones take the time of many. */
 const FEWEST_OPS = 4
 const MOST_OPS = 70
 const MOST_OPS_OF_THEME = 22
+/** One seed in this many gets a sketch. */
+const SKETCH_EVERY = 4
 
 type Fields = { readonly [Name in keyof Op]?: fc.Arbitrary<Op[Name]> }
 type Choice = fc.WeightedArbitrary<Op>
@@ -37,19 +39,20 @@ class Grammar {
   }
 
   program(): fc.Arbitrary<Program> {
-    const { isTame, upgrades, isBroad, sketch } = this.#style
+    const { isTame, upgrades, isBroad, sketch, faults, fault, mayBeCalm, forcesRetries } = this.#style
     const type = fc.constantFrom(...TYPES, 'Plain', 'Plain', 'Plain', 'Plain')
     const namesPeer = sketch?.[0]?.via !== undefined
-    const mostFaults = isTame ? 1 : isBroad && !upgrades ? 6 : 2
+    const mostFaults = isTame || fault ? 1 : isBroad && !upgrades ? 6 : 2
     return fc.record({
       style: fc.constant(this.#style.name),
       seed: fc.nat(999),
       peers: namesPeer ? fc.constant(3) : fc.constantFrom(1, 3, ...(isBroad ? [3] : [])),
       types: isBroad ? some(type, 5, 5) : fc.oneof(NEVER, some(type, 2, 2)),
       app: sketch ? this.#around(sketch) : some(this.#request(), 1, isBroad ? 3 : 1),
-      faults: some(this.#fault(), this.#style.mayBeCalm ? 0 : 1, mostFaults),
+      faults: faults.length === 0 ? fc.constant([]) : some(this.#fault(), mayBeCalm ? 0 : 1, mostFaults),
       jitters: oneIn(2, true),
       retriesLetters: this.#isCorrect ? NEVER : oneIn(isBroad ? 2 : 1, true),
+      forcesRetries: fc.constant(forcesRetries),
       isTame: fc.constant(isTame),
       upgrades: fc.constant(upgrades),
     })
@@ -200,8 +203,8 @@ class Grammar {
   }
 
   #fault(): fc.Arbitrary<Fault> {
-    const { faults, isBroad } = this.#style
-    return fc.record({
+    const { faults, isBroad, fault } = this.#style
+    const drawn = fc.record({
       kind: fc.constantFrom(...faults),
       at: fc.nat(9999).map(String), // `named` makes an ID of this number.
       skips: this.#isCorrect ? NEVER : oneIn(isBroad ? 3 : 5, 1, 1, 2),
@@ -211,6 +214,7 @@ class Grammar {
       force: oneIn(2, true),
       losesPower: oneIn(2, true),
     })
+    return drawn.map((fields) => ({ ...fields, ...fault }))
   }
 }
 
@@ -233,17 +237,17 @@ function withPause({ ops = [], ...op }: Op): Op {
  */
 function named(drawn: Program, pauses: boolean): Program {
   let count = 0
+  const marked: string[] = []
   const withIds = (ops: readonly Op[]): Op[] =>
-    ops.map((op) => ({
-      ...op,
-      id: `${op.kind}${++count}`,
-      again: op.key && op.again,
-      ops: op.ops?.length ? withIds(op.ops) : undefined,
-    }))
+    ops.map((op) => {
+      const id = `${op.kind}${++count}`
+      if (op.id === AIM) marked.push(id)
+      return { ...op, id, again: op.key && op.again, ops: op.ops?.length ? withIds(op.ops) : undefined }
+    })
   const app = withIds(pauses ? drawn.app.map(withPause) : drawn.app)
   const anywhere = aimsIn(link({ ...drawn, app }))
   const pause = pauses ? app[0]?.ops?.findLast(({ kind }) => kind === 'nap') : undefined
-  const aims = pause ? anywhere.flatMap((id) => [id, pause.id]) : anywhere
+  const aims = marked.length > 0 ? marked : pause ? anywhere.flatMap((id) => [id, pause.id]) : anywhere
   const faults = drawn.faults.map((fault) => ({ ...fault, at: aims[Number(fault.at) % aims.length]! }))
   return JSON.parse(JSON.stringify({ ...drawn, app, faults }))
 }
@@ -251,7 +255,9 @@ function named(drawn: Program, pauses: boolean): Program {
 function programsOf(style: Style): fc.Arbitrary<Program> {
   const hasUsefulSize = (program: Program): boolean => {
     const { length } = everyOp(link(program))
-    return length >= FEWEST_OPS && length <= (style.isBroad ? MOST_OPS : MOST_OPS_OF_THEME)
+    return (
+      length >= (style.sketch ? 0 : FEWEST_OPS) && length <= (style.isBroad ? MOST_OPS : MOST_OPS_OF_THEME)
+    )
   }
   return new Grammar(style)
     .program()
@@ -259,14 +265,12 @@ function programsOf(style: Style): fc.Arbitrary<Program> {
     .filter(hasUsefulSize)
 }
 
-const allStyles = (upgrades: boolean): fc.Arbitrary<Style> =>
-  upgrades
-    ? styles(true)
-    : fc.oneof(
-        { weight: 6, arbitrary: styles(false) },
-        { weight: 1, arbitrary: fc.constantFrom(...SKETCHES) },
-      )
+/** The sketches take turns, so that a few hundred seeds have each of them several times. */
+function styleOf(seed: number, upgrades: boolean): fc.Arbitrary<Style> {
+  if (upgrades || seed % SKETCH_EVERY !== 1) return styles(upgrades)
+  return fc.constant(SKETCHES[Math.floor(seed / SKETCH_EVERY) % SKETCHES.length]!)
+}
 
 /** The program of a seed. `upgrades`: it begins under the last release. */
 export const programOf = (seed: number, upgrades = false): Program =>
-  fc.sample(allStyles(upgrades).chain(programsOf), { seed, numRuns: 1, unbiased: true })[0]!
+  fc.sample(styleOf(seed, upgrades).chain(programsOf), { seed, numRuns: 1, unbiased: true })[0]!

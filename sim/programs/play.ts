@@ -34,7 +34,9 @@ export interface Outcome {
   /** By operation, how often its increment counts. */
   readonly kv: ReadonlyMap<string, number>
   readonly letters: readonly DeadLetter[]
-  /** The letters that the mesh has agreed to retry without `force`. */
+  /** The letters when all was quiet for the first time, before the operator came. `at` is on the actors' clock. */
+  readonly first: { readonly at: number; readonly letters: readonly DeadLetter[] }
+  /** The letters that the mesh has agreed to retry. */
   readonly retried: readonly DeadLetter[]
   readonly world: World
   readonly faults: Pick<Faults, 'struck' | 'firstAt' | 'wiped' | 'undone' | 'begun'>
@@ -131,9 +133,11 @@ class Play {
       await this.#faults.completeUpgrade()
       await this.#quiet()
     }
-    const retried = this.#program.retriesLetters ? await this.#retryLetters() : []
+    const { time } = this.#cluster
+    const first = { at: time.now, letters: await time.withoutLeaps(this.#node.admin.deadLetters.list()) }
+    const retried = this.#program.retriesLetters ? await this.#retry(first.letters) : []
     if (retried.length > 0) await this.#quiet()
-    return { retried, ...(await this.#cluster.time.withoutLeaps(this.#collect())) }
+    return { first, retried, ...(await time.withoutLeaps(this.#collect())) }
   }
 
   async #collect(): Promise<Pick<Outcome, 'archived' | 'states' | 'kv' | 'letters'>> {
@@ -162,11 +166,12 @@ class Play {
     }
   }
 
-  async #retryLetters(): Promise<DeadLetter[]> {
-    const { deadLetters } = this.#node.admin
-    const letters = await deadLetters.list()
+  async #retry(letters: readonly DeadLetter[]): Promise<DeadLetter[]> {
     if (letters.length === 0) return []
-    const { retried } = await deadLetters.retry(letters.map(({ id }) => id))
+    const { retried } = await this.#node.admin.deadLetters.retry(
+      letters.map(({ id }) => id),
+      { force: this.#program.forcesRetries },
+    )
     return letters.filter(({ id }) => retried.includes(id))
   }
 

@@ -114,6 +114,8 @@ export const FAULTS = [
   'crash of caller',
   'crash of all',
   'crash of all, caller last',
+  'crash of target',
+  'crash of others',
   'partition',
   'partition of caller',
   'leave',
@@ -162,6 +164,8 @@ export interface Program {
   readonly jitters?: true | undefined
   /** When all is quiet, an operator retries each dead letter, without `force`. */
   readonly retriesLetters?: true | undefined
+  /** The operator retries with `force`. Only for programs whose writes may be repeated. */
+  readonly forcesRetries?: true | undefined
   /** The program keeps every rule of the guides, and throws nothing. So its fault must not even cause an error. */
   readonly isTame?: true | undefined
   /** The mesh begins with the last release of actor-mesh. Each peer that starts again gets the present code. */

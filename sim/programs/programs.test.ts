@@ -100,6 +100,72 @@ test.each<[string, Program]>([
       faults: [{ kind: 'deployment', at: 'write', events: 1 }],
     },
   ],
+  [
+    '[equal-requests-may-swap]: a rerun goes on if two branches make their equal reads in another order',
+    {
+      seed: 248,
+      peers: 1,
+      isTame: true,
+      jitters: true,
+      app: [
+        call('outer', {
+          ops: [
+            {
+              kind: 'all',
+              id: 'all',
+              ops: [
+                { kind: 'helper', id: 'idle', varies: true },
+                { kind: 'helper', id: 'reader', hops: 7, varies: true, ops: [{ kind: 'read', id: 'read' }] },
+                {
+                  kind: 'helper',
+                  id: 'writer',
+                  varies: true,
+                  ops: [{ kind: 'read', id: 'check' }, call('write')],
+                },
+              ],
+            },
+            call('later', { ops: [{ kind: 'read', id: 'price', by: 'price' }] }),
+            { kind: 'nap', id: 'pause', ms: 25 },
+            { kind: 'nap', id: 'end' },
+          ],
+        }),
+      ],
+      faults: [{ kind: 'crash', at: 'end' }],
+    },
+  ],
+  [
+    '[missing-caller-hears-nothing]: the tombstone of a failed first call withdraws its dead letter if the caller comes back',
+    {
+      seed: 486,
+      peers: 3,
+      app: [
+        call('first', {
+          via: 2,
+          ops: [call('write'), { kind: 'nap', id: 'nap' }, { kind: 'throw', id: 'throw' }],
+        }),
+      ],
+      faults: [{ kind: 'crash of others', at: 'nap' }],
+    },
+  ],
+  [
+    '[once-answer-is-durable]: also in an aborted call that goes on',
+    {
+      seed: 745,
+      peers: 3,
+      app: [
+        call('aborted', {
+          timeoutMs: 1,
+          ops: [
+            { kind: 'pay', id: 'first', once: true },
+            { kind: 'pay', id: 'second' },
+            { kind: 'nap', id: 'pause', ms: 25 },
+            { kind: 'nap', id: 'end' },
+          ],
+        }),
+      ],
+      faults: [{ kind: 'partition', at: 'end' }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])

@@ -73,6 +73,7 @@ export class Script {
   /** The event of the simulator in which the run has ended. */
   #endedIn = Number.POSITIVE_INFINITY
   #hasThrown = false
+  #hasEnded = false
 
   constructor(init: ScriptInit) {
     this.#init = init
@@ -84,7 +85,10 @@ export class Script {
       await this.#perform(ops)
     } catch (error) {
       this.#hasThrown = true
+      if (!UNANSWERED.includes(seenError(error).error)) this.#world.hasOwnError = true
       throw error
+    } finally {
+      this.#hasEnded = true
     }
     // An abort reaches the open calls, and the run could have awaited their errors.
     if (this.#init.isAborted?.()) for (const id of Object.keys(this.#saw)) this.#world.heard.add(id)
@@ -182,12 +186,17 @@ export class Script {
     try {
       const note = await this.#callAndRepeat(op, input)
       if (!op.key) this.#refundable.push(note)
+      if (!op.throughNode && !this.#hasEnded) this.#world.answered.add(op.id)
       if (!op.key && !op.quiet) for (const id of unstored) this.#world.unrepeatable.add(id)
       this.#saw[op.id] = { note, input }
     } catch (error) {
       const seen = seenError(error)
       this.#saw[op.id] = { ...seen, input }
       if (this.#isRunning) this.#world.heard.add(op.id)
+      if (this.#isRunning && seen.error === 'CALL_EXPIRED') this.#world.hasExpiredCall = true
+      const { outages } = this.#world
+      if (seen.executed === 'no' && UNANSWERED.includes(seen.error))
+        outages.set(op.id, (outages.get(op.id) ?? 0) + 1)
       if (op.refunds && (error as Error).message === THROWN) this.#refund()
       // The guide says to pass that error on, because the transaction is over.
       if (!op.catches || seen.error === 'TRANSACTION_ABORTED') throw error
@@ -308,11 +317,16 @@ export class Script {
   async #pay(op: Op, input: number): Promise<Seen> {
     const key = this.#init.key()
     const pay = (): number => {
+      this.#world.runs(op)
       this.#world.bank.pay(op.id, key, input, this.#world.around.now())
       if (op.failsOnce && this.#world.failsFirst(op)) throw new Error(THROWN)
       return this.#world.draw()
     }
-    if (op.once) return { key, input, value: await this.#init.context!.once(op.id, pay) }
+    if (op.once) {
+      const value = await this.#init.context!.once(op.id, pay)
+      if (!this.#hasEnded) this.#world.answered.add(op.id)
+      return { key, input, value }
+    }
     pay()
     return { key, input }
   }

@@ -6,14 +6,33 @@ import type { Style } from './styles.ts'
 
 const op = (kind: OpKind, fields: Partial<Op> = {}, ...ops: Op[]): Op => ({ kind, id: '', ...fields, ops })
 
+/** The ID of the operations at which all faults of a sketch aim. */
+export const AIM = 'aim'
+
 const WRITE = op('call')
 const READ = op('read')
 const THROW = op('throw')
 const THROW_ONCE = op('throw', { failsOnce: true })
 const FORK = op('all', {}, op('seq', {}, op('nap', { ms: 3 }), WRITE), op('seq', {}, THROW_ONCE))
 
+const TOO_SLOW = op('call', { timeoutMs: 300 }, op('nap', { ms: 40_000 }))
+/** By then, a send that always fails is a dead letter. */
+const LATER_MS = 600_000
+/** Gives the first two actors their owners, among three peers. */
+const PLACING = op('call', { via: 0 }, WRITE)
+const LATER_WRITE = op('call', { ms: LATER_MS }, WRITE)
+const MARK = op('nap', { id: AIM })
+
 const CRASHING = { features: ['read'], faults: ['crash'] } as const
 const CALM = { ...CRASHING, mayBeCalm: true } as const
+const FAULTLESS = { features: ['read'], faults: [] } as const
+const AT_ONCE = { skips: undefined, times: undefined, events: 0 } as const
+const OUTAGE = {
+  features: ['read'],
+  faults: ['crash of target'],
+  fault: { ...AT_ONCE, downMs: 0 },
+  endsAtOnce: true,
+} as const
 const DYING = { features: ['read'], requests: 'calls from hosts' } as const
 
 export const SKETCHES: readonly Style[] = [
@@ -97,5 +116,113 @@ export const SKETCHES: readonly Style[] = [
     features: ['read'],
     faults: ['deletion of actor'],
     sketch: [op('call', { key: 'fixed', again: 'failed' }, WRITE)],
+  },
+  {
+    name: 'equal reads that swap',
+    ...CRASHING,
+    isTame: true,
+    fault: AT_ONCE,
+    sketch: [
+      op(
+        'call',
+        {},
+        op('all', {}, op('helper', { hops: 8, varies: true }, READ), op('helper', { hops: 2 }, READ, WRITE)),
+        op('nap', { ms: 25 }),
+        MARK,
+      ),
+    ],
+  },
+  {
+    name: 'a write that changes nothing',
+    features: ['read'],
+    faults: ['crash of all'],
+    isTame: true,
+    sketch: [op('send', {}, op('call', { quiet: true }), op('nap', { ms: 25 }), MARK)],
+  },
+  {
+    name: 'a send that crashes its hosts',
+    ...CRASHING,
+    fault: { ...AT_ONCE, times: 9 },
+    sketch: [op('send', {}, WRITE, MARK)],
+  },
+  {
+    name: 'a crash beside an interrupted send',
+    ...CRASHING,
+    fault: AT_ONCE,
+    sketch: [op('send', {}, WRITE, TOO_SLOW), op('call', { ms: LATER_MS }, WRITE, MARK)],
+  },
+  {
+    name: 'later writes beside an interrupted send',
+    ...FAULTLESS,
+    sketch: [op('send', {}, WRITE, TOO_SLOW), LATER_WRITE, LATER_WRITE],
+  },
+  {
+    name: 'a rerun that gives up while the caller is missing',
+    ...DYING,
+    faults: ['crash of all, caller last'],
+    fault: { ...AT_ONCE, downMs: 0 },
+    sketch: [op('call', { via: 2 }, WRITE, MARK, { ...TOO_SLOW, catches: true }, THROW)],
+  },
+  {
+    name: 'a throw while the caller is cut off',
+    ...DYING,
+    faults: ['crash of others'],
+    endsAtOnce: true,
+    fault: AT_ONCE,
+    sketch: [op('call', { via: 2 }, WRITE, MARK, THROW)],
+  },
+  {
+    name: 'an outage after a payment',
+    ...OUTAGE,
+    sketch: [
+      PLACING,
+      op('send', { ms: 1000 }, op('pay', { once: true }), op('call', { id: AIM, timeoutMs: 50 })),
+    ],
+  },
+  {
+    name: 'an outage of a call whose argument varies',
+    ...OUTAGE,
+    sketch: [PLACING, op('send', { ms: 1000 }, op('call', { id: AIM, timeoutMs: 50, varies: true }))],
+  },
+  {
+    name: 'a step that gives up before its call throws',
+    ...FAULTLESS,
+    sketch: [
+      op(
+        'call',
+        {},
+        op(
+          'flow',
+          {},
+          op('step', { attempts: 1 }, op('call', { timeoutMs: 300 }, WRITE, op('nap', { ms: 7000 }), THROW)),
+        ),
+      ),
+    ],
+  },
+  {
+    name: 'a write that begins after a return that is refused',
+    ...CALM,
+    endsAtOnce: true,
+    sketch: [
+      op(
+        'send',
+        {},
+        op('race', {}, op('seq'), op('helper', { hops: 60 }, WRITE)),
+        op('checkpoint', { misused: 'inner' }),
+      ),
+    ],
+  },
+  {
+    name: 'a forced retry of a keyed call',
+    ...FAULTLESS,
+    forcesRetries: true,
+    sketch: [
+      WRITE, // Takes the drawn operations, which the forced retry would repeat.
+      op(
+        'send',
+        {},
+        op('call', { key: 'fixed' }, op('call', { quiet: true }, op('big', { kb: 1 })), THROW_ONCE),
+      ),
+    ],
   },
 ]

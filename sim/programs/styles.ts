@@ -81,6 +81,10 @@ export interface Style {
   readonly requests?: 'sends' | 'calls' | 'calls from hosts'
   /** The app's requests, if they are not drawn (sketches.ts). */
   readonly sketch?: readonly Op[]
+  /** The fields of each fault that are not drawn. */
+  readonly fault?: Partial<Fault>
+  /** See `Program.forcesRetries`. */
+  readonly forcesRetries?: true
 }
 
 const CRASHES: Style['faults'] = ['crash', 'crash', 'crash', 'crash of all']

@@ -65,12 +65,30 @@ export class World {
   readonly unrepeatable = new Set<string>()
   /** Those of them that a later run has made again. */
   readonly readAgain = new Set<string>()
+  /** The nested writes and the works of `once` whose results their callers have got. */
+  readonly answered = new Set<string>()
+  /** Those of them that have run again afterwards. */
+  readonly ranAgain = new Set<string>()
+  /** By call, how often it has got no answer, and was not executed. */
+  readonly outages = new Map<string, number>()
+  /** By operation, when its method has begun, on the actors' clock. */
+  readonly beganAt = new Map<string, number[]>()
+  /** A run has thrown something else than the missing answer of a call, so its retry may make new calls. */
+  hasOwnError = false
+  /** A running method has got CALL_EXPIRED. */
+  hasExpiredCall = false
   readonly #failed = new Set<string>()
   readonly #hadTurn = new Set<string>()
   #draws = 0
 
   constructor(around: Surroundings) {
     this.around = around
+  }
+
+  /** A method or the work of `once` begins. */
+  runs({ id }: Op): void {
+    if (this.answered.has(id)) this.ranAgain.add(id)
+    this.beganAt.set(id, [...(this.beganAt.get(id) ?? []), this.around.now()])
   }
 
   /** Another number at each use, like the time. */
