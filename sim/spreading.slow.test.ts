@@ -177,7 +177,7 @@ test('[imbalance-must-last] workers spread if only those of one peer go on compu
   await at.mesh.await(all(EIGHT, 'step', 8000))
   const { first } = byFirstPeer()
   watch(all(first, 'train', 100, 4000))
-  await at.mesh.until('two are on each', () => onEach(first).join() === '2,2', 40_000)
+  await at.mesh.until('two are on each', () => onEach(first).join() === '2,2', 50_000)
 })
 
 const startedWorkers = (): number[] => at.ids.slice(0, 2).map((id) => at.threads.get(id)!.started)
@@ -194,9 +194,9 @@ test('[start-is-work] a peer whose workers are slow to wake does not look idle',
   await start(2, { idleMs: 1000 })
   await at.mesh.await(all(EIGHT, 'step'))
   await at.mesh.clock.run(30_000)
-  at.threads.get(at.ids[1]!)!.startMs = 27_000
+  at.threads.get(at.ids[1]!)!.startMs = 45_000
   const { first, others } = byFirstPeer()
-  await at.mesh.await(Promise.all([all(first, 'train', 12, 3000), all(others, 'train', 3, 3000)]), 90_000)
+  await at.mesh.await(Promise.all([all(first, 'train', 18, 3000), all(others, 'train', 3, 3000)]), 90_000)
   expect([onEach(EIGHT), moves(EIGHT)]).toEqual([[4, 4], 0])
 })
 

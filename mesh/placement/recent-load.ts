@@ -8,7 +8,7 @@ import type { BootId } from '../ids.ts'
 import type { HostSlot } from './workers.ts'
 
 /** Long enough that the start of a worker takes only a small share of the time that the imbalance has already cost. */
-const LASTING_MS = 20_000
+const LASTING_MS = 30_000
 
 /** By how many busy workers a boot has lately been below and above its present number. */
 export interface Swing {
