@@ -9,6 +9,7 @@ import { CLOSE } from '../node/api/close.ts'
 import { createNode, type MeshNode, pool } from '../node/index.ts'
 import { POOL_JOBS_TYPE } from '../node/kernel/type/reserved.ts'
 import {
+  heldMemory,
   Isolated,
   IsolatedWriter,
   Plain,
@@ -18,6 +19,8 @@ import { collect, doubled, upTo } from '../node/modules/pools/test-support/scena
 import { createTestnet, type Testnet } from '../testnet/testnet.ts'
 
 const LONG_MS = 600_000
+/** What a process may gain in 600,000 tasks: the job's queues vary by a few MiB, and an object for each task would take more. */
+const MOST_GAINED_BYTES = 8 * 2 ** 20
 
 /** Three hosts, and a node in this process that only calls. */
 async function start(): Promise<{
@@ -39,6 +42,14 @@ async function start(): Promise<{
   return { net, node, dataDir }
 }
 
+/** By process ID, for this process, the workers of the pool, and the peers, over which the actors of `Plain` spread. */
+async function heldByAll(node: MeshNode): Promise<ReadonlyMap<number, number>> {
+  const held = [heldMemory()]
+  for (const type of [Plain, Isolated])
+    for (const n of upTo(3)) held.push(await node.actor(type, `pool-${n}`).heldMemory())
+  return new Map(held)
+}
+
 test(
   "a million tasks count once through a kill of the job's host, with level memory",
   async ({ annotate }) => {
@@ -46,6 +57,8 @@ test(
     const { net, node } = await start()
     const counts = new Uint8Array(tasks)
     const memory: number[] = []
+    await heldByAll(node) // Places an actor of `Plain` on each peer, while all three are idle.
+    const held: ReadonlyMap<number, number>[] = []
     const usAtStart = familyUs([process])
     let survivors = [...net.peers]
     let results = 0
@@ -57,10 +70,20 @@ test(
         await net.kill(host)
         survivors = survivors.filter(({ number }) => number !== host)
       }
+      // A young process takes memory for garbage and for the store's buffers, and keeps it. Only what survives a collection is a leak.
+      if (results === 0.3 * tasks || results === 0.9 * tasks) held.push(await heldByAll(node))
       if (results % (tasks / 10) === 0)
         memory.push(Math.round(memoryMiB([...survivors.map(({ pid }) => ({ pid: pid! })), process])))
     }
+    const [early, late] = held
+    // A worker that has moved in between has another process.
+    const measured = [...early!.keys()].filter((pid) => late!.has(pid))
+    const gained = measured.map((pid) => late!.get(pid)! - early!.get(pid)!)
     await annotate(`${(familyUs([process]) - usAtStart) / tasks} µs a task; MiB: ${memory.join(' ')}`)
+    await annotate(`gained KiB: ${gained.map((bytes) => Math.round(bytes / 1024)).join(' ')}`)
+    expect(measured).toEqual(expect.arrayContaining(survivors.map(({ pid }) => pid)))
+    expect(measured.length, 'the caller, two peers and a worker').toBeGreaterThanOrEqual(4)
+    expect(Math.max(...gained)).toBeLessThan(MOST_GAINED_BYTES)
     expect(counts.findIndex((count) => count !== 1)).toBe(-1)
     if (process.platform === 'linux')
       expect(Math.max(...memory.slice(7))).toBeLessThan(1.25 * Math.max(...memory.slice(0, 7)))
