@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { peerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
+import { PoolWorker } from '../node/index.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { type App, AppRun } from './app-run.ts'
 
@@ -86,6 +87,14 @@ class Listener extends Actor<{ calls: number }> {
   }
 }
 
+class Campaign extends PoolWorker {
+  async work(customer: string): Promise<string> {
+    await slowPart()
+    outside.push(`mail to ${customer}`)
+    return customer
+  }
+}
+
 /** Restores a backup with work of every kind, and lets a test act during the pause. */
 class Restore extends AppRun {
   readonly #whilePaused: (run: Restore) => Promise<void>
@@ -112,7 +121,7 @@ class Restore extends AppRun {
   protected appFor(): App {
     const cron = (calendar: string) => ({ cron: calendar, timeZone: 'UTC', actor: 'Mailer', method: 'poll' })
     return {
-      types: { Mailer, Account, Listener },
+      types: { Mailer, Account, Listener, Campaign },
       jobs: { often: cron('* * * * *'), yearly: cron('0 0 1 7 *') },
     }
   }
@@ -137,6 +146,7 @@ class Restore extends AppRun {
       const bob = runtime.ref('Account', 'bob').with({ idempotencyKey: 'dinner' })
       bob.tip!('waiter', 'cook').catch(() => {}) // The restore ends its caller.
     })
+    await this.beforeBackup()
     await this.pause(3000)
     const restore = await this.backUp()
     outside = []
@@ -146,6 +156,8 @@ class Restore extends AppRun {
     await restored
     await this.pause(10_000)
   }
+
+  protected async beforeBackup(): Promise<void> {}
 
   protected override async whilePaused(): Promise<void> {
     await this.pause(2 * MINUTE)
@@ -230,3 +242,24 @@ test.each([
     expect(happened.toSorted()).toEqual([...OVERDUE, ...begun].toSorted())
   },
 )
+
+class RestoreWithPool extends Restore {
+  protected override async beforeBackup(): Promise<void> {
+    await this.ask(({ pools }) => pools.submit('Campaign', 'old', ['ada', 'bob'], { workers: 1 }))
+  }
+}
+
+test("[restored-job-waits]: a pool's job from the backup says why it waits, and a new one runs", async () => {
+  const happened = await new RestoreWithPool(1, async (run) => {
+    await run.ask(({ pools }) => pools.submit('Campaign', 'old', ['ada', 'bob'], { workers: 2 }))
+    await run.ask(({ pools }) => pools.submit('Campaign', 'new', ['tester'], { workers: 1 }))
+    await run.pause(2000)
+    expect(outside.splice(0)).toEqual(['mail to tester'])
+    expect(await run.ask(async ({ pools }) => (await pools.job('old')).progress())).toMatchObject({
+      done: 0,
+      waitsFor: 'workers',
+      why: expect.stringContaining('"mesh resume"'),
+    })
+  }).play()
+  expect(happened.toSorted()).toEqual([...OVERDUE, 'mail to ada', 'mail to bob'].toSorted())
+})

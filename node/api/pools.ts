@@ -160,6 +160,6 @@ export interface PoolAdmin {
   skip(name: string, options?: Pick<PoolRetryOptions, 'indexes'>): Promise<void>
   cancel(name: string): Promise<void>
   remove(name: string): Promise<void>
-  /** @internal Rejects unless the mesh can run jobs, and has workers of that type. */
-  check(type?: string): Promise<void>
+  /** @internal Rejects unless the mesh can run jobs, and has workers of that type. Resolves with the mesh's ID. */
+  check(type?: string): Promise<string>
 }

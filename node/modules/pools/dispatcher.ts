@@ -8,6 +8,10 @@
 //
 // The dispatcher knows nothing that the next one needs. That one begins with the stored inputs, and repeats the work of the last
 // moments [result-counts-once].
+//
+// - [restored-job-waits] While a restored mesh is paused, a job from its backup gives out no input, because `work` may have effects
+//   outside [paused-mesh-begins-nothing]. Only its stored assignments end [pause-splits-no-work]. A job that begins during the
+//   pause runs like any call, or a `map` on a staging copy would hang.
 
 import { setMaxListeners } from 'node:events'
 import { encode } from '../../../checkpoint/records/codec.ts'
@@ -31,6 +35,10 @@ import { Outcomes } from './outcomes.ts'
 const FULL_REPORT: Amount = { count: 2 * CHUNK.count, bytes: 4 * CHUNK.bytes }
 /** After its own host has crashed twice in a row, a job treats all inputs as suspects for this long. */
 const CAREFUL_MS = 5000
+/** A paused job looks this often whether the mesh was resumed. */
+const PAUSED_LOOK_MS = 1000
+const PAUSED =
+  'the mesh is paused since its restore, so the jobs from its backup wait. If it is meant to do that work, run "mesh resume"'
 
 /** The companion of a job's actor. A job that begins anew gets a new dispatcher. */
 export class JobCompanion implements Companion {
@@ -102,6 +110,7 @@ class Dispatcher {
   readonly #cancelled = new AbortController()
   readonly #ended = new AbortController()
   readonly #reportSoon: Debounce
+  readonly #lookAgain: Debounce
   #outcomes = new Outcomes()
   #tickets: number
   /** Lanes wait for these until the next report is durable. */
@@ -119,6 +128,7 @@ class Dispatcher {
     this.#tickets = tickets
     setMaxListeners(0, this.#cancelled.signal, this.#ended.signal) // Each lane's call listens.
     this.#reportSoon = new Debounce(services.clock, REPORT_MS, () => this.#queueReport())
+    this.#lookAgain = new Debounce(services.clock, PAUSED_LOOK_MS, changed)
     this.#parts = {
       services,
       culprits,
@@ -143,6 +153,7 @@ class Dispatcher {
 
   end(isCancelled: boolean): void {
     this.#reportSoon.stop()
+    this.#lookAgain.stop()
     outside(() => {
       if (isCancelled) this.#cancelled.abort()
       this.#ended.abort()
@@ -154,7 +165,9 @@ class Dispatcher {
     const state = stateOf(this.#actor)
     const { results } = this.#outcomes
     const { workers } = state.plan
-    for (let worker = 0; worker < workers && this.#needsWorkers; worker++) {
+    const isPaused = this.#isPaused
+    if (isPaused) this.#lookAgain.ask()
+    for (let worker = 0; worker < workers && !isPaused && this.#needsWorkers; worker++) {
       const lane = this.#lane(worker)
       if (lane.isFree) this.#follow(lane.start((size) => this.#take(size, workers)))
     }
@@ -163,6 +176,12 @@ class Dispatcher {
     const isAwaited = this.#awaitingReport.length > 0 || (hasOutcomes && activity.running === 0)
     if ((isAwaited || reaches(results, FULL_REPORT)) && this.#report !== 'refused') this.#queueReport()
     else if (isAwaited || hasOutcomes || !isSame(activity, state.activity)) this.#reportSoon.ask()
+  }
+
+  /** [restored-job-waits] */
+  get #isPaused(): boolean {
+    const { registry } = this.#actor.services.mesh
+    return registry?.isPaused === true && registry.meshId !== stateOf(this.#actor).plan.meshId
   }
 
   get #needsWorkers(): boolean {
@@ -193,6 +212,7 @@ class Dispatcher {
     const lanes = [...this.#lanes.values()]
     const running = lanes.reduce((sum, lane) => sum + (lane.isWaiting ? 0 : lane.running), 0)
     const batchSize = Math.max(1, ...lanes.map((lane) => lane.batchSize))
+    if (this.#isPaused) return { running, batchSize, problem: PAUSED, isStuck: false }
     // A worker that cannot start holds nothing up while the job waits for inputs or for its reader.
     const awaited = this.#needsWorkers
       ? lanes.filter((lane) => lane.worker < workers)

@@ -23,6 +23,8 @@ export interface JobPlan {
   readonly workers: number
   /** The job belongs to a `map`, and ends with its caller. */
   readonly isMap: boolean
+  /** The mesh in which the job has begun. A restore makes another mesh [restored-job-waits]. */
+  readonly meshId: string
 }
 
 /** A place in a sequence of inputs. */

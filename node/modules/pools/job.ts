@@ -97,6 +97,7 @@ const jobPlan = object<JobPlan>({
   versions: numberRange,
   workers: where((value) => integer(1)(value) <= MAX_WORKERS, 'a number of workers'),
   isMap: flag,
+  meshId: text(),
 })
 const inputPosition = object<InputPosition>({ count, digest: text() })
 const encodedInputs = list(where<Uint8Array>((value) => bytes(value).length <= MAX_VALUE_BYTES, 'an input'))
@@ -116,7 +117,12 @@ export class JobActor extends Actor<JobState> {
     idleMs: 0, // The next host has to start the dispatcher, although nobody calls the job.
     methods: { open: { creates: true }, view: read, page: read, failures: read },
   }
-  override state: JobState = newJobState('', { type: '', versions: [0, 0], workers: 1, isMap: false }, 0, 0)
+  override state: JobState = newJobState(
+    '',
+    { type: '', versions: [0, 0], workers: 1, isMap: false, meshId: '' },
+    0,
+    0,
+  )
 
   /** Begins a job, unless this one can go on. Throws BAD_INPUT if it has other workers. */
   open(given: JobPlan): JobView {

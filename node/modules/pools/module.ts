@@ -35,9 +35,9 @@ export class Pools implements Module {
 
   /**
    * Rejects with INCOMPATIBLE_VERSION while the mesh may have peers of 0.6, which cannot host a job [write-by-mesh-version]. With
-   * `type`, rejects with UNKNOWN_TYPE unless a peer has such workers.
+   * `type`, rejects with UNKNOWN_TYPE unless a peer has such workers. Resolves with the ID of the mesh, for a job's plan.
    */
-  async check(type?: string): Promise<void> {
+  async check(type?: string): Promise<string> {
     const { mesh } = this.#kernel.parts
     const hasPools = (): boolean => (mesh.registry?.version ?? FIRST_VERSION) > FIRST_VERSION
     const hasWorkers = (): boolean => type === undefined || this.#hostsOf(type).length > 0
@@ -52,6 +52,7 @@ export class Pools implements Module {
         'UNKNOWN_TYPE',
         `no peer has a class ${shown(type)} that extends PoolWorker. Add such a class to the "actors" of the peers that should do the work`,
       )
+    return mesh.registry!.meshId
   }
 
   #hostsOf(type: string): readonly PeerEntry[] {
@@ -81,13 +82,13 @@ export class Pools implements Module {
     const { count, tie: digest } = partsOf(after ?? cursorOf(FIRST_INPUT.count, FIRST_INPUT.digest))
     const encoded = encodeAll(inputs, count)
     const job = this.#client(name)
-    await this.check(this.#kernel.typeName(type))
+    const meshId = await this.check(this.#kernel.typeName(type))
     // As in a send without the class, the inputs are meant for the oldest version in the mesh.
     const version = Math.min(...this.#hostsOf(type).map((host) => versionAt(host, type)))
     // A later part opens no job, or it would begin a cancelled one anew.
     const opening =
       after === undefined
-        ? job.ref.open({ type, versions: [version, version], workers, isMap: false })
+        ? job.ref.open({ type, versions: [version, version], workers, isMap: false, meshId })
         : job.ref.view()
     const { id } = await opening.catch(job.explain)
     const position = await job.add(id, { count, digest }, encoded, !hasMore)

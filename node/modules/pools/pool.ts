@@ -120,12 +120,13 @@ class WorkerPool implements Pool<unknown, unknown> {
   async #open(job: JobClient, isMap: boolean): Promise<JobView> {
     refuseInMethod()
     const { name, type, workVersion, version } = this.#reader
-    await this.#node.admin.pools.check(name)
+    const meshId = await this.#node.admin.pools.check(name)
     return job.ref.open({
       type: name,
       versions: versionsOf(type, workVersion, version),
       workers: this.#workers,
       isMap,
+      meshId,
     })
   }
 

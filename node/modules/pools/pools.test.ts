@@ -499,7 +499,7 @@ describe('bad input', () => {
     })
     await expect(pools.page('a', { after: 'x' })).rejects.toThrow('is no cursor')
     await expect(pools.failures('a', { limit: 0 })).rejects.toThrow('options.limit')
-    const plan = { type: 'mesh:kv', versions: [0, 0], workers: 1, isMap: false } as const
+    const plan = { type: 'mesh:kv', versions: [0, 0], workers: 1, isMap: false, meshId: '' } as const
     await expect(mesh.actor(JobActor, 'a').open(plan)).rejects.toThrow("the mesh's own")
     expect(await pools.list()).toEqual([])
   })

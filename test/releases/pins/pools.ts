@@ -29,7 +29,8 @@ async function stateOfJob(inputs: readonly unknown[]): Promise<object> {
   await pools.retry('name', { indexes: [inputs.indexOf('throw')] })
   const state = (await actors.state(POOL_JOBS_TYPE, 'name')).state as JobState
   await pools.cancel('name')
-  const fields = Object.entries({ ...state, id: typeof state.id, startedAt: typeof state.startedAt })
+  const plan = { ...state.plan, meshId: typeof state.plan.meshId }
+  const fields = Object.entries({ ...state, plan, id: typeof state.id, startedAt: typeof state.startedAt })
   return Object.fromEntries(fields.map(([name, value]) => [name, value instanceof Map ? [...value] : value]))
 }
 
