@@ -24,6 +24,7 @@ import {
 import { endWithChildren, prepareOwnProcess } from './own-process.ts'
 import { listen, readNow, writeNow } from './wire.ts'
 import { WorkerSide, type WorkerSideInit } from './worker-side.ts'
+import { noteGarbage } from './young-garbage.ts'
 
 /** The errors of a pipe whose other end is closed. */
 const PEER_IS_GONE = new Set<unknown>(['EPIPE', 'ECONNRESET', 'EOF'])
@@ -108,7 +109,15 @@ try {
   const app = await load(start.module)
   services = app
   if (line.closed) throw new Error('the worker was ended while it started')
-  workerSide = new WorkerSide({ start, module: start.module, ...app, post, ask, clock: realClock })
+  workerSide = new WorkerSide({
+    start,
+    module: start.module,
+    ...app,
+    post,
+    ask,
+    clock: realClock,
+    noteGarbage,
+  })
   post({ t: 'ready', initial: workerSide.initial })
 } catch (error) {
   await closeServices()

@@ -38,6 +38,8 @@ export interface WorkerSideInit extends ParentConnection {
   /** The actor classes that the app's module exports. */
   readonly classes: ActorClasses
   readonly services?: Services | undefined
+  /** Learns the size of each large argument and result, after its run (young-garbage.ts). */
+  readonly noteGarbage?: (bytes: number) => void
 }
 
 const NO_TIME_LIMIT = Number.POSITIVE_INFINITY
@@ -47,6 +49,7 @@ const SHARED_CLAIM_MS = 20
 export class WorkerSide {
   readonly #info: TypeInfo
   readonly #post: ParentConnection['post']
+  readonly #noteGarbage: WorkerSideInit['noteGarbage']
   readonly #arguments = new ReceivedArguments()
   readonly #executor: LocalExecutor
   readonly #peer: PeerProxy
@@ -70,8 +73,9 @@ export class WorkerSide {
   readonly #makeExecutor: () => LocalExecutor
 
   /** Throws the constructor's error, or UnfitState if the module does not have the class in the peer's version. */
-  constructor({ start, classes, services, module, post, ask, clock }: WorkerSideInit) {
+  constructor({ start, classes, services, module, post, ask, clock, noteGarbage }: WorkerSideInit) {
     this.#post = post
+    this.#noteGarbage = noteGarbage
     this.#clock = clock
     this.#isReader = start.isReader
     const types = new ActorTypes(classes, [declaredIndexes])
@@ -242,12 +246,18 @@ export class WorkerSide {
     }
     const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))
     const ran = new Promise<MethodOutcome | undefined>((resolve) => resolve(outside(execute)))
-    const spendArgs = (): void => spend(args) // The method has got a copy.
-    if (hasOwnBuffer(args)) ran.then(spendArgs, spendArgs)
     ran.then(
       (outcome) => this.#done(run, outcome && kind === 'tracked' ? this.#encoded(method, outcome) : outcome),
       (error: unknown) => this.#done(run, { error: toFrame(error) }),
     )
+    const spendArgs = (): void => this.#spendCopied(args)
+    if (hasOwnBuffer(args)) ran.then(spendArgs, spendArgs)
+  }
+
+  /** For the encoded form of a value, of which the method has had a copy. */
+  #spendCopied(encoded: Uint8Array): void {
+    if (hasOwnBuffer(encoded)) this.#noteGarbage?.(encoded.length)
+    spend(encoded)
   }
 
   /** Runs a read in a reader. Undefined if only the actor's own object can answer it [reader-never-guesses]. */
@@ -293,7 +303,7 @@ export class WorkerSide {
     this.#post({ t: 'done', run, outcome })
     if ('error' in outcome) return
     const { result, patches } = outcome
-    spend(share(result))
+    this.#spendCopied(share(result))
     if (patches === undefined) return
     if (isRope(patches)) for (const leaf of patches.leaves) free(leaf)
     else freeScratch(patches)

@@ -1,0 +1,31 @@
+// A method gets a copy of its large arguments, and often makes a large result. We cannot free those arrays, because the method may
+// keep them. They take next to no room in V8's heap, so no collection of the young generation comes by itself. V8 would instead visit
+// the worker's whole heap after every dozen megabytes, which takes longer than all else that a worker does for such calls.
+//
+// So a worker asks for collections of the young generation, which visit only the few new objects that are still alive.
+
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+
+/** Well below the amount at which V8 begins a full collection of a small heap. */
+const COLLECTED_BYTES = 4 * 1024 * 1024
+
+let garbageBytes = 0
+let collect: NodeJS.GCFunction | undefined
+
+/** Counts the large arrays that a method has probably left behind. Call it when the method has ended. */
+export function noteGarbage(bytes: number): void {
+  garbageBytes += bytes
+  if (garbageBytes < COLLECTED_BYTES) return
+  garbageBytes = 0
+  collect ??= globalThis.gc ?? hiddenCollector()
+  collect({ type: 'minor' })
+}
+
+/** V8 gives `gc` to each context that is made while the flag is set. The app's own context stays as it is. */
+function hiddenCollector(): NodeJS.GCFunction {
+  setFlagsFromString('--expose-gc')
+  const collector: NodeJS.GCFunction = runInNewContext('gc')
+  setFlagsFromString('--no-expose-gc')
+  return collector
+}
