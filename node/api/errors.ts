@@ -75,7 +75,7 @@ export const ERRORS = catalogue({
     when: 'only inside a transaction: this attempt is over. [Let the error pass](../guide/transactions.md#errors)',
   },
   AMBIGUOUS_RERUN: {
-    when: 'work [cannot run again](../guide/calls.md#repeats), because it makes other calls than before, has used what no trail can store or more than it holds, has thrown after it has changed another actor, or was half done when its actor was deleted. Or a transaction cannot run again because it has [written through the node](../guide/transactions.md#the-node-beside-a-transaction)',
+    when: 'work [cannot run again](../guide/calls.md#repeats), because it makes other calls than before, has used what no trail can store or more than it holds, has thrown after it has changed another actor, or was half done when its actor was deleted. Or a computation has repeated a [split first round](../guide/computations.md#limits). Or a transaction cannot run again because it has [written through the node](../guide/transactions.md#the-node-beside-a-transaction)',
     executed: 'unknown',
   },
   KEY_REUSED: {

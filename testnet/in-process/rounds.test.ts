@@ -220,6 +220,79 @@ describe('[call-stops-between-rounds]', () => {
   )
 })
 
+describe('[split-round-is-reported]', () => {
+  const SPLIT = { code: 'AMBIGUOUS_RERUN', message: expect.stringContaining('before its first checkpoint') }
+
+  test.each([{}, { idempotencyKey: 'k' }])(
+    'by the next call, with %o, also at another host',
+    async (options) => {
+      const { mesh, node, job, cancelIn } = await stage()
+      const { signal } = await cancelIn(0, (own) => job.with(own).train(5))
+      expect(signal.aborted).toBe(true)
+      await mesh.crash(mesh.hostOf(job))
+      await expect(job.with(options).train(5)).rejects.toMatchObject(SPLIT)
+      const steps = () =>
+        Promise.all([job.rounds(), ...WORKERS.map((name) => node.actor(Worker, name).steps())])
+      expect(await steps()).toEqual([1, 2, 1])
+      expect(await job.with(options).train(5)).toBe(5)
+      expect(await steps()).toEqual([5, 6, 5])
+    },
+  )
+
+  test.each(['train', 'lenient'] as const)('after a timeout of %s', async (method) => {
+    const { mesh, job, reach } = await stage()
+    const reached = reach('slow', 0)
+    const answer = job.with({ timeoutMs: 2000 })[method](5)
+    const timedOut = expect(answer).rejects.toMatchObject({ code: 'CALL_TIMEOUT' })
+    await reached
+    await mesh.advance('10s')
+    await timedOut
+    await expect(job[method](5)).rejects.toMatchObject(SPLIT)
+    expect(await job.rounds()).toBe(1)
+  })
+
+  test('after a timeout of a nested call', async () => {
+    const { mesh, node, job, reach } = await stage()
+    const reached = reach('slow', 0)
+    const answer = node.actor(Boss, 'a').with({ timeoutMs: 2000 }).delegate(5)
+    const timedOut = expect(answer).rejects.toMatchObject({ code: 'CALL_TIMEOUT' })
+    await reached
+    await mesh.advance('10s')
+    await timedOut
+    await expect(job.train(1)).rejects.toMatchObject(SPLIT)
+  })
+
+  test('by the dead letter of a send, which no retry hides', async () => {
+    const { mesh, node, job, cancelIn } = await stage()
+    await cancelIn(0, (own) => job.with(own).train(5))
+    await job.send.train(5)
+    await mesh.advance('10m')
+    expect(await job.rounds()).toBe(1)
+    expect(JSON.stringify(await node.admin.deadLetters.list())).toContain('before its first checkpoint')
+  })
+
+  test('but not if the aborted run has written nothing', async () => {
+    const { mesh, job, reach, expectRounds } = await stage()
+    const stop = new AbortController()
+    const reached = reach('coordinator', 0)
+    const answer = job.with({ signal: stop.signal }).train(5)
+    await reached
+    stop.abort()
+    await expect(answer).rejects.toMatchObject({ code: 'CALL_CANCELLED' })
+    await mesh.advance('1s')
+    expect(await job.train(5)).toBe(5)
+    await expectRounds(5)
+  })
+})
+
+test('[actor-remembers-rounds]', async () => {
+  const { mesh, job, expectRounds, cancelIn } = await stage()
+  await job.train(2)
+  await mesh.crash(mesh.hostOf(job))
+  ;(await cancelIn(2, (own) => job.with(own).train(5))).goOn()
+  await expectRounds(3)
+})
+
 test('a round that has called nobody is aborted at once', async () => {
   const { mesh, job, reach, expectRounds } = await stage()
   const stop = new AbortController()

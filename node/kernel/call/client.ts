@@ -266,9 +266,8 @@ export class CallClient {
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)
       throw tooDeep(chain, target.key)
     checkDurability(options.durability)
-    const isAborted =
-      scope !== undefined && (scope.signal.aborted || this.#services.clock.now() >= scope.deadline)
-    const isCleanup = isAborted && scope.calls?.mayCleanUp(target, method) === true
+    const isCleanup =
+      scope !== undefined && this.#isAborted(scope) && scope.calls?.mayCleanUp(target, method) === true
     // The scope whose deadline and signal the call inherits. A cleanup has none, because its scope is aborted already.
     const bounds = (target.isOfNode && !scope?.transaction) || isCleanup ? undefined : scope
     const signal = anySignal(options.signal, bounds?.signal)
@@ -304,6 +303,10 @@ export class CallClient {
       ...(options.durability && { durability: options.durability }),
       ...(key ? { key } : options.keyOwner !== undefined && { owner: ownerOf(options) }),
     }
+  }
+
+  #isAborted(scope: CallScope): boolean {
+    return scope.signal.aborted || this.#services.clock.now() >= scope.deadline
   }
 
   /**
@@ -481,8 +484,9 @@ export class CallClient {
     // The send that stands for the call may still succeed [open-write-is-stored].
     if ('error' in answer && unanswered?.handedOver && answer.error instanceof CodedError)
       Object.assign(answer.error, { executed: 'unknown' })
-    if ('error' in answer) throw answer.error
-    return answer
+    if (!('error' in answer)) return answer
+    if (calls !== undefined && this.#isAborted(scope)) calls.hasMissedCalls = true
+    throw answer.error
   }
 
   /** A nested call leaves only once others may see the state that its method has seen [output-gate]. Never rejects. */

@@ -100,7 +100,7 @@ export function requestOf(call: NestedCall, run?: Pick<NestedCalls, 'version'>):
 export class NestedCalls {
   readonly init: NestedCallsInit
   hasCleanedUp = false
-  /** The run has wanted to call an actor after its abort [refused-round-is-not-stored]. */
+  /** The run's abort has refused one of its calls, or cut one short [refused-round-is-not-stored]. */
   hasMissedCalls = false
   /** The run has read its idempotency key, or used `context.once`. So it may have changed something outside the mesh. */
   hasTakenKey = false

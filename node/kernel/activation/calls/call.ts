@@ -91,6 +91,8 @@ interface ResumableFields {
   checkpoints?: { readonly count: number; readonly at: number }
   /** The method is known to take checkpoints (rounds.ts). */
   hasRounds?: true
+  /** The call fails because an earlier call has split a round [split-round-is-reported]. */
+  reportsSplit?: true
   /** The arguments that a checkpoint has given the next run (checkpoints.ts). */
   nextArgs?: Uint8Array
   /** The method of the next run, if a checkpoint has named one. The frame keeps the method that was called. */

@@ -10,11 +10,11 @@
 // - [call-stops-between-rounds] A cancellation or a time-out leaves a round alone once that has called another actor or acted
 //   outside the mesh. The call ends at its next checkpoint instead. So the calls of a round do not inherit the time limit either.
 //   Only force aborts a round, or `FINISH_MS` without progress after the call's time is over (leases.ts).
-// - [refused-round-is-not-stored] A round that has not begun is aborted like any run, and its calls are refused. If the method
-//   catches those errors and returns a checkpoint, that checkpoint is discarded. Otherwise a round would count that no worker has made.
+// - [refused-round-is-not-stored] A run that is in no known round is aborted like any run, and its calls fail. If the method
+//   catches those errors and returns a checkpoint, that checkpoint is discarded. Otherwise a round would count that a worker has not made.
 //
-// Only a checkpoint shows that a method has rounds. A host remembers such methods, so that their later calls have rounds from
-// the first line on.
+// Only a checkpoint shows that a method has rounds. A host and an actor remember such methods, so that their later calls have rounds
+// from the first line on. answers/first-rounds.ts says what happens before that.
 
 import type { PendingCall } from './call.ts'
 

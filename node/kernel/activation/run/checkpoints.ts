@@ -34,9 +34,10 @@ import type { MethodSuccess, NextRun } from '../../execute/executor.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { UnfitWork } from '../../type/stored-work.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
+import { followsCutCall, roundsNote } from '../answers/first-rounds.ts'
 import { release } from '../answers/output-gate.ts'
 import { type ResumableCall, takeOutputs } from '../calls/call.ts'
-import { methodNameOf } from '../calls/rounds.ts'
+import { isInRound, methodNameOf } from '../calls/rounds.ts'
 import { advance, isRunning } from '../calls/stages.ts'
 import { isSend } from '../shared/callers.ts'
 import { LONG_CALL_MS } from '../shared/drain.ts'
@@ -91,7 +92,7 @@ export async function passCheckpoint(
   const { info, services, log } = parts
   const { method, durability } = call.frame
   const isRelaxed = durability === undefined && info.relaxed(method) !== undefined
-  if (run.calls.hasMissedCalls && !run.calls.hasBegun) {
+  if (run.calls.hasMissedCalls && !isInRound(call)) {
     call.cancellation.cancel()
     throw call.cancellation.signal.reason // [refused-round-is-not-stored]
   }
@@ -211,7 +212,14 @@ async function record(
     }
     const stored = entered().store(call, { n: 0, progress, ...(args && { args, version: info.workVersion }) })
     parts.create()
-    parts.recordOwn(patches, [...taskQueue.settled(), ...changes, stored], `#checkpoint ${frame.method}`)
+    // The note of a cut call has to stay until the next run has reported it.
+    const note = count === 1 && !followsCutCall(log, frame) ? roundsNote(frame, progress.at) : undefined
+    parts.recordOwn(
+      patches,
+      [...taskQueue.settled(), ...changes, stored],
+      `#checkpoint ${frame.method}`,
+      note,
+    )
     invariant(
       entered().entryOf(frame)?.progress?.count === count,
       "the call's entry has its newest checkpoint",

@@ -11,6 +11,7 @@
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { SettledCall } from '../../../../checkpoint/records/call-table.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../../checkpoint/records/call-table.ts'
+import type { SettledKey } from '../../../../checkpoint/records/key-table.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { spend } from '../../../../checkpoint/shared-buffers.ts'
@@ -181,8 +182,9 @@ export class Endings {
   }
 
   /** Records a change that belongs to no call, such as that of a hook. */
-  recordOwn(patches: Bytes | undefined, changes: Changes, label: string): void {
-    this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, label))
+  recordOwn(patches: Bytes | undefined, changes: Changes, label: string, keyEntry?: SettledKey): void {
+    const { log } = this.#init
+    this.#record(changes, patches, () => log.commit(patches, undefined, changes, false, label, keyEntry))
   }
 
   /** Makes a provisional actor exist with the next record, which has to follow at once [first-success-creates]. */

@@ -22,7 +22,6 @@
 
 import { decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../../checkpoint/records/large-value.ts'
-import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import {
   type CallEntry,
   nextMethodOf,
@@ -188,8 +187,8 @@ export class Execution {
   }
 
   /** Records a change that belongs to no call, such as that of a hook. */
-  recordOwn(patches: Bytes | undefined, changes: Changes, label: string): void {
-    this.#endings.recordOwn(patches, changes, label)
+  recordOwn(...change: Parameters<Endings['recordOwn']>): void {
+    this.#endings.recordOwn(...change)
   }
 
   /** See {@link Endings.createIfProvisional}. */

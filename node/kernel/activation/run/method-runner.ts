@@ -37,6 +37,7 @@ import { isA } from '../../messages/thrown.ts'
 import { listsOf, type TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import type { TransactionCalls } from '../../transaction/calls.ts'
 import { aborted } from '../../transaction/limits.ts'
+import { followsCutCall, isNotedWithRounds, roundWasSplit } from '../answers/first-rounds.ts'
 import { emittingBehind } from '../answers/output-gate.ts'
 import { callsOfRead } from '../answers/repeats.ts'
 import type { CompanionRun, IncomingCall, MethodCall, PendingCall, ResumableCall } from '../calls/call.ts'
@@ -212,10 +213,10 @@ export class MethodRunner {
   /** Begins the next run of a write, where the call's entry says that the last one has stopped. */
   nextRun(call: ResumableCall): WriteRun {
     const run = new WriteRun(this.#init, call, entryOf(this.#init, call))
-    const { services, info } = this.#init
+    const { services, info, log } = this.#init
     const { methodsWithRounds } = services
-    if (methodsWithRounds.size > 0 && methodsWithRounds.has(methodNameOf(info.name, call)))
-      call.hasRounds = true
+    const isKnownHere = methodsWithRounds.size > 0 && methodsWithRounds.has(methodNameOf(info.name, call))
+    if (isKnownHere || isNotedWithRounds(log, call.frame)) call.hasRounds = true
     call.nested = run.calls
     return run
   }
@@ -230,6 +231,10 @@ export class MethodRunner {
     )
     const isDoomed = run.lines.length > 0 && calls.mismatch
     if (isDoomed) return { error: isDoomed }
+    if (call.checkpoints !== undefined && followsCutCall(log, call.frame)) {
+      call.reportsSplit = true
+      return { error: toFrame(roundWasSplit(call.frame)) } // [split-round-is-reported]
+    }
     const givenChanges = draft.changes.length // An alarm's run begins with the change that ends the alarm.
     const scope: RunScope = {
       calls,

@@ -2,6 +2,7 @@
 // the task queue, and keeps its trail in the entry of its call (entered-calls.ts).
 
 import type { CallId } from '../../../../checkpoint/records/call-table.ts'
+import type { SettledKey } from '../../../../checkpoint/records/key-table.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import type { Seed } from '../../../../checkpoint/records/seed.ts'
 import type { CallEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
@@ -30,6 +31,7 @@ export interface WriteParts extends HookParts {
   /** True once this object is given up. Methods that still run have no effect. */
   readonly isOver: () => boolean
   readonly entered: () => EnteredCalls
+  readonly recordOwn: (...change: [...Parameters<HookParts['recordOwn']>, keyEntry?: SettledKey]) => void
 }
 
 const NO_LINES: readonly TrailLine[] = []
