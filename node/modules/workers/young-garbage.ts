@@ -1,6 +1,6 @@
 // A method gets a copy of its large arguments, and often makes a large result. We cannot free those arrays, because the method may
 // keep them. They take next to no room in V8's heap, so no collection of the young generation comes by itself. V8 would instead visit
-// the worker's whole heap after every dozen megabytes, which takes longer than all else that a worker does for such calls.
+// the worker's whole heap after every dozen such calls, which takes as long as all else that the worker does for them.
 //
 // So a worker asks for collections of the young generation, which visit only the few new objects that are still alive.
 
