@@ -17,7 +17,6 @@
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { SettledKey } from '../../../../checkpoint/records/key-table.ts'
 import { MeshError } from '../../../api/errors.ts'
-import { hashOf } from '../../call/keys.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { UNDEFINED } from '../../type/stored-work.ts'
 import type { MethodCall } from '../calls/call.ts'
@@ -32,7 +31,7 @@ const HAS_ROUNDS = '#rounds'
 const SEVERAL_CUT = '#several'
 
 /** No key of an app has such a name: those are hashes. */
-const slotOf = ({ method }: CallFrame) => ({ name: `#${hashOf(method)}`, n: 0 })
+const slotOf = ({ method }: CallFrame) => ({ name: `#${method}`, n: 0 })
 
 function noteOn({ keys }: ActorLog, frame: CallFrame): string | undefined {
   const found = keys?.lookup(slotOf(frame))
