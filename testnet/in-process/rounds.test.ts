@@ -43,6 +43,12 @@ class Job extends Actor {
     this.state.rounds++
     return this.checkpoint()
   }
+  async visit(name: string, isDone = false): Promise<void> {
+    if (isDone) return
+    await this.context.actor(Worker, name).step()
+    await compute('slow', 0, this.context.signal)
+    return this.checkpoint(name, true)
+  }
   async plain() {
     await this.context.actor(Worker, 'slow').step()
   }
@@ -269,6 +275,14 @@ describe('[split-round-is-reported]', () => {
     await mesh.advance('10m')
     expect(await job.rounds()).toBe(1)
     expect(JSON.stringify(await node.admin.deadLetters.list())).toContain('before its first checkpoint')
+  })
+
+  test('by a repeat of the aborted call, and not by other work of its method', async () => {
+    const { job, cancelIn } = await stage()
+    await cancelIn(0, (own) => job.with(own).visit('fast'))
+    await job.visit('server')
+    await expect(job.visit('fast')).rejects.toMatchObject(SPLIT)
+    await job.visit('fast')
   })
 
   test('but not if the aborted run has written nothing', async () => {

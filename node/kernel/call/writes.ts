@@ -31,19 +31,30 @@ export function nameWrites(titles: readonly string[]): string {
   return titles.slice(0, NAMED_WRITES).join(', ') + (titles.length > NAMED_WRITES ? ' and more' : '')
 }
 
-/** The writes without a key in a stored trail that may have changed an actor. For work that ends without another run. */
-export function writesIn(lines: readonly TrailLine[]): Writes {
-  const requestsByPart = new Map<string, { readonly title: string; hasEffect: boolean }[]>([['', []]])
+interface StoredRequest {
+  readonly title: string
+  /** As the trail has them, so large ones are a hash. */
+  readonly args: Uint8Array
+  hasEffect: boolean
+}
+
+/** The titles of {@link storedWrites}. For work that ends without another run. */
+export const writesIn = (lines: readonly TrailLine[]): Writes =>
+  joinWrites(storedWrites(lines).map(({ title }) => title))
+
+/** The writes without a key in a stored trail that may have changed an actor. */
+export function storedWrites(lines: readonly TrailLine[]): readonly StoredRequest[] {
+  const requestsByPart = new Map<string, StoredRequest[]>([['', []]])
   let part = ''
   for (const line of lines) {
     if (line[0] === 'part') part = line[1]
     const requests = requestsByPart.get(part) ?? []
     requestsByPart.set(part, requests)
-    if (line[0] === 'asked') requests.push({ title: line[1], hasEffect: line[3] === 'write' })
-    if (line[0] === 'unrepeatable') requests.push({ title: UNSTORED_WRITES, hasEffect: true })
+    if (line[0] === 'asked') requests.push({ title: line[1], args: line[2], hasEffect: line[3] === 'write' })
+    if (line[0] === 'unrepeatable')
+      requests.push({ title: UNSTORED_WRITES, args: new Uint8Array(), hasEffect: true })
     const answered = line[0] === 'answered' ? requests[line[1]] : undefined
     if (answered) answered.hasEffect = line[4] === true
   }
-  const all = [...requestsByPart.values()].flat()
-  return joinWrites(all.filter(({ hasEffect }) => hasEffect).map(({ title }) => title))
+  return [...requestsByPart.values()].flat().filter(({ hasEffect }) => hasEffect)
 }

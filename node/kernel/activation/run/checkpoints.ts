@@ -34,7 +34,7 @@ import type { MethodSuccess, NextRun } from '../../execute/executor.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { UnfitWork } from '../../type/stored-work.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
-import { followsCutCall, roundsNote } from '../answers/first-rounds.ts'
+import { noteOfCheckpoint } from '../answers/first-rounds.ts'
 import { release } from '../answers/output-gate.ts'
 import { type ResumableCall, takeOutputs } from '../calls/call.ts'
 import { isInRound, methodNameOf } from '../calls/rounds.ts'
@@ -212,8 +212,7 @@ async function record(
     }
     const stored = entered().store(call, { n: 0, progress, ...(args && { args, version: info.workVersion }) })
     parts.create()
-    // The note of a cut call has to stay until the next run has reported it.
-    const note = count === 1 && !followsCutCall(log, frame) ? roundsNote(frame, progress.at) : undefined
+    const note = count === 1 ? noteOfCheckpoint(log, frame, progress.at) : undefined
     parts.recordOwn(
       patches,
       [...taskQueue.settled(), ...changes, stored],

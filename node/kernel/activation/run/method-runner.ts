@@ -37,7 +37,7 @@ import { isA } from '../../messages/thrown.ts'
 import { listsOf, type TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import type { TransactionCalls } from '../../transaction/calls.ts'
 import { aborted } from '../../transaction/limits.ts'
-import { followsCutCall, isNotedWithRounds, roundWasSplit } from '../answers/first-rounds.ts'
+import { noteOn, roundWasSplit } from '../answers/first-rounds.ts'
 import { emittingBehind } from '../answers/output-gate.ts'
 import { callsOfRead } from '../answers/repeats.ts'
 import type { CompanionRun, IncomingCall, MethodCall, PendingCall, ResumableCall } from '../calls/call.ts'
@@ -216,7 +216,7 @@ export class MethodRunner {
     const { services, info, log } = this.#init
     const { methodsWithRounds } = services
     const isKnownHere = methodsWithRounds.size > 0 && methodsWithRounds.has(methodNameOf(info.name, call))
-    if (isKnownHere || isNotedWithRounds(log, call.frame)) call.hasRounds = true
+    if (isKnownHere || noteOn(log, call.frame).hasRounds) call.hasRounds = true
     call.nested = run.calls
     return run
   }
@@ -231,7 +231,7 @@ export class MethodRunner {
     )
     const isDoomed = run.lines.length > 0 && calls.mismatch
     if (isDoomed) return { error: isDoomed }
-    if (call.checkpoints !== undefined && followsCutCall(log, call.frame)) {
+    if (call.checkpoints !== undefined && noteOn(log, call.frame).isSplit) {
       call.reportsSplit = true
       return { error: toFrame(roundWasSplit(call.frame)) } // [split-round-is-reported]
     }

@@ -22,7 +22,7 @@ import type { AnswerGate, CallFrame, ErrorAnswer } from '../../messages/frames.t
 import { type ErrorFrame, plainError, textOf, toFrame } from '../../messages/remote-error.ts'
 import { isA } from '../../messages/thrown.ts'
 import { type CallEnding, retriesFromCheckpoint } from '../answers/entered-calls.ts'
-import { cutNote, roundsNote } from '../answers/first-rounds.ts'
+import { noteOfAbort, noteOfReport } from '../answers/first-rounds.ts'
 import { isRead, kindOfCall, outcomeOfThrow } from '../answers/repeats.ts'
 import type { MethodCall } from '../calls/call.ts'
 import { sourceOf } from '../calls/sources.ts'
@@ -63,11 +63,11 @@ export function threw(
   // A crash between two of these records must not lose a report. So a cut is noted before the error, and cleared after it.
   const wall = services.clock.wall()
   const label = `#threw ${frame.method}`
-  const cut = outcome === 'aborted' || outcome === 'overran' ? cutNote(log, call, wall) : undefined
+  const cut = outcome === 'aborted' || outcome === 'overran' ? noteOfAbort(log, call, wall) : undefined
   if (cut) endings.recordOwn(undefined, [], label, cut) // [split-round-is-reported]
   const record = ending === undefined ? base : endings.recordError(call, ending)
   if (call.reportsSplit && rule.answer === 'error')
-    endings.recordOwn(undefined, [], label, roundsNote(frame, wall))
+    endings.recordOwn(undefined, [], label, noteOfReport(log, frame, wall))
   const opening = (): AnswerGate => (ending === undefined ? gate : output.written(record))
 
   if (rule.retry === 'wait' && isOutermost(frame))
