@@ -126,7 +126,7 @@ export const SKETCHES: readonly Style[] = [
       op(
         'call',
         {},
-        op('all', {}, op('helper', { hops: 8, varies: true }, READ), op('helper', { hops: 2 }, READ, WRITE)),
+        op('all', {}, op('helper', { hops: 8, varies: true }, READ, WRITE), op('helper', { hops: 6 }, READ)),
         op('nap', { ms: 25 }),
         MARK,
       ),
