@@ -176,13 +176,13 @@ export const SKETCHES: readonly Style[] = [
     ...OUTAGE,
     sketch: [
       PLACING,
-      op('send', { ms: 1000 }, op('pay', { once: true }), op('call', { id: AIM, timeoutMs: 50 })),
+      op('send', { ms: 1000 }, op('pay', { once: true }), op('call', { id: AIM, timeoutMs: 3 })),
     ],
   },
   {
     name: 'an outage of a call whose argument varies',
     ...OUTAGE,
-    sketch: [PLACING, op('send', { ms: 1000 }, op('call', { id: AIM, timeoutMs: 50, varies: true }))],
+    sketch: [PLACING, op('send', { ms: 1000 }, op('call', { id: AIM, timeoutMs: 3, varies: true }))],
   },
   {
     name: 'a step that gives up before its call throws',
