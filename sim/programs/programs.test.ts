@@ -166,6 +166,25 @@ test.each<[string, Program]>([
       faults: [{ kind: 'partition', at: 'end' }],
     },
   ],
+  [
+    '[trail-before-outside]: an aborted call that pays without the answer of a refused call does not run again',
+    {
+      seed: 515,
+      peers: 3,
+      app: [
+        call('aborted', {
+          timeoutMs: 2,
+          ops: [
+            { kind: 'pay', id: 'first', once: true },
+            call('refused', { catches: true }),
+            { kind: 'pay', id: 'second' },
+            { kind: 'nap', id: 'end', ms: 200 },
+          ],
+        }),
+      ],
+      faults: [{ kind: 'crash', at: 'end', events: 30 }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])

@@ -41,6 +41,9 @@ export function takeKey(scope: CallScope): MeshError | undefined {
   calls.hasTakenKey = true
   if (!trail?.hasInputs) return undefined
   trail.keep()
+  // After a crash, the rerun would not be aborted. It would get answers where this run had errors that are in no line.
+  if (calls.hasMissedCalls && !awaitsRetry(scope))
+    trail.forbidRerun('it has gone on without the calls that an abort had refused')
   // The run goes on without the record if the disk is full. Its own record then meets that error.
   const mayStore = !(awaitsRetry(scope) && trail.hasUnsavedError) // [abort-is-not-stored]
   if (trail.hasUnsavedInputs && mayStore) trail.saveAll().catch(() => {})
