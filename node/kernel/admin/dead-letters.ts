@@ -40,6 +40,7 @@ import { nameWrites } from '../call/writes.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
 import { BEFORE_REPEATS, DEAD_LETTERS, type FailedWork } from '../task-queue/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
+import { hasRoom, Loads, sizeOf } from '../task-queue/send-room.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
 import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
 import { groupLetters } from './letter-groups.ts'
@@ -88,8 +89,6 @@ interface DeadLetterParts {
 /** The letters in a stored state of the `DeadLetterStore`. */
 export const lettersIn = (state: object): Iterable<StoredLetter> => (state as State).letters.values()
 
-const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
-
 /** What remains of a letter from a deleted actor [letters-go-with-actor]. The cause goes too, because errors quote arguments. */
 const stubOf = ({ origin: { from }, target, method, attempts, code }: FailedWork): FailedWork => ({
   origin: {},
@@ -134,6 +133,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   override state: State = { lastId: 0, bytes: 0, letters: new Map(), alarms: new Map() }
   readonly #peer: DeadLetterParts
   readonly #publishing: Debounce
+  /** The loads of the targets, and the `lastId` for which they were counted. */
+  #counted: { readonly loads: Loads; readonly lastId: number } | undefined
   #notice = ''
   #isEnding = false
 
@@ -150,9 +151,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     outside(() => this.#publishing.ask())
   }
 
-  /**
-   * Stores a letter. Throws if the store has as many as it could retry at once. The letter then stays in its sender's outbox.
-   */
+  /** Stores a letter. Throws if its target has used up its share. The letter then stays in its sender's outbox. */
   keep(work: FailedWork): void {
     if (work.method === RESOLVE_WORKFLOW) return // The retry or drop has failed, because the workflow has ended with its actor.
     const { state } = this
@@ -169,11 +168,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const alarm = alarmOf(work)
     const before = alarm === undefined ? undefined : state.letters.get(state.alarms.get(alarm) ?? 0)
     if (before !== undefined) this.#remove(before)
-    if (state.letters.size >= MAX_SENDS || state.bytes + sizeOf(work) > MAX_SEND_BYTES)
-      throw new MeshError(
-        'TASK_QUEUE_FULL',
-        `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
-      )
+    else this.#takeRoom(work)
     const id = before?.id ?? ++state.lastId
     const runs = (before?.runs ?? 0) + 1
     state.letters.set(id, { ...this.#withItsCalls(work), id, runs, at: this.#peer.clock.wall() })
@@ -181,6 +176,31 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     if (alarm !== undefined) state.alarms.set(alarm, id)
     state.bytes += sizeOf(work)
     this.#updateNotice(id)
+  }
+
+  /** Counts a new letter against its target. Throws TASK_QUEUE_FULL [stuck-target-leaves-room]. */
+  #takeRoom(work: FailedWork): void {
+    const loads = this.#loads()
+    const { all } = loads
+    const own = loads.of(work.target)
+    if (!hasRoom(all, own, sizeOf(work)))
+      throw new MeshError(
+        'TASK_QUEUE_FULL',
+        `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments, and further ones only for actors that have few. So one for ${work.target} waits at its sender. That actor has ${own.count} of ${all.count} letters, with ${own.bytes} of ${all.bytes} bytes. Retry or drop some: see "mesh dead-letters"`,
+      )
+    loads.add(work.target, sizeOf(work))
+    this.#counted = { loads, lastId: this.state.lastId + 1 }
+  }
+
+  /** Counts anew only after letters were removed or a call was rolled back, because an outage can bring thousands in a row. */
+  #loads(): Loads {
+    const { lastId, letters, bytes } = this.state
+    const known = this.#counted?.lastId === lastId ? this.#counted.loads : undefined
+    if (known?.all.count === letters.size && known.all.bytes === bytes) return known
+    const loads = new Loads()
+    for (const letter of letters.values()) loads.add(letter.target, sizeOf(letter))
+    this.#counted = { loads, lastId }
+    return loads
   }
 
   /** Takes the letters of the calls that `work` has made out of the store, and into `work` [step-and-call-share-letter]. */
@@ -194,7 +214,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     return whole
   }
 
-  list({ actor, ids, limit = MAX_SENDS }: DeadLetterQuery): readonly StoredLetter[] {
+  list({ actor, ids, limit = Number.POSITIVE_INFINITY }: DeadLetterQuery): readonly StoredLetter[] {
     const isAbout = ({ target, origin }: StoredLetter): boolean => target === actor || origin.from === actor
     const wanted = ids && new Set(ids)
     const letters = wanted ? this.#all().filter(({ id }) => wanted.has(id)) : this.#all()

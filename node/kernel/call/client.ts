@@ -5,13 +5,13 @@
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { LARGE_PAYLOAD_BYTES } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import type { CallKey } from '../../../checkpoint/records/key-table.ts'
+import { type CallKey, ownerIn } from '../../../checkpoint/records/key-table.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { WriteEffect } from '../../../checkpoint/records/trails.ts'
 import { hold, letGo, share, spend } from '../../../checkpoint/shared-buffers.ts'
 import { hasMethod } from '../../../mesh/capabilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
-import { invariant, must } from '../../../mesh/invariant.ts'
+import { must } from '../../../mesh/invariant.ts'
 import { LARGE_BYTES } from '../../../mesh/large-messages.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { Bypass } from '../../api/bypass.ts'
@@ -21,6 +21,7 @@ import { outside } from '../../api/running-call.ts'
 import type { Reachability } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
+import { Tally } from '../../limits/shares.ts'
 import { NO_LIMIT_MS, PacedDebounce, sleep } from '../../ports/timing.ts'
 import { traceForLater, tracing } from '../../ports/tracing.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
@@ -75,6 +76,15 @@ const MANY_CALLS = 1000
 const DUE_SOON_MS = 100
 /** A chain of calls may return to an actor that does not have to wait. With this many returns, the chain is probably endless. */
 const MOST_RETURNS = 32
+/** This part of `pendingBytes` comes on top, for users and actors with few unanswered calls [reserve-is-for-the-modest]. */
+const RESERVE = 0.5
+
+/** Whose share a call of the app takes: that of its `keyOwner`, or else that of its target. */
+const holderOf = ({ key, owner, target }: OutgoingCallInit): string =>
+  (key ? ownerIn(key.name) : owner) || target.key
+
+/** Whose share a nested call takes: that of the outermost actor, so that a tree of calls has one share, however wide it is. */
+const rootOf = ({ chain, target }: OutgoingCallInit): string => chain[0] ?? target.key
 
 export class CallClient {
   readonly #services: CallServices
@@ -92,9 +102,10 @@ export class CallClient {
   #timerAt = Number.POSITIVE_INFINITY
   #isShut = false
   /** The weight of the app's unanswered calls and sends. */
-  #pendingBytes = 0
-  /** The weight of the unanswered nested calls, also while they wait at the output gate. Read it through `#nested`. */
-  #knownNested = { boot: '', bytes: 0 }
+  /** The weight of the app's unanswered calls, by `holderOf`. */
+  readonly #pendingBytes = new Tally()
+  /** The weight of the unanswered nested calls, by `rootOf`, also while they wait at the output gate. Read it through `#nested`. */
+  #knownNested = { boot: '', bytes: new Tally() }
 
   constructor(services: CallServices, limits: RuntimeLimits) {
     this.#services = services
@@ -224,17 +235,17 @@ export class CallClient {
           : undefined
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
       const nested = this.#nested
-      nested.bytes += weight
+      if (weight > 0) nested.add(rootOf(call), weight)
       const record = scope === undefined ? awaitedRecord() : undefined
       return new Promise((resolve, reject) => {
         const done = (result: Pick<ResultAnswer, 'result'>): void => {
-          nested.bytes -= weight
+          if (weight > 0) nested.add(rootOf(call), -weight)
           span?.end(undefined)
           if (spendsArgs) spend(prepared.args)
           resolve(result)
         }
         const failed = (error: unknown): void => {
-          nested.bytes -= weight
+          if (weight > 0) nested.add(rootOf(call), -weight)
           span?.end(typeOfError(error))
           reject(about(target.key, withExecuted(error, 'unknown')))
         }
@@ -350,34 +361,45 @@ export class CallClient {
   }
 
   /** Whether a call of the app has to be refused. The runtime's own calls never are: they erase dead letters, for example. */
-  #isFull({ target, timeoutMs }: OutgoingCallInit): boolean {
+  #isFull(call: OutgoingCallInit): boolean {
+    const { target, args, timeoutMs } = call
     if (isForRuntime(target.type)) return false
-    return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
+    const { pendingBytes } = this.#limits
+    const hasRoom = this.#pendingBytes.admits(
+      holderOf(call),
+      weightOfCall(args),
+      pendingBytes,
+      pendingBytes * RESERVE,
+    )
+    return !hasRoom || this.#window.refuses(target.key, timeoutMs)
   }
 
   /** Each boot counts from 0, because calls that wait at the output gates of a fenced boot never end. */
-  get #nested(): { bytes: number } {
+  get #nested(): Tally {
     const { boot } = this.#services.mesh
-    if (this.#knownNested.boot !== boot) this.#knownNested = { boot, bytes: 0 }
-    return this.#knownNested
+    if (this.#knownNested.boot !== boot) this.#knownNested = { boot, bytes: new Tally() }
+    return this.#knownNested.bytes
   }
 
   /** Small calls have twice the room, so that one method with large calls does not fail the calls of all other methods. */
-  #isFullForNested({ target, args, system }: OutgoingCallInit): boolean {
-    const mostBytes = this.#limits.pendingBytes * (args.length < LARGE_PAYLOAD_BYTES ? 2 : 1)
-    return this.#nested.bytes >= mostBytes && !system && !isForRuntime(target.type)
+  #isFullForNested(call: OutgoingCallInit): boolean {
+    const { target, args, system } = call
+    const { pendingBytes } = this.#limits
+    const common = pendingBytes * (args.length < LARGE_PAYLOAD_BYTES ? 2 : 1)
+    const hasRoom = this.#nested.admits(rootOf(call), weightOfCall(args), common, pendingBytes * RESERVE)
+    return !hasRoom && !system && !isForRuntime(target.type)
   }
 
   /** Resolves with the error for a nested call that is refused, after `REFUSAL_PAUSE_MS`. */
   async #refuseNested(executed: Executed = 'no'): Promise<Error> {
-    const { bytes } = this.#nested
+    const bytes = this.#nested.total
     await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
     return tooManyNestedCalls(bytes, executed)
   }
 
   /** Resolves with the error for a call of the app that is refused, after `REFUSAL_PAUSE_MS`. */
   async #refuse(): Promise<Error> {
-    const bytes = this.#pendingBytes
+    const bytes = this.#pendingBytes.total
     await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
     return tooManyCalls(bytes)
   }
@@ -554,7 +576,8 @@ export class CallClient {
     const call = new OutgoingCall(this.#services, lost > 0 ? { ...init, lost } : init)
     const waited = scope?.waits?.add(call, scope.chain.includes(init.target.key)) ?? nothing
     const weight = scope === undefined ? weightOfCall(init.args) : 0
-    this.#pendingBytes += weight
+    const holder = holderOf(init)
+    if (weight > 0) this.#pendingBytes.add(holder, weight)
     // A trail can answer its method while this call is still being sent.
     const isLarge = init.args.length >= LARGE_BYTES
     if (isLarge) hold(init.args)
@@ -562,8 +585,7 @@ export class CallClient {
     const isOfApp = scope === undefined && !init.isTooLate
     const leave: SendCall = (ended) =>
       this.#send(call, this.#calls, isOfApp, (result, error) => {
-        this.#pendingBytes -= weight
-        invariant(this.#pendingBytes >= 0, 'a call gives its weight back once')
+        if (weight > 0) this.#pendingBytes.add(holder, -weight)
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
         if (isLarge) letGo(init.args)

@@ -45,9 +45,9 @@ import {
   nextAttemptAt,
   retryInMs,
 } from './failed-work.ts'
-import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
+import { SendRoom } from './send-room.ts'
 import type { TaskQueueServices } from './services.ts'
 
 interface AlarmsInit {
@@ -202,11 +202,11 @@ export class Alarms {
     void Promise.resolve(event).then(services.alarmFailed) // Detached, so that a listener's error cannot stop the alarms.
   }
 
-  /** A repeating alarm adds no dead letter to a full outbox, which would otherwise grow without bound. */
+  /** A repeating alarm adds no dead letter beyond its actor's share of the outbox, which would otherwise grow without bound. */
   #deadLetter(alarm: AlarmEntry, error: unknown, answer: ErrorAnswer): readonly TaskQueueChange[] {
     const { id, n, every, method, args, version, failures } = alarm
     const { actor, incarnation, log } = this.#init
-    if (every !== 0 && log.taskQueue.sendCount >= MAX_SENDS) return []
+    if (every !== 0 && !new SendRoom(actor, log.taskQueue).admits(actor, args.length)) return []
     const call = { target: actor, incarnation, method, args, version, init: new Uint8Array() }
     const own = seedOfRun(this.#init.services, this.#init, alarm)
     const origin = afterAttempt(

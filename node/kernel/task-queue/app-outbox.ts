@@ -8,12 +8,10 @@
 // - [one-outbox-per-target] All sends of the app to one actor go through the same `AppOutbox`, which keeps their order.
 // - [failed-app-send-steps-aside] The app's sends come from unrelated requests. So later ones do not wait for the retries of one
 //   that has thrown. Otherwise twenty bad addresses would hold up all other mails for half an hour.
-// - [stuck-target-leaves-room] No `AppOutbox` serves two types, and a target gets no more room than is still free. So neither a
-//   type without a host nor a halted actor takes the room that the sends to others need.
+//
+// No `AppOutbox` serves two types, so a type without a host takes no room from others. Each target has a share (send-room.ts).
 
-import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
 import { bytes, count, object, optional, record, text, tryRead, where } from '../../../checkpoint/shapes.ts'
-import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import { must } from '../../../mesh/invariant.ts'
 import { Actor } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -21,7 +19,6 @@ import { singleActor } from '../../driver/registry-shapes.ts'
 import { currentScope } from '../call/scope.ts'
 import type { AppSend } from '../call/target.ts'
 import { BUILT_IN, isReserved, OUTBOX_TYPE } from '../type/reserved.ts'
-import { MAX_SEND_BYTES, MAX_SENDS } from './limits.ts'
 import type { TaskQueueDraft } from './task-queue-draft.ts'
 
 /** A peer with the role `call` may post too. Its send leaves from a host, and so must not reach the mesh's own actors. */
@@ -41,7 +38,7 @@ export class AppOutbox extends Actor {
   static readonly actorName = OUTBOX_TYPE
   static readonly [BUILT_IN] = true
 
-  /** Throws TASK_QUEUE_FULL or BAD_INPUT. */
+  /** Throws TASK_QUEUE_FULL, TOO_LARGE or BAD_INPUT. */
   post(given: AppSend): void {
     const send = tryRead(appSend, given)
     if (send === undefined)
@@ -49,27 +46,6 @@ export class AppOutbox extends Actor {
     const { target, init, method, args, version, trace } = send
     // An outbox never runs in a worker, so the scope has the draft itself.
     const tasks = must(currentScope(), 'the scope of a call').changing('send') as TaskQueueDraft
-    checkRoom(tasks.sends(), target, args.length + init.length)
     tasks.send({ key: target, init }, method, args, version, trace)
   }
-}
-
-/** Throws TASK_QUEUE_FULL unless a send of `size` bytes to `target` may join those that wait [stuck-target-leaves-room]. */
-function checkRoom(waiting: Iterable<SendEntry>, target: ActorKey, size: number): void {
-  const own = { sends: 0, bytes: 0 }
-  const free = { sends: MAX_SENDS, bytes: MAX_SEND_BYTES }
-  for (const send of waiting) {
-    const sendBytes = send.args.length + send.init.length
-    free.sends--
-    free.bytes -= sendBytes
-    if (send.target !== target) continue
-    own.sends++
-    own.bytes += sendBytes
-  }
-  if (own.sends < free.sends && own.bytes + size <= free.bytes) return
-  throw new MeshError(
-    'TASK_QUEUE_FULL',
-    `there is no room for a send of ${size} bytes to ${target}. ${own.sends} sends of the app with ${own.bytes} bytes wait for that actor, and ${MAX_SENDS - free.sends - own.sends} for others of the type ${typeOfActor(target)} or for room among the dead letters. Send less at a time, or call and await the answers. If the sends are stuck, "mesh explain ${target}" says why`,
-    { executed: 'no' },
-  )
 }

@@ -7,11 +7,12 @@
 //   list travels with the retry, so a letter that comes back still has it.
 
 import type { CallTable, FirstSend } from '../../../checkpoint/records/call-table.ts'
-import { encode } from '../../../checkpoint/records/codec.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type {
   CallIssuer,
   Rhythm,
+  SendEntry,
   TaskQueue,
   TaskQueueChange,
 } from '../../../checkpoint/records/task-queue.ts'
@@ -85,6 +86,21 @@ export function deadLetter(n: number, work: FailedWork): TaskQueueChange {
 /** Whether a dead letter is on its way. Unlike other tasks, it does not wait for a provisional actor to be created. */
 export const hasLetterToSend = (taskQueue: TaskQueue): boolean =>
   [...taskQueue.sends()].some(({ target }) => target === DEAD_LETTERS)
+
+/** The targets in the encoded letters that wait in outboxes, so that each letter is decoded once. */
+const targetsOfLetters = new WeakMap<Uint8Array, ActorKey>()
+
+/** The actor that a send of `sender` is about: its target, or that of the failed work which it carries to the dead letters. */
+export function subjectOf(
+  sender: ActorKey,
+  { target, method, args }: Pick<SendEntry, 'target' | 'method' | 'args'>,
+): ActorKey {
+  if (target !== DEAD_LETTERS) return target
+  if (method !== 'keep') return sender // An actor withdraws only the letters of its own calls and workflows.
+  const subject = targetsOfLetters.get(args) ?? (decode(args) as [FailedWork])[0].target
+  targetsOfLetters.set(args, subject)
+  return subject
+}
 
 /** The change that removes the dead letter of the work with that key. */
 export const withdrawLetter = (n: number, key: string): TaskQueueChange => toDeadLetters(n, 'withdraw', key)

@@ -3,7 +3,10 @@
 import { MeshError } from '../../api/errors.ts'
 import { encodeArguments } from '../call/target.ts'
 
-/** Undelivered sends. A method may reach thousands of actors, but a target that is away for long must not fill the journals. */
+/**
+ * Undelivered sends, without the reserve (send-room.ts). A method may reach thousands of actors, but a target that is away for long
+ * must not fill the journals.
+ */
 export const MAX_SENDS = 10_000
 /** Bytes of their arguments. */
 export const MAX_SEND_BYTES = 16 * 1024 * 1024
@@ -30,6 +33,9 @@ export const SETTLE_MS = 200
 /** The pause between two attempts to deliver a send to an unreachable target. */
 export const DELIVERY_PAUSE_FIRST_MS = 100
 export const DELIVERY_PAUSE_MOST_MS = 10_000
+
+/** An outbox offers the store about one refused dead letter in this time, however many targets have used up their share. */
+export const REFUSED_LETTER_MS = 1000
 
 /** How long an alarm waits between checks while its actor has to move to a peer whose class has the alarm's method. */
 export const MOVE_PAUSE_MS = 1000

@@ -14,6 +14,8 @@
 //   letter keeps its number, so that number stays open. It may be lower than those of earlier letters, so their
 //   low-water mark is the lowest of all.
 //   Only an entry for a deleted actor leaves no letter, and the run of a job while thousands of letters wait.
+// - [letters-wait-apart] The store refuses the letters about a target that has used up its share. So the letters about each target
+//   have a line of their own, and do not hold up those about others. A withdrawal is in the line of the letter that it removes.
 // - [send-retry-keeps-number] A retry is another attempt under the same number: the target's state changes once,
 //   whichever attempt succeeds. But it gets no remembered error of the target. After a throw, the target's calls are
 //   new ones, too.
@@ -41,7 +43,7 @@ import { NO_ARGUMENTS } from '../call/target.ts'
 import type { Waits } from '../call/waits.ts'
 import { attemptOf } from '../messages/frames.ts'
 import { isAppOutbox } from '../type/reserved.ts'
-import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
+import { DEFAULT_RETRY, pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
 import {
   afterAttempt,
   causeOf,
@@ -54,12 +56,14 @@ import {
   NOT_KEPT,
   nextAttemptAt,
   retryInMs,
+  subjectOf,
 } from './failed-work.ts'
 import {
   DELIVERY_PAUSE_FIRST_MS,
   DELIVERY_PAUSE_MOST_MS,
   MAX_SENDS,
   MAX_UNDER_WAY,
+  REFUSED_LETTER_MS,
   SETTLE_MS,
   STALLED_MS,
 } from './limits.ts'
@@ -88,19 +92,24 @@ interface OutboxInit {
 }
 
 /** The key of one FIFO queue, or "line": usually the target, or the number of a send that has a line to itself. */
-type SendQueueKey = ActorKey | number
+type SendQueueKey = ActorKey | number | `letters about ${ActorKey}`
 
 /**
  * The run of a job gets a line to itself, so that it does not wait for another job's retries. So does a send of the app once it
  * has failed [failed-app-send-steps-aside].
  */
-const lineOf = (actor: ActorKey, { n, target, origin, failures }: SendEntry): SendQueueKey =>
-  origin?.job || (failures && isAppOutbox(actor) && target !== DEAD_LETTERS) ? n : target
+function lineOf(actor: ActorKey, entry: SendEntry): SendQueueKey {
+  const { n, target, origin, failures } = entry
+  if (target === DEAD_LETTERS) return `letters about ${subjectOf(actor, entry)}` // [letters-wait-apart]
+  return origin?.job || (failures && isAppOutbox(actor)) ? n : target
+}
 
 export class Outbox {
   readonly #init: OutboxInit
   /** The acknowledged sends, by line. The first send of each line is in flight, or waits for its retry. */
   readonly #queues = new Map<SendQueueKey, SendQueue>()
+  /** Those of `#queues` that lead to the dead letters. */
+  readonly #letterQueues = new Set<SendQueue>()
   /** Raised by `stop`, to cut all pauses short. */
   readonly #stopping: Signal
   #answered: number[] = []
@@ -166,6 +175,7 @@ export class Outbox {
     const queue = new SendQueue(this.#init.services.clock, this.#attempt)
     queue.push(first)
     this.#queues.set(line, queue)
+    if (first.target === DEAD_LETTERS) this.#letterQueues.add(queue)
     try {
       for (let entry = queue.first; entry !== undefined && !this.#stopped; entry = queue.first) {
         await this.#carryOut(queue, entry)
@@ -176,6 +186,7 @@ export class Outbox {
       failIfBug(error, this.#init.owner)
     }
     this.#queues.delete(line)
+    this.#letterQueues.delete(queue)
   }
 
   /** Delivers and retries the line's first send, until it has ended or changed its line. Rejects if the actor has left this peer. */
@@ -188,7 +199,10 @@ export class Outbox {
     for (;;) {
       // Capped, because another owner's clock may have set `retryAt`.
       if (retryAt !== undefined)
-        await this.#pause(queue, Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
+        await this.#pause(
+          queue,
+          Math.min(retryAt - services.clock.wall(), this.#pauseMs(target, policy, failures)),
+        )
       const { error, answer } = await this.#deliver(queue, { ...entry, failures, seed })
       queue.askedAt = undefined
       services.sleepers.answered(target, this.#init.stalled?.delete(target) === true)
@@ -198,7 +212,7 @@ export class Outbox {
       const keepsCalls = answer?.isInterrupted === true || keepsSeed(seed, error) // [interrupted-call-keeps-number]
       if (seed && !keepsCalls) seed = afterThrow(seed)
       let pauseMs =
-        target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
+        target === DEAD_LETTERS ? this.#pauseMs(target, policy, failures) : retryInMs(policy, failures, error)
       // The target makes this rule for a send itself, but takes an open write for a nested call [throw-after-effect-is-final].
       if (entry.nested && hasThrownAfterChange(answer)) pauseMs = undefined
       // The target has called its deleted sender. No retry can succeed, and the sender's tombstone would wait for all of them.
@@ -238,7 +252,14 @@ export class Outbox {
 
   /** While dead letters cannot be delivered, those of one failing job would fill the outbox that all jobs share. */
   #hasRoomForLetter({ origin }: SendEntry): boolean {
-    return origin?.job === undefined || (this.#queues.get(DEAD_LETTERS)?.length ?? 0) < MAX_SENDS / 2
+    if (origin?.job === undefined) return true
+    return [...this.#letterQueues].reduce((sum, { length }) => sum + length, 0) < MAX_SENDS / 2
+  }
+
+  /** The pause before a retry. Thousands of lines may wait for a full store, and each refusal costs a record and a warning. */
+  #pauseMs(target: ActorKey, policy: RetryPolicy, failures: number): number {
+    const leastMs = target === DEAD_LETTERS ? this.#letterQueues.size * REFUSED_LETTER_MS : 0
+    return Math.max(leastMs, pauseAfter(policy, failures))
   }
 
   async #pause(queue: SendQueue, ms: number): Promise<void> {

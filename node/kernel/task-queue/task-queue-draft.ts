@@ -37,8 +37,9 @@ import { argumentsFor, hasArguments } from '../type/stored-work.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { halfDoneWork, isBegun, seedOfAlarm } from './alarms.ts'
 import { deadLetter } from './failed-work.ts'
-import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
+import { checkId, MAX_ALARMS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
 import { isSameRhythm, nextTime } from './rhythm.ts'
+import { SendRoom } from './send-room.ts'
 import type { ProvidedWorkflows, SectionDraftInit } from './services.ts'
 
 /** The prefix of the generated IDs of repeating alarms that onActivate sets. A later start finds them by it. */
@@ -74,8 +75,7 @@ export class TaskQueueDraft {
   readonly #setAtStart: Set<string> | undefined
   /** A rerun has to make the same calls as this run [rerun-follows-trail]. */
   readonly #hasTrail: boolean
-  #sends = 0
-  #sendBytes = 0
+  #room: SendRoom | undefined
   #sections: object[] | undefined
 
   /** `first`: a change that the call makes whenever it succeeds, such as the removal of the alarm that it runs. */
@@ -163,18 +163,11 @@ export class TaskQueueDraft {
     return this.#init.taskQueue.sends()
   }
 
-  /** Adds a send in any form that a task queue can hold. Throws TASK_QUEUE_FULL. */
+  /** Adds a send in any form that a task queue can hold. Throws TASK_QUEUE_FULL or TOO_LARGE. */
   add(entry: Omit<SendEntry, 'n'>): void {
-    const { taskQueue, info, take, workVersion } = this.#init
-    const bytes = this.#sendBytes + entry.args.length + entry.init.length
-    if (taskQueue.sendCount + this.#sends >= MAX_SENDS || taskQueue.sendBytes + bytes > MAX_SEND_BYTES) {
-      throw new MeshError(
-        'TASK_QUEUE_FULL',
-        `${info.name} has ${taskQueue.sendCount + this.#sends} undelivered sends of ${taskQueue.sendBytes + this.#sendBytes} bytes, and the limits are ${MAX_SENDS} and ${MAX_SEND_BYTES}. Send less at a time, or call and await the answers`,
-      )
-    }
-    this.#sends++
-    this.#sendBytes = bytes
+    const { actor, taskQueue, take, workVersion } = this.#init
+    this.#room ??= new SendRoom(actor, taskQueue)
+    this.#room.take(entry)
     // The retry of a dead letter keeps its version if it has thrown. If it is half done, its entry at the target has that version.
     const seed = entry.seed && !entry.seed.throws ? under(workVersion(), entry.seed) : entry.seed
     this.#change(['send', ...sendLine({ ...entry, ...(seed && { seed }), n: take() })])

@@ -9,6 +9,7 @@
 import { ownerIn } from '../../../../checkpoint/records/key-table.ts'
 import { typeOfActor } from '../../../../mesh/ids.ts'
 import { MeshError } from '../../../api/errors.ts'
+import { weightOfCall } from '../../../limits/runtime-limits.ts'
 import { QueuePatience } from '../../call/window.ts'
 import { type Answer, type CallFrame, refusal } from '../../messages/frames.ts'
 import { overloadedAnswer } from '../shared/backlog.ts'
@@ -57,7 +58,10 @@ export class Admission {
   admit(frame: CallFrame): Answer | undefined {
     const { backlog } = this.#pending.services
     // An actor without calls may exceed the limit, so that actors that hang cannot shut out idle ones [bounded-backlog].
-    const isFull = this.#pending.size > 0 ? backlog.isFull : backlog.isFullFor(frame.args.length)
+    const isFull =
+      this.#pending.size > 0
+        ? backlog.isFullAt(frame.actor, weightOfCall(frame.args))
+        : backlog.isFullFor(frame.args.length)
     if (isSend(frame.id)) {
       if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
     } else {

@@ -246,7 +246,7 @@ export class PendingCalls {
   addBytes(call: PendingCall, bytes: number): void {
     if (!this.has(call)) return
     call.heldBytes += bytes
-    this.services.backlog.grow(bytes)
+    this.services.backlog.grow(call.frame.actor, bytes)
   }
 
   /** The pending calls with this idempotency key, or with this number of a session. */

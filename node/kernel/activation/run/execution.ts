@@ -159,7 +159,7 @@ export class Execution {
     if (system || transaction || isSend(id) || entryOf(this.#init, call)) return false
     const { log, info, pending, services } = this.#init
     if (isForRuntime(info.name)) return false
-    if (services.backlog.isFull && pending.size > 1) return true
+    if (pending.size > 1 && services.backlog.isFullAt(call.frame.actor, 0)) return true
     // The results of a method's writes stay until its run ends, so waiting cannot help. Its trail limits them [trails-are-bounded].
     if (id.path !== '') return false
     return !info.readOnly.has(method) && rememberedBytes(log, id.caller) >= services.limits.pendingBytes / 4

@@ -10,13 +10,14 @@ import { LARGE_PAYLOAD_BYTES } from '../../../../checkpoint/records/call-table.t
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import { invariant } from '../../../../mesh/invariant.ts'
 import { MeshError } from '../../../api/errors.ts'
+import { Tally } from '../../../limits/shares.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { QueuePatience } from '../../call/window.ts'
 import { type Answer, type CallFrame, refusal } from '../../messages/frames.ts'
 
 /** With fewer unanswered calls, a long wait means a slow method, and no overload. */
 const FEW_CALLS = 500
-/** By this share, actors without another call may exceed the limit with a large call. */
+/** By this share, the limit may be exceeded by actors that hold little, and with a large call by those that have no other. */
 const RESERVE = 0.25
 
 let overloaded: Answer | undefined
@@ -48,7 +49,7 @@ export class Backlog {
   readonly #forTurns = new QueuePatience()
   readonly #callsByActor = new Map<ActorKey, number>()
   #calls = 0
-  #bytes = 0
+  readonly #bytes = new Tally()
 
   constructor(clock: Clock, turns: { readonly waitedMs: number }, limits: { readonly pendingBytes: number }) {
     this.#clock = clock
@@ -56,18 +57,19 @@ export class Backlog {
     this.#mostBytes = 2 * limits.pendingBytes // Twice a caller's limit, so that one caller alone cannot fill it.
   }
 
-  get isFull(): boolean {
-    return this.#bytes >= this.#mostBytes
+  /** Whether an actor that has calls may not hold `bytes` more [reserve-is-for-the-modest]. */
+  isFullAt(actor: ActorKey, bytes: number): boolean {
+    return !this.#bytes.admits(actor, bytes, this.#mostBytes, this.#mostBytes * RESERVE)
   }
 
-  /** Like {@link isFull}, for a call of this size to an actor that has no other call [bounded-backlog]. */
+  /** Like {@link isFullAt}, for a call of this size to an actor that has no other call [bounded-backlog]. */
   isFullFor(bytes: number): boolean {
-    return bytes >= LARGE_PAYLOAD_BYTES && this.#bytes >= this.#mostBytes * (1 + RESERVE)
+    return bytes >= LARGE_PAYLOAD_BYTES && this.#bytes.total >= this.#mostBytes * (1 + RESERVE)
   }
 
   /** Adds bytes that a call holds besides its arguments. */
-  grow(bytes: number): void {
-    this.#bytes += bytes
+  grow(actor: ActorKey, bytes: number): void {
+    this.#bytes.add(actor, bytes)
   }
 
   /** The actors with unanswered calls, which are usually few of the awake actors. */
@@ -78,7 +80,7 @@ export class Backlog {
   add(actor: ActorKey, bytes: number): void {
     this.#callsByActor.set(actor, (this.#callsByActor.get(actor) ?? 0) + 1)
     this.#calls++
-    this.#bytes += bytes
+    this.#bytes.add(actor, bytes)
   }
 
   remove(actor: ActorKey, bytes: number): void {
@@ -87,7 +89,7 @@ export class Backlog {
     if (left === 0) this.#callsByActor.delete(actor)
     else this.#callsByActor.set(actor, left)
     this.#calls--
-    this.#bytes -= bytes
+    this.#bytes.add(actor, -bytes)
   }
 
   /**

@@ -1,6 +1,6 @@
 // Few calls with many bytes. overload.slow.test.ts has many with few.
 
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { kernelMesh } from '../../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Doc, docs, door, firstOf, LARGE, outcomesOf, TEXT, times } from '../../test-support/docs.ts'
 
@@ -58,6 +58,43 @@ test('the large calls of methods have a limit, which leaves room for small ones'
   door.resolve()
   for (let round = 0; round < 2; round++)
     expect(await mesh.await(doc(11).fanOut([...times(6, () => LARGE), 1]))).toEqual([...firstOf(3, 6), 'ok'])
+})
+
+describe('[reserve-is-for-the-modest]', () => {
+  const limits = { pendingBytes: 12 * LARGE }
+  const SMALL = 'x'.repeat(LARGE / 10)
+
+  test("a user's unanswered calls, to however many actors, leave room for the calls of others", async () => {
+    const { mesh, host } = await docs(kernelMesh(), Doc, limits)
+    const hang = (keyOwner: string, n: number, text: string) =>
+      host.runtime.ref(Doc, `${n}`).with({ keyOwner }).hang(text)
+    const flood = times(13, (n) => hang('eve', n % 11, TEXT))
+    const all = outcomesOf([...flood, hang('eve', 11, SMALL), hang('ada', 11, SMALL)])
+    await mesh.clock.run(500)
+    door.resolve()
+    expect(await mesh.await(all)).toEqual([...firstOf(12, 14), 'ok'])
+  })
+
+  test("a method's unanswered calls leave room for those of other actors", async () => {
+    const { mesh, doc } = await docs(kernelMesh(), Doc, limits)
+    await mesh.await(doc('eve').fill(1))
+    const flood = doc('eve').fanOut(times(13, () => LARGE))
+    await mesh.clock.run(500)
+    const modest = doc('ada').fanOut([SMALL.length])
+    await mesh.clock.run(500)
+    door.resolve()
+    expect(await mesh.await(Promise.all([flood, modest]))).toEqual([firstOf(12, 13), ['ok']])
+  })
+
+  test("an actor that fills its host's backlog leaves room for the calls to other busy actors", async () => {
+    const { mesh, doc } = await docs(kernelMesh(), Doc, limits)
+    const flood = outcomesOf(times(25, () => doc(0).hang(TEXT)))
+    await mesh.clock.run(500)
+    const modest = outcomesOf(times(2, () => doc(1).hang(SMALL)))
+    await mesh.clock.run(500)
+    door.resolve()
+    expect(await mesh.await(Promise.all([flood, modest]))).toEqual([firstOf(24, 25), ['ok', 'ok']])
+  })
 })
 
 test("an actor's keys follow the memory of its host", async () => {
