@@ -185,6 +185,29 @@ test.each<[string, Program]>([
       faults: [{ kind: 'crash', at: 'end', events: 30 }],
     },
   ],
+  [
+    'the rerun of an open write that differs fails in time, although a send waits for it without a limit',
+    {
+      seed: 490,
+      peers: 3,
+      app: [
+        call('timed', {
+          timeoutMs: 3000,
+          ops: [
+            call('open', {
+              unawaited: true,
+              ops: [
+                call('first', { unawaited: true, ops: [{ kind: 'kv', id: 'increment' }] }),
+                call('other', { varies: true }),
+              ],
+            }),
+            { kind: 'kv', id: 'last' },
+          ],
+        }),
+      ],
+      faults: [{ kind: 'crash', at: 'increment' }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])

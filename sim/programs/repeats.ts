@@ -40,8 +40,12 @@ const RULES: Readonly<Record<string, Rule>> = {
       (at) => letter.at - START_AT + 1 < at && at < outcome.first.at,
     ),
 
+  // A caller that was declared dead counts as gone, even if the error still reaches it when its partition ends.
   'a call is a dead letter, although its caller has its error': ({ told, faults }, { id, key }, letter) =>
-    letter?.kind === 'call' && !key && told.get(id)?.executed === 'threw' && faults.undone.length === 0,
+    letter?.kind === 'call' &&
+    !key &&
+    told.get(id)?.executed === 'threw' &&
+    !faults.struck.some((kind) => kind.startsWith('partition') || kind === 'restore'),
 
   'a step and its call leave two dead letters': (
     { first, program, faults },

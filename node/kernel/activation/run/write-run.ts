@@ -10,6 +10,7 @@ import { bytesOfLines, type TrailLine } from '../../../../checkpoint/records/tra
 import { type ActorKey, actorCaller } from '../../../../mesh/ids.ts'
 import type { Stoppable } from '../../../../mesh/invariant.ts'
 import type { Clock } from '../../../ports/ports.ts'
+import { NO_LIMIT_MS } from '../../../ports/timing.ts'
 import type { CallIdentity } from '../../call/call-numbers.ts'
 import { seedOf } from '../../call/keys.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
@@ -104,8 +105,10 @@ export class WriteRun implements TrailStore {
     const call = this.#call
     const awaited = this.#parts.pending.awaited(call)
     const ms = (awaited?.awaitedUntil ?? call.deadline) - since
-    // The run holds its actor's turn, so only a caller's own `timeoutMs` gives it more than the default.
-    return (awaited ?? call).frame.isTimed ? ms : Math.min(ms, DEFAULT_TIMEOUT_MS)
+    // The run holds its actor's turn, so only a caller's own `timeoutMs` gives it more than the default. That time-out is void
+    // once a send finishes the call, and waits without a limit [open-write-is-stored].
+    const isTimed = (awaited ?? call).frame.isTimed && ms < NO_LIMIT_MS / 2
+    return isTimed ? ms : Math.min(ms, DEFAULT_TIMEOUT_MS)
   }
 
   charge(trailBytes: number): void {
