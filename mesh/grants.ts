@@ -156,6 +156,7 @@ export const GRANTS = {
     tail: HOSTS,
     vouch: HOSTS,
     states: HOSTS,
+    piece: HOSTS,
     shape: HOSTS,
     claim: HOSTS,
     intents: HOSTS,

@@ -25,6 +25,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     "reruns that compare a constructor's arguments",
     'checkpoints that name another method',
     'pools of workers',
+    'imports and restores of states above 64 MiB',
     'errors for the writes of a method whose trail is too large',
   ],
 }

@@ -162,7 +162,10 @@ export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly next: string | undefined
 }
 
-/** A page with `states: true`. It leaves out an actor whose state cannot be migrated, until that is repaired. */
+/**
+ * A page with `states: true`. It leaves out an actor whose state cannot be migrated, until that is repaired. Unless it is watched,
+ * it ends early if its states would have over 64 MiB besides the largest, and `next` leads on.
+ */
 export interface StatesPage<Key = IndexKey, Value = unknown, State = unknown> extends IndexPage<Key, Value> {
   readonly rows: readonly (IndexRow<Key, Value> & { readonly state: State })[]
 }
@@ -260,9 +263,9 @@ type StateOfClass<Class> = Class extends abstract new (
  * `await node.states(User, ['ada', 'bob'])`: the states of up to 1,000 actors, in the order of their names, with undefined for those
  * that do not exist. Each is as fresh as a read, but no actor is started. With the name of a type, they come as they are stored.
  *
- * Needs the role `host`, and the key if there is one. Rejects with MESH_UNAVAILABLE after `timeoutMs`, with TOO_LARGE beyond 64 MiB,
- * with BAD_INPUT in a transaction, with UNKNOWN_TYPE for a name that no class has had, and with ACTOR_UNAVAILABLE for a state that
- * cannot be given in the shape of the class.
+ * Needs the role `host`, and the key if there is one. Rejects with MESH_UNAVAILABLE after `timeoutMs`, with TOO_LARGE beyond 64 MiB
+ * besides the largest state, with BAD_INPUT in a transaction, with UNKNOWN_TYPE for a name that no class has had, and with
+ * ACTOR_UNAVAILABLE for a state that cannot be given in the shape of the class.
  */
 export interface StatesOf {
   <Class extends abstract new (...args: never) => object>(

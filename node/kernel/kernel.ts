@@ -21,6 +21,7 @@ import { outside } from '../api/running-call.ts'
 import type { Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
 import { Fenced, type MeshHandle, nodeClosed } from '../driver/mesh-handle.ts'
+import { Parcels } from '../driver/parcels.ts'
 import { defaultLimits, type RuntimeLimits } from '../limits/runtime-limits.ts'
 import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
@@ -200,6 +201,7 @@ export class Kernel {
     this.parts = {
       ...services,
       ...storage,
+      parcels: new Parcels(mesh, clock),
       store,
       limits,
       pause,
@@ -396,6 +398,7 @@ export class Kernel {
     this.host.stop(new MeshError('MESH_UNAVAILABLE', 'this node was closed', { executed: 'unknown' }))
     this.client.look()
     this.parts.inventories.stop()
+    this.parts.parcels.stop()
     for (const module of this.#modules) module.stop?.()
   }
 

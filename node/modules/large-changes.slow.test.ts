@@ -1,7 +1,6 @@
 // What others can do while a large change is on its way to the replicas.
 
 import { expect, test } from 'vitest'
-import { actorKey } from '../../mesh/ids.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptions } from '../api/actor-options.ts'
@@ -29,7 +28,7 @@ class Model extends Actor<Weights> {
 }
 
 /** Small parts make a transfer of a few MB as long as one of hundreds. */
-async function stage(limits: { readonly partBytes?: number; readonly maxBytes?: number }) {
+async function stage(limits: { readonly partBytes?: number }) {
   const mesh = runtimeMesh()
   for (const name of 'abc') await mesh.add(name, [Model], { limits })
   await mesh.await(mesh.node('a').runtime.ref(Model, 'm').fill(1))
@@ -77,13 +76,3 @@ test('a call gets more than its 30 s while its large change waits for that of an
   delayAppends(0)
   await mesh.await(Promise.all([first, second]))
 }, 60_000)
-
-test('a restore of a state that no call can carry says what to do instead', async () => {
-  const { mesh, runtime } = await stage({ maxBytes: MB })
-  const model = runtime.ref(Model, 'm')
-  await mesh.await(model.fill(2 * MB))
-  const { record } = await mesh.await(runtime.past.stateOf(actorKey('Model', 'm'), undefined))
-  await mesh.await(model.fill(1))
-  const restored = runtime.past.backups.restoreActors('Model', { name: 'm', record })
-  await expect(mesh.await(restored)).rejects.toThrow(/Restore the whole mesh from a backup/)
-})

@@ -21,6 +21,7 @@ import { cannotTakePart } from '../transaction/limits.ts'
 import { CREATE, DELETE, IMPORT, LOCK, type RESTART } from '../type/reserved.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import type { Directory } from './directory.ts'
+import { replaceState } from './replace-state.ts'
 
 /** A short wait for the registry, so that `status()` shows the effect of an admin call. The call itself needs no head. */
 const CATCH_UP_MS = 1000
@@ -123,8 +124,7 @@ export class Lifecycle {
    * guards. Without a state, `replace` deletes the actor. Resolves with whether anything was changed.
    */
   async import(target: Target, given: ImportedActor, options: ImportOptions): Promise<boolean> {
-    const { mesh, client } = this.#parts
-    checkHost(mesh, 'importing an actor')
+    checkHost(this.#parts.mesh, 'importing an actor')
     checkOptions(options, { replace: FLAG }, 'options')
     const mayReplace = options.replace === true
     const sent = given.state === undefined ? undefined : { ...encodeImport(given), mayReplace }
@@ -135,7 +135,7 @@ export class Lifecycle {
       }
       // The owner would refuse an existing actor too, but only after the admin call has ended its running object.
       if (!mayReplace && (await this.#directory.has(target.key))) return false
-      await client.call(target, IMPORT, [sent], { maxRetries: -1 }, 'system')
+      await replaceState(this.#parts, target, IMPORT, sent)
       return true
     } catch (error) {
       const exists = error instanceof CodedError && error.code === EXISTS

@@ -77,7 +77,7 @@ import type { AwaitedCall } from './waits.ts'
 /** An unanswered frame is sent again after this time. It or its answer may have been lost with a stream that looks open. */
 const RESEND_MS = 3000
 /** A relay reports no lag, so large arguments get as much time through it as the slowest link needs for them. */
-const SLOWEST_BYTES_PER_MS = 1024
+export const SLOWEST_BYTES_PER_MS = 1024
 /** For [keyed-call-survives-fencing], from the call's start or last `running`. Actors keep a session three times as long. */
 const REPEAT_MS = 5 * 60_000
 /** The codes of refusals that a host does not remember, so it may accept the next frame of the same attempt. */

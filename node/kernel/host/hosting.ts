@@ -35,6 +35,7 @@ export interface PeerParts
     | 'mesh'
     | 'clock'
     | 'reader'
+    | 'parcels'
     | 'types'
     | 'limits'
     | 'events'

@@ -20,6 +20,7 @@ import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Ballot } from '../../../mesh/log-types.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestToEachHost, requestType } from '../../driver/mesh-handle.ts'
+import { type Ticket, ticket } from '../../driver/parcels.ts'
 import { log, name, singleActor } from '../../driver/registry-shapes.ts'
 import { attempt, type TransactionAttempt } from '../../kernel/messages/transaction-frames.ts'
 
@@ -118,6 +119,11 @@ export interface StatesRequest {
   readonly isBackground: boolean
   /** The reader is going through all actors of the type. */
   readonly isFirstPass?: boolean | undefined
+  /**
+   * The reader fetches an answer that no frame can carry, if its ticket comes within this time. Without this field, the bytes
+   * of such a state stay empty. An owner of 0.6 ignores the field.
+   */
+  readonly ticketWithinMs?: number | undefined
 }
 
 const actors: ShapeReader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BULK)
@@ -131,8 +137,9 @@ export const STATES = requestType(
     want: wanted,
     isBackground: flag,
     isFirstPass: optional(flag),
+    ticketWithinMs: optional(amount()),
   }),
-  bytes,
+  (answer): Uint8Array | Ticket => (ArrayBuffer.isView(answer) ? bytes(answer) : ticket(answer)),
 )
 
 export interface TailRequest {

@@ -8,7 +8,7 @@ import { isMap, isSet } from '../../../checkpoint/realms.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { hasCode } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
-import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
+import { type InternalOptions, NO_HUGE_STATES, ON_COST } from '../../kernel/call/internal-options.ts'
 import { toReadable } from './readable.ts'
 
 const MOST_COLUMNS = 30
@@ -58,7 +58,7 @@ export async function stateTable(
   for (let most = LARGEST_PORTION; rows.length < names.length && costMs < COST_MS.most; ) {
     const some = names.slice(rows.length, rows.length + Math.min(most, rows.length + 1))
     const timeoutMs = Math.max(1, Math.round(deadline - performance.now()))
-    const options: InternalOptions = { timeoutMs, [ON_COST]: onCost }
+    const options: InternalOptions = { timeoutMs, [ON_COST]: onCost, [NO_HUGE_STATES]: true }
     try {
       rows.push(...(await node.states(type, some, options)).map(rowOf))
     } catch (error) {

@@ -22,8 +22,10 @@ import {
   taskQueueChange,
 } from '../../../../checkpoint/records/task-queue.ts'
 import { bytes, count, flag, list, object, optional, text, tryRead } from '../../../../checkpoint/shapes.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { CodedError, MeshError } from '../../../api/errors.ts'
 import type { CodeOrigin } from '../../../api/running-call.ts'
+import { type Ticket, ticket } from '../../../driver/parcels.ts'
 import { runAppCode } from '../../call/app-code.ts'
 import { UnfitState, whySchemaRefuses } from '../../execute/migration.ts'
 import type { CallFrame } from '../../messages/frames.ts'
@@ -118,11 +120,29 @@ export interface Replacement extends Pick<SentState, 'mayReplace' | 'partners' |
   readonly alarms: readonly TaskQueueChange[]
 }
 
+const withTicket = object<{ readonly ticket?: Ticket | undefined }>({ ticket: optional(ticket) })
+
+/** Fetches the arguments if the call has only their ticket (admin/replace-state.ts). */
+async function firstArgumentOf({ args }: CallFrame, { entry, services }: HostedActor): Promise<unknown> {
+  const firstIn = (encoded: Uint8Array): unknown => (decodeUser(encoded, services.makeRef) as unknown[])[0]
+  const given = firstIn(args)
+  const large = tryRead(withTicket, given)?.ticket
+  if (large === undefined) return given
+  const fetched = await services.parcels.fetch(large).catch((cause: unknown) => {
+    throw new MeshError(
+      'MESH_UNAVAILABLE',
+      `the state for ${entry.key} has not reached its host, because the sender ${reasonOf(cause)}. Try again`,
+      { executed: 'no' },
+    )
+  })
+  return firstIn(fetched)
+}
+
 /** Decodes, converts and checks the state that a restore brings. The actor's current state plays no part. */
 export async function replacementIn(frame: CallFrame, actor: HostedActor): Promise<Replacement> {
   const { entry, services } = actor
   const { makeRef } = services
-  const [source] = decodeUser(frame.args, makeRef) as readonly unknown[]
+  const source = await firstArgumentOf(frame, actor)
   const read = (value: unknown): SentState => {
     const sent = sentState(value)
     TaskQueue.from([0, sent.alarms ?? []]).sections.readAll(services.sections) // Now, or the commit could fail halfway.

@@ -6,6 +6,7 @@ import type { SectionType } from '../../../../checkpoint/records/sections.ts'
 import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import type { ActorKey, CallerId } from '../../../../mesh/ids.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import type { Parcels } from '../../../driver/parcels.ts'
 import type { RuntimeLimits } from '../../../limits/runtime-limits.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import type { RuntimeEvents } from '../../../ports/runtime-events.ts'
@@ -35,6 +36,7 @@ export interface HostServices {
   readonly mesh: MeshHandle
   readonly journals: JournalWriter
   readonly reader: JournalReader
+  readonly parcels: Parcels
   readonly limits: RuntimeLimits
   readonly slicing: Slicing
   /** Makes references in states and arguments usable. */

@@ -20,10 +20,10 @@ import { inspect } from 'node:util'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
-import { encode } from '../../../../checkpoint/records/codec.ts'
-import { isLargerThan } from '../../../../checkpoint/records/pieces.ts'
+import { encodePieces } from '../../../../checkpoint/records/pieces.ts'
 import { isKept } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
+import { inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
 import type { SendEntry } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
@@ -41,6 +41,7 @@ import type {
 import { checkHost } from '../../../driver/rights.ts'
 import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/run/system-calls.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
+import { replaceState } from '../../../kernel/admin/replace-state.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import { MAX_NAME, type Target } from '../../../kernel/call/target.ts'
 import { KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
@@ -55,6 +56,8 @@ import { scheduledWorkOf } from './scheduled-work.ts'
 
 /** A batch of actors has about `bytes` of records. The sizes of the actors are not known before, so the first batch is small. */
 const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
+/** An actor in this many blocks may fill a batch by itself, so it ends its batch. Otherwise many huge states could meet in one. */
+const MANY_BLOCKS = 64
 /** A plan up to this size stays in memory. For a larger plan, the moments are compared a second time during the writes. */
 const PLAN_BYTES = 32 * 1024 * 1024
 /** The memory of a `RestoreStep` without its state, roughly. */
@@ -276,10 +279,11 @@ class Restore {
       [...past.journalsOf(type, one), ...present.journalsOf(type, one)],
       span,
     )) {
-      if (named.push(each) < size) continue
+      const mayBeLarge = each[1].values().reduce((sum, { length }) => sum + length, 0) >= MANY_BLOCKS
+      if (named.push(each) < size && !mayBeLarge) continue
       const before = past.bytes + present.bytes
       yield await this.#batchOf(named)
-      const fitting = Math.ceil((size * BATCH.bytes) / (past.bytes + present.bytes - before + 1))
+      const fitting = Math.ceil((named.length * BATCH.bytes) / (past.bytes + present.bytes - before + 1))
       ;[named, size] = [[], Math.min(fitting, 4 * size, BATCH.most)]
     }
     yield await this.#batchOf(named)
@@ -317,28 +321,19 @@ class Restore {
     const alarms =
       isSameLife || now instanceof Error ? [] : scheduledWorkOf(then.taskQueue, present.moment.at)
     const tasks = [...alarms, ...closedByRestore(then.taskQueue)]
-    const sent = () => ({ ...this.#toSend(then), alarms: tasks, record: this.#init.options.record })
+    const sent = () => ({ ...toSend(then), alarms: tasks, record: this.#init.options.record })
     if (now instanceof Error) return { kind: 'changed', name, sent: sent() }
     if (!exists(now)) return { kind: 'broughtBack', name, sent: sent() }
-    const isAlike = (stored: StateAndInit): boolean =>
-      stored.version === now.version && areEqual(stored.state, now.state)
+    const { pause } = this.#init.parts
+    const isAlike = async (stored: StateAndInit): Promise<boolean> =>
+      stored.version === now.version && inSlices(comparing(stored.state, now.state), pause)
     const needsRestart = now.taskQueue.health.haltedBy !== '' && then.taskQueue.health.haltedBy === ''
-    if ((isAlike(then) || isAlike(wanted)) && alarms.length === 0 && !needsRestart)
-      return { kind: 'unchanged', name }
+    const isSame = (await isAlike(then)) || (wanted !== then && (await isAlike(wanted)))
+    if (isSame && alarms.length === 0 && !needsRestart) return { kind: 'unchanged', name }
     const step = { kind: 'changed', name, sent: sent() } as const
     if (this.#examples.size < EXAMPLES.actors)
-      this.#examples.set(name, fieldsOf(name, now.state, wanted.state))
+      this.#examples.set(name, await inSlices(fieldsOf(name, now.state, wanted.state), pause))
     return step
-  }
-
-  /** Throws TOO_LARGE for a state that no call can carry. Encoding that first would block the event loop. */
-  #toSend(then: PastActor): SentState {
-    const { maxBytes } = this.#init.parts.limits
-    if (then.bytes <= maxBytes || !isLargerThan(then.state, maxBytes)) return toSend(then)
-    throw new MeshError(
-      'TOO_LARGE',
-      `its state of that time has more than the ${maxBytes} bytes that a running mesh can take back. Restore the whole mesh from a backup, or read that state with admin.actors.state, and give it to the actor in several calls`,
-    )
   }
 
   /** The old state as the owner will migrate it, as far as this peer can tell. Throws BAD_INPUT if it will be refused. */
@@ -447,11 +442,11 @@ class Restore {
 
   /** Resolves with the call's error, or with undefined if the call has succeeded. */
   async #adminCall(write: RestoreWrite, how: Pick<SentState, 'partners' | 'isTrial'>): Promise<unknown> {
-    const { client, remove } = this.#init.parts
+    const { parts } = this.#init
     const target = this.#target(write.name)
     try {
-      if (write.kind === 'createdSince') await remove(target, write.keepName)
-      else await client.call(target, RESTORE, [{ ...write.sent, ...how }], { maxRetries: -1 }, 'system')
+      if (write.kind === 'createdSince') await parts.remove(target, write.keepName)
+      else await replaceState(parts, target, RESTORE, { ...write.sent, ...how })
       return undefined
     } catch (error) {
       return write.kind === 'createdSince' && hasCode(error, 'NOT_FOUND') ? undefined : error
@@ -535,7 +530,18 @@ function versionOfHosts({ parts, type, options }: RestoreInit): number {
 const exists = (found: PastActorLookup): found is PastActor & { readonly absence: undefined } =>
   found !== undefined && !(found instanceof Error) && found.absence === undefined
 
-const areEqual = (a: unknown, b: unknown): boolean => Buffer.compare(encode(a), encode(b)) === 0
+/** Whether both values have the same encoding. Piece by piece, because a state can have any size. */
+function* comparing(one: unknown, other: unknown): Sliced<boolean> {
+  const others = encodePieces(other)
+  let isFirst = true
+  for (const { bytes } of encodePieces(one)) {
+    if (!isFirst) yield undefined
+    isFirst = false
+    const { value } = others.next()
+    if (!value || Buffer.compare(bytes, value.bytes) !== 0) return false
+  }
+  return others.next().done === true
+}
 
 const callerOf = ({ entry }: PastActor) => actorCaller(entry.key, entry.incarnation)
 
@@ -548,17 +554,18 @@ function isAwaited({ sender, n, incarnation }: PendingSend, target: PastActorLoo
   return (target?.calls.lookup({ caller: callerOf(sender), n, path: '' }).kind ?? 'new') === 'new'
 }
 
-function fieldsOf(name: string, now: object, then: object): readonly RestoredField[] {
+function* fieldsOf(name: string, now: object, then: object): Sliced<readonly RestoredField[]> {
   const entriesOf = (state: object) => new Map<string, unknown>(Object.entries(state))
   const [before, after] = [entriesOf(now), entriesOf(then)]
   const shown = (value: unknown): string => {
     const text = inspect(value, { breakLength: Infinity, compact: true, maxArrayLength: 10 })
     return text.length > EXAMPLES.length ? `${text.slice(0, EXAMPLES.length).toWellFormed()}…` : text
   }
-  return [...new Set([...after.keys(), ...before.keys()])]
-    .filter((field) => !areEqual(before.get(field), after.get(field)))
-    .slice(0, EXAMPLES.fields)
-    .map((field) => ({ name, field, before: shown(before.get(field)), after: shown(after.get(field)) }))
+  const fields: RestoredField[] = []
+  for (const field of new Set([...after.keys(), ...before.keys()]))
+    if (fields.length < EXAMPLES.fields && !(yield* comparing(before.get(field), after.get(field))))
+      fields.push({ name, field, before: shown(before.get(field)), after: shown(after.get(field)) })
+  return fields
 }
 
 /** Keeps the class, the code and the details of a `CodedError`. Any other error was caused by the input. */

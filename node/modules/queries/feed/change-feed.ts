@@ -137,6 +137,8 @@ export class ChangeFeed {
   progress = 0
   /** Where a finite pass ends, once it has begun [finite-pass-keeps-cut]. */
   end: PassEnd | undefined
+  /** For a reader that can do without a state that no frame can carry: the bytes of such a state stay empty. */
+  skipsHugeStates = false
   /** The cursor of a finite pass when it had to give up its cut. */
   #lastInCut: FeedCursor | undefined
   readonly #parts: QueryParts
@@ -291,13 +293,17 @@ export class ChangeFeed {
       const found = await this.#askStates(owner, asked)
       if (found.length > 0) return found
     }
+    this.#statesMs = Math.min(2 * this.#statesMs, STATES_MOST_MS) // The load may have outlasted `ticketWithinMs`.
     throw new Error('their owner is sending too many large states. Read fewer at a time')
   }
 
   async #askStates(owner: BootId, asked: StatesRequest): Promise<readonly (Latest | null)[]> {
+    const { requests, parcels } = this.#parts
     const timeoutMs = this.#statesMs
+    const ticketWithinMs = this.skipsHugeStates ? undefined : timeoutMs
     try {
-      return decodeStates(await this.#parts.requests.ask(owner, STATES, asked, timeoutMs))
+      const answer = await requests.ask(owner, STATES, { ...asked, ticketWithinMs }, timeoutMs)
+      return decodeStates(ArrayBuffer.isView(answer) ? answer : await parcels.fetch(answer))
     } catch (error) {
       const { cause } = error as Error
       if (cause instanceof SilentPeer && cause.isConnected)

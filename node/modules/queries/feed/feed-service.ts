@@ -2,6 +2,8 @@
 // actor. No request starts an actor. But an owner converts an old state before it shows it, so all readers see the same.
 //
 // - [full-answer-makes-nothing] Once an answer is full, no further state is encoded for it, and no further rows are made.
+// - [large-state-comes-alone] A state of any size is answered, and a large one has an answer to itself. If no frame can carry that,
+//   the reader gets a ticket (driver/parcels.ts). Otherwise one actor would stop the feed of its whole type.
 // - [large-state-loads-once] Loading a large state outlasts a reader's time-out, so the reader asks again. Such requests share a
 //   load, with each other and with the actor's activation. Otherwise each would take the state's memory once more.
 // - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of crashing hosts.
@@ -13,10 +15,11 @@ import { isLargerThan } from '../../../../checkpoint/records/pieces.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
-import { type ActorKey, isHashed, typeOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, isHashed, type PeerId, typeOfActor } from '../../../../mesh/ids.ts'
 import { downgradeTarget, liveHostsOf } from '../../../../mesh/registry/migrations.ts'
 import type { ShardEntry } from '../../../../mesh/registry/types.ts'
 import { MeshError } from '../../../api/errors.ts'
+import type { Ticket } from '../../../driver/parcels.ts'
 import type { Conversion } from '../../../kernel/activation/log/converter.ts'
 import { quarantineReason, START } from '../../../kernel/activation/poison/poison-checks.ts'
 import { SKIPPED, SuspectedState, UnfitState } from '../../../kernel/execute/migration.ts'
@@ -49,7 +52,7 @@ import type { ChangedRows } from './changed-rows.ts'
 import { covers } from './cursor.ts'
 import { type JournalTails, lastOfEach, mentionsIn } from './journal-tails.ts'
 import { vouchFor } from './quiet-journals.ts'
-import { type Content, encodeStates, type Latest } from './states-answer.ts'
+import { type Content, encodeLargeStates, encodeStates, type Latest } from './states-answer.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
@@ -72,14 +75,14 @@ const isLongChain = (last: ChainFragment | undefined): boolean =>
   fragmentsOf(last).reduce((sum, { blocks }) => sum + blocks.length, 0) > FEW_BLOCKS
 
 const sizeOf = ({ state, rows }: Content): number =>
-  (state ? state[0].length || ANSWER_BYTES : 0) +
+  (state ? (state[0].length || ANSWER_BYTES) + (state[2]?.length ?? 0) : 0) +
   (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
 /** Whether the request is part of a scan that somebody waits for. Its actors are neighbours on disk, so they load together. */
 export const isBulk = ({ isFirstPass, isBackground }: Omit<StatesRequest, 'actors'>): boolean =>
   isFirstPass === true && !isBackground
 
-/** `content` must have a state. Throws TOO_LARGE if the state was too large to be sent. */
+/** `content` must have a state. Throws TOO_LARGE if its owner has left the bytes out. */
 export function decodeState(
   { makeRef, limits }: QueryParts,
   actor: ActorKey,
@@ -90,7 +93,7 @@ export function decodeState(
     return { state: decodeUser(state, makeRef) as object, version: content.version, fields, init }
   throw new MeshError(
     'TOO_LARGE',
-    `the state of ${actor} has more than the ${limits.maxBytes} bytes that a feed can carry. Split it over several actors`,
+    `the state of ${actor} has more than the ${limits.maxBytes} bytes that a host of 0.6 can send. Upgrade its host, which "mesh explain" names`,
   )
 }
 
@@ -130,17 +133,18 @@ interface Wave extends StatesRequest {
   largest: number
   /** The bytes that the answer can still take. */
   room: number
-  /** Flow control for the reader's link. Set only for a `read`. */
-  readonly unsent: UnsentAnswer | undefined
+  /** Flow control for the reader's link, and for parcels. */
+  readonly unsent: UnsentAnswer
   /** The actors for which the answer had no room. */
   readonly left: Set<ActorKey>
 }
 
 /** Whether the answer lacks room for `bytes` of this actor [full-answer-makes-nothing], [busy-link-gets-small-answers]. */
 function isLeftOut(wave: Wave, key: ActorKey, bytes: number): boolean {
-  const { room, actors, left, unsent } = wave
-  if (room <= 0 && key !== actors[0]![0]) left.add(key)
-  if (unsent?.hasRoomFor(bytes) === false) left.add(key)
+  const { room, actors, left, unsent, want } = wave
+  const isFull = room <= 0 || (bytes > ANSWER_BYTES && want.kind !== 'rows') // [large-state-comes-alone]
+  if (isFull && key !== actors[0]![0]) left.add(key)
+  if (!unsent.hasRoomFor(bytes)) left.add(key)
   wave.largest = Math.max(wave.largest, bytes)
   return left.has(key)
 }
@@ -148,7 +152,7 @@ function isLeftOut(wave: Wave, key: ActorKey, bytes: number): boolean {
 function addTo(wave: Wave, content: Content): Content {
   const bytes = sizeOf(content)
   wave.room -= bytes
-  wave.unsent?.add(bytes)
+  wave.unsent.add(bytes)
   wave.largest = Math.max(wave.largest, bytes)
   return content
 }
@@ -173,13 +177,24 @@ export class FeedService {
     mesh.answer(TAIL, (asked) => this.#tail(asked))
     mesh.answer(VOUCH, (asked) => vouchFor(mesh, asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
-    const reads = new UnsentAnswers(parts)
-    // Only a `read` needs flow control: a feed has just one request in flight.
+    const answers = new UnsentAnswers(parts)
     mesh.answer(STATES, (asked, from) =>
-      asked.want.kind === 'read'
-        ? reads.make(from, (unsent) => this.#states(asked, unsent))
-        : this.#states(asked),
+      answers.make(from, asked, async (unsent) =>
+        this.#answerOf(await this.#states(asked, unsent), asked, from),
+      ),
     )
+  }
+
+  /** [large-state-comes-alone] */
+  #answerOf(found: readonly (Latest | null)[], asked: StatesRequest, to: PeerId): Uint8Array | Ticket {
+    const { mesh, parcels } = this.#parts
+    const needsTicket = asked.ticketWithinMs !== undefined && to !== mesh.self && !this.#fitsFrame(found)
+    return needsTicket ? parcels.offer(encodeLargeStates(found), to) : encodeStates(found)
+  }
+
+  #fitsFrame(found: readonly (Latest | null)[]): boolean {
+    const bytes = found.reduce((sum, latest) => sum + (latest?.[2] ? sizeOf(latest[2]) : 0), 0)
+    return bytes <= this.#parts.limits.maxBytes
   }
 
   async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<JournalTail> {
@@ -211,7 +226,7 @@ export class FeedService {
 
   /** Adds the mentioned states to a tail, to save a round trip. A writer usually still owns the actors that it has changed. */
   async #statesWith(changed: readonly ActorKey[], want: WantedState): Promise<JournalTail['states']> {
-    const { mesh, clock } = this.#parts
+    const { mesh, clock, limits } = this.#parts
     const actors = changed
       .values()
       .flatMap((actor) => {
@@ -221,12 +236,15 @@ export class FeedService {
       .take(NAMES_PER_BATCH)
       .toArray()
     if (actors.length === 0) return undefined
-    const states = this.#states({ actors, want, isBackground: false }).catch(() => undefined) // The reader asks again.
-    const answer = await within(clock, states, TAIL_STATES_MS, undefined)
-    return answer && [actors, answer]
+    // A tail has no ticket. So it ends before a large state, and the reader asks for that state with `STATES`.
+    const asked = { actors, want, isBackground: false, ticketWithinMs: TAIL_STATES_MS }
+    const unsent = { hasRoomFor: (bytes: number) => bytes <= limits.maxBytes, add: () => {} }
+    const states = this.#states(asked, unsent).catch(() => undefined) // The reader asks again.
+    const found = await within(clock, states, TAIL_STATES_MS, undefined)
+    return found && this.#fitsFrame(found) ? [actors, encodeStates(found)] : undefined
   }
 
-  async #states(asked: StatesRequest, unsent?: UnsentAnswer): Promise<Uint8Array> {
+  async #states(asked: StatesRequest, unsent: UnsentAnswer): Promise<readonly (Latest | null)[]> {
     const { mesh } = this.#parts
     const found: (Latest | null)[] = []
     let total = 0
@@ -260,13 +278,13 @@ export class FeedService {
       const seen = wave.largest > 1 ? wave.largest : Math.min(expected, ANSWER_BYTES / BACKGROUND_LOADS)
       this.#expected.set(type, Math.max(seen, expected / 2))
       for (const [n, newest] of loaded.entries()) {
-        if (wave.left.has(actors[n]![0])) return encodeStates(found)
+        if (wave.left.has(actors[n]![0])) return found
         total += newest?.[2] ? sizeOf(newest[2]) : 0
-        if (total > ANSWER_BYTES && found.length > 0) return encodeStates(found)
+        if (total > ANSWER_BYTES && found.length > 0) return found
         found.push(newest)
       }
     }
-    return encodeStates(found)
+    return found
   }
 
   /** Most actors of a scan sleep, and have their state in the cache. Those take no promise, which would cost more than the rest. */
@@ -542,6 +560,7 @@ export class FeedService {
     const { limits, shapes, mesh } = this.#parts
     const { version } = stored
     const encoded = (): Content['state'] => {
+      if (wave.ticketWithinMs !== undefined) return [encode(stored.state), stored.fields, stored.init]
       const isHuge = (stored.bytes ?? 0) > limits.maxBytes && isLargerThan(stored.state, limits.maxBytes)
       const state = isHuge ? new Uint8Array() : encode(stored.state)
       return [state.length > limits.maxBytes ? new Uint8Array() : state, stored.fields, stored.init]

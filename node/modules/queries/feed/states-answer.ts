@@ -1,7 +1,10 @@
 // The answer to `STATES`, and its bytes. All states of an answer share one array, and a state that has the same traits as the
 // state before it adds only its length. Otherwise the traits and the array of a small state would cost more than decoding it.
 
-import { decode, encode } from '../../../../checkpoint/records/codec.ts'
+import { asBuffer } from '../../../../checkpoint/cbor-reader.ts'
+import { decode, encode, encodeInPieces } from '../../../../checkpoint/records/codec.ts'
+import { PIECE_BYTES } from '../../../../checkpoint/records/pieces.ts'
+import { joined, type Rope, ropeOf } from '../../../../checkpoint/records/rope.ts'
 import {
   bytes,
   count,
@@ -24,7 +27,7 @@ const LINE_BYTES = 32
 export interface Content {
   /** The version of the state. */
   readonly version: number
-  /** The encoded state. Its bytes are empty if it is too large for a frame. They may be a view of a whole answer. */
+  /** The encoded state. Its bytes may be a view of a whole answer. They are empty if no frame can carry them, and no ticket does. */
   readonly state?:
     | readonly [state: Uint8Array, fields: readonly string[], init?: Uint8Array | undefined]
     | undefined
@@ -98,6 +101,15 @@ function haveSameTraits(one: Content, other: Content): boolean {
 
 /** Null stands for an actor that `unless` has left out. */
 export function encodeStates(found: readonly (Latest | null)[]): Uint8Array {
+  const [lines, states] = sentAnswerOf(found)
+  return encode([lines, states], states.length + LINE_BYTES * lines.length)
+}
+
+/** The bytes of {@link encodeStates}, without a copy of a large state. */
+export const encodeLargeStates = (found: readonly (Latest | null)[]): Rope =>
+  ropeOf(encodeInPieces(sentAnswerOf(found), PIECE_BYTES))
+
+function sentAnswerOf(found: readonly (Latest | null)[]): ReturnType<typeof sentAnswer> {
   const states: Uint8Array[] = []
   let lastWhole: Content | undefined
   const lines = found.map((latest): SentLatest | null => {
@@ -112,8 +124,7 @@ export function encodeStates(found: readonly (Latest | null)[]): Uint8Array {
       ? [incarnation, sequence, sent]
       : [incarnation, sequence, sent, committed, held]
   })
-  const all = Buffer.concat(states)
-  return encode([lines, all], all.length + LINE_BYTES * lines.length)
+  return [lines, asBuffer(joined(ropeOf(states)))]
 }
 
 /** Decodes bytes of {@link encodeStates}. Throws on other bytes. */

@@ -3,9 +3,12 @@
 //
 // - [busy-link-gets-small-answers] No large answer is made while the answers being made and the queue of the reader's link add up
 //   to `readBytes`. The reader asks again after a pause, which costs nobody memory.
+// - [parcels-take-turns] No state that needs a parcel is encoded while the answers being made and this peer's parcels add up to
+//   `pendingBytes`, or after its reader has given up. Otherwise each of many readers, and each retry, would cost a copy of the state.
 
 import type { PeerId } from '../../../../mesh/ids.ts'
 import type { QueryParts } from '../parts.ts'
+import type { StatesRequest } from '../query-requests.ts'
 
 /** The size of an ordinary page. A smaller answer is never put off. */
 const SMALL_BYTES = 64 * 1024
@@ -23,27 +26,42 @@ export const maySend = ({ mesh, limits }: Parts, to: PeerId, bytes: number, unse
   bytes < SMALL_BYTES || unsent + mesh.queued(to) < limits.readBytes
 
 export class UnsentAnswers {
-  readonly #parts: Parts
-  #bytes = 0
+  readonly #parts: QueryParts
+  /** The size of the answers being made: of those to reads, and of all. */
+  readonly #bytes = { ofReads: 0, all: 0 }
 
-  constructor(parts: Parts) {
+  constructor(parts: QueryParts) {
     this.#parts = parts
   }
 
-  async make<Answer>(to: PeerId, work: (answer: UnsentAnswer) => Promise<Answer>): Promise<Answer> {
-    let [own, isOver] = [0, false]
+  async make<Answer>(
+    to: PeerId,
+    { want, ticketWithinMs }: StatesRequest,
+    work: (answer: UnsentAnswer) => Promise<Answer>,
+  ): Promise<Answer> {
+    const { clock, limits, parcels } = this.#parts
+    const isRead = want.kind === 'read'
+    // Rows are small, however large their state is.
+    const deadline = want.kind === 'rows' || !ticketWithinMs ? undefined : clock.now() + ticketWithinMs
+    let own = 0
+    let isOver = false
+    const count = (bytes: number): void => {
+      own += bytes
+      this.#bytes.all += bytes
+      if (isRead) this.#bytes.ofReads += bytes
+    }
+    const hasRoomFor = (bytes: number): boolean => {
+      if (deadline !== undefined && bytes > limits.maxBytes)
+        return clock.now() < deadline && this.#bytes.all + parcels.bytes < limits.pendingBytes // [parcels-take-turns]
+      // Only reads can flood a link: a feed has just one request in flight.
+      return !isRead || maySend(this.#parts, to, own + bytes, this.#bytes.ofReads - own)
+    }
     try {
-      return await work({
-        hasRoomFor: (bytes) => maySend(this.#parts, to, own + bytes, this.#bytes - own),
-        add: (bytes) => {
-          if (isOver) return // The request has already failed for another of its states.
-          own += bytes
-          this.#bytes += bytes
-        },
-      })
+      // Once the request has failed for one of its states, the others no longer count.
+      return await work({ hasRoomFor, add: (bytes) => void (isOver || count(bytes)) })
     } finally {
       isOver = true
-      this.#bytes -= own
+      count(-own)
     }
   }
 }

@@ -17,8 +17,8 @@ export async function* someStates(
 }
 
 /**
- * One at a time, because they may be large. Leaves out actors that do not exist. A state that no frame can carry is replaced by
- * `ifTooLarge`, or left out.
+ * One at a time, because they may be large. Leaves out actors that do not exist. `ifTooLarge` stands in for a state that no frame
+ * can carry, and saves fetching that state.
  */
 export async function* statesOf(
   parts: QueryParts,
@@ -27,6 +27,7 @@ export async function* statesOf(
   ifTooLarge?: object,
 ): AsyncGenerator<readonly [ActorKey, StateAndInit]> {
   const feed = new ChangeFeed(parts, type, undefined)
+  feed.skipsHugeStates = ifTooLarge !== undefined
   for (const actor of actors)
     for await (const [latest] of feed.latest([actor], { want: { kind: 'stored' }, isBackground: false })) {
       const content = latest?.[2]

@@ -5,7 +5,7 @@ import { VALUE } from '../../../../checkpoint/records/patches.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { capabilityAt } from '../../../../mesh/capabilities.ts'
 import { actorKey, type BootId, parseActorKey } from '../../../../mesh/ids.ts'
-import { MeshError } from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { IndexPage, IndexStatus, QueryOptions } from '../../../api/indexes.ts'
 import { outside } from '../../../api/running-call.ts'
 import type { Watch, WatchState } from '../../../api/watch.ts'
@@ -155,6 +155,7 @@ export class IndexClient implements InvokeIndex {
     refuseInTransaction()
     const followed = { type, info, isUntyped: info === undefined }
     const reading = currentReading()
+    let rowCount = 0
     const read: PageSource['read'] = async () => {
       const { shown, mesh } = this.#parts
       const query = { shown, position: shown.position }
@@ -162,6 +163,7 @@ export class IndexClient implements InvokeIndex {
       const page = (
         answer ? this.#resultOf(answer) : await this.#select({ ...selection, states: undefined }, options)
       ) as IndexPage
+      rowCount = page.rows.length
       const names = [...new Set(page.rows.map(({ name }) => name))]
       const actors = names.map((name) => actorKey(type, name))
       const attempt = () =>
@@ -172,7 +174,13 @@ export class IndexClient implements InvokeIndex {
       return [page, new Map(names.map((name, n) => [name, states[n]!]))]
     }
     const declared = indexesOf(info).find(({ name }) => name === index)
-    return pageWithStates(selection, { type, shapes: this.#parts.shapes, index: declared, read })
+    try {
+      return await pageWithStates(selection, { type, shapes: this.#parts.shapes, index: declared, read })
+    } catch (error) {
+      if (reading || rowCount <= 1 || !hasCode(error, 'TOO_LARGE')) throw error
+      // A few large states must not stop a list, so the page ends early, and its `next` leads on.
+      return this.#withStates({ ...selection, limit: Math.ceil(rowCount / 2) }, options)
+    }
   }
 
   #notReady({ why }: QueryAnswer): Error {

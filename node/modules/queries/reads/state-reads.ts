@@ -12,7 +12,7 @@ import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { QueryOptions } from '../../../api/indexes.ts'
 import { checkOptions, SIGNAL, TIMEOUT } from '../../../api/option-names.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
-import { type InternalOptions, ON_COST } from '../../../kernel/call/internal-options.ts'
+import { type InternalOptions, NO_HUGE_STATES, ON_COST } from '../../../kernel/call/internal-options.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { currentReading, type WatchReading } from '../../watches/reading.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
@@ -100,7 +100,7 @@ export async function attemptStates(
   parts: QueryParts,
   followed: FollowedAtCut,
   actors: readonly ActorKey[],
-  { [ON_COST]: onCost }: InternalOptions,
+  { [ON_COST]: onCost, [NO_HUGE_STATES]: skipsHugeStates = false }: InternalOptions,
   query?: LocalQuery,
 ): Promise<readonly ReadState[] | string> {
   const { mesh } = parts
@@ -116,7 +116,7 @@ export async function attemptStates(
   }
   let found: ReadonlyMap<ActorKey, Latest>
   try {
-    const fetching = fetch(parts, followed, actors, shown, query?.shown)
+    const fetching = fetch(parts, { ...followed, skipsHugeStates }, actors, shown, query?.shown)
     ;[found] = await Promise.all([fetching, isCaughtUp || mesh.catchUp(ANSWER_MS)])
     if (!isCaughtUp && epochs() !== before) return 'its actors are moving' // [states-are-fresh]
     for (const [actor, latest] of found) {
@@ -144,26 +144,30 @@ export async function attemptStates(
 /** Asks the owners for the states that are not `known`, and adds those to `cache`. */
 async function fetch(
   parts: QueryParts,
-  { type, info, isUntyped, cut }: FollowedAtCut,
+  { type, info, isUntyped, cut, skipsHugeStates }: FollowedAtCut & Pick<ChangeFeed, 'skipsHugeStates'>,
   actors: readonly ActorKey[],
   known: ReadonlyMap<ActorKey, Latest>,
   cache: ShownStates | undefined,
 ): Promise<ReadonlyMap<ActorKey, Latest>> {
   const { maxBytes } = parts.limits
   const feed = new ChangeFeed(parts, type, undefined)
+  feed.skipsHugeStates = skipsHugeStates
   const how = {
     want: { kind: 'read', version: isUntyped ? undefined : info?.version, cut },
     isBackground: false,
   } as const
   const found = new Map<ActorKey, Latest>()
   let bytes = 0
+  let largest = 0
   const add = (actor: ActorKey, latest: Latest): void => {
     found.set(actor, latest)
-    bytes += latest[2]?.state?.[0].length ?? 0
-    if (bytes <= maxBytes && latest[2]?.state?.[0].length !== 0) return
+    const length = latest[2]?.state?.[0].length ?? 0
+    bytes += length
+    largest = Math.max(largest, length)
+    if (bytes - largest <= maxBytes) return // The largest state does not count, or one actor could stop each read that names it.
     throw new MeshError(
       'TOO_LARGE',
-      `these states of ${type} have more than ${maxBytes} bytes together. Read fewer at a time`,
+      `these states of ${type} have more than ${maxBytes} bytes besides the largest one. Read fewer at a time`,
     )
   }
   const fetchSome = async (some: ActorKey[]): Promise<void> => {
