@@ -1,8 +1,10 @@
 // `mesh export`: writes the change feed of a type as JSON lines, or the stored state of one actor.
 
+import { StringDecoder } from 'node:string_decoder'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
+import type { Io } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
 import { parseActor } from './helpers/parse.ts'
 
@@ -10,6 +12,8 @@ interface Options extends CommonOptions {
   readonly after?: string
   readonly follow: boolean
 }
+
+const PIECE_BYTES = 2 ** 20
 
 export const exportCommand: CommandSpec = {
   usage: 'export <type>',
@@ -46,16 +50,18 @@ An export has every call that was answered before it began, but is no snapshot o
     const { dataDir, after, follow } = run.options<Options>()
     const over = new AbortController()
     const forget = io.onSignal(() => over.abort())
-    const write = (change: unknown): Promise<void> => {
-      io.out(`${JSON.stringify(change)}\n`)
-      return io.flushed()
+    // A long line takes several turns to write. Neither the next line nor Ctrl-C may come between its pieces.
+    let written = Promise.resolve()
+    const write = (line: Buffer): Promise<void> => {
+      written = written.then(() => writeLine(io, line))
+      return written.then(() => io.flushed())
     }
     try {
       await run.services
         .control(dataDir)
-        .follow('POST /v1/changes', { type: argument(run, 0), after, follow }, write, over.signal)
+        .exportType({ type: argument(run, 0), after, follow }, write, over.signal)
     } finally {
-      forget()
+      await written.finally(forget)
       await io.flushed()
     }
     return over.signal.aborted && !follow ? EXIT.interrupted : EXIT.ok
@@ -68,11 +74,20 @@ async function exportOne(run: CommandRun): Promise<undefined> {
     throw new UsageError(
       '--after and --follow are for a whole type. Leave them out, or the name of the actor',
     )
-  const { line, notes } = await run.services
-    .control(dataDir)
-    .send('POST /v1/export', parseActor(argument(run, 0)))
-  run.io.out(`${JSON.stringify(line)}\n`)
+  const { line, notes } = await run.services.control(dataDir).exportActor(parseActor(argument(run, 0)))
+  await writeLine(run.io, line)
   for (const note of notes) run.io.err(wrap(note, '  ', 'mesh: '))
   await run.io.flushed()
   return undefined
+}
+
+/** In pieces, because a line can be longer than any text. */
+async function writeLine(io: Io, line: Buffer): Promise<void> {
+  const decoder = new StringDecoder()
+  let rest = line
+  for (; rest.length > PIECE_BYTES; rest = rest.subarray(PIECE_BYTES)) {
+    io.out(decoder.write(rest.subarray(0, PIECE_BYTES)))
+    await io.flushed()
+  }
+  io.out(`${decoder.end(rest)}\n`)
 }

@@ -5,20 +5,14 @@
 // be run again.
 
 import { reasonOf } from '../checkpoint/store/errors.ts'
+import { trimmed } from '../node/ops/control/json-bytes.ts'
 import { fromLine } from '../node/ops/control/lines.ts'
 import { ControlError, type WireError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { exitCodeOf } from './helpers/exit-codes.ts'
-import {
-  type Chunks,
-  type LineSource,
-  lineBatches,
-  REQUEST_BYTES,
-  sourceOf,
-  textOf,
-} from './helpers/input-lines.ts'
+import { type Chunks, type LineSource, lineBatches, REQUEST_BYTES, sourceOf } from './helpers/input-lines.ts'
 import { waitFor } from './helpers/interrupts.ts'
 import { count } from './helpers/output.ts'
 
@@ -31,8 +25,7 @@ interface ImportLine {
   readonly n: number
   readonly name: string
   readonly isDeletion: boolean
-  readonly json: unknown
-  readonly bytes: number
+  readonly json: Buffer
 }
 
 interface ImportTotals {
@@ -42,10 +35,11 @@ interface ImportTotals {
   failed: { readonly line: ImportLine; readonly error: WireError }[]
 }
 
-/** The lines of a batch are imported side by side, so they share their writes. */
+/** The lines of a batch are imported side by side, so they share their writes. A line beyond `REQUEST_BYTES` goes alone. */
 const BATCH_LINES = 128
 /** These errors concern one line. After any other, the following lines would fail as well. */
-const OF_ONE_LINE: ReadonlySet<string> = new Set(['BAD_INPUT', 'TAKEN', 'TOO_LARGE'])
+const OF_ONE_LINE: ReadonlySet<string> = new Set(['BAD_INPUT', 'STATE_FULL', 'TAKEN', 'TOO_LARGE'])
+const BOM = Buffer.from('\ufeff')
 
 export const importCommand: CommandSpec = {
   usage: 'import <type> [file]',
@@ -124,22 +118,11 @@ async function* linesIn(chunks: Chunks, wanted?: ReadonlySet<number>): AsyncGene
 
 /** Undefined for an empty line. */
 function lineOf(encoded: Buffer, n: number): ImportLine | undefined {
-  let json: unknown
-  try {
-    const text = textOf(encoded)
-    if (text.trim() === '') return undefined
-    json = JSON.parse(text)
-  } catch {
-    // The parser's message would quote the state.
-    throw new Error('it is not JSON in UTF-8. Each actor must be on one line, as "jq -c" writes it')
-  }
+  const hasBom = BOM.equals(encoded.subarray(0, BOM.length))
+  const json = trimmed(encoded.subarray(hasBom ? BOM.length : 0))
+  if (json.length === 0) return undefined
   const { name, state } = fromLine(json)
-  const bytes = Buffer.byteLength(JSON.stringify(json)) + 1
-  if (bytes > REQUEST_BYTES)
-    throw new Error(
-      `it has more than the ${REQUEST_BYTES} bytes that a command can send. Use node.admin.actors.import for it`,
-    )
-  return { n, name, isDeletion: state === undefined, json, bytes }
+  return { n, name, isDeletion: state === undefined, json }
 }
 
 async function importAll(
@@ -149,13 +132,13 @@ async function importAll(
 ): Promise<void> {
   let [batch, bytes] = [[] as ImportLine[], 0]
   for await (const line of lines) {
-    if (batch.length === BATCH_LINES || bytes + line.bytes > REQUEST_BYTES) {
+    if (batch.length === BATCH_LINES || (batch.length > 0 && bytes + line.json.length > REQUEST_BYTES)) {
       await importBatch(run, batch, outcome)
       batch = []
       bytes = 0
     }
     batch.push(line)
-    bytes += line.bytes
+    bytes += line.json.length + 1
   }
   if (batch.length > 0) await importBatch(run, batch, outcome)
 }
@@ -169,7 +152,7 @@ async function importBatch(
   const asked = { type: argument(run, 0), lines: batch.map(({ json }) => json), replace }
   const results = await waitFor(
     run,
-    run.services.control(dataDir).send('POST /v1/import', asked),
+    run.services.control(dataDir).import(asked),
     `The import stops after line ${batch.at(-1)!.n}, and goes on if you run it again`,
   )
   for (const [at, result] of results.entries()) {

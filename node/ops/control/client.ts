@@ -3,8 +3,9 @@
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import { parseAround } from './json-bytes.ts'
 import type { AnswerOf, ControlRoute, RequestOf } from './routes.ts'
-import { ControlSocket } from './socket.ts'
+import { ControlSocket, type LineParser } from './socket.ts'
 import { errorFromWire, type WatchLine } from './wire.ts'
 
 /** Longer than a usual failover. */
@@ -13,6 +14,8 @@ const SLOW_MS = 3000
 const ANSWER_MS = 10_000
 /** The node's own deadline fires first and says more. */
 const afterCall = (timeoutMs = DEFAULT_TIMEOUT_MS): number => Math.min(timeoutMs + 5_000, NO_LIMIT_MS)
+/** A look-up, and then an admin call. */
+const IMPORT_MS = 2 * afterCall()
 /** Every replica has time to answer, and then every boot is recovered. */
 const GIVE_UP_MS = 90_000
 /** Enough for a hundred gigabytes. */
@@ -23,7 +26,6 @@ const WAIT_MS: Partial<Record<ControlRoute, number>> = {
   'POST /v1/trials': ANSWER_MS,
   'POST /v1/call/cancel': ANSWER_MS,
   'POST /v1/restore-progress': ANSWER_MS,
-  'POST /v1/import': 2 * afterCall(), // a look-up, and then an admin call
   'POST /v1/leave': COPY_MS, // the peer's `leaveTimeoutMs` limits the leave, and may be minutes
   'POST /v1/role': GIVE_UP_MS,
   'POST /v1/expel': GIVE_UP_MS,
@@ -35,6 +37,11 @@ const WAIT_MS: Partial<Record<ControlRoute, number>> = {
   'POST /v1/erase': COPY_MS,
   'POST /v1/backup': COPY_MS,
   'POST /v1/restore-actors': COPY_MS,
+}
+
+interface ExportedActor {
+  readonly line: Buffer
+  readonly notes: readonly string[]
 }
 
 export class ControlClient {
@@ -56,14 +63,48 @@ export class ControlClient {
     ...[body]: Record<never, never> extends RequestOf<R> ? [RequestOf<R>?] : [RequestOf<R>]
   ): Promise<AnswerOf<R>> {
     const isPost = route.startsWith('POST')
-    const timer = isPost ? setTimeout(this.#onSlow, SLOW_MS) : undefined
     const isCall = route === 'POST /v1/call' || route === 'POST /v1/call/send'
     const call = isCall ? (body as RequestOf<'POST /v1/call'>) : undefined
     const waitMs = WAIT_MS[route] ?? (isPost ? afterCall(call?.timeoutMs) : ANSWER_MS)
     // A call without a time-out may compute for hours, so only a silent node ends the wait.
-    const probe = call && call.timeoutMs === undefined ? () => this.send('GET /v1/members') : undefined
-    const answer = this.#socket.send(route, body, waitMs, probe)
-    return answer.finally(() => clearTimeout(timer)) as Promise<AnswerOf<R>>
+    const probe = call && call.timeoutMs === undefined ? this.#probe : undefined
+    const answer = this.#socket.send(route, body, waitMs, { probe })
+    return (isPost ? this.#noticeIfSlow(answer) : answer) as Promise<AnswerOf<R>>
+  }
+
+  readonly #probe = (): Promise<unknown> => this.send('GET /v1/members')
+
+  #noticeIfSlow<Answer>(answer: Promise<Answer>): Promise<Answer> {
+    const timer = setTimeout(this.#onSlow, SLOW_MS)
+    return answer.finally(() => clearTimeout(timer))
+  }
+
+  // The lines of exports and imports stay in bytes, and only a silent node ends the wait, because a state can have any size.
+
+  exportActor(actor: RequestOf<'POST /v1/export'>): Promise<ExportedActor> {
+    const how = { probe: this.#probe, parse: (answer: Buffer) => parseAround(answer, 'line') }
+    return this.#noticeIfSlow(
+      this.#socket.send('POST /v1/export', actor, afterCall(), how),
+    ) as Promise<ExportedActor>
+  }
+
+  /** Like {@link follow}. */
+  exportType(
+    body: RequestOf<'POST /v1/changes'>,
+    onLine: (line: Buffer) => unknown,
+    signal: AbortSignal,
+  ): Promise<void> {
+    return this.#follow('POST /v1/changes', body, onLine, signal, (line) => parseAround(line, 'change'))
+  }
+
+  import({ lines, ...how }: RequestOf<'POST /v1/import'>): Promise<AnswerOf<'POST /v1/import'>> {
+    const body = Buffer.concat([
+      Buffer.from(`${JSON.stringify(how).slice(0, -1)},"lines":[`),
+      ...lines.flatMap((line, n) => (n === 0 ? [line] : [Buffer.from(','), line])),
+      Buffer.from(']}'),
+    ])
+    const answer = this.#socket.send('POST /v1/import', body, IMPORT_MS, { probe: this.#probe })
+    return this.#noticeIfSlow(answer) as Promise<AnswerOf<'POST /v1/import'>>
   }
 
   /** Has no time limit. */
@@ -86,6 +127,16 @@ export class ControlClient {
     onChange: (change: AnswerOf<R> extends WatchLine<infer Change> ? Change : never) => unknown,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<void> {
+    return this.#follow(route, body, onChange, signal)
+  }
+
+  #follow(
+    route: ControlRoute,
+    body: unknown,
+    onChange: (change: never) => unknown,
+    signal: AbortSignal,
+    parse?: LineParser,
+  ): Promise<void> {
     const whole = new AbortController()
     const heard = (line: unknown): unknown => {
       const { change, done, error } = line as WatchLine<never>
@@ -93,6 +144,6 @@ export class ControlClient {
       if (done) whole.abort()
       return change === undefined ? undefined : onChange(change)
     }
-    return this.#socket.lines(route, body, heard, AbortSignal.any([signal, whole.signal]))
+    return this.#socket.lines(route, body, heard, AbortSignal.any([signal, whole.signal]), parse)
   }
 }

@@ -3,7 +3,7 @@
 import { MeshError } from '../../api/errors.ts'
 import type { ImportedActor } from '../../api/inspection.ts'
 import { checkNames } from '../../api/option-names.ts'
-import { fromTagged, toTagged } from './tagged.ts'
+import { parseTagged } from './tagged-pieces.ts'
 
 const MEMBERS = {
   name: true,
@@ -15,14 +15,15 @@ const MEMBERS = {
   cursor: true,
 }
 
+/** The value of a line, for `taggedPieces`. */
 export const toLine = ({ name, version, state, args = [], fields }: ImportedActor): object =>
   state === undefined
     ? { name, deleted: true }
-    : { name, version, state: toTagged(state), ...(args.length > 0 && { args: toTagged(args) }), fields }
+    : { name, version, state, ...(args.length > 0 && { args }), ...(fields && { fields }) }
 
 /** Throws BAD_INPUT. Whether the values fit an actor is checked by `admin.actors.import`. */
-export function fromLine(json: unknown): ImportedActor {
-  const line = Object(json) as Readonly<Record<string, unknown>>
+export function fromLine(json: Buffer): ImportedActor {
+  const line = Object(valueIn(json)) as Readonly<Record<string, unknown>>
   const { name, version, state, args, fields, deleted = false } = line
   // A state that was lost in editing must not pass for a deletion.
   if (typeof name !== 'string' || deleted !== (state === undefined))
@@ -31,5 +32,18 @@ export function fromLine(json: unknown): ImportedActor {
       'write {"name":"…","version":0,"state":{…}}, or {"name":"…","deleted":true}',
     )
   checkNames(line, MEMBERS, 'line')
-  return { name, version, state: fromTagged(state), args: fromTagged(args), fields } as ImportedActor
+  return { name, version, state, args, fields } as ImportedActor
+}
+
+function valueIn(json: Buffer): unknown {
+  try {
+    return parseTagged(json)
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error
+    // The parser's message would quote the state.
+    throw new MeshError(
+      'BAD_INPUT',
+      'it is not JSON in UTF-8. Each actor must be on one line, as "jq -c" writes it',
+    )
+  }
 }

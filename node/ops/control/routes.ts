@@ -35,13 +35,13 @@ import {
 import { callRoutes } from './call-routes.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
-import { fromLine, toLine } from './lines.ts'
+import { lineRoutes } from './line-routes.ts'
 import { poolRoutes } from './pool-routes.ts'
 import { toReadable } from './readable.ts'
 import { type AnswerFrom, type RouteHandler, readOrRefuse, route, type SentTo, stream } from './serve.ts'
 import { stateTable } from './state-table.ts'
 import { fromTagged, toTagged } from './tagged.ts'
-import { errorToWire, fields, filled, positive } from './wire.ts'
+import { fields, filled, positive } from './wire.ts'
 
 type ControlledNode = Omit<MeshNode, 'dashboard'> & {
   readonly readiness: { whyUnproven(): Promise<string | undefined> }
@@ -81,6 +81,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
   ...operationRoutes(node),
   ...callRoutes(node),
   ...poolRoutes(node),
+  ...lineRoutes(node),
 
   'POST /v1/actors': route(
     { type: optional(filled), prefix: someText, after: optional(filled), limit: optional(positive) },
@@ -125,25 +126,6 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
     Number,
   ),
   /** The stored state as a line of an export (lines.ts). */
-  'POST /v1/export': route(actor, async ({ type, name }) => {
-    const found = await node.admin.actors.state(type, name)
-    return { line: toLine({ ...found, name }), notes: found.notes }
-  }),
-  'POST /v1/changes': stream(
-    { type: text(), after: someText, follow: flag },
-    ({ type, ...options }, signal) => node.changes(type, { ...options, signal }),
-    (change) => ({ ...toLine(change), cursor: change.cursor }),
-  ),
-  /** Answers for each line whether it has changed anything, or with its error. No name may come twice. */
-  'POST /v1/import': route(
-    { type: filled, lines: list(anything), replace: flag },
-    ({ type, lines, replace }) =>
-      Promise.all(
-        lines
-          .map(fromLine)
-          .map((line) => node.admin.actors.import(type, line, { replace }).catch(errorToWire)),
-      ),
-  ),
   'POST /v1/history': route(
     { ...actor, limit: optional(positive), before: optional(positive) },
     ({ type, name, ...page }) => node.admin.actors.history(type, name, page),

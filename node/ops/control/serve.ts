@@ -13,6 +13,7 @@ import { chmodSync, renameSync } from 'node:fs'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
 import { WrongShape } from '../../../checkpoint/shapes.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
 import {
@@ -68,6 +69,8 @@ export function readOrRefuse<Body>(read: (body: unknown) => Body, body: unknown)
 /** Its result is the body of the answer, or `{}` if it has none. A handler that begins the response itself must also end it. */
 export interface RouteHandler<Sent = unknown, Answer = unknown> {
   (body: unknown, response: ServerResponse): unknown
+  /** Parses the request in place of `JSON.parse`, and lifts the limit on its size. Throws SyntaxError. */
+  readonly parse?: (json: Buffer) => unknown
   /** Never set. A client takes its types from here. */
   readonly types?: { readonly sent: Sent; readonly answer: Answer }
 }
@@ -86,24 +89,43 @@ export const route =
   (body) =>
     handle(readOrRefuse(fields(readers), body))
 
+/** The same for an answer of any size. `handle` resolves with the pieces of its JSON. */
+export const routeInPieces =
+  <R extends FieldReaders>(
+    readers: R,
+    handle: (body: BodyOf<R>) => Promise<Iterable<string>>,
+  ): RouteHandler<BodyOf<R, undefined>> =>
+  async (body, response) => {
+    const pieces = await handle(readOrRefuse(fields(readers), body))
+    response.writeHead(200, { 'content-type': 'application/json', connection: 'close' })
+    await pipeline(pieces, response)
+  }
+
 /** The same for an answer that is a line of JSON for each item, until the items end or the client hangs up. */
 export const stream =
   <R extends FieldReaders, Item, Line = Item>(
     readers: R,
     begin: (body: BodyOf<R>, signal: AbortSignal) => AsyncIterable<Item>,
     toJson?: (item: Item) => Line,
+    toPieces = (line: WatchLine<unknown>): Iterable<string> => [JSON.stringify(line)],
   ): RouteHandler<BodyOf<R, undefined>, WatchLine<Line>> =>
   async (body, response) => {
     const gone = new AbortController()
     response.once('close', () => gone.abort())
     const send = (line: WatchLine<unknown>): boolean => response.write(`${JSON.stringify(line)}\n`)
+    const drained = (): Promise<unknown> => once(response, 'drain', { signal: gone.signal })
     const items = begin(readOrRefuse(fields(readers), body), gone.signal)
     response.writeHead(200, { 'content-type': 'application/x-ndjson', connection: 'close' })
     response.flushHeaders()
     try {
       for await (const item of items) {
-        if (!send({ change: toJson ? toJson(item) : item }))
-          await once(response, 'drain', { signal: gone.signal })
+        // Each piece is held back, so that the last one shares its write with the newline.
+        let held = ''
+        for (const piece of toPieces({ change: toJson ? toJson(item) : item })) {
+          if (held !== '' && !response.write(held)) await drained()
+          held = piece
+        }
+        if (!response.write(`${held}\n`)) await drained()
         if (gone.signal.aborted) return
       }
       send({ done: true })
@@ -229,7 +251,8 @@ async function respond(table: Routes, request: IncomingMessage, response: Server
         'UNKNOWN_ROUTE',
         `this node does not know ${route}. It may run an older release than this command`,
       )
-    answer = await table[route]!(await readBody(request), response)
+    const handler = table[route]!
+    answer = await handler(await readBody(request, handler), response)
     if (response.headersSent) return
   } catch (error) {
     status = error instanceof RequestError ? error.status : 500
@@ -241,18 +264,19 @@ async function respond(table: Routes, request: IncomingMessage, response: Server
   response.end(JSON.stringify(answer ?? {}))
 }
 
-async function readBody(request: IncomingMessage): Promise<unknown> {
+async function readBody(request: IncomingMessage, { parse }: RouteHandler): Promise<unknown> {
   const chunks: Buffer[] = []
   let size = 0
   for await (const chunk of request as AsyncIterable<Buffer>) {
     size += chunk.length
-    if (size > MAX_BODY_BYTES)
+    if (size > MAX_BODY_BYTES && parse === undefined)
       throw new RequestError(413, 'BAD_INPUT', `the request is larger than ${MAX_BODY_BYTES} bytes`)
     chunks.push(chunk)
   }
   if (size === 0) return undefined
   try {
-    return JSON.parse(Buffer.concat(chunks).toString('utf8'))
+    const json = Buffer.concat(chunks)
+    return parse ? parse(json) : JSON.parse(json.toString('utf8'))
   } catch {
     throw badInput('the request body is not JSON')
   }

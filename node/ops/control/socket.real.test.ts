@@ -151,7 +151,7 @@ test('a request with a probe waits for as long as that succeeds', async () => {
   const slow = Promise.withResolvers<string>()
   const server = await serve(directory, { 'POST /slow': () => slow.promise }, () => badInput('in use'))
   onTestFinished(() => server.close())
-  const send = (probe: () => Promise<void>) => clientOf(directory).send('POST /slow', {}, 10, probe)
+  const send = (probe: () => Promise<void>) => clientOf(directory).send('POST /slow', {}, 10, { probe })
   await expect(send(() => Promise.reject(new Error('frozen')))).rejects.toThrow('frozen')
   let probes = 0
   expect(await send(async () => (++probes === 3 ? slow.resolve('done') : undefined))).toBe('done')

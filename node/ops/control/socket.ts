@@ -20,7 +20,11 @@ export interface SocketDelegate {
   readonly notRunning: string
 }
 
+/** Parses a line of a good answer in place of `JSON.parse`. */
+export type LineParser = (line: Buffer) => unknown
+
 interface Listener {
+  readonly parse?: LineParser | undefined
   /** Gets each line of a good answer, parsed. While a promise that it returns is pending, the socket is not read. */
   heard(value: unknown): unknown
   ended(): void
@@ -32,6 +36,13 @@ interface Listener {
 /** Runs when the wait for an answer is over. If it resolves, the server is alive, and the wait begins anew. */
 type LivenessCheck = () => Promise<unknown>
 
+interface SendOptions {
+  readonly probe?: LivenessCheck | undefined
+  readonly parse?: LineParser
+}
+
+const parseText: LineParser = (line) => JSON.parse(line.toString())
+
 export class ControlSocket {
   readonly #directory: string
   readonly #delegate: SocketDelegate
@@ -42,10 +53,19 @@ export class ControlSocket {
     this.#delegate = delegate
   }
 
-  /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED, NO_ANSWER or DATA_DIR_OTHER_FORMAT. */
-  send(route: string, body: unknown, waitMs: number, probe?: LivenessCheck): Promise<unknown> {
+  /**
+   * Resolves with the body of the answer. A Buffer as `body` is JSON already. Rejects with a ControlError: the server's,
+   * NOT_RUNNING, NOT_ALLOWED, NO_ANSWER or DATA_DIR_OTHER_FORMAT.
+   */
+  send(route: string, body: unknown, waitMs: number, { probe, parse }: SendOptions = {}): Promise<unknown> {
     return new Promise((done, fail) => {
-      this.#requestWithin(waitMs, route, body, { heard: done, ended: () => done(undefined), fail }, probe)
+      this.#requestWithin(
+        waitMs,
+        route,
+        body,
+        { heard: done, ended: () => done(undefined), fail, parse },
+        probe,
+      )
     })
   }
 
@@ -69,12 +89,18 @@ export class ControlSocket {
    * Requests an answer without an end, and calls back with each of its lines, parsed. Resolves when the signal is
    * aborted. Rejects with an error that the callback throws, and like {@link send}, also if the server ends the answer.
    */
-  lines(route: string, body: unknown, heard: (line: unknown) => unknown, signal: AbortSignal): Promise<void> {
+  lines(
+    route: string,
+    body: unknown,
+    heard: (line: unknown) => unknown,
+    signal: AbortSignal,
+    parse?: LineParser,
+  ): Promise<void> {
     return new Promise((done, fail) => {
       const ended = () => fail(this.#noAnswer('ended its answer'))
       signal.addEventListener('abort', () => done())
       if (signal.aborted) done()
-      else this.#request(route, body, { heard, ended, fail }, signal)
+      else this.#request(route, body, { heard, ended, fail, parse }, signal)
     })
   }
 
@@ -99,9 +125,9 @@ export class ControlSocket {
   }
 
   #request(route: string, body: unknown, listener: Listener, signal: AbortSignal): ClientRequest {
-    const { heard, ended, fail, upgrade } = listener
+    const { heard, ended, fail, upgrade, parse } = listener
     const [method, path] = route.split(' ')
-    const sent = JSON.stringify(body) ?? ''
+    const sent = Buffer.isBuffer(body) ? body : (JSON.stringify(body) ?? '')
     const headers = upgrade
       ? { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL }
       : { 'content-length': Buffer.byteLength(sent) }
@@ -111,9 +137,10 @@ export class ControlSocket {
         .then(() => connectTo(this.#directory, signal))
         .then((socket) => created(null, socket), created as (error: Error) => void)
     const outgoing = request({ createConnection, method, path, headers }, (response) => {
-      const read = (line: string): unknown => {
-        if (response.statusCode !== 200) throw errorFromWire(line && this.#parse(line))
-        return line === '' ? undefined : heard(this.#parse(line))
+      const read = (line: Buffer): unknown => {
+        const isEmpty = line.length === 0
+        if (response.statusCode !== 200) throw errorFromWire(isEmpty ? '' : this.#parse(line))
+        return isEmpty ? undefined : heard(this.#parse(line, parse))
       }
       const guarded = (step: () => void): void => {
         try {
@@ -124,17 +151,21 @@ export class ControlSocket {
         }
       }
       // Not with node:readline, which also ends a line at U+2028. JSON may contain that.
-      let rest = ''
-      response.setEncoding('utf8').on('data', (text: string) => {
-        const lines = text.split('\n')
-        lines[0] = rest + lines[0]
-        rest = lines.pop()!
+      const rest: Buffer[] = []
+      response.on('data', (chunk: Buffer) => {
+        const lines: Buffer[] = []
+        let from = 0
+        for (let end = chunk.indexOf('\n'); end >= 0; end = chunk.indexOf('\n', from)) {
+          lines.push(Buffer.concat([...rest.splice(0), chunk.subarray(from, end)]))
+          from = end + 1
+        }
+        rest.push(chunk.subarray(from))
         response.pause()
         guarded(() => Promise.all(lines.map(read)).then(() => response.resume(), fail))
       })
       response.on('error', (error) => fail(this.#failure(error)))
       response.on('end', () => {
-        guarded(() => read(rest))
+        guarded(() => read(Buffer.concat(rest.splice(0))))
         ended()
       })
     })
@@ -142,9 +173,9 @@ export class ControlSocket {
     return outgoing.on('error', (error) => fail(this.#failure(error))).end(sent)
   }
 
-  #parse(line: string): unknown {
+  #parse(line: Buffer, parse = parseText): unknown {
     try {
-      return JSON.parse(line)
+      return parse(line)
     } catch {
       throw this.#noAnswer('broke off in the middle of its answer')
     }

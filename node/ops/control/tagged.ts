@@ -22,10 +22,10 @@ export function toTagged(value: unknown): unknown {
   if (Buffer.isBuffer(value)) return { $Buffer: value.toString('base64') }
   if (isBytes(value)) return { $bytes: Buffer.from(value).toString('base64') }
   if (types.isTypedArray(value)) return { [`$${value[Symbol.toStringTag]}`]: toTagged([...value]) }
-  return Object.fromEntries(
-    Object.entries(value).map(([key, item]) => [key.startsWith('$') ? `$${key}` : key, toTagged(item)]),
-  )
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [escapedKey(key), toTagged(item)]))
 }
+
+export const escapedKey = (key: string): string => (key.startsWith('$') ? `$${key}` : key)
 
 const WRONG = Symbol('wrong')
 const isText = (value: unknown): value is string => typeof value === 'string'
@@ -69,11 +69,24 @@ for (const TypedArray of TYPED_ARRAYS.values())
       : WRONG,
   )
 
+/** The tags of typed arrays. */
+export const BINARY_TAGS: ReadonlySet<string> = new Set([
+  '$Buffer',
+  '$bytes',
+  ...TYPED_ARRAYS.values().map(({ name }) => `$${name}`),
+])
+
+export type TaggedMember = readonly [key: string, value: unknown]
+
 /** The way back. A reference can be stored or sent, but not called. Throws BAD_INPUT. */
 export function fromTagged(json: unknown): unknown {
   if (typeof json !== 'object' || json === null) return json
   if (Array.isArray(json)) return json.map(fromTagged)
-  const members = Object.entries(json).map(([key, item]) => [key, fromTagged(item)] as const)
+  return fromMembers(Object.entries(json).map(([key, item]) => [key, fromTagged(item)]))
+}
+
+/** The value of an object in tagged JSON. `members` have their keys as written, and their values read already. */
+export function fromMembers(members: readonly TaggedMember[]): unknown {
   const [tag, content] = members.find(([key]) => /^\$(?!\$)/.test(key)) ?? []
   if (tag === undefined)
     return Object.fromEntries(members.map(([key, item]) => [key.replace(/^\$/, ''), item]))

@@ -1,0 +1,41 @@
+// The routes of `mesh export` and `mesh import`. Their lines have states of any size, so no text ever has a whole line.
+
+import { flag, list, optional, text, where } from '../../../checkpoint/shapes.ts'
+import type { MeshNode } from '../../api/node.ts'
+import { isList, itemsIn, parseAround } from './json-bytes.ts'
+import { fromLine, toLine } from './lines.ts'
+import { route, routeInPieces, stream } from './serve.ts'
+import { taggedPieces } from './tagged-pieces.ts'
+import { errorToWire, filled } from './wire.ts'
+
+const lineInBytes = where<Buffer>(Buffer.isBuffer, 'a line')
+
+function parseImport(json: Buffer): unknown {
+  const body = parseAround(json, 'lines')
+  const { lines } = body
+  return { ...body, lines: Buffer.isBuffer(lines) && isList(lines) ? itemsIn(lines) : undefined }
+}
+
+export const lineRoutes = (node: Pick<MeshNode, 'admin' | 'changes'>) => ({
+  'POST /v1/export': routeInPieces({ type: filled, name: filled }, async ({ type, name }) => {
+    const found = await node.admin.actors.state(type, name)
+    return taggedPieces({ line: toLine({ ...found, name }), notes: found.notes })
+  }),
+  'POST /v1/changes': stream(
+    { type: text(), after: optional(text()), follow: flag },
+    ({ type, ...options }, signal) => node.changes(type, { ...options, signal }),
+    (change) => ({ ...toLine(change), cursor: change.cursor }),
+    taggedPieces,
+  ),
+  /** Answers for each line whether it has changed anything, or with its error. No name may come twice. */
+  'POST /v1/import': Object.assign(
+    route({ type: filled, lines: list(lineInBytes), replace: flag }, ({ type, lines, replace }) =>
+      Promise.all(
+        lines
+          .map(fromLine)
+          .map((line) => node.admin.actors.import(type, line, { replace }).catch(errorToWire)),
+      ),
+    ),
+    { parse: parseImport },
+  ),
+})
