@@ -183,10 +183,7 @@ class Oracle {
       this.#blame(last ? 'the answer is not that of the run that counts' : LOST, op, ifRelaxed(op))
     if (last || evidence.hasLetter(op)) return
     if (claim === 'owed') {
-      // An open call that its relaxed actor has answered is no more durable than an awaited one.
-      const wasAnswered = seen.isOpen === true && evidence.hasRunOnce(op) && ifRelaxed(op)
-      const excuse = evidence.isDeleted(op.actor) ? 'send to a deleted actor' : wasAnswered
-      this.#blame('work is lost in silence', op, excuse)
+      this.#blame('work is lost in silence', op, evidence.isDeleted(op.actor) && 'send to a deleted actor')
     }
     if (seen.executed === 'died' && evidence.hasEffect(op.ops)) {
       const hasEnded =

@@ -208,6 +208,21 @@ test.each<[string, Program]>([
       faults: [{ kind: 'crash', at: 'increment' }],
     },
   ],
+  [
+    '[open-write-is-stored]: a relaxed actor does not lose an open write in a crash',
+    {
+      seed: 126,
+      peers: 3,
+      types: ['Relaxed'],
+      app: [
+        call('first', {
+          ops: [call('open', { unawaited: true, ops: [{ kind: 'throw', id: 'throw', failsOnce: true }] })],
+        }),
+        call('second', { ops: [call('write')] }),
+      ],
+      faults: [{ kind: 'crash', at: 'throw', skips: 1, events: 3 }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])

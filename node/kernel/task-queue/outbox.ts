@@ -336,9 +336,10 @@ const asNestedWrite = (
   { caller, open }: OutboxInit,
   { n, path }: OpenWrite,
   target: ActorKey,
-): Pick<OutgoingCallInit, 'identity' | 'sender'> => ({
+): Pick<OutgoingCallInit, 'identity' | 'sender' | 'durability'> => ({
   identity: { id: { caller, n, path }, lowWaterMarks: () => open.marksOfNested(n, target) },
   sender: caller,
+  durability: 'synced', // As for any send: a relaxed target could otherwise lose the write after its send has ended.
 })
 
 const hasThrownAfterChange = (answer: DeliveryOutcome['answer']): boolean =>

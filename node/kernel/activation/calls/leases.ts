@@ -12,11 +12,11 @@ import { GRACE_MS } from '../../call/nested-calls.ts'
 import type { Answer, CallFrame, CancelFrame, PollFrame, Reply } from '../../messages/frames.ts'
 import { FINISH_MS } from '../../task-queue/finisher.ts'
 import { isInsistent, isSend } from '../shared/callers.ts'
-import { keepUntil, type MethodCall, type PendingCall, tell, unwatch } from './call.ts'
+import { keepUntil, type MethodCall, type PendingCall, replaceFrame, tell, unwatch } from './call.ts'
 import type { PendingCalls } from './pending-calls.ts'
 import { isInRound } from './rounds.ts'
 import { sourceOf } from './sources.ts'
-import { isQueued } from './stages.ts'
+import { isConcluded, isQueued } from './stages.ts'
 
 const RUNNING: Answer = { kind: 'running' }
 
@@ -27,6 +27,14 @@ const SEND_ATTEMPTS = 4
 export function attach(pending: PendingCalls, frame: CallFrame, reply: Reply): boolean {
   const call = pending.find(frame.id)
   if (call === undefined) return false
+  // The send that finishes an open write must not share an early answer of that write [open-write-is-stored].
+  if (frame.durability && !call.frame.durability && pending.owner.info?.relaxed(frame.method)) {
+    if (isConcluded(call)) {
+      reply({ kind: 'retry', why: 'its change is not saved yet' })
+      return true
+    }
+    replaceFrame(call, { ...call.frame, durability: frame.durability })
+  }
   if (!call.replies.has(frame.token)) call.replies.set(frame.token, reply)
   if (call.replies.size > SEND_ATTEMPTS && isSend(frame.id))
     call.replies.delete(must(call.replies.keys().next().value, 'the oldest attempt'))

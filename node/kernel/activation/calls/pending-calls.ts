@@ -19,6 +19,7 @@ import type { Waits } from '../../call/waits.ts'
 import { joinWrites } from '../../call/writes.ts'
 import type { Answer, CallFrame, Reply } from '../../messages/frames.ts'
 import { compareAges } from '../../messages/transaction-frames.ts'
+import type { TypeInfo } from '../../type/type-info.ts'
 import type { HostServices } from '../shared/services.ts'
 import { Admission, callerOf } from './admission.ts'
 import {
@@ -62,6 +63,7 @@ type PendingCallServices = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'b
 interface PendingCallsOwner {
   /** Whether a live actor takes the calls out of the mailbox. */
   readonly hasObject: boolean
+  readonly info?: Pick<TypeInfo, 'relaxed'>
   readonly isComputing?: boolean
   /** A large record of the actor is on its way to the replicas, and makes progress. */
   readonly isStoring?: boolean
