@@ -7,10 +7,12 @@ import _ from 'lodash'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { decodePatch } from '../../../checkpoint/records/large-value.ts'
+import type { Patch } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { MeshError } from '../../api/errors.ts'
 import { snapshot } from '../../api/snapshot.ts'
-import { Draft } from './draft.ts'
+import { composePatches, Draft } from './draft.ts'
 import { type Box, copy, exactly, program, recorded, run, state } from './test-support/draft.ts'
 
 const draftOf = (stored: object): Draft => new Draft(new StateCopies(stored).newest)
@@ -66,6 +68,31 @@ test('random programs give the results of plain JavaScript, and its state: in me
       }
     }),
     { numRuns: 500 },
+  )
+})
+
+test('[one-working-copy]: the composed patch of random calls makes the state that they have made one after the other', () => {
+  fc.assert(
+    fc.property(state, fc.array(program, { minLength: 2, maxLength: 5 }), (first, calls) => {
+      const stored = copy(first) as object
+      const working = StateCopies.borrowing(stored)
+      const patches: Patch[] = []
+      for (const steps of calls) {
+        const draft = new Draft(working.newest)
+        run(draft, steps)
+        const record = ifStorable(() => draft.finish())?.value
+        draft.discard()
+        if (record === undefined) continue
+        working.apply(record, undefined, 1e6)
+        patches.push(decodePatch(record, undefined)!)
+      }
+      const composed = composePatches(stored, patches)
+      expect(exactly(stored)).toBe(exactly(copy(first)))
+      const committed = new StateCopies(copy(first))
+      if (composed) committed.apply(composed, undefined, 1e6)
+      expect(exactly(committed.newest.state)).toBe(exactly(working.newest.state))
+    }),
+    { numRuns: 200 },
   )
 })
 

@@ -234,3 +234,10 @@ export const viewOf = (state: object, reads?: Footprint): object =>
 /** A view of the state with the patch applied; `state` itself stays unchanged. Valid until a record changes `state`. */
 export const stateAfter = (state: object, patch: Patch | undefined): object =>
   patch === undefined ? state : (patched(viewOf(state), patch) as object)
+
+/** One encoded patch that does to `state` what `patches` do one after the other. It costs what they change, as a call does. */
+export function composePatches(state: object, patches: readonly Patch[]): Bytes | undefined {
+  const draft = new Draft(new StateCopies(state).newest)
+  for (const patch of patches) draft.state = patched(draft.state, patch)
+  return draft.finish()
+}

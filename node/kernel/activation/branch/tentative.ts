@@ -1,14 +1,15 @@
 // What the calls of one transaction have changed in an actor so far. Its later calls see that, and nobody else does.
+//
+// - [one-working-copy] All calls share one copy of the state, and one of the task queue. So a container is copied once, however many
+//   calls change it.
 
 import { decodePatch } from '../../../../checkpoint/records/large-value.ts'
-import { patched } from '../../../../checkpoint/records/patches.ts'
 import { type Bytes, joined } from '../../../../checkpoint/records/rope.ts'
-import { StateCopies } from '../../../../checkpoint/records/state-copies.ts'
+import { StateCopies, type StateCopy } from '../../../../checkpoint/records/state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { must } from '../../../../mesh/invariant.ts'
 import { currentScope } from '../../call/scope.ts'
-import { difference, encodePatch } from '../../draft/diff.ts'
-import { stateAfter } from '../../draft/draft.ts'
+import { composePatches, stateAfter } from '../../draft/draft.ts'
 import { type StateVersion, versionOf } from '../../execute/executor.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { changesTooMuch, MOST_CHANGE_BYTES } from '../../transaction/limits.ts'
@@ -28,20 +29,18 @@ export class Tentative {
   claims: readonly KeyClaim[] = []
   /** Whether a call has changed the keys of a claim. It stays true if a later call undoes that. */
   changesKeys = false
+  isDeleted = false
   /** The size of all patches. */
   bytes = 0
   readonly #parts: ActorParts
   readonly #patches: Uint8Array[] = []
-  /** The state after the first `patches` patches, sharing all that is unchanged. Made only for a second call, which is rare. */
-  #fork: { readonly state: object; readonly patches: number } | undefined
+  /** The working copies, each with the number of changes that it has. Made only for a second call, which is rare. */
+  #workingState: { readonly copies: StateCopies; applied: number } | undefined
+  #workingQueue: { readonly queue: TaskQueue; applied: number } | undefined
   #moves: { readonly value: Uint8Array | undefined } | undefined
 
   constructor(parts: ActorParts) {
     this.#parts = parts
-  }
-
-  get isDeleted(): boolean {
-    return this.tasks.some(([kind]) => kind === 'deleted')
   }
 
   get exists(): boolean {
@@ -49,35 +48,43 @@ export class Tentative {
   }
 
   get #state(): object {
+    return this.#copy.state
+  }
+
+  get #copy(): StateCopy {
     const { log, services } = this.#parts
-    let { state, patches } = this.#fork ?? { state: log.state, patches: 0 }
-    for (const bytes of this.#patches.slice(patches))
-      state = patched(state, must(decodePatch(bytes, services.makeRef), 'a patch'), new WeakSet()) as object
-    if (this.#patches.length > 0) this.#fork = { state, patches: this.#patches.length }
-    return state
+    if (this.#patches.length === 0) return versionOf(log).copy
+    this.#workingState ??= { copies: StateCopies.borrowing(log.state), applied: 0 }
+    const working = this.#workingState
+    for (const bytes of this.#patches.slice(working.applied))
+      working.copies.apply(bytes, services.makeRef, log.bytes)
+    working.applied = this.#patches.length
+    return working.copies.newest
   }
 
   /** The state for the next call. */
   get version(): StateVersion {
-    const stored = versionOf(this.#parts.log)
-    return this.#patches.length === 0 ? stored : { ...stored, copy: new StateCopies(this.#state).newest }
+    return { ...versionOf(this.#parts.log), copy: this.#copy }
   }
 
   /** The task queue for the next call. */
   get taskQueue(): TaskQueue {
     const stored = this.#parts.log.taskQueue
     if (this.tasks.length === 0) return stored
-    const fork = TaskQueue.from(stored.toData())
-    for (const change of this.tasks) fork.apply(change)
-    return fork
+    this.#workingQueue ??= { queue: TaskQueue.from(stored.toData()), applied: 0 }
+    const working = this.#workingQueue
+    for (const change of this.tasks.slice(working.applied)) working.queue.apply(change)
+    working.applied = this.tasks.length
+    return working.queue
   }
 
   /** All changes of the state, as one encoded patch. */
   get patches(): Uint8Array | undefined {
     if (this.#patches.length <= 1) return this.#patches[0]
-    const { state } = this.#parts.log
-    const patch = difference(state, this.#state)
-    return patch && joined(encodePatch(state, patch))
+    const { log, services } = this.#parts
+    const decoded = this.#patches.map((bytes) => must(decodePatch(bytes, services.makeRef), 'a patch'))
+    const patch = composePatches(log.state, decoded)
+    return patch && joined(patch)
   }
 
   /** The index rows that all changes together move (transaction/ranges.ts). Cached, so ask only after the last change. */
@@ -120,8 +127,8 @@ export class Tentative {
     const bytes = this.bytes + (change?.length ?? 0)
     if (bytes > MOST_CHANGE_BYTES) throw changesTooMuch(entry.key)
     const patches = change && joined(change) // [large-patch-has-one-owner]
+    const isDeleted = tasks.some(([kind]) => kind === 'deleted')
     if (services.guardsOf(info).length > 0) {
-      const isDeleted = tasks.some(([kind]) => kind === 'deleted')
       const before = log.absence ? undefined : log.state
       const after = isDeleted
         ? undefined
@@ -132,6 +139,7 @@ export class Tentative {
     this.bytes = bytes
     if (patches !== undefined) this.#patches.push(patches)
     this.tasks.push(...tasks)
+    this.isDeleted ||= isDeleted
     this.method = call.method
     this.writes++
   }

@@ -100,6 +100,10 @@ export class Transactions {
         durationMs: services.clock.now() - arrivedAt,
       })
     this.#branch = branch
+    // An ended branch still has the arguments, the answers and the working copies of its calls.
+    void branch.ended.then(() => {
+      if (this.#branch === branch) this.#branch = undefined
+    })
     return branch
   }
 
