@@ -1,7 +1,9 @@
 // The fixed limits that an app can run into, for docs/reference/options-and-errors.md. Each number is the constant itself.
 
+import { MAX_DEPTH } from '../checkpoint/records/checked.ts'
 import { GRACE_MS } from '../node/kernel/call/nested-calls.ts'
 import { MAX_NAME } from '../node/kernel/call/target.ts'
+import { MAX_TRAIL_CALLS } from '../node/kernel/call/trail-lines.ts'
 import * as tasks from '../node/kernel/task-queue/limits.ts'
 import * as transactions from '../node/kernel/transaction/limits.ts'
 import { defaultLimits } from '../node/limits/runtime-limits.ts'
@@ -26,6 +28,8 @@ const days = (ms: number): string => `${count(Math.floor(ms / 86_400_000))} days
 export const LIMITS: Readonly<Record<string, string>> = {
   'the name of an actor or a type': `${MAX_NAME} characters`,
   'the arguments of a call, or its result': size(defaultLimits.maxBytes),
+  'the depth of a value': `${MAX_DEPTH} levels`,
+  'calls in the trail of one run': count(MAX_TRAIL_CALLS),
   'calls that wait for one actor': count(defaultLimits.mailboxLimit),
   'the timeout of a call': days(MAX_TIMEOUT_MS),
   'time for a method to end after its caller has given up': seconds(GRACE_MS),

@@ -74,6 +74,8 @@ export interface Capability extends TypeEntry {
   readonly creates: readonly string[]
   /** The methods with `replay: false`, for callers that lack the class. Left out if there are none. 0.6 drops the field. */
   readonly notReplayed?: readonly string[]
+  /** The most weight of one actor at this peer, in bytes: of objects, or of typed arrays. 0.6 drops the field. */
+  readonly bound?: readonly [stateBytes: number, arrayBytes: number]
   /** The definition of each index, by name, such as `2 unique`. Left out if it has none. */
   readonly indexes?: Readonly<Record<string, string>>
 }

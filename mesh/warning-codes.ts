@@ -66,6 +66,7 @@ export const WARNINGS = {
   RETENTION_FAILED:
     'this peer cannot use `retained/` in its data directory, so [histories](../guide/history.md) may end early. Nothing else is affected',
   STALLED: 'the stream to a peer made no progress, and was closed',
+  STATE_FILLS: 'an actor has more than half of [the memory that one may take](../guide/state.md#limits)',
   STOPPED:
     'the node closes: its disk has failed, hangs, is gone or is a copy, it was expelled, or it has found a bug in itself. A hung disk also blocks `process.exit`, so end the process with `SIGKILL` after `closed`',
   STRANGERS: 'a connection was closed because too many others have not proven the secret yet',

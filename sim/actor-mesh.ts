@@ -19,6 +19,7 @@ import {
   TRACES,
 } from '../node/kernel/storage/inventory/journal-requests.ts'
 import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE, OUTBOX_TYPE } from '../node/kernel/type/reserved.ts'
+import type { RuntimeLimits } from '../node/limits/runtime-limits.ts'
 import type { ArchiveInit } from '../node/modules/past/index.ts'
 import { registryCodec } from '../node/net/transport/codec.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
@@ -37,7 +38,9 @@ export interface SentFrame {
 }
 
 export interface ActorMeshOptions {
-  readonly limits?: { readonly actorBytes?: number; readonly workers?: number; readonly workerBytes?: number }
+  readonly limits?: Partial<RuntimeLimits>
+  /** The limits in which a peer differs. */
+  readonly limitsOf?: (id: PeerId) => Partial<RuntimeLimits>
   readonly seed?: number
   readonly settings?: Partial<MeshSettings>
   /** Actors are passivated after this time without a call. Default: never. */
@@ -238,7 +241,11 @@ export class ActorMesh {
       clock: peer.clock,
       types,
       startWorker: threads.start,
-      limits: { idleMs: this.#options.idleMs ?? 0, ...this.#options.limits },
+      limits: {
+        idleMs: this.#options.idleMs ?? 0,
+        ...this.#options.limits,
+        ...this.#options.limitsOf?.(peer.id),
+      },
       archive: this.#options.archive,
       events: {
         sendFailed: (event) => void this.failed.push(event),

@@ -56,6 +56,7 @@ import { type Bytes, isRope, lend, type Rope } from './rope.ts'
 import { inSlices, type Slicing } from './slices.ts'
 import { StateCopies, type StateCopy } from './state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from './task-queue.ts'
+import { NO_WEIGHT, sumOf, type Weight, weightAddedBy, weightOf } from './weight.ts'
 
 /** The most changes that a snapshot lists for the history. After a backlog, it may contain many more. */
 const MAX_FOLDED = 100
@@ -66,6 +67,9 @@ const LARGE_COPY_BYTES = 16 * 1024
 const LARGE_STATE_BYTES = 1024 * 1024
 /** While large changes of this size wait for the replicas, the actor makes no further ones. */
 const MOST_LENT_BYTES = 64 * 1024 * 1024
+
+/** A state with fewer encoded bytes weighs a megabyte at most. */
+const WEIGHED_BYTES = 4096
 
 /** Waking a small actor reads at most this many blocks. If its chain has more, the actor writes a snapshot before it sleeps. */
 const MOST_BLOCKS = 9
@@ -240,6 +244,8 @@ export class ActorLog implements RecordSource {
   #unrecordedWritten = 0
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
+  /** Undefined until somebody asks for the weight of a state that is not tiny. */
+  #weight: Weight | undefined
   #sliced: Making | undefined
   /** Made on demand. */
   #loans: Loan[] | undefined
@@ -269,6 +275,7 @@ export class ActorLog implements RecordSource {
     this.#sequence = this.#durable = this.#requested = this.#undeferred = sequence
     this.#changed = Math.max(sequence, 1)
     this.#stateBytes = contents.bytes ?? 0
+    this.#weight = contents.weight
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
     this.#chain = contents.chain ?? new Chain(0)
     if (contents.endsWithRewrite) this.#rewrite = { sequence, isRepeated: true }
@@ -344,6 +351,11 @@ export class ActorLog implements RecordSource {
   /** About the size of the encoded state. */
   get bytes(): number {
     return this.#stateBytes
+  }
+  /** The estimated memory of the state. A tiny state counts as nothing, so most actors are never weighed. */
+  get weight(): Weight {
+    if (this.#stateBytes >= WEIGHED_BYTES) this.#weight ??= weightOf(this.state)
+    return this.#weight ?? NO_WEIGHT
   }
   get isLargeCopy(): boolean {
     return this.bytes >= LARGE_COPY_BYTES && this.#pending.every(({ change, asDelta }) => !change && !asDelta)
@@ -508,8 +520,10 @@ export class ActorLog implements RecordSource {
     const { owner, makeRef } = this.#options
     const { prepared } = this.taskQueue
     this.wakeAt = undefined // The change may have added work, so the old time is void [record-says-when-due].
-    const chain = this.#isSmall ? undefined : this.#chain
-    this.#copies.apply(patches, makeRef, this.#stateBytes, chain)
+    this.#copies.apply(patches, makeRef, this.#stateBytes, (patch) => {
+      if (!this.#isSmall) this.#chain.willPatch(this.state, patch, patches.length)
+      this.#weight &&= sumOf(this.#weight, weightAddedBy(patch, this.state))
+    })
     if (isPatched) this.#patched(patches, deferred)
     else this.#stateBytes += NO_PATCH.length
     if (isPatched && this.#absence === undefined) this.#changedAt = this.#sequence + 1
@@ -576,6 +590,7 @@ export class ActorLog implements RecordSource {
     this.#version = version
     this.#init = init
     this.#revision++
+    this.#weight = undefined
     if (patches === undefined || this.#isSmall) {
       // Otherwise each deployment would add two states of a model in training to the history.
       this.#rewrite = this.#rewrite?.isRepeated ? { sequence, isRepeated: true } : undefined

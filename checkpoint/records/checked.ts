@@ -20,8 +20,18 @@ export class UnserialisableValue extends Error {
   }
 }
 
+/** A value whose encoding would take at least `bytes`, which is more than its place allows. */
+export class OversizedValue extends Error {
+  override name = 'OversizedValue'
+  readonly bytes: number
+  constructor(root: string, bytes: number) {
+    super(`${root} takes at least ${bytes} bytes`)
+    this.bytes = bytes
+  }
+}
+
 /** Deeper nesting is nearly always a mistake, and the recursion must end before the stack does. */
-const MAX_DEPTH = 500
+export const MAX_DEPTH = 500
 export const isTooDeep = (levels: number): boolean => levels > MAX_DEPTH
 const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
 
@@ -63,12 +73,21 @@ type Root = string | (() => string)
 /**
  * Returns about how many bytes `value` has when it is encoded. Throws {@link UnserialisableValue}, whose path begins with `root`.
  * `levels`: how deep in a state the value will be. `isNew`: the value enters a state, so its keys must not collide, and it must
- * have no getter, because only the getter's present result could be stored.
+ * have no getter, because only the getter's present result could be stored. Throws {@link OversizedValue} if the encoding
+ * is certain to exceed `mostBytes`.
  */
-export function checkUser(value: unknown, root: Root, levels = 0, isNew = false): number {
+export function checkUser(
+  value: unknown,
+  root: Root,
+  levels = 0,
+  isNew = false,
+  mostBytes = Number.POSITIVE_INFINITY,
+): number {
   try {
     const check = new ValueChecker(root, levels, isNew)
     check.value(value)
+    const leastBytes = check.bytes - check.slack
+    if (leastBytes > mostBytes) throw new OversizedValue(typeof root === 'string' ? root : root(), leastBytes)
     return check.bytes
   } catch (error) {
     handleRejections(value)
@@ -111,6 +130,8 @@ class ValueChecker {
   readonly #steps: (string | number)[] = []
   #depth = 0
   bytes = 0
+  /** By how much `bytes` may be too high. */
+  slack = 0
   #containers = 0
   /** The containers after the first {@link MAX_REPEATED}. Smaller values are spared the tracking. */
   #seen: Set<object> | undefined
@@ -138,6 +159,7 @@ class ValueChecker {
     if (isTooDeep(depth + (this.#levels ?? 0))) this.#refuse(TOO_DEEP)
     const type = classHere(typeOf(value))
     this.bytes += HEAD_BYTES
+    this.slack += HEAD_BYTES - 1
     if (type === Reference) return
     if (ArrayBuffer.isView(value) && ARRAY_TYPES.has(type)) {
       this.bytes += value.byteLength
@@ -165,6 +187,7 @@ class ValueChecker {
 
   #leaf(value: unknown): void {
     this.bytes += typeof value === 'string' ? HEAD_BYTES + value.length : NUMBER_BYTES
+    this.slack += (typeof value === 'string' ? HEAD_BYTES : NUMBER_BYTES) - 1
   }
 
   #below(step: string | number, value: unknown): void {

@@ -10,7 +10,7 @@ import { checkUser } from './checked.ts'
 import { isPlain } from './patches.ts'
 import { contentOf, type MakeRef, Reference, referentOf } from './reference.ts'
 
-export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
+export { checkUser, memberPath, OversizedValue, UnserialisableValue } from './checked.ts'
 
 /**
  * Encodes a value that is known to be plain data: the mesh's own structures, or data that was checked or read before. `bytes` is
@@ -50,9 +50,12 @@ function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): 
   throw new Error(`a reference to ${referent.type}/${referent.name} where none belongs`)
 }
 
-/** Encodes a user's value; `root` names it in the error. Throws {@link UnserialisableValue}. */
-export function encodeUser(value: unknown, root: string): Uint8Array {
-  return encode(value, checkUser(value, root))
+/**
+ * Encodes a user's value; `root` names it in the error. Throws {@link UnserialisableValue}, or {@link OversizedValue} in place of
+ * allocating far more than `mostBytes`.
+ */
+export function encodeUser(value: unknown, root: string, mostBytes?: number): Uint8Array {
+  return encode(value, checkUser(value, root, 0, false, mostBytes))
 }
 
 /** The patch of a call that did not change the state. */

@@ -1,4 +1,4 @@
-// By how much a patch (patches.ts) makes a state larger. It looks only at what the patch adds and removes.
+// What a patch (patches.ts) adds to a state and removes from it, and by how much the state grows. Looks at nothing else of the state.
 
 import { encode } from './codec.ts'
 import { type Collection, ENTRIES, entriesOf, KEYS, type Patch, PIECES, VALUE } from './patches.ts'
@@ -8,50 +8,64 @@ const SCALAR_BYTES = 1
 
 type Sequence = string | readonly unknown[] | Uint8Array
 
+/** `sign`: 1 if the value is added, and -1 if it is removed. `isPiece`: the value is a part of a string, a list or a typed array. */
+type VisitChange = (value: unknown, sign: 1 | -1, isPiece?: boolean) => void
+
 /** By about how many encoded bytes `value` grows; negative if it shrinks. `patch` must fit `value`, and is not applied. */
 export function growthOf(value: unknown, patch: Patch): number {
+  let bytes = 0
+  visitChanges(value, patch, (part, sign) => {
+    bytes += sign * sizeOf(part)
+  })
+  return bytes
+}
+
+/** Calls `visit` with each key, value and piece that comes or goes. `patch` must fit `value`, and is not applied. */
+export function visitChanges(value: unknown, patch: Patch, visit: VisitChange): void {
   switch (patch[0]) {
     case VALUE:
-      return sizeOf(patch[1]) - sizeOf(value)
+      visit(value, -1)
+      return visit(patch[1], 1)
     case ENTRIES:
-      return growthOf(entriesOf(value as Collection), patch[1])
+      return visitChanges(entriesOf(value as Collection), patch[1], visit)
     case KEYS:
-      return ofKeys(value as object, patch)
+      return visitKeys(value as object, patch, visit)
     case PIECES:
-      return ofPieces(value as Sequence, patch)
+      return visitPieces(value as Sequence, patch, visit)
   }
 }
 
-function ofKeys(container: object, patch: Patch): number {
+function visitKeys(container: object, patch: Patch, visit: VisitChange): void {
   const removed = new Set(patch[1] as readonly unknown[])
   const isCollection = container instanceof Map || container instanceof Set
   const has = (key: unknown): boolean =>
     isCollection ? container.has(key) : Object.hasOwn(container, key as string)
   const get = (key: unknown): unknown =>
     container instanceof Map ? container.get(key) : isCollection || Reflect.get(container, key as string)
-  let bytes = 0
-  for (const key of removed) bytes -= sizeOf(key) + sizeOf(get(key))
+  const visitMember = (key: unknown, value: unknown, sign: 1 | -1): void => {
+    visit(key, sign)
+    if (!(container instanceof Set)) visit(value, sign)
+  }
+  for (const key of removed) if (has(key)) visitMember(key, get(key), -1)
   for (const [key, member] of membersOf(patch))
-    bytes += has(key) && !removed.has(key) ? growthOf(get(key), member) : sizeOf(key) + sizeOf(member[1])
-  return bytes
+    if (has(key) && !removed.has(key)) visitChanges(get(key), member, visit)
+    else visitMember(key, member[1], 1)
 }
 
-function ofPieces(old: Sequence, patch: Patch): number {
+function visitPieces(old: Sequence, patch: Patch, visit: VisitChange): void {
   const pieces = patch[1] as readonly (number | Sequence)[]
   const kept: (readonly [from: number, to: number])[] = [[old.length, old.length]]
-  let bytes = 0
-  for (const [index, item] of membersOf(patch)) bytes += growthOf(old[index as number], item)
+  for (const [index, item] of membersOf(patch)) visitChanges(old[index as number], item, visit)
   for (let at = 0; at < pieces.length; at++) {
     const piece = pieces[at]
     if (typeof piece === 'number') kept.push([piece, pieces[++at] as number])
-    else bytes += sizeOf(piece)
+    else visit(piece, 1, true)
   }
   let end = 0
   for (const [from, to] of kept.sort(([a], [b]) => a - b)) {
-    if (from > end) bytes -= sizeOf(old.slice(end, from))
+    if (from > end) visit(ArrayBuffer.isView(old) ? old.subarray(end, from) : old.slice(end, from), -1, true)
     end = Math.max(end, to)
   }
-  return bytes
 }
 
 function* membersOf(patch: Patch): Iterable<readonly [key: unknown, patch: Patch]> {

@@ -28,6 +28,7 @@ import type { MakeRef } from './reference.ts'
 import { type Bytes, FORMATS, formatOf, joined, ropeOf } from './rope.ts'
 import { atOnce, type Sliced } from './slices.ts'
 import { TaskQueue } from './task-queue.ts'
+import type { Weight } from './weight.ts'
 
 /** A state, with what a class needs to know to use the state. */
 export interface StoredState {
@@ -56,6 +57,8 @@ export interface ReplayedActor extends StateAndInit, Pick<Tags, 'absence' | 'end
   /** Sequence of the last record. */
   readonly sequence: number
   readonly kind: RecordKind
+  /** Set if the state was weighed when it was loaded. */
+  weight?: Weight
   /** The {@link Tags.wakeAt} of the last record. */
   readonly wakeAt?: number | undefined
   /** The last record is known to hold a call's change, so the actor had started [proven-start-skips-check]. */

@@ -9,7 +9,6 @@
 // and again. So a copy that is free again catches up with the changes that it has missed, and becomes the newest.
 
 import { invariant } from '../../mesh/invariant.ts'
-import type { Chain } from './chain.ts'
 import { decodePatch } from './large-value.ts'
 import { type Patch, patched } from './patches.ts'
 import type { MakeRef } from './reference.ts'
@@ -79,10 +78,15 @@ export class StateCopies {
   }
 
   /** Applies an encoded patch, as a replay does. `stateBytes`: about the size of the encoded state. */
-  apply(bytes: Bytes, makeRef: MakeRef | undefined, stateBytes: number, chain?: Chain): void {
+  apply(
+    bytes: Bytes,
+    makeRef: MakeRef | undefined,
+    stateBytes: number,
+    willPatch?: (patch: Patch) => void,
+  ): void {
     const patch = decodePatch(bytes, makeRef)
     if (patch === undefined) return
-    chain?.willPatch(this.#newest.state, patch, bytes.length)
+    willPatch?.(patch)
     if (this.#newest.holders > 0) this.#makeNewest(this.#takeFree() ?? this.#share(this.#newest.state))
     this.#newest.apply(patch)
     if (this.#older === undefined) return

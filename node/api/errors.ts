@@ -70,6 +70,7 @@ export const ERRORS = catalogue({
   TRANSACTION_LIMIT: {
     when: 'a transaction is [too slow or too large](../guide/transactions.md#limits), and has changed nothing',
     executed: 'no',
+    http: [422, 'TRANSACTION_LIMIT', 'This is too much for one transaction. Do less at a time.'],
   },
   TRANSACTION_ABORTED: {
     when: 'only inside a transaction: this attempt is over. [Let the error pass](../guide/transactions.md#errors)',
@@ -124,6 +125,7 @@ export const ERRORS = catalogue({
   TASK_QUEUE_FULL: {
     when: 'too many sends wait, or the actor has 1000 alarms or 100 workflows, or a workflow 1000 names',
     executed: 'no',
+    http: [507, 'TASK_QUEUE_FULL', 'Too much work waits here. Try again when some of it is done.'],
   },
   WORKFLOW_CANCELLED: {
     when: 'thrown in a workflow after `workflows.cancel`, and in the losers of a `flow.race`',
@@ -144,10 +146,23 @@ export const ERRORS = catalogue({
     when: 'a read-only method changed the state, or a part of it was frozen, cloned or used after its call ([values](../guide/state.md#values)); or a transaction did not await a call',
     executed: 'no',
   },
-  TOO_LARGE: { when: 'more than 64 MiB in one argument list or result', executed: 'no' },
+  TOO_LARGE: {
+    when: 'a value is over one of [the limits](#limits), so it can never fit',
+    executed: 'no',
+    http: [413, 'TOO_LARGE', 'A value is too large.'],
+  },
   MESH_UNAVAILABLE: { when: 'the head or the registry is out of reach, or this node was closed', http: AWAY },
   BAD_INPUT: { when: 'a wrong option or value' },
-  KV_FULL: { when: "the key's part of the [key-value store](../guide/kv.md#limits) is full", executed: 'no' },
+  STATE_FULL: {
+    when: 'the change would make its actor [too large for a host](../guide/state.md#limits). The actor can still be read, made smaller and deleted',
+    executed: 'no',
+    http: [507, 'STATE_FULL', 'There is no room for more data here. You can still read and delete.'],
+  },
+  KV_FULL: {
+    when: "the key's part of the [key-value store](../guide/kv.md#limits) is full",
+    executed: 'no',
+    http: [507, 'KV_FULL', 'There is no room for more data here. You can still read and delete.'],
+  },
   ROLE_TOO_LOW: {
     when: 'the [role](../operating/trust.md#roles) of this peer does not allow that',
     executed: 'no',

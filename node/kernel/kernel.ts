@@ -27,6 +27,7 @@ import type { Clock } from '../ports/ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, silent } from '../ports/runtime-events.ts'
 import { billedTime, pollUntil, sleep } from '../ports/timing.ts'
 import { Culprits } from './activation/poison/culprits.ts'
+import { declareBound } from './activation/run/state-bound.ts'
 import type { ChangeGuard } from './activation/shared/guards.ts'
 import { DeadLetters, deadLetterStoreOn } from './admin/dead-letters.ts'
 import { Directory } from './admin/directory.ts'
@@ -151,7 +152,7 @@ export class Kernel {
     this.services = init.services
     this.culprits = new Culprits(mesh, clock)
     const builtIn = [Receipt, AppOutbox, deadLetterStoreOn({ mesh, clock })]
-    this.#types = new ActorTypes(init.types, declarations, builtIn, init.harness)
+    this.#types = new ActorTypes(init.types, [...declarations, declareBound(limits)], builtIn, init.harness)
     const storage = this.#openStorage({ limits, pause, logger })
     const exchange = new Exchange(mesh, clock, {
       receive: (frame, reply) => this.host.receive(frame, reply),

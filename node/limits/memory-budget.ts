@@ -1,7 +1,7 @@
 // Divides a peer's memory among actors, workers, unanswered calls, clients, caches and RocksDB.
 
 import { availableParallelism } from 'node:os'
-import { defaultLimits, type RuntimeLimits } from './runtime-limits.ts'
+import { defaultLimits, LEAST_STATE_BYTES, type RuntimeLimits } from './runtime-limits.ts'
 
 const MIB = 2 ** 20
 
@@ -39,6 +39,8 @@ export interface MemoryBudget {
   readonly limits: Pick<
     RuntimeLimits,
     | 'actorBytes'
+    | 'stateBytes'
+    | 'arrayBytes'
     | 'crowd'
     | 'workers'
     | 'workerBytes'
@@ -72,6 +74,9 @@ export function memoryBudget(
     bytes,
     limits: {
       actorBytes: Math.floor(Math.min(forActors, heap / 2)),
+      // A host needs room for the state of a lost peer beside its own, and for a second copy of each.
+      stateBytes: Math.max(LEAST_STATE_BYTES, part(1 / 8, heap / 5)),
+      arrayBytes: Math.max(LEAST_STATE_BYTES, Math.floor(bytes / 4)),
       // Memory that nobody has granted is taken only for actors that are in use.
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
       workers: Math.max(2, part(WORKERS_SHARE / WORKER_BYTES, workersForCores)),

@@ -25,6 +25,10 @@ export interface RuntimeLimits {
   readonly idleMs: number
   /** If the awake actors weigh more, the least recently used are passivated. */
   readonly actorBytes: number
+  /** The most weight for the objects and strings of one actor… */
+  readonly stateBytes: number
+  /** …or for its typed arrays. An actor with both gets a part of each. */
+  readonly arrayBytes: number
   /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
   readonly crowd: number
   /** The workers of actors with `isolation`. More wait, or take one of a reserve of the same size (workers/worker-slots.ts). */
@@ -61,6 +65,8 @@ export const defaultLimits: RuntimeLimits = {
   idleMs: 10 * 60_000,
   // A real peer gets these from memory-budget.ts. A simulated one must not depend on its machine.
   actorBytes: 1024 * 1024 * 1024,
+  stateBytes: Number.POSITIVE_INFINITY,
+  arrayBytes: Number.POSITIVE_INFINITY,
   crowd: Number.POSITIVE_INFINITY,
   workers: 16,
   workerBytes: 1024 * 1024 * 1024,
@@ -80,3 +86,9 @@ export const weightOfCall = (args: Uint8Array): number => 2048 + args.length
 
 /** About the memory that an awake actor takes without its state (bench/actor-memory.ts). */
 export const ACTOR_BYTES = 6000
+
+/** The weight of a stored alarm, send, workflow or step, without its arguments and result (bench/waiting.ts). */
+export const TASK_BYTES = 700
+
+/** No host has less than this `stateBytes`. */
+export const LEAST_STATE_BYTES = 1024 * 1024

@@ -2,7 +2,12 @@
 
 import { inspect } from 'node:util'
 import { isBytes } from '../../../checkpoint/realms.ts'
-import { decodeArguments, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import {
+  decodeArguments,
+  encodeUser,
+  OversizedValue,
+  UnserialisableValue,
+} from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
 import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
@@ -13,6 +18,7 @@ import { hash53 } from '../../../mesh/placement/hash.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { MeshError } from '../../api/errors.ts'
+import { defaultLimits } from '../../limits/runtime-limits.ts'
 import type { VersionRange } from '../type/releases.ts'
 import { OUTBOX_TYPE } from '../type/reserved.ts'
 import { hasArguments, withVersion } from '../type/stored-work.ts'
@@ -93,8 +99,9 @@ export const initFor = (target: Target): Uint8Array => (existing.has(target) ? N
 
 export function encodeArguments(args: readonly unknown[], what: string): Uint8Array {
   try {
-    return encodeUser([...args], 'arguments')
+    return encodeUser([...args], 'arguments', defaultLimits.maxBytes)
   } catch (error) {
+    if (error instanceof OversizedValue) throw tooLargeArguments(what, error.bytes, defaultLimits.maxBytes)
     if (!(error instanceof UnserialisableValue)) throw error
     throw new MeshError(
       'UNSERIALISABLE_STATE',
@@ -121,12 +128,18 @@ export type Arguments = readonly unknown[] | Uint8Array
 /** Throws if the arguments are no plain data, or too large. */
 export function encodedWithin(target: Target, method: string, args: Arguments, maxBytes: number): Uint8Array {
   const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
-  if (encoded.length <= maxBytes) return encoded
-  throw new MeshError(
-    'TOO_LARGE',
-    `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
-  )
+  // Any frame may have to carry the arguments of the constructor too. Small ones fit into a frame's room for its fields.
+  const bytes = encoded.length + (target.init.length > SMALL_INIT_BYTES ? target.init.length : 0)
+  if (bytes <= maxBytes) return encoded
+  const also = bytes > encoded.length ? ', with those of the constructor,' : ''
+  throw tooLargeArguments(`${target.key}.${method}${also}`, bytes, maxBytes)
 }
+
+const tooLargeArguments = (of: string, bytes: number, maxBytes: number): Error =>
+  new MeshError(
+    'TOO_LARGE',
+    `the arguments of ${of} take ${bytes} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
+  )
 
 /**
  * The version of the class for which the arguments of a send are meant [work-knows-its-version]. A sender without the class means

@@ -5,7 +5,7 @@ import { type Overflow, tooManyBytes, tooManyCalls } from './trail-errors.ts'
 import { type LargeTrail, OWN_TRAIL_BYTES, type TrailRoom } from './trail-room.ts'
 
 /** Lines are objects on the heap, and a snapshot encodes them all at once. A call has two lines. */
-const MAX_TRAIL_CALLS = 100_000
+export const MAX_TRAIL_CALLS = 100_000
 /** What a line takes in memory besides its title and its bytes. */
 const LINE_BYTES = 128
 

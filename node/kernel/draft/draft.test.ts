@@ -10,6 +10,7 @@ import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/cod
 import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import type { Patch } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import { sumOf, weightAddedBy, weightOf } from '../../../checkpoint/records/weight.ts'
 import { MeshError } from '../../api/errors.ts'
 import { snapshot } from '../../api/snapshot.ts'
 import { composePatches, Draft } from './draft.ts'
@@ -83,7 +84,10 @@ test('[one-working-copy]: the composed patch of random calls makes the state tha
         const record = ifStorable(() => draft.finish())?.value
         draft.discard()
         if (record === undefined) continue
+        const before = weightOf(working.newest.state)
+        const added = weightAddedBy(decodePatch(record, undefined)!, working.newest.state)
         working.apply(record, undefined, 1e6)
+        expect(sumOf(before, added), '[weights-add-up]').toEqual({ ...weightOf(working.newest.state) })
         patches.push(decodePatch(record, undefined)!)
       }
       const composed = composePatches(stored, patches)

@@ -12,6 +12,7 @@ import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { StateCopies, type StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
+import { defaultLimits } from '../../limits/runtime-limits.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
 import { areEqual, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
@@ -225,7 +226,8 @@ export class Draft implements CallState, DraftContext {
 }
 
 /** Encodes what a method returns, which may contain views. */
-export const encodeResult = (value: unknown): Uint8Array => encodeUser(plain(value), 'result')
+export const encodeResult = (value: unknown): Uint8Array =>
+  encodeUser(plain(value), 'result', defaultLimits.maxBytes)
 
 /** A view through which code of the app can read a state, but not change it. `reads` gets what the code has read. */
 export const viewOf = (state: object, reads?: Footprint): object =>

@@ -1,8 +1,9 @@
 // Error messages about things that a method must not do.
 
-import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { OversizedValue, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { MeshError } from '../../api/errors.ts'
+import { defaultLimits } from '../../limits/runtime-limits.ts'
 import { VIEW_NAME } from '../draft/draft-part.ts'
 import { isRefusedWrite } from '../draft/freezing.ts'
 import { isA } from '../messages/thrown.ts'
@@ -25,6 +26,7 @@ export function explain(info: TypeInfo, method: string, error: unknown): unknown
     )
   if (isRefusedWrite(error))
     return Object.assign(changedFrozen(`${info.name}.${method}: ${error.message}`), { cause: error })
+  if (isA(error, OversizedValue)) return tooLarge('result', error.bytes, defaultLimits.maxBytes)
   if (!isA(error, UnserialisableValue)) return error
   const message = `${info.name}.${method}: ${error.message}, which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)`
   return new MeshError('UNSERIALISABLE_STATE', message, { path: error.path })

@@ -5,7 +5,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { inspect } from 'node:util'
-import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, OversizedValue, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { must } from '../../../mesh/invariant.ts'
 import type { ActorContext, AnyRef } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -59,6 +59,11 @@ function encoded(name: string, result: unknown): Uint8Array {
   try {
     return encodeResult(result)
   } catch (error) {
+    if (error instanceof OversizedValue)
+      throw new MeshError(
+        'TOO_LARGE',
+        `the work of once("${name}") has run, but its result of ${error.bytes} bytes can't be stored. Return less, such as the name of a file`,
+      )
     if (!(error instanceof UnserialisableValue)) throw error
     throw new MeshError(
       'UNSERIALISABLE_STATE',

@@ -16,6 +16,7 @@ import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
+import { defaultLimits } from '../../limits/runtime-limits.ts'
 import type { CallState } from '../call/scope.ts'
 import { difference, encodePatch, isObject } from '../draft/diff.ts'
 import { checkTree } from '../draft/tree.ts'
@@ -54,7 +55,7 @@ export class OwnCallState implements CallState {
   }
 
   encodeResult(result: unknown): Uint8Array {
-    return encodeUser(result, 'result')
+    return encodeUser(result, 'result', defaultLimits.maxBytes)
   }
 
   finish(): Bytes | undefined {

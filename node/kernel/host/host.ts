@@ -24,12 +24,13 @@ import { outcomeOf } from '../activation/branch/outcomes.ts'
 import { type Activity, type ActivityDetails, IDLE } from '../activation/calls/activity.ts'
 import { cancel, poll } from '../activation/calls/leases.ts'
 import type { PendingCalls } from '../activation/calls/pending-calls.ts'
-import type { Activation, CallRecipient } from '../activation/life/activation.ts'
+import { Activation, type CallRecipient } from '../activation/life/activation.ts'
 import { isForReader } from '../activation/life/sleeping-reader.ts'
 import type { SaveProgress } from '../activation/log/activation-log.ts'
 import type { Conversion } from '../activation/log/converter.ts'
 import { START } from '../activation/poison/poison-checks.ts'
 import type { ActorModule, Companion } from '../activation/run/actor-module.ts'
+import { boundOf, type NamedBound, weightOfActor } from '../activation/run/state-bound.ts'
 import { standingOf } from '../activation/shared/callers.ts'
 import { callerGone, inCycle, leavesWithCaller, noSuchActor } from '../call/call-errors.ts'
 import type { BlockingRun } from '../call/cycles.ts'
@@ -47,6 +48,7 @@ import type { ShardMember, ShardMemberRequest } from '../messages/member-request
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
+import { shareOf } from '../storage/read/heavy-states.ts'
 import { ALARM_LATE_MS } from '../task-queue/limits.ts'
 import { OUTCOME_MS } from '../transaction/limits.ts'
 import { type ActorEntry, entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
@@ -238,6 +240,20 @@ export class Host {
 
   problemOf(actor: ActorKey): string {
     return this.#activations.get(actor)?.pending.problem ?? ''
+  }
+
+  /** The awake actors with large states, each with the share of its bound that it has. */
+  get heavyActors(): readonly {
+    readonly actor: ActorKey
+    readonly share: number
+    readonly bound: NamedBound
+  }[] {
+    return [...this.#init.heavy.holders].flatMap((holder) => {
+      if (!(holder instanceof Activation) || holder.log.now === undefined || isReserved(holder.entry.key))
+        return []
+      const bound = boundOf({ info: holder.info, services: this.#init })
+      return { actor: holder.entry.key, share: shareOf(weightOfActor(holder.log.now), bound), bound }
+    })
   }
 
   /** The large records of this host's actors that are on their way to the replicas. */

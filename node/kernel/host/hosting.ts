@@ -18,6 +18,7 @@ import { TrailRoom } from '../call/trail-room.ts'
 import { Context, type ContextServices } from '../execute/context.ts'
 import type { ConstructInitialState } from '../execute/shapes.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
+import { HeavyStates } from '../storage/read/heavy-states.ts'
 import { JournalWriter } from '../storage/write/journal-writer.ts'
 import { WakeUps } from '../task-queue/alarm-clock.ts'
 import { generationOfTasks, oldReleaseOf } from '../task-queue/open-numbers.ts'
@@ -132,6 +133,7 @@ export function makeHosting(init: HostingInit): Hosting {
       turns,
       drains: new Map(),
       backlog: new Backlog(clock, turns, init.limits),
+      heavy: new HeavyStates(init.limits, clock),
       methodsWithRounds: new Set(),
       trailRoom: new TrailRoom(init.limits.trailBytes),
       reports: new ShardReports({ mesh, clock, boot }),

@@ -4,7 +4,7 @@
 // - [one-giant-stays] No actor counts for the whole limit. Otherwise a state beyond it would be loaded for every call.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { ACTOR_BYTES } from '../../limits/runtime-limits.ts'
+import { ACTOR_BYTES, TASK_BYTES } from '../../limits/runtime-limits.ts'
 import { Debounce } from '../../ports/timing.ts'
 import { rememberedBytes } from '../activation/answers/answered-calls.ts'
 import type { ActivationUse, CallRecipient } from '../activation/life/activation.ts'
@@ -21,10 +21,10 @@ const ROOM_LOOK_MS = 100
 const STEP = 16
 /** Decoded objects take about this many times the bytes of their encoding. Strings take less, and tiny objects more. */
 const DECODED = 3
+/** A state's own weight counts each key in each object, which doubles it for usual objects. It tells of tiny ones. */
+const OF_STATE_WEIGHT = 0.5
 /** The weight of a worker. Its process takes 30 MB, but outside the peer's heap, so the budget's room for garbage covers the rest. */
 const WORKER_BYTES = 6 * 1024 * 1024
-/** The weight of a stored alarm, send, workflow or step, without its arguments and result (bench/waiting.ts). */
-const TASK_BYTES = 700
 /** The weight of the running delivery of an actor's sends to one target. */
 const LINE_BYTES = 7000
 /** One actor counts for at most this share of `actorBytes` [one-giant-stays]. */
@@ -49,7 +49,8 @@ function weightOf(recipient: CallRecipient): number {
     (keys?.bytes ?? 0) + taskQueue.bytes + taskQueue.largeTrailBytes + taskQueue.size * TASK_BYTES
   const running = live ? live.companions.reduce(addBytes, live.taskQueue.lines * LINE_BYTES) : 0
   const cached = rememberedBytes(log) + log.cachedBytes
-  return fixed + stored + running + cached + bytes * DECODED * (info.ownState ? 2 : 1)
+  const state = Math.max(bytes * DECODED, Math.floor(log.weight.heap * OF_STATE_WEIGHT))
+  return fixed + stored + running + cached + state * (info.ownState ? 2 : 1)
 }
 
 export class Passivator implements ActivationUse {
@@ -81,7 +82,8 @@ export class Passivator implements ActivationUse {
 
   used(recipient: CallRecipient): void {
     if (this.#stopped) return
-    const { limits, clock } = this.#init
+    const { limits, clock, heavy } = this.#init
+    if (!(recipient instanceof SleepingReader)) heavy.note(recipient, recipient.log.now?.weight)
     const most = Math.ceil(limits.actorBytes * GIANT_SHARE)
     this.#lru.use(recipient, Math.min(weightOf(recipient), most), clock.now())
     this.#idle.ask()
@@ -90,12 +92,14 @@ export class Passivator implements ActivationUse {
 
   leaves(recipient: CallRecipient): void {
     this.#lru.delete(recipient)
+    if (!(recipient instanceof SleepingReader)) this.#init.heavy.note(recipient)
   }
 
   stop(): void {
     this.#stopped = true
     this.#idle.stop()
     this.#room.stop()
+    this.#init.heavy.stop()
   }
 
   /** Thousands of actors may fall idle together, so each passivation spends background budget [calls-come-first]. */
@@ -140,9 +144,8 @@ export class Passivator implements ActivationUse {
     if (!isShort && !isCrowded) return false
     const idleMs = CROWD_IDLE_MS * Math.floor(weightOf(recipient) / ACTOR_BYTES)
     const isIdle = recipient.info.idleMs === undefined && now - recipient.pending.usedAt >= idleMs
-    if (isShort || isIdle) recipient.passivate(true)
-    if (isShort && 'live' in recipient)
-      for (const companion of recipient.live?.companions ?? []) companion.shed?.()
+    if (isShort && 'live' in recipient) recipient.freeMemory()
+    else if (isShort || isIdle) recipient.passivate(true)
     // An actor that stays becomes the newest, or the next check would find it again and never reach the others.
     if (this.#lru.oldest === oldest) this.used(recipient)
     return true

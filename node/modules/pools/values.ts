@@ -1,6 +1,11 @@
 // Inputs, results and errors as a job keeps them. Only the app and the workers decode a value, so a job's host needs no class.
 
-import { decodeUser, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import {
+  decodeUser,
+  encodeUser,
+  OversizedValue,
+  UnserialisableValue,
+} from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorClass, ActorContext } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -30,7 +35,7 @@ export const storedError = ({ name, message, code, stack }: ErrorFrame): StoredE
 /** An input is encoded as the arguments of `work`. Throws TOO_LARGE or UNSERIALISABLE_STATE. */
 export const encodeInput = (input: unknown, index: number): Uint8Array =>
   encodeValue(
-    () => encodeUser([input], 'arguments'),
+    () => encodeUser([input], 'arguments', MAX_VALUE_BYTES),
     () => `input ${index}`,
   )
 
@@ -39,11 +44,13 @@ export function encodeValue(encode: () => Uint8Array, what: () => string): Uint8
   try {
     const bytes = encode()
     if (bytes.length <= MAX_VALUE_BYTES) return bytes
-    throw new MeshError(
-      'TOO_LARGE',
-      `${what()} takes ${bytes.length} bytes, over the limit of ${MAX_VALUE_BYTES}. Split the work into smaller inputs, or keep the data in a file, and pass its name`,
-    )
+    throw new OversizedValue('value', bytes.length)
   } catch (error) {
+    if (error instanceof OversizedValue)
+      throw new MeshError(
+        'TOO_LARGE',
+        `${what()} takes ${error.bytes} bytes, over the limit of ${MAX_VALUE_BYTES}. Split the work into smaller inputs, or keep the data in a file, and pass its name`,
+      )
     if (!(error instanceof UnserialisableValue)) throw error
     const message = `${what()}: ${error.message}, which can't be stored: use plain data`
     throw new MeshError('UNSERIALISABLE_STATE', message, { path: error.path })

@@ -201,6 +201,7 @@ export const commands: Variants<Command, 'kind'> = {
             methods: types,
             creates: types,
             notReplayed: optional(types),
+            bound: optional(tuple<readonly [number, number]>(count, count)),
             indexes: optional(labels),
             layout: oneOf('hashed', 'dedicated'),
             options: classOptions,

@@ -8,6 +8,7 @@ import { LoopBlockWarnings } from './blocks.ts'
 import { CallWarnings, runsOf } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'
 import { inFull, LastingWarnings, type Warning } from './lasting-warnings.ts'
+import { ofHeavyStates } from './state-warnings.ts'
 
 export interface WarningsInit {
   readonly runtime: Pick<Runtime, 'host'>
@@ -75,7 +76,12 @@ export class Warnings {
       this.#diskAt = now
       this.#disk.measured(this.#init.roomBytes(), now)
     }
-    this.#ofPeer = [...this.#calls.look(now), ...this.#disk.look(), ...ofBacklog(this.#init.background)]
+    this.#ofPeer = [
+      ...this.#calls.look(now),
+      ...this.#disk.look(),
+      ...ofHeavyStates(this.#init.runtime.host),
+      ...ofBacklog(this.#init.background),
+    ]
     for (const { code, text } of this.#lasting.toReport(this.#present, now)) this.#init.warn(code, text)
   }
 }

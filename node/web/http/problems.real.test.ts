@@ -79,6 +79,9 @@ test.each([
   [new MeshError('MESH_UNAVAILABLE', 'secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
   [new MeshError('CALL_TIMEOUT', 'secret', { executed: 'no' }), 'DEPENDENCY_UNAVAILABLE'],
   [new MeshError('DISK_FULL', 'secret'), 'DISK_FULL'],
+  ...(['STATE_FULL', 'TOO_LARGE', 'TASK_QUEUE_FULL', 'KV_FULL', 'TRANSACTION_LIMIT'] as const).map(
+    (code): [MeshError, string] => [new MeshError(code, 'secret'), code],
+  ),
   [new MeshError('KEY_REUSED', 'secret'), 'INTERNAL'],
 ])('a nested %s is %s, may have had effects, and is not repeated by clients', (inner, code) => {
   const lobby = actorKey('Lobby', 'a')

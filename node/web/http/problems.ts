@@ -66,7 +66,9 @@ const DEPENDENCY_AWAY: HttpAnswer = [
 
 /** What clients learn if a method fails because its own call has. Other causes, such as a reused key, are faults of the app. */
 function shownOfNested({ code }: MeshError): HttpAnswer | undefined {
-  const [status = 500] = httpAnswerTo(code) ?? []
+  const answer = httpAnswerTo(code)
+  const [status = 500] = answer ?? []
+  if (status === 413 || status === 507) return answer // A limit is the same for the client, whichever actor has met it.
   if (status === 404 || status === 410) return [status, code, 'Something that this needs does not exist.']
   return isPassing(status) || status === 504 ? DEPENDENCY_AWAY : undefined
 }

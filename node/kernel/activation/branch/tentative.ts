@@ -7,6 +7,7 @@ import { decodePatch } from '../../../../checkpoint/records/large-value.ts'
 import { type Bytes, joined } from '../../../../checkpoint/records/rope.ts'
 import { StateCopies, type StateCopy } from '../../../../checkpoint/records/state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import { NO_WEIGHT, sumOf, weightAddedBy } from '../../../../checkpoint/records/weight.ts'
 import { must } from '../../../../mesh/invariant.ts'
 import { currentScope } from '../../call/scope.ts'
 import { composePatches, stateAfter } from '../../draft/draft.ts'
@@ -16,6 +17,7 @@ import { changesTooMuch, MOST_CHANGE_BYTES } from '../../transaction/limits.ts'
 import type { ActorParts } from '../calls/live-actor-init.ts'
 import { blamedFor } from '../poison/poison-checks.ts'
 import { claimsFor } from '../run/guarded-changes.ts'
+import { checkGrowth } from '../run/state-bound.ts'
 import { shrinks } from '../shared/full-disk.ts'
 import type { KeyClaim } from '../shared/guards.ts'
 
@@ -37,6 +39,8 @@ export class Tentative {
   /** The working copies, each with the number of changes that it has. Made only for a second call, which is rare. */
   #workingState: { readonly copies: StateCopies; applied: number } | undefined
   #workingQueue: { readonly queue: TaskQueue; applied: number } | undefined
+  /** What the applied changes have added to the state's weight. */
+  #growth = NO_WEIGHT
   #moves: { readonly value: Uint8Array | undefined } | undefined
 
   constructor(parts: ActorParts) {
@@ -57,7 +61,9 @@ export class Tentative {
     this.#workingState ??= { copies: StateCopies.borrowing(log.state), applied: 0 }
     const working = this.#workingState
     for (const bytes of this.#patches.slice(working.applied))
-      working.copies.apply(bytes, services.makeRef, log.bytes)
+      working.copies.apply(bytes, services.makeRef, log.bytes, (patch) => {
+        this.#growth = sumOf(this.#growth, weightAddedBy(patch, working.copies.newest.state))
+      })
     working.applied = this.#patches.length
     return working.copies.newest
   }
@@ -128,6 +134,8 @@ export class Tentative {
     if (bytes > MOST_CHANGE_BYTES) throw changesTooMuch(entry.key)
     const patches = change && joined(change) // [large-patch-has-one-owner]
     const isDeleted = tasks.some(([kind]) => kind === 'deleted')
+    const soFar = () => ({ state: this.#state, growth: this.#growth })
+    if (!isDeleted) checkGrowth(this.#parts, patches, { bytes: this.bytes, after: soFar })
     if (services.guardsOf(info).length > 0) {
       const before = log.absence ? undefined : log.state
       const after = isDeleted

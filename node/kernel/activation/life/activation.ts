@@ -312,6 +312,12 @@ export class Activation {
     if (this.mayRest(isUrgent)) this.#send('passivate')
   }
 
+  /** Passivates the actor for lack of memory, even if its companions would keep it awake. */
+  freeMemory(): void {
+    this.passivate(true)
+    for (const companion of this.live?.companions ?? []) companion.shed?.()
+  }
+
   /** Frees the actor's worker for another actor, if it is idle or has had its turn. True if the worker is about to end. */
   giveWay(): boolean {
     if (this.phase !== 'serving') return false

@@ -52,7 +52,7 @@ import { frameOfRun, type OwnRun } from '../calls/own-runs.ts'
 import { MOVING, type PendingCalls, TOO_LATE } from '../calls/pending-calls.ts'
 import { SOURCES, sourceOf } from '../calls/sources.ts'
 import { isParked, isQueued } from '../calls/stages.ts'
-import { createsAnother, ifUnknownMethod, ownSenderOf, refusalWhileProvisional } from '../log/absent.ts'
+import { createsAnother, ifNoMethodFits, ownSenderOf, refusalWhileProvisional } from '../log/absent.ts'
 import { isSuspect, registerSuspect } from '../poison/suspects.ts'
 import type { ActorModule, Companion, CompanionType } from '../run/actor-module.ts'
 import { Execution, type ExecutionInit, type MaybePending } from '../run/execution.ts'
@@ -505,7 +505,7 @@ export class LiveActor {
   }
 
   #refusalOf(frame: CallFrame): Answer | undefined {
-    const unknown = ifUnknownMethod(this.#parts, frame)
+    const unknown = ifNoMethodFits(this.#parts, frame)
     if (unknown !== undefined) return unknown
     const { key, incarnation } = this.#init.entry
     if ((frame.incarnation ?? ownSenderOf(frame) ?? incarnation) !== incarnation)

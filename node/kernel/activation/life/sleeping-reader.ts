@@ -49,6 +49,7 @@ import type { Inheritance } from '../log/activation-log.ts'
 import { workOf } from '../poison/poison-checks.ts'
 import type { ActorModule } from '../run/actor-module.ts'
 import { RunMeter } from '../run/measured.ts'
+import { ifTooManyItems } from '../run/state-bound.ts'
 import { isSend } from '../shared/callers.ts'
 import type { HostServices } from '../shared/services.ts'
 
@@ -235,9 +236,9 @@ export class SleepingReader {
   }
 
   async #read(call: IncomingCall): Promise<void> {
-    const [{ journals, slicing }, { pending, entry }] = [this.#delegate.services, this]
+    const [{ journals, slicing, limits }, { pending, entry }] = [this.#delegate.services, this]
     if (this.#isGone || !pending.has(call) || !pending.mayRun(call)) return
-    if (!this.#isNew(call)) return this.#wake()
+    if (!this.#isNew(call) || ifTooManyItems(limits, call.frame)) return this.#wake()
     const confirm = (): Promise<void> => journals.confirm(entry.options.class)
     const begun = this.#run(call, confirm)
     // A method that really waits needs a deadline, a drain and the search for deadlocks. Many are `async` only by habit.

@@ -35,6 +35,7 @@ import type { ActorParts } from '../calls/live-actor-init.ts'
 import { TOO_LATE } from '../calls/pending-calls.ts'
 import { isQueued } from '../calls/stages.ts'
 import { systemMethodOf } from '../run/actor-module.ts'
+import { ifTooManyItems } from '../run/state-bound.ts'
 import { isAdminCall, optionsOfAdminCall } from '../run/system-calls.ts'
 import { isSend, withdrawsLetter } from '../shared/callers.ts'
 import { diskFullAnswer, mayGrow, permitFor } from '../shared/full-disk.ts'
@@ -59,13 +60,17 @@ export function ownSenderOf({ id, actor }: CallFrame): number | undefined {
 
 type ClassParts = Pick<ActivationParts, 'info' | 'services' | 'modules'>
 
-/** The error for a call that neither the class nor a module has a method for, or whose caller may not use that method. */
-export function ifUnknownMethod({ info, modules }: ClassParts, frame: CallFrame): Answer | undefined {
+/** The error for a call that no method can take: there is none, the caller may not use it, or the arguments are too heavy. */
+export function ifNoMethodFits(
+  { info, modules, services }: ClassParts,
+  frame: CallFrame,
+): Answer | undefined {
   const kind = frame.system ? 'system' : frame.alarm ? 'alarm' : 'call'
   try {
     if (!systemMethodOf(modules, frame)) checkMethod(info, frame.method, kind)
     if (frame.readsOnly && !info.readOnly.has(frame.method)) return refusal(mayOnlyRead(frame))
-    return undefined
+    const tooMany = ifTooManyItems(services.limits, frame)
+    return tooMany && errorAnswer(tooMany)
   } catch (error) {
     return errorAnswer(error)
   }
@@ -94,7 +99,7 @@ export function answerWithoutObject(
   if (haltedBy !== '') return { kind: 'retry', why: haltedBy, isHalted: true }
   if (isStopped) return refusal(wasStopped(actor))
   if (frame.alarm || ownSenderOf(frame) !== undefined) return refusal(recreated(actor))
-  const unknown = own ? undefined : ifUnknownMethod(parts, frame)
+  const unknown = own ? undefined : ifNoMethodFits(parts, frame)
   if (unknown !== undefined) return unknown
   if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
   const isCallback = [frame.id.caller, frame.sender].some(

@@ -15,6 +15,7 @@ import { awaitMove } from '../calls/stages.ts'
 import { blamedFor } from '../poison/poison-checks.ts'
 import { isSend } from '../shared/callers.ts'
 import type { Claimant, EndClaim, KeyClaim, ProposedChange } from '../shared/guards.ts'
+import { checkGrowth } from './state-bound.ts'
 
 /** Undefined if the change needs no claim. Otherwise record the change once this resolves, within the same turn of the actor. */
 type PendingClaim = Promise<EndClaim> | undefined
@@ -57,16 +58,19 @@ export function takeClaims([first, ...others]: readonly KeyClaim[], claimant: Cl
 interface UnrecordedChange extends Claimant, Pick<ProposedChange, 'onCost'> {
   /** Only the record of a call creates a provisional actor. */
   readonly by: 'call' | 'hook' | 'companion'
+  readonly isRestore?: boolean
   readonly work: BlamedWork
   readonly patches: Bytes | undefined
   readonly taskQueue: readonly TaskQueueChange[]
 }
 
-/** Checks the change, and takes its claims. Throws or rejects if a guard refuses. A deletion is never refused. */
+/** Checks the change, and takes its claims. Throws or rejects if a guard or the actor's bound refuses. A deletion is never refused. */
 export function checkChange(parts: ActorParts, change: UnrecordedChange): PendingClaim {
   const { info, log, services } = parts
   const { by, work, patches, taskQueue, onCost } = change
-  if (services.guardsOf(info).length === 0 || taskQueue.some(([kind]) => kind === 'deleted')) return undefined
+  if (taskQueue.some(([kind]) => kind === 'deleted')) return undefined
+  if (by !== 'hook' && !change.isRestore) checkGrowth(parts, patches)
+  if (services.guardsOf(info).length === 0) return undefined
   const creates = log.absence === 'provisional' && by === 'call'
   if (!creates && (log.absence !== undefined || patches === undefined)) return undefined
   const patch = patches && decodePatch(patches, services.makeRef)
@@ -98,6 +102,7 @@ export function checkCall(
   try {
     return checkChange(parts, {
       by: 'call',
+      isRestore: call.frame.system === true && patches !== undefined,
       work: blamedFor(call.frame),
       patches,
       taskQueue,

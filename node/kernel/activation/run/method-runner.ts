@@ -34,6 +34,7 @@ import {
 import type { AnswerGate } from '../../messages/frames.ts'
 import { toFrame } from '../../messages/remote-error.ts'
 import { isA } from '../../messages/thrown.ts'
+import { hasBound } from '../../storage/read/heavy-states.ts'
 import { listsOf, type TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import type { TransactionCalls } from '../../transaction/calls.ts'
 import { aborted } from '../../transaction/limits.ts'
@@ -49,6 +50,7 @@ import { blamedFor } from '../poison/poison-checks.ts'
 import { type CheckpointParts, passCheckpoint } from './checkpoints.ts'
 import { checkCall } from './guarded-changes.ts'
 import { RunMeter } from './measured.ts'
+import { mayReachBound } from './state-bound.ts'
 import { WriteRun } from './write-run.ts'
 
 type Returned = MethodOutcome | Promise<MethodOutcome>
@@ -315,11 +317,12 @@ export class MethodRunner {
     return this.#meter.measure(call, since, span, outcome)
   }
 
-  /** Shows a write's change to the guards, and turns their refusal into the method's error. `Execution.run` ends the claims. */
+  /** Checks a write's change by its guards and its bound. A refusal becomes the method's error. `Execution.run` ends the claims. */
   #checked(call: MethodCall, outcome: Returned, draft: () => TaskQueueDraft): Returned {
-    if (!this.#hasGuards) return outcome
+    if (!this.#hasGuards && !hasBound(this.#init.services.limits)) return outcome
     if (outcome instanceof Promise) return outcome.then((done) => this.#checked(call, done, draft))
     if ('error' in outcome || this.#init.isOver()) return outcome
+    if (!this.#hasGuards && !mayReachBound(this.#init, outcome.patches)) return outcome
     invariant(
       call.endClaim === undefined,
       'the claims of a change have ended before those of the next are taken',

@@ -15,6 +15,7 @@ import type { Waits } from '../../call/waits.ts'
 import type { Context } from '../../execute/context.ts'
 import type { OpenExecutor, ReserveWorker } from '../../execute/executor.ts'
 import type { Shapes } from '../../execute/shapes.ts'
+import type { HeavyStates } from '../../storage/read/heavy-states.ts'
 import type { JournalReader } from '../../storage/read/journal-reader.ts'
 import type { RestoredFrom } from '../../storage/read/restore.ts'
 import type { JournalWriter } from '../../storage/write/journal-writer.ts'
@@ -67,6 +68,7 @@ export interface HostServices {
   /** The drains of the shards that are being handed over, by `tenureKey`. */
   readonly drains: Map<string, Drain>
   readonly backlog: Backlog
+  readonly heavy: HeavyStates
   readonly trailRoom: TrailRoom
   /** The methods whose calls have had a checkpoint at this host (calls/rounds.ts). */
   readonly methodsWithRounds: Set<string>

@@ -6,17 +6,19 @@
 //   the actor has its newest complete state. Otherwise it is unreadable, and never silently older.
 
 import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
-import type { InventoryTrace } from '../../../../checkpoint/records/journal-inventory.ts'
+import { headerOf, type InventoryTrace } from '../../../../checkpoint/records/journal-inventory.ts'
 import type { ActorIdentity } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import { type ReplayedActor, replaying, restating } from '../../../../checkpoint/records/replay.ts'
 import type { Slicing } from '../../../../checkpoint/records/slices.ts'
 import { inSlices } from '../../../../checkpoint/records/slices.ts'
+import { weightOf } from '../../../../checkpoint/records/weight.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
 import { must } from '../../../../mesh/invariant.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import type { RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { PlacedTrace } from '../inventory/cold-segment-inventory.ts'
+import type { HeavyStates } from './heavy-states.ts'
 import type { JournalReader, NameTraces } from './journal-reader.ts'
 
 /** Restating this many bytes blocks the event loop for tens of milliseconds. Beyond it, a snapshot is made, in slices. */
@@ -30,6 +32,8 @@ export interface RestoringServices {
   readonly reader: JournalReader
   readonly makeRef: MakeRef
   readonly slicing: Pick<Slicing, 'pause'>
+  /** Left out by readers that drop the state at once, and bound their loads themselves. */
+  readonly heavy?: HeavyStates
 }
 
 /** The newest records of a name. */
@@ -146,19 +150,34 @@ async function fragmentBefore(
 
 /** Reads the state at the end of a chain. With `isScan`, the records are not cached. Throws SegmentUnreachable. */
 export async function restore(
-  { reader, makeRef, slicing }: RestoringServices,
+  { reader, makeRef, slicing, heavy }: RestoringServices,
   actor: ActorKey,
   last: ChainFragment & Pick<ActorIdentity, 'incarnation'>,
   isScan = false,
 ): Promise<ReplayedActor> {
   const { journal, incarnation, epoch, sequence } = last
   const cached = reader.records.get(actor, last)
-  const blocks = cached ?? (await reader.read(fragmentsOf(last), isScan))
-  const restored = await inSlices(replaying({ actor, incarnation, epoch }, blocks, makeRef), slicing.pause)
-  if (restored?.sequence !== sequence)
-    throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
-  if (cached === undefined && !isScan) reader.records.read(actor, last, blocks)
-  return restored
+  const decode = async (blocks: readonly Uint8Array[]): Promise<ReplayedActor> => {
+    const restored = await inSlices(replaying({ actor, incarnation, epoch }, blocks, makeRef), slicing.pause)
+    if (restored?.sequence !== sequence)
+      throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
+    if (cached === undefined && !isScan) reader.records.read(actor, last, blocks)
+    return restored
+  }
+  if (cached !== undefined) return decode(cached)
+  const fragments = fragmentsOf(last)
+  const read = (): Promise<Uint8Array[]> => reader.read(fragments, isScan)
+  if (heavy === undefined) return decode(await read())
+  return heavy.load({
+    blocks: fragments.reduce((sum, { blocks }) => sum + blocks.length, 0),
+    read,
+    bytesIn: (blocks) =>
+      blocks
+        .flatMap((block) => headerOf(block).get(actor) ?? [])
+        .reduce((sum, { length }) => sum + length, 0),
+    decode,
+    weigh: (restored) => (restored.weight = weightOf(restored.state)),
+  })
 }
 
 /** Reads the deltas of a chain that follow its fragment `kept`. Undefined if they are too large to restate. */

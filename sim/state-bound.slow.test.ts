@@ -1,0 +1,126 @@
+// The bound on an actor's memory, and the room for large states, in a mesh with one small host.
+
+import { expect, test } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import { Actor } from '../node/api/actor.ts'
+import { ofHeavyStates } from '../node/ops/observe/state-warnings.ts'
+import { nameOf } from '../testnet/in-process/mesh.ts'
+import { code, meshOf } from './actor-stage.ts'
+
+const MIB = 2 ** 20
+const KB = 1000
+
+class Room extends Actor {
+  static readonly options = { methods: { size: { read: true }, sayTwice: { transaction: true } } }
+  override state = { items: [] as unknown[] }
+  say(item: unknown): void {
+    this.state.items.push(item)
+  }
+  replace(item: unknown): void {
+    this.state.items[0] = item
+  }
+  drop(): void {
+    this.state.items.pop()
+  }
+  size(): number {
+    return this.state.items.length
+  }
+  count(items: unknown[]): number {
+    return items.length
+  }
+  sayInRounds(rounds: number): void {
+    this.say('x'.repeat(400 * KB))
+    if (rounds > 1) return this.checkpoint(rounds - 1)
+  }
+  async sayTwice(item: unknown): Promise<void> {
+    const other = this.context.actor(Room, 'other')
+    await other.say(item)
+    await other.say(item)
+  }
+  repeated(): string[] {
+    return Array(100_000).fill('x'.repeat(MIB))
+  }
+}
+
+/** The last peer may have 1 MiB of objects in an actor, and the others eight. */
+async function stage() {
+  const sizes = new Map<PeerId, number>([[nameOf(2), 1]])
+  const limitsOf = (id: PeerId) => {
+    const stateBytes = (sizes.get(id) ?? 8) * MIB
+    return { stateBytes, arrayBytes: 2 * stateBytes }
+  }
+  const at = await meshOf(3, {
+    types: [Room],
+    limitsOf,
+    describe: () => ({ types: ['Room'] }),
+  })
+  const call = (name: string, method: string, ...args: unknown[]) =>
+    at.mesh.await(at.runtimes.get(nameOf(0))!.call('Room', name, method, args))
+  const warnings = () => [...at.runtimes.values()].flatMap(({ host }) => ofHeavyStates(host))
+  return { at, sizes, call, warnings }
+}
+
+const text = (kb: number, letter = 'x'): string => letter.repeat(kb * KB)
+
+test('[bound-of-smallest-host]: growth is refused at every host, after a warning, and all else works', async () => {
+  const { call, warnings } = await stage()
+  for (const name of ['a', 'b', 'c', 'd']) {
+    await call(name, 'say', text(400))
+    expect(warnings().filter(({ text }) => text.includes(`Room/${name}`))).toEqual([])
+    await call(name, 'say', text(400))
+    expect(warnings()).toContainEqual(
+      expect.objectContaining({ code: 'STATE_FILLS', text: expect.stringContaining(`Room/${name} `) }),
+    )
+    await expect(call(name, 'say', text(400))).rejects.toMatchObject({ code: 'STATE_FULL', executed: 'no' })
+    await call(name, 'drop')
+    await call(name, 'say', text(400))
+    expect(await call(name, 'size')).toBe(2)
+    await call(name, 'drop')
+    await call(name, 'drop')
+  }
+})
+
+test('[state-has-a-bound]: for tiny objects, typed arrays, checkpoints and transactions', async () => {
+  const { call } = await stage()
+  const rows = Array.from({ length: 10_000 }, () => ({}))
+  await call('rows', 'say', rows)
+  expect(await code(call('rows', 'say', rows))).toBe('STATE_FULL')
+  await call('bytes', 'say', new Uint8Array(1500 * KB))
+  expect(await code(call('bytes', 'say', new Uint8Array(1000 * KB)))).toBe('STATE_FULL')
+  expect(await code(call('rounds', 'sayInRounds', 5))).toBe('STATE_FULL')
+  expect(await call('rounds', 'size')).toBe(2)
+  await expect(call('root', 'sayTwice', text(600))).rejects.toThrow('of what one actor may have')
+  await call('root', 'sayTwice', text(400))
+  expect(await call('other', 'size')).toBe(2)
+})
+
+test('[heavy-state-may-shrink]: states from larger hosts open, change and shrink, all at once', async () => {
+  const { at, sizes, call } = await stage()
+  const restartAll = async (size: number): Promise<void> => {
+    for (const id of at.ids) {
+      sizes.set(id, size)
+      at.mesh.kill(id)
+    }
+    await at.mesh.await(Promise.all(at.ids.map((id) => at.mesh.begin(id))))
+    await at.mesh.clock.run(5000)
+  }
+  const names = ['a', 'b', 'c', 'd', 'e', 'f']
+  await restartAll(8)
+  for (const name of names) for (const kb of [100, 1500]) await call(name, 'say', text(kb))
+  await restartAll(1)
+  const runtime = at.runtimes.get(nameOf(0))!
+  await at.mesh.await(
+    Promise.all(names.map((name) => runtime.call('Room', name, 'replace', [text(100, 'y')]))),
+  )
+  expect(await code(call('a', 'say', 'more'))).toBe('STATE_FULL')
+  await call('a', 'drop')
+  await call('a', 'say', 'more')
+})
+
+test('a value that would fill the memory is refused before it is decoded or encoded', async () => {
+  const { call } = await stage()
+  const rows = Array.from({ length: 200_000 }, () => ({}))
+  await expect(call('a', 'count', rows)).rejects.toMatchObject({ code: 'TOO_LARGE', executed: 'no' })
+  await expect(call('a', 'repeated')).rejects.toMatchObject({ code: 'TOO_LARGE', executed: 'no' })
+  expect(await code(call('a', 'count', Array(100_000).fill(text(1000))))).toBe('TOO_LARGE')
+})
