@@ -11,6 +11,7 @@ import * as connections from '../node/modules/connections/index.ts'
 import * as kv from '../node/modules/kv/index.ts'
 import {
   ENTRIES_BYTES,
+  MOST_CHARACTERS,
   MOST_ENTRIES,
   MOST_PREFIXES,
   MOST_ROWS,
@@ -33,7 +34,9 @@ export const LIMITS: Readonly<Record<string, string>> = {
   'calls that wait for one actor': count(defaultLimits.mailboxLimit),
   'the timeout of a call': days(MAX_TIMEOUT_MS),
   'time for a method to end after its caller has given up': seconds(GRACE_MS),
-  'undelivered sends of one actor': `${count(tasks.MAX_SENDS)}, with ${size(tasks.MAX_SEND_BYTES)} of arguments`,
+  'undelivered sends of one actor': `${count(tasks.MAX_SENDS)}, with ${size(tasks.MAX_SEND_BYTES)} of arguments, and a reserve of the same size`,
+  'dead letters': `${count(tasks.MAX_SENDS)}, with ${size(tasks.MAX_SEND_BYTES)}, and a reserve of the same size. Further ones wait at their senders`,
+  'the states of one query': `${size(defaultLimits.maxBytes)} besides the largest. A feed has no limit`,
   'alarms of one actor': count(tasks.MAX_ALARMS),
   'the arguments of an alarm or a workflow': size(tasks.MAX_ALARM_BYTES),
   'the ID of an alarm': `${tasks.MAX_ID_LENGTH} characters`,
@@ -48,6 +51,7 @@ export const LIMITS: Readonly<Record<string, string>> = {
   'inputs of one live query': count(MOST_INPUTS),
   'live queries that read each other': `${MOST_DEPTH} deep`,
   'entries of one actor in one index': `${count(MOST_ENTRIES)}, with ${size(ENTRIES_BYTES)} together`,
+  'the key of an entry in an index': `${count(MOST_CHARACTERS)} characters`,
   'the value of an entry in an index': size(VALUE_BYTES),
   'one query of an index': `${count(MOST_PREFIXES)} prefixes, and ${count(MOST_ROWS)} rows`,
   'connections of one actor': count(connections.MAX_CONNECTIONS),

@@ -86,7 +86,7 @@ export function optionsText(docstrings: Docstrings): string {
     ),
 
     '## Limits',
-    'No option changes these. Other limits are [shares of `memoryBytes`](../operating/production.md).',
+    'No option changes these. Other limits, such as [that of a state](../guide/state.md#limits), are [shares of `memoryBytes`](../operating/production.md).',
     table(['what', 'limit'], Object.entries(LIMITS)),
   ])
 }

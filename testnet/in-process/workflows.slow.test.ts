@@ -500,7 +500,7 @@ test.each<[string, Code]>([
   ['the name "first" is used twice', (flow) => flow.step('first', does('again'))],
   ["which can't be stored", (flow) => flow.step('s', () => new URL('a:b'))],
   [
-    'Send less at a time',
+    'send the data in parts',
     (flow, job) =>
       flow.turn(
         't',

@@ -3,4 +3,5 @@
 export type { UnreadyType } from './migration/trials.ts'
 export { CLAIM, MOST_PREFIXES, MOST_ROWS } from './query-requests.ts'
 export type { ReplicaStatus } from './replica/index-service.ts'
+export { MOST_CHARACTERS } from './rows/index-keys.ts'
 export { declaredIndexes, ENTRIES_BYTES, MOST_ENTRIES, VALUE_BYTES } from './rows/indexes.ts'

@@ -9,7 +9,7 @@ import type { KeyPart } from '../../../api/indexes.ts'
 export const END = '\0'
 /** Sorts after every part. */
 export const BEYOND = '~'
-const MOST_CHARACTERS = 1000
+export const MOST_CHARACTERS = 1000
 
 export const partsOf = (key: unknown): readonly unknown[] => (Array.isArray(key) ? key : [key])
 
