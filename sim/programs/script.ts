@@ -193,7 +193,7 @@ export class Script {
       const seen = seenError(error)
       this.#saw[op.id] = { ...seen, input }
       if (this.#isRunning) this.#world.heard.add(op.id)
-      if (this.#isRunning && seen.error === 'CALL_EXPIRED') this.#world.hasExpiredCall = true
+      if (!this.#hasEnded && seen.error === 'CALL_EXPIRED') this.#world.hasExpiredCall = true
       const { outages } = this.#world
       if (seen.executed === 'no' && UNANSWERED.includes(seen.error))
         outages.set(op.id, (outages.get(op.id) ?? 0) + 1)
