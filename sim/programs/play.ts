@@ -70,6 +70,8 @@ class Play {
   readonly #actors = new Set<string>()
   /** The requests of the app and the faults that have not ended. */
   #open = 0
+  /** How many operations have begun. */
+  #beginnings = 0
 
   constructor(program: Program, first: Library, lines: string[]) {
     this.#program = program
@@ -93,6 +95,7 @@ class Play {
       begins: (op, actor, peer) => {
         log(`${actor ? `${peer}: ${actor}` : 'the app'} begins ${op.id}`)
         cluster.time.stirred()
+        this.#beginnings++
         if (actor) this.#actors.add(actor)
         this.#faults.begins(op, actor ?? op.actor, peer as PeerId | undefined)
       },
@@ -128,7 +131,7 @@ class Play {
   async #story() {
     await this.#cluster.found()
     for (const op of this.#ops) if (op.kind !== 'job') this.#track(this.#app.perform(op))
-    await this.#quiet()
+    await this.#quiet(this.#program.upgrades)
     if (this.#program.upgrades) {
       await this.#faults.completeUpgrade()
       await this.#quiet()
@@ -137,7 +140,13 @@ class Play {
     const first = { at: time.now, letters: await time.withoutLeaps(this.#node.admin.deadLetters.list()) }
     const retried = this.#program.retriesLetters ? await this.#retry(first.letters) : []
     if (retried.length > 0) await this.#quiet()
-    return { first, retried, ...(await time.withoutLeaps(this.#collect())) }
+    // A quarantine can outlast the quiet. If its work then runs while the states are read, those do not fit together.
+    for (;;) {
+      const before = this.#beginnings
+      const collected = await time.withoutLeaps(this.#collect())
+      if (this.#beginnings === before) return { first, retried, ...collected }
+      await this.#quiet()
+    }
   }
 
   async #collect(): Promise<Pick<Outcome, 'archived' | 'states' | 'kv' | 'letters'>> {
@@ -156,11 +165,13 @@ class Play {
       })
   }
 
-  async #quiet(): Promise<void> {
+  /** `mayHang`: the last release runs, whose hanging work has to end only after the upgrade. */
+  async #quiet(mayHang = false): Promise<void> {
     const { time } = this.#cluster
     const end = time.now + LONGEST_MS
     time.stirred()
     while (this.#open > 0 || time.quietMs < QUIET_MS) {
+      if (time.now > end && mayHang) return
       if (time.now > end) return void this.#troubles.push('a request, a fault or some work never ends')
       await time.idle(QUIET_MS - (time.quietMs % QUIET_MS) + 1)
     }
