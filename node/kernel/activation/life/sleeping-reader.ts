@@ -236,7 +236,8 @@ export class SleepingReader {
   }
 
   async #read(call: IncomingCall): Promise<void> {
-    const [{ journals, slicing, limits }, { pending, entry }] = [this.#delegate.services, this]
+    const { journals, slicing, limits } = this.#delegate.services
+    const { pending, entry } = this
     if (this.#isGone || !pending.has(call) || !pending.mayRun(call)) return
     if (!this.#isNew(call) || ifTooManyItems(limits, call.frame)) return this.#wake()
     const confirm = (): Promise<void> => journals.confirm(entry.options.class)
