@@ -25,10 +25,16 @@ export const isPredictable = (key: unknown): key is number | bigint | string =>
 
 /** Counts the keys in each bucket of a table for `size` keys. That also bounds the work in the smaller tables before it. */
 export class Chains {
-  readonly #lengths: Uint8ClampedArray
+  #lengths: Uint8ClampedArray
 
   constructor(size: number) {
     this.#lengths = new Uint8ClampedArray(2 ** (31 - Math.clz32(size | 1)))
+  }
+
+  copy(): Chains {
+    const copy = new Chains(0)
+    copy.#lengths = this.#lengths.slice()
+    return copy
   }
 
   /** Returns the length of the key's chain, or 0 if its hash has a seed. */
@@ -69,6 +75,12 @@ const MAX_STORED_CHAIN = MAX_CHAIN / 4
 
 /** `chains` may count keys that were removed, or never stored. So after `untilRecount` more keys, all are counted anew. */
 const counted = new WeakMap<HashTable, { readonly chains: Chains; untilRecount: number }>()
+
+/** Spares {@link wouldCrowd} counting all keys of `heir`, which has the same keys as `table`. */
+export function inheritChains(table: HashTable, heir: HashTable): void {
+  const known = counted.get(table)
+  if (known !== undefined) counted.set(heir, { ...known, chains: known.chains.copy() })
+}
 
 /**
  * Whether adding `keys` to a Map or Set of a state would overfill a bucket. Colliding keys may come one in each call, and a

@@ -52,11 +52,17 @@ export function shallowCopy(container: object): object {
     : { ...container }
 }
 
+/** The containers that {@link patched} may change in place. */
+export interface Owned extends WeakSet<object> {
+  /** Makes the container that is changed in place of one that is not owned. Default: {@link shallowCopy}. */
+  copyOf?(container: object): object
+}
+
 /**
  * Applies a patch in place, and returns the new value. With `owned`, only the containers in that set are changed: any other is
  * copied first, and the copy joins `owned`. Throws if the patch does not fit, which it may not if it comes from another peer.
  */
-export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): unknown {
+export function patched(value: unknown, patch: Patch, owned?: Owned): unknown {
   if (!Array.isArray(patch)) throw misfit()
   if (patch[0] === VALUE) return patch[1]
   if (!Array.isArray(patch[1])) throw misfit()
@@ -69,7 +75,7 @@ export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): 
     ? patch[0] === PIECES
     : patch[0] === KEYS && (isCollection || isPlain(value))
   if (!fits || hasRepeats(patch)) throw misfit()
-  const own = owned === undefined || owned.has(value) ? value : shallowCopy(value)
+  const own = owned === undefined || owned.has(value) ? value : (owned.copyOf?.(value) ?? shallowCopy(value))
   if (own !== value) owned?.add(own)
   if (Array.isArray(own)) patchList(own, patch, owned)
   else if (own instanceof Map || own instanceof Set) patchCollection(own, patch, owned)
@@ -90,7 +96,7 @@ function hasRepeats(patch: Patch): boolean {
   return keys.length > 1 && new Set(keys).size < keys.length
 }
 
-function patchRecord(record: Record<string, unknown>, patch: Patch, owned?: WeakSet<object>): void {
+function patchRecord(record: Record<string, unknown>, patch: Patch, owned?: Owned): void {
   for (const key of patch[1] as readonly string[]) delete record[key]
   for (let at = 2; at < patch.length; at += 2) {
     const key = patch[at]
@@ -99,7 +105,7 @@ function patchRecord(record: Record<string, unknown>, patch: Patch, owned?: Weak
   }
 }
 
-function patchCollection(collection: Collection, patch: Patch, owned?: WeakSet<object>): void {
+function patchCollection(collection: Collection, patch: Patch, owned?: Owned): void {
   for (const key of patch[1] as readonly unknown[]) collection.delete(key)
   for (let at = 2; at < patch.length; at += 2) {
     const key = patch[at]
@@ -108,7 +114,7 @@ function patchCollection(collection: Collection, patch: Patch, owned?: WeakSet<o
   }
 }
 
-function patchedEntries(collection: Collection, patch: Patch, owned?: WeakSet<object>): Collection {
+function patchedEntries(collection: Collection, patch: Patch, owned?: Owned): Collection {
   const entries = patched(entriesOf(collection), patch, owned)
   if (!Array.isArray(entries)) throw misfit()
   if (collection instanceof Set) return new Set(entries)
@@ -162,7 +168,7 @@ function patchedText(text: string, pieces: readonly unknown[]): string {
 export const lentBuffers = new WeakMap<ArrayBufferLike, number>()
 
 /** Works in place if no item moves. Otherwise a replay would copy megabytes for each record that has changed one number. */
-function patchedBinary(old: Binary, pieces: readonly unknown[], owned?: WeakSet<object>): Binary {
+function patchedBinary(old: Binary, pieces: readonly unknown[], owned?: Owned): Binary {
   const spans = spansOf(old, pieces, isBinary)
   let isInPlace = (owned === undefined || owned.has(old)) && !lentBuffers.get(old.buffer)
   let length = 0
@@ -190,7 +196,7 @@ const FEW_ITEMS = 10_000
 export const canSpread = (items: readonly unknown[]): boolean =>
   items.length <= FEW_ITEMS && items.findIndex((_, at) => !(at in items)) < 0
 
-function patchList(list: unknown[], patch: Patch, owned?: WeakSet<object>): void {
+function patchList(list: unknown[], patch: Patch, owned?: Owned): void {
   for (let at = 2; at < patch.length; at += 2) {
     const index = patch[at] as number
     if (!Number.isInteger(index) || index < 0 || index >= list.length) throw misfit()

@@ -10,7 +10,7 @@
 
 import { invariant } from '../../mesh/invariant.ts'
 import { decodePatch } from './large-value.ts'
-import { type Patch, patched } from './patches.ts'
+import { type Owned, type Patch, patched } from './patches.ts'
 import type { MakeRef } from './reference.ts'
 import type { Bytes } from './rope.ts'
 
@@ -29,7 +29,7 @@ class SharedStateCopy implements StateCopy {
   state: object
   holders = 0
   /** The containers that this copy may change in place. Undefined: all of them, because there is no other copy. */
-  owned: WeakSet<object> | undefined
+  owned: Owned | undefined
   /** The patches since this copy was the newest. Undefined if catching up would cost more than a new copy. */
   missed: Patch[] | undefined
   missedBytes = 0
@@ -66,9 +66,9 @@ export class StateCopies {
   }
 
   /** Begins with `state`, but never changes it: patches copy the containers that they change. */
-  static borrowing(state: object): StateCopies {
+  static borrowing(state: object, owned: Owned = new WeakSet()): StateCopies {
     const copies = new StateCopies(state)
-    copies.#newest.owned = new WeakSet()
+    copies.#newest.owned = owned
     copies.#isBorrowed = true
     return copies
   }

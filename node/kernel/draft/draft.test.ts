@@ -8,6 +8,7 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { decodePatch } from '../../../checkpoint/records/large-value.ts'
+import { Layers } from '../../../checkpoint/records/layers.ts'
 import type { Patch } from '../../../checkpoint/records/patches.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { sumOf, weightAddedBy, weightOf } from '../../../checkpoint/records/weight.ts'
@@ -72,21 +73,26 @@ test('random programs give the results of plain JavaScript, and its state: in me
   )
 })
 
-test('[one-working-copy]: the composed patch of random calls makes the state that they have made one after the other', () => {
+test('[one-working-copy], [layer-acts-as-a-copy]: random calls see each other, and their composed patch makes their last state', () => {
   fc.assert(
     fc.property(state, fc.array(program, { minLength: 2, maxLength: 5 }), (first, calls) => {
       const stored = copy(first) as object
-      const working = StateCopies.borrowing(stored)
+      const working = StateCopies.borrowing(stored, new Layers(0))
+      const real = new StateCopies(copy(first))
       const patches: Patch[] = []
       for (const steps of calls) {
         const draft = new Draft(working.newest)
-        run(draft, steps)
+        const twin = new Draft(real.newest)
+        expect(run(draft, steps)).toEqual(run(twin, steps))
         const record = ifStorable(() => draft.finish())?.value
+        expect(record).toEqual(ifStorable(() => twin.finish())?.value)
         draft.discard()
+        twin.discard()
         if (record === undefined) continue
         const before = weightOf(working.newest.state)
         const added = weightAddedBy(decodePatch(record, undefined)!, working.newest.state)
-        working.apply(record, undefined, 1e6)
+        for (const copies of [working, real]) copies.apply(record, undefined, 1e6)
+        expect(exactly(copy(working.newest.state))).toBe(exactly(real.newest.state))
         expect(sumOf(before, added), '[weights-add-up]').toEqual({ ...weightOf(working.newest.state) })
         patches.push(decodePatch(record, undefined)!)
       }
@@ -94,10 +100,35 @@ test('[one-working-copy]: the composed patch of random calls makes the state tha
       expect(exactly(stored)).toBe(exactly(copy(first)))
       const committed = new StateCopies(copy(first))
       if (composed) committed.apply(composed, undefined, 1e6)
-      expect(exactly(committed.newest.state)).toBe(exactly(working.newest.state))
+      expect(exactly(committed.newest.state)).toBe(exactly(real.newest.state))
     }),
     { numRuns: 200 },
   )
+})
+
+test('[one-working-copy]: later calls visit no large table, not even to count its numeric keys', () => {
+  const map = new Map(many((n) => [n, n]))
+  const set = new Set(map.keys())
+  const table = new Proxy(Object.fromEntries(map), { ownKeys: () => expect.unreachable() })
+  const stored = { map, set, table }
+  const working = StateCopies.borrowing(stored, new Layers())
+  for (const n of [1, 2, 3]) {
+    const draft = new Draft(working.newest)
+    const state = draft.state as typeof stored
+    expect([state.map.size, state.set.has(n - 1), state.table[SIZE + n - 1]]).toEqual([
+      SIZE + n - 1,
+      n === 1,
+      n === 1 ? undefined : n - 1,
+    ])
+    state.map.set(SIZE + n, n)
+    state.set.add(SIZE + n).delete(n)
+    state.table[SIZE + n] = n
+    working.apply(draft.finish()!, undefined, 1e6)
+    for (const collection of [map, set])
+      for (const name of ['keys', 'entries', Symbol.iterator])
+        Object.defineProperty(collection, name, { value: () => expect.unreachable(), configurable: true })
+  }
+  expect([map.size, set.has(1), SIZE + 1 in table]).toEqual([SIZE, true, false])
 })
 
 const SIZE = 2000

@@ -1,9 +1,10 @@
 // What the calls of one transaction have changed in an actor so far. Its later calls see that, and nobody else does.
 //
-// - [one-working-copy] All calls share one copy of the state, and one of the task queue. So a container is copied once, however many
-//   calls change it.
+// - [one-working-copy] All calls share one copy of the state, and one of the task queue. So a list is copied once, however many
+//   calls change it, and a large table not at all (checkpoint/records/layers.ts).
 
 import { decodePatch } from '../../../../checkpoint/records/large-value.ts'
+import { Layers } from '../../../../checkpoint/records/layers.ts'
 import { type Bytes, joined } from '../../../../checkpoint/records/rope.ts'
 import { StateCopies, type StateCopy } from '../../../../checkpoint/records/state-copies.ts'
 import { TaskQueue, type TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
@@ -58,7 +59,7 @@ export class Tentative {
   get #copy(): StateCopy {
     const { log, services } = this.#parts
     if (this.#patches.length === 0) return versionOf(log).copy
-    this.#workingState ??= { copies: StateCopies.borrowing(log.state), applied: 0 }
+    this.#workingState ??= { copies: StateCopies.borrowing(log.state, new Layers()), applied: 0 }
     const working = this.#workingState
     for (const bytes of this.#patches.slice(working.applied))
       working.copies.apply(bytes, services.makeRef, log.bytes, (patch) => {
