@@ -20,6 +20,7 @@ import { CodedError, type Executed, hasCode } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Reachability } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
+import { ifTooHeavy, LEAST_HEAVY_BYTES } from '../../limits/answer-weight.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
 import { Tally } from '../../limits/shares.ts'
 import { NO_LIMIT_MS, PacedDebounce, sleep } from '../../ports/timing.ts'
@@ -178,6 +179,7 @@ export class CallClient {
       const isRoot = currentScope() === undefined
       // This promise is made in the caller's context, so the caller is blamed if it goes unhandled (execute/stray-errors.ts).
       return this.#begin(target, method, args, options, how).then(({ result }) => {
+        this.#admitResult(target, method, result)
         const value = decodeUser(result, target.isOfNode ? this.#makeRefOfNode : this.makeRefOfCaller)
         // The result of a nested call may stay in a trail or a transaction [call-holds-its-bytes].
         if (isRoot && result.length >= LARGE_BYTES) letGo(result)
@@ -201,7 +203,16 @@ export class CallClient {
     args: Uint8Array,
     options: InternalOptions,
   ): Promise<Uint8Array> {
-    return (await this.#begin(target, method, args, options, 'call')).result
+    const { result } = await this.#begin(target, method, args, options, 'call')
+    this.#admitResult(target, method, result)
+    return result
+  }
+
+  /** Throws TOO_LARGE. The method has run by now, so the error must not say `executed: 'no'`. */
+  #admitResult({ key }: Target, method: string, result: Uint8Array): void {
+    if (result.length < LEAST_HEAVY_BYTES) return
+    const error = ifTooHeavy(this.#limits, [result], () => `the result of ${key}.${method}`, 'unknown')
+    if (error !== undefined) throw error
   }
 
   /** Throws at once for an invalid call. */

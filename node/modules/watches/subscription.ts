@@ -24,6 +24,8 @@ import { PAUSE_MOST_MS } from '../../kernel/call/retries.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { fromFrame } from '../../kernel/messages/remote-error.ts'
 import { isStandIn } from '../../kernel/type/actor-entry.ts'
+import { ifTooHeavy } from '../../limits/answer-weight.ts'
+import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
 import { Backoff, Debounce } from '../../ports/timing.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import { digestOfValue, nextValue } from './values.ts'
@@ -65,8 +67,10 @@ export interface WatchFollower {
   missed(): void
 }
 
+export type WatcherServices = CallServices & { readonly limits: RuntimeLimits }
+
 export interface SubscriptionInit {
-  readonly services: CallServices
+  readonly services: WatcherServices
   readonly target: Target
   readonly query: WatchQuery
   readonly trace: TraceHeaders | undefined
@@ -303,10 +307,15 @@ export class Subscription {
     // An actor that has lost all its records begins as a new incarnation, although nobody has deleted it.
     if (origin.incarnation !== update.incarnation && origin.losses === update.losses)
       return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
+    const { services, target, query } = this.#init
+    const tooHeavy =
+      update.patch &&
+      ifTooHeavy(services.limits, [update.patch], () => `the watch of ${target.key}.${query.method}`)
+    if (tooHeavy) return this.end(tooHeavy)
     const before = this.#state
     let { value } = before
     try {
-      if (update.patch !== undefined) value = nextValue(value, update.patch, this.#init.services.makeRef)
+      if (update.patch !== undefined) value = nextValue(value, update.patch, services.makeRef)
     } catch {
       this.#digest = ''
       this.#closeStream()

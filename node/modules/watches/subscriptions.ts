@@ -7,7 +7,6 @@ import { HOSTS, isAmong } from '../../../mesh/registry/roles.ts'
 import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { notAllowed, refusalAsCaller, tokenOf } from '../../driver/rights.ts'
-import type { CallServices } from '../../kernel/call/call-init.ts'
 import { isForCallers } from '../../kernel/call/plain-calls.ts'
 import type { Target } from '../../kernel/call/target.ts'
 import { toFrame, typeOfError } from '../../kernel/messages/remote-error.ts'
@@ -21,6 +20,7 @@ import {
   Subscription,
   type SubscriptionInit,
   TICK_MS,
+  type WatcherServices,
   type WatchFollower,
 } from './subscription.ts'
 import {
@@ -33,7 +33,7 @@ import {
 } from './watch-frames.ts'
 
 export class Subscriptions {
-  readonly #services: CallServices
+  readonly #services: WatcherServices
   /** The host's side of watches, for the current boot. */
   readonly #hosted: () => HostedWatches
   readonly #all = new Map<string, Subscription>()
@@ -41,7 +41,7 @@ export class Subscriptions {
   readonly #ticks: Debounce
   readonly #sweep: PacedDebounce
 
-  constructor(services: CallServices, hosted: () => HostedWatches) {
+  constructor(services: WatcherServices, hosted: () => HostedWatches) {
     const { mesh, clock } = services
     this.#services = services
     this.#hosted = hosted

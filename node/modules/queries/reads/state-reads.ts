@@ -14,6 +14,7 @@ import { checkOptions, SIGNAL, TIMEOUT } from '../../../api/option-names.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { type InternalOptions, NO_HUGE_STATES, ON_COST } from '../../../kernel/call/internal-options.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
+import { ifTooHeavy } from '../../../limits/answer-weight.ts'
 import { currentReading, type WatchReading } from '../../watches/reading.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
 import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction } from '../feed/changes.ts'
@@ -129,6 +130,7 @@ export async function attemptStates(
     return reasonOf(error)
   }
   if (followed.info === undefined) checkKnown(parts, followed.type)
+  admitStates(parts, followed.type, found)
   let costMs = 0
   const read = actors.map((actor): ReadState => {
     const [incarnation, sequence, content, committed = 0] = found.get(actor)!
@@ -139,6 +141,14 @@ export async function attemptStates(
   })
   onCost?.(costMs)
   return read
+}
+
+/** Throws TOO_LARGE. As in {@link fetch}, the largest state does not count. */
+function admitStates({ limits }: QueryParts, type: string, found: ReadonlyMap<ActorKey, Latest>): void {
+  const states = [...found.values()].flatMap(([, , content]) => (content?.state ? [content.state[0]] : []))
+  const others = states.sort((a, b) => b.length - a.length).slice(1)
+  const error = ifTooHeavy(limits, others, () => `these states of ${type}`)
+  if (error !== undefined) throw error
 }
 
 /** Asks the owners for the states that are not `known`, and adds those to `cache`. */
