@@ -86,7 +86,7 @@ export function optionsText(docstrings: Docstrings): string {
     ),
 
     '## Limits',
-    'No option changes these. Other limits, such as [that of a state](../guide/state.md#limits), are [shares of `memoryBytes`](../operating/production.md).',
+    'Only the shares of memory follow an option, [`memoryBytes`](../operating/production.md). A gateway has [further limits](#gateway).',
     table(['what', 'limit'], Object.entries(LIMITS)),
   ])
 }

@@ -5,6 +5,7 @@
 // be run again.
 
 import { reasonOf } from '../checkpoint/store/errors.ts'
+import { hasCode, MeshError } from '../node/api/errors.ts'
 import { trimmed } from '../node/ops/control/json-bytes.ts'
 import { fromLine } from '../node/ops/control/lines.ts'
 import { ControlError, type WireError } from '../node/ops/control/wire.ts'
@@ -112,7 +113,8 @@ async function* linesIn(chunks: Chunks, wanted?: ReadonlySet<number>): AsyncGene
         const line = wanted?.has(n) === false ? undefined : lineOf(bytes, n)
         if (line !== undefined) yield line
       } catch (error) {
-        throw new UsageError(`line ${n}: ${reasonOf(error)}${wanted ? '' : '. Nothing was imported'}`)
+        const message = `line ${n}: ${reasonOf(error)}${wanted ? '' : '. Nothing was imported'}`
+        throw hasCode(error, 'TOO_LARGE') ? new MeshError('TOO_LARGE', message) : new UsageError(message)
       }
 }
 

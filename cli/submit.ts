@@ -17,7 +17,7 @@ import { type Chunks, lineBatches, REQUEST_BYTES, sourceOf, textOf } from './hel
 import { waitFor } from './helpers/interrupts.ts'
 import { ProgressBar, stepsFor } from './helpers/job-text.ts'
 import { count, wrap } from './helpers/output.ts'
-import { parseCount, refuseRounding } from './helpers/parse.ts'
+import { parseCount, parseExactJson } from './helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly name?: string
@@ -163,7 +163,7 @@ function inputOf(
     if (text.trim() === '') return undefined
     if (text.includes('\r'))
       throw new Error('it has a carriage return before its end. Save the file with LF or CRLF as line ends')
-    input = isText ? text : JSON.parse(text, refuseRounding)
+    input = isText ? text : parseExactJson(text)
     fromTagged(input)
   } catch (error) {
     if (error instanceof SyntaxError)

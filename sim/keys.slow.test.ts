@@ -479,8 +479,9 @@ describe('a key', () => {
 
   test('is refused if it is unfit, or where it cannot work', async () => {
     const { at, other, call, end, steps } = await stage()
-    const keys = ['', 'k'.repeat(2049), '\ud800', 7, null].map((idempotencyKey) => ({ idempotencyKey }))
+    const keys = ['', '\ud800', 7, null].map((idempotencyKey) => ({ idempotencyKey }))
     for (const how of keys) expect(await call(other, how as InternalOptions, 'put', 'x')).toBe('BAD_INPUT')
+    expect(await call(other, { idempotencyKey: 'k'.repeat(2049) }, 'put', 'x')).toBe('TOO_LARGE')
     const runtime = at.runtimes.get(other)!
     const ref = runtime.ref('Ledger', 'a').with(KEY)
     expect(await end(ref.send.put!('x'))).toBe('BAD_INPUT')

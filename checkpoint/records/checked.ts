@@ -20,6 +20,9 @@ export class UnserialisableValue extends Error {
   }
 }
 
+/** A value with more than {@link MAX_DEPTH} levels. Its `path` has only the first steps. */
+export class TooDeepValue extends UnserialisableValue {}
+
 /** A value whose encoding would take at least `bytes`, which is more than its place allows. */
 export class OversizedValue extends Error {
   override name = 'OversizedValue'
@@ -34,6 +37,8 @@ export class OversizedValue extends Error {
 export const MAX_DEPTH = 500
 export const isTooDeep = (levels: number): boolean => levels > MAX_DEPTH
 const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
+/** So many steps show which part of a value is too deep. */
+const STEPS_SHOWN = 6
 
 /** The most holes in one list. With more, the index was probably meant as a key, and every reader has to visit all holes. */
 export const MAX_HOLES = 10_000
@@ -156,7 +161,8 @@ class ValueChecker {
     const depth = this.#depth
     for (let level = 0; level < depth; level++)
       if (this.#above[level] === value) this.#refuse('a reference to an object that contains it')
-    if (isTooDeep(depth + (this.#levels ?? 0))) this.#refuse(TOO_DEEP)
+    if (isTooDeep(depth + (this.#levels ?? 0)))
+      throw new TooDeepValue(`${this.#path(Math.min(depth, STEPS_SHOWN))}…`, TOO_DEEP)
     const type = classHere(typeOf(value))
     this.bytes += HEAD_BYTES
     this.slack += HEAD_BYTES - 1
@@ -265,13 +271,16 @@ class ValueChecker {
   }
 
   #refuse(what: string): never {
-    const path = this.#steps
-      .slice(0, this.#depth)
+    throw new UnserialisableValue(this.#path(this.#depth), what)
+  }
+
+  #path(steps: number): string {
+    return this.#steps
+      .slice(0, steps)
       .reduce<string>(
         (to, step, depth) => pathIn(must(this.#above[depth], 'the container of a step'), to, step),
         typeof this.#root === 'string' ? this.#root : this.#root(),
       )
-    throw new UnserialisableValue(path, what)
   }
 }
 

@@ -6,7 +6,7 @@ import { REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
 import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
 import { type OwnForm, writeValue, writeValueInPieces } from '../cbor-writer.ts'
 import { isBytes } from '../realms.ts'
-import { checkUser } from './checked.ts'
+import { checkUser, OversizedValue } from './checked.ts'
 import { isPlain } from './patches.ts'
 import { contentOf, type MakeRef, Reference, referentOf } from './reference.ts'
 
@@ -56,6 +56,13 @@ function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): 
  */
 export function encodeUser(value: unknown, root: string, mostBytes?: number): Uint8Array {
   return encode(value, checkUser(value, root, 0, false, mostBytes))
+}
+
+/** Like {@link encodeUser}, but throws {@link OversizedValue} for each encoding of more than `mostBytes`. */
+export function encodeUserWithin(value: unknown, root: string, mostBytes: number): Uint8Array {
+  const bytes = encodeUser(value, root, mostBytes)
+  if (bytes.length > mostBytes) throw new OversizedValue(root, bytes.length)
+  return bytes
 }
 
 /** The patch of a call that did not change the state. */

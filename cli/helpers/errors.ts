@@ -1,11 +1,16 @@
 // Errors as people see them: one line that says what to do, and with --verbose also the stack.
 
+import { shortened } from '../../node/api/shortened.ts'
 import { ControlError, errorToWire, type WireError } from '../../node/ops/control/wire.ts'
 import type { NextStep } from './advice.ts'
 
 /** A wrong flag, argument or value. */
 export class UsageError extends Error {
   readonly code = 'USAGE'
+
+  constructor(message: string, options?: ErrorOptions) {
+    super(shortened(message), options)
+  }
 }
 
 /** The actors module cannot be used. */

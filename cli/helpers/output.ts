@@ -30,7 +30,7 @@ export function table<Row>(
     .map((column) => ({ column, texts: rows.map((row) => printable(String(column.value(row)))) }))
     .filter(({ texts }) => texts.some((text) => text !== ''))
     .map(({ column, texts }) => {
-      const width = Math.max(column.title.length, ...texts.map((text) => text.length))
+      const width = texts.reduce((most, text) => Math.max(most, text.length), column.title.length)
       const pad = (text: string) => (column.align === 'right' ? text.padStart(width) : text.padEnd(width))
       return [column.title.toUpperCase(), ...texts].map(pad)
     })

@@ -2,6 +2,7 @@
 
 import { ROLES, type Role } from '../../mesh/registry/roles.ts'
 import { isAmount, MAX_AMOUNT } from '../../mesh/resources.ts'
+import { checkDepth } from '../../node/ops/control/json-bytes.ts'
 import { msOf } from '../../testnet/duration.ts'
 import { UsageError } from './errors.ts'
 
@@ -70,11 +71,7 @@ export function parseActor(text: string): { readonly type: string; readonly name
 }
 
 /** An ID of 19 digits would arrive as another one, and 1e999 as null. */
-export function refuseRounding(
-  _key: string,
-  value: unknown,
-  { source = '' }: { source?: string } = {},
-): unknown {
+function refuseRounding(_key: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
   const isKept = /^-?\d+$/.test(source)
     ? Number.isSafeInteger(value)
     : typeof value !== 'number' || Number.isFinite(value)
@@ -84,12 +81,19 @@ export function refuseRounding(
   )
 }
 
+/** Throws SyntaxError, UsageError or TOO_LARGE. */
+export function parseExactJson(text: string): unknown {
+  JSON.parse(text) // Without a reviver, any depth is parsed. So brackets in a text that is no JSON do not count as levels.
+  checkDepth(Buffer.from(text))
+  return JSON.parse(text, refuseRounding)
+}
+
 /** Parses JSON. A word that does not look like JSON is a string, so that names need no quotes. */
 export function parseArgument(text: string): unknown {
   try {
-    return JSON.parse(text, refuseRounding)
+    return parseExactJson(text)
   } catch (error) {
-    if (error instanceof UsageError) throw error
+    if (!(error instanceof SyntaxError)) throw error
     if (/^\s*[{["]/.test(text) || text.trim() === '')
       throw new UsageError(
         `argument ${JSON.stringify(text)} is not valid JSON; quote it for the shell, for example '{"n": 1}'`,

@@ -4,6 +4,8 @@
 // `ERRORS` is the one list of the mesh's codes. The reference (build/options-reference.ts) and the statuses of the gateway
 // (node/web/http/problems.ts) are made from it.
 
+import { shortened } from './shortened.ts'
+
 export type Executed = 'no' | 'unknown'
 
 /** What the clients of a gateway see in the place of the mesh's message, which names peers, addresses and private methods. */
@@ -16,6 +18,8 @@ export interface CatalogueEntry {
   readonly executed?: Executed
   /** Without it, clients get 500: they can do nothing about the error. */
   readonly http?: HttpAnswer
+  /** The cause may be a client's input or a bug of the app. So `http` holds only for the error of a call, and `onError` gets the error too. */
+  readonly mayBeBug?: true
   /** It comes from a start, a restore or a rescue, and never from a call. */
   readonly isForOperators?: true
 }
@@ -78,6 +82,8 @@ export const ERRORS = catalogue({
   AMBIGUOUS_RERUN: {
     when: 'work [cannot run again](../guide/calls.md#repeats), because it makes other calls than before, has used what no trail can store or more than it holds, has thrown after it has changed another actor, or was half done when its actor was deleted. Or a computation has repeated a [split first round](../guide/computations.md#limits). Or a transaction cannot run again because it has [written through the node](../guide/transactions.md#the-node-beside-a-transaction)',
     executed: 'unknown',
+    http: [409, 'AMBIGUOUS_RERUN', 'The call could not be finished, and may be half done.'],
+    mayBeBug: true,
   },
   KEY_REUSED: {
     when: 'the actor knows the idempotency key from a call with another method or other arguments, or a transaction has used it with another `name` or other `args`',
@@ -135,24 +141,32 @@ export const ERRORS = catalogue({
   REENTRANT_CALL: {
     when: 'actors wait for each other, and this call was refused so that the others can continue',
     executed: 'no',
+    http: [409, 'REENTRANT_CALL', 'Actors wait for each other, so this call was refused.'],
+    mayBeBug: true,
   },
   UNKNOWN_TYPE: { when: 'no peer knows the class', executed: 'no' },
   UNKNOWN_METHOD: { when: 'the message lists the existing methods', executed: 'no' },
   UNSERIALISABLE_STATE: {
     when: 'a state, argument or result cannot be stored, or an object is in two places of a state; `path` leads to it',
     executed: 'no',
+    http: [422, 'UNSERIALISABLE_STATE', 'A value cannot be stored.'],
+    mayBeBug: true,
   },
   BAD_STATE_CHANGE: {
     when: 'a read-only method changed the state, or a part of it was frozen, cloned or used after its call ([values](../guide/state.md#values)); or a transaction did not await a call',
     executed: 'no',
   },
   TOO_LARGE: {
-    when: 'a value is over one of [the limits](#limits), so it can never fit',
+    when: 'a value, name or key is over one of [the limits](#limits), so it can never fit',
     executed: 'no',
     http: [413, 'TOO_LARGE', 'A value is too large.'],
   },
   MESH_UNAVAILABLE: { when: 'the head or the registry is out of reach, or this node was closed', http: AWAY },
-  BAD_INPUT: { when: 'a wrong option or value' },
+  BAD_INPUT: {
+    when: 'a wrong option or value',
+    http: [400, 'BAD_INPUT', 'A value is not allowed.'],
+    mayBeBug: true,
+  },
   STATE_FULL: {
     when: 'the change would make its actor [too large for a host](../guide/state.md#limits). The actor can still be read, made smaller and deleted',
     executed: 'no',
@@ -213,6 +227,9 @@ export type ErrorCode = keyof typeof ERRORS
 /** Safe for a code from another peer, such as "constructor". */
 export const isErrorCode = (code: unknown): code is ErrorCode =>
   typeof code === 'string' && Object.hasOwn(ERRORS, code)
+
+/** Whether the code says that something is too large or full. That means the same to each caller, whichever actor has met the limit. */
+export const isLimitCode = (code: ErrorCode): boolean => [413, 507].includes(ERRORS[code]?.http?.[0] ?? 0)
 
 /** The further properties of the errors with these codes. */
 interface ErrorDetails {
@@ -291,8 +308,9 @@ export const MeshError = class MeshError extends CodedError {
     message: string,
     { cause, executed = ERRORS[code]?.executed, ...details }: MeshErrorOptions = {},
   ) {
-    super(code, message, { cause, ...(executed && { executed }) })
-    Object.assign(this, details)
+    super(code, shortened(String(message)), { cause, ...(executed && { executed }) })
+    for (const [name, detail] of Object.entries(details))
+      Reflect.set(this, name, typeof detail === 'string' ? shortened(detail) : detail)
   }
 } as unknown as MeshErrorConstructor
 

@@ -2,6 +2,11 @@
 
 import { types } from 'node:util'
 import { classHere, isMap, isSet, typeOf } from '../../checkpoint/realms.ts'
+import { MAX_DEPTH } from '../../checkpoint/records/checked.ts'
+import { MeshError } from './errors.ts'
+
+/** Leaves room for objects around the deepest state, and ends the recursion before the stack does. */
+const MOST_LEVELS = 2 * MAX_DEPTH
 
 /**
  * Returns a deep copy of `this.state`, of a part of it, or of a value that contains such parts. The copy is plain data:
@@ -20,6 +25,11 @@ export function snapshot<T>(value: T): T {
 function copyOf(value: unknown, ancestors: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value
   if (ancestors.has(value)) return ancestors.get(value)
+  if (ancestors.size > MOST_LEVELS)
+    throw new MeshError(
+      'TOO_LARGE',
+      `snapshot got a value that is nested more than ${MOST_LEVELS} levels deep. A state can have ${MAX_DEPTH}, so keep the parts in a flat list`,
+    )
   const copy = newCopyOf(value, ancestors)
   ancestors.delete(value)
   return copy

@@ -186,9 +186,10 @@ describe('an index', () => {
       Promise.resolve({ prefix: ['ada'] }),
       { prefixes: [['ada'], []] },
       { prefix: [], prefixes: [] },
-      { prefixes: Array.from({ length: 1001 }, (_, n) => [n]) },
     ])
       await expect(mine.page(query as never)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+    const prefixes = Array.from({ length: 1001 }, (_, n) => [n])
+    await expect(mine.page({ prefixes } as never)).rejects.toMatchObject({ code: 'TOO_LARGE' })
     for (const query of [{ prefixes: [['ada']], limit: 1 }, { gt: ['ada', 1] }])
       await expect(mine.counts(query)).rejects.toMatchObject({ code: 'BAD_INPUT' })
   })

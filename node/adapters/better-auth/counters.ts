@@ -61,7 +61,9 @@ export class AuthCounters extends Actor<Counters> {
     if (patch) for (const each of found) this.#store({ ...patched(each, patch), key: each['key'] }, keepMs)
     else {
       for (const { key } of found) byKey.delete(key)
-      this.state.oldest = Math.min(Number.MAX_SAFE_INTEGER, ...byKey.values().map(lastRequestOf))
+      this.state.oldest = byKey
+        .values()
+        .reduce((oldest, each) => Math.min(oldest, lastRequestOf(each)), Number.MAX_SAFE_INTEGER)
     }
     if (byKey.size === 0) this.context.deleteSelf()
     return patch ? found.map(({ key }) => byKey.get(key)!) : found

@@ -1,6 +1,7 @@
 // Creates, restarts, deletes and imports actors for an app. Each is an *admin call*: a system call that the actor's owner
 // records in its log (activation/life/admin-calls.ts). An admin call needs no object, so it also reaches an actor that cannot start.
 
+import { TooDeepValue } from '../../../checkpoint/records/checked.ts'
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import { hostsOf } from '../../../mesh/registry/shards.ts'
@@ -16,6 +17,7 @@ import { type AdminCallOptions, EXISTS, type SentState } from '../activation/run
 import { noSuchActor } from '../call/call-errors.ts'
 import { currentScope } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
+import { unfitValue } from '../call/unfit-values.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
 import { cannotTakePart } from '../transaction/limits.ts'
 import { CREATE, DELETE, IMPORT, LOCK, type RESTART } from '../type/reserved.ts'
@@ -162,6 +164,7 @@ function encodeImport({ state, version, args = [], fields = [] }: ImportedActor)
     const init = args.length === 0 ? undefined : encodeUser(args, 'args')
     return { state: encodeUser(state, 'state'), version, fields, init }
   } catch (cause) {
+    if (cause instanceof TooDeepValue) throw unfitValue(cause, '', '')
     if (!(cause instanceof UnserialisableValue)) throw cause
     throw new MeshError('BAD_INPUT', `${cause.message}, which cannot be stored. Give plain data`, { cause })
   }

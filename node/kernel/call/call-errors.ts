@@ -2,7 +2,7 @@
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { ActorError, CodedError, type Executed, hasCode, MeshError } from '../../api/errors.ts'
+import { ActorError, CodedError, type Executed, hasCode, isLimitCode, MeshError } from '../../api/errors.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { isA } from '../messages/thrown.ts'
 import type { Target } from './target.ts'
@@ -157,7 +157,7 @@ export const mayOnlyRead = ({ chain, actor, method }: CallFrame): Error =>
 /**
  * The error that a caller gets for an error that the method threw. If a call between this actor and another one failed,
  * that error must not look like one of the caller's own call. Only an error about a cycle concerns every call in the
- * cycle.
+ * cycle. A limit keeps its code in the ActorError, so that the app, a gateway's client and the command line all see the same.
  */
 export function passedOn(thrown: unknown, actor: ActorKey, method: string): unknown {
   if (!isA(thrown, CodedError) || thrown.actor === undefined || thrown.actor === actor) return thrown
@@ -167,7 +167,8 @@ export function passedOn(thrown: unknown, actor: ActorKey, method: string): unkn
   if (hasCode(thrown, 'TRANSACTION_LIMIT')) return thrown
   const message = `${actor}.${method} failed because its own call failed: ${thrown.message}`
   const { stack = '' } = thrown
-  const error = new ActorError({ name: 'ActorError', message, code: undefined, stack, data: {} })
+  const code = thrown instanceof MeshError && isLimitCode(thrown.code) ? thrown.code : undefined
+  const error = new ActorError({ name: 'ActorError', message, code, stack, data: {} })
   return Object.assign(error, { actor, cause: thrown })
 }
 

@@ -10,9 +10,10 @@ import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { type InternalOptions, SESSION } from './internal-options.ts'
+import { checkLength } from './unfit-values.ts'
 
 /** Room for a user's ID and the key that the user has chosen. */
-const MAX_LENGTH = 2048
+export const MAX_KEY_LENGTH = 2048
 /** 132 bits, in base64. */
 const HASH_LENGTH = 22
 
@@ -97,10 +98,11 @@ export function refuseKey({ idempotencyKey }: CallOptions, why: string, instead:
 }
 
 function checkedText(text: unknown, what: string): string {
-  if (typeof text === 'string' && text !== '' && text.length <= MAX_LENGTH && text.isWellFormed()) return text
+  checkLength(what, text, MAX_KEY_LENGTH)
+  if (typeof text === 'string' && text !== '' && text.isWellFormed()) return text
   const given = inspect(text, { maxStringLength: 40 })
   throw new MeshError(
     'BAD_INPUT',
-    `${what} is ${given}: give a string of 1 to ${MAX_LENGTH} whole characters, such as crypto.randomUUID()`,
+    `${what} is ${given}: give a string of 1 to ${MAX_KEY_LENGTH} whole characters, such as crypto.randomUUID()`,
   )
 }

@@ -158,9 +158,14 @@ describe('references are values', () => {
 test.each([
   ['', '""'],
   ['\ud83d', '"\\ud83d"'],
-  ['x'.repeat(100_000), 'one of 100000'],
 ])('an impossible name is refused in a short sentence: %#', (name, given) => {
   expect(() => makeTarget('Counter', name, undefined, [])).toThrow(
     `an actor's name must be a string of 1 to 512 whole characters, not ${given}`,
+  )
+})
+
+test('a name that is too long is refused without being repeated', () => {
+  expect(() => makeTarget('Counter', 'x'.repeat(100_000), undefined, [])).toThrow(
+    "an actor's name has 100000 characters, over the limit of 512",
   )
 })

@@ -23,6 +23,7 @@ import type { VersionRange } from '../type/releases.ts'
 import { OUTBOX_TYPE } from '../type/reserved.ts'
 import { hasArguments, withVersion } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { checkLength, checkMethodName, MAX_NAME, unfitValue } from './unfit-values.ts'
 
 /** The part of a target that can pass to another process. */
 export interface VersionedReferent extends Referent {
@@ -41,15 +42,17 @@ export interface Target extends VersionedReferent {
   readonly isOfNode?: true
 }
 
-export const MAX_NAME = 512
+/** Each argument takes a place on the stack, which has about 120,000. */
+export const MAX_ARGUMENTS = 100_000
 export const NO_ARGUMENTS = new Uint8Array()
 
-/** Throws BAD_INPUT. */
+/** Throws BAD_INPUT or TOO_LARGE. */
 export function checkType(type: string): void {
-  if (!/^[^/\s]+$/.test(type) || type.length > MAX_NAME)
+  checkLength('the name of a type', type, MAX_NAME)
+  if (!/^[^/\s]+$/.test(type))
     throw new MeshError(
       'BAD_INPUT',
-      `${JSON.stringify(type)} can't be an actor type: give a string without slashes and spaces, ${MAX_NAME} long at most`,
+      `${JSON.stringify(type)} can't be an actor type: give a string without slashes and spaces`,
     )
 }
 
@@ -61,9 +64,9 @@ export function makeTarget(
   workVersion = info?.workVersion,
 ): Target {
   checkType(type)
-  if (typeof name !== 'string' || name === '' || name.length > MAX_NAME || !name.isWellFormed()) {
-    const text = typeof name === 'string' ? JSON.stringify(name) : inspect(name)
-    const given = name?.length > MAX_NAME ? `one of ${name.length}` : text
+  checkLength("an actor's name", name, MAX_NAME)
+  if (typeof name !== 'string' || name === '' || !name.isWellFormed()) {
+    const given = typeof name === 'string' ? JSON.stringify(name) : inspect(name)
     throw new MeshError(
       'BAD_INPUT',
       `an actor's name must be a string of 1 to ${MAX_NAME} whole characters, not ${given}`,
@@ -98,16 +101,17 @@ export function noteExists(target: Target, exists: boolean): void {
 export const initFor = (target: Target): Uint8Array => (existing.has(target) ? NO_ARGUMENTS : target.init)
 
 export function encodeArguments(args: readonly unknown[], what: string): Uint8Array {
+  if (args.length > MAX_ARGUMENTS)
+    throw new MeshError(
+      'TOO_LARGE',
+      `${what}: ${args.length} arguments are over the limit of ${MAX_ARGUMENTS}. Pass them as one list`,
+    )
   try {
     return encodeUser([...args], 'arguments', defaultLimits.maxBytes)
   } catch (error) {
     if (error instanceof OversizedValue) throw tooLargeArguments(what, error.bytes, defaultLimits.maxBytes)
     if (!(error instanceof UnserialisableValue)) throw error
-    throw new MeshError(
-      'UNSERIALISABLE_STATE',
-      `${what}: ${error.message}, which can't be sent: pass plain data`,
-      { path: error.path },
-    )
+    throw unfitValue(error, `${what}: `, ", which can't be sent: pass plain data")
   }
 }
 
@@ -127,6 +131,7 @@ export type Arguments = readonly unknown[] | Uint8Array
 
 /** Throws if the arguments are no plain data, or too large. */
 export function encodedWithin(target: Target, method: string, args: Arguments, maxBytes: number): Uint8Array {
+  checkMethodName(method)
   const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
   // Any frame may have to carry the arguments of the constructor too. Small ones fit into a frame's room for its fields.
   const bytes = encoded.length + (target.init.length > SMALL_INIT_BYTES ? target.init.length : 0)

@@ -4,6 +4,7 @@ import { OversizedValue, UnserialisableValue } from '../../../checkpoint/records
 import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import { MeshError } from '../../api/errors.ts'
 import { defaultLimits } from '../../limits/runtime-limits.ts'
+import { unfitValue } from '../call/unfit-values.ts'
 import { VIEW_NAME } from '../draft/draft-part.ts'
 import { isRefusedWrite } from '../draft/freezing.ts'
 import { isA } from '../messages/thrown.ts'
@@ -28,8 +29,11 @@ export function explain(info: TypeInfo, method: string, error: unknown): unknown
     return Object.assign(changedFrozen(`${info.name}.${method}: ${error.message}`), { cause: error })
   if (isA(error, OversizedValue)) return tooLarge('result', error.bytes, defaultLimits.maxBytes)
   if (!isA(error, UnserialisableValue)) return error
-  const message = `${info.name}.${method}: ${error.message}, which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)`
-  return new MeshError('UNSERIALISABLE_STATE', message, { path: error.path })
+  return unfitValue(
+    error,
+    `${info.name}.${method}: `,
+    ", which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)",
+  )
 }
 
 /** The engine does not say who has frozen an object, so the advice names its condition [first-state-is-frozen]. */

@@ -11,6 +11,7 @@ import type { ActorContext, AnyRef } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { answerOnce } from '../call/outside-effects.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
+import { unfitValue } from '../call/unfit-values.ts'
 import { Draft, encodeResult } from '../draft/draft.ts'
 import { namedCall, throughCall } from './open-calls.ts'
 
@@ -65,10 +66,10 @@ function encoded(name: string, result: unknown): Uint8Array {
         `the work of once("${name}") has run, but its result of ${error.bytes} bytes can't be stored. Return less, such as the name of a file`,
       )
     if (!(error instanceof UnserialisableValue)) throw error
-    throw new MeshError(
-      'UNSERIALISABLE_STATE',
-      `the work of once("${name}") has run, but ${error.message}, which can't be stored. Return plain data, such as the ID of the answer or await response.json()`,
-      { path: error.path },
+    throw unfitValue(
+      error,
+      `the work of once("${name}") has run, but `,
+      ", which can't be stored. Return plain data, such as the ID of the answer or await response.json()",
     )
   }
 }

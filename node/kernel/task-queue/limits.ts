@@ -2,6 +2,7 @@
 
 import { MeshError } from '../../api/errors.ts'
 import { encodeArguments } from '../call/target.ts'
+import { checkLength } from '../call/unfit-values.ts'
 
 /**
  * Undelivered sends, without the reserve (send-room.ts). A method may reach thousands of actors, but a target that is away for long
@@ -46,8 +47,9 @@ export const ALARM_LATE_MS = 1000
 type TaskKindText = 'an alarm' | 'a workflow'
 
 export function checkId(what: TaskKindText, id: string): void {
+  checkLength(`the id of ${what}`, id, MAX_ID_LENGTH)
   const isText = typeof id === 'string' && id.isWellFormed()
-  if (isText && id !== '' && id.length <= MAX_ID_LENGTH && !id.startsWith('#')) return
+  if (isText && id !== '' && !id.startsWith('#')) return
   throw new MeshError(
     'BAD_INPUT',
     `${what} can't have the id ${JSON.stringify(id)}: give a string of 1 to ${MAX_ID_LENGTH} characters that does not begin with #`,

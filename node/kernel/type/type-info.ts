@@ -9,6 +9,7 @@ import { RESERVED_METHODS } from '../../api/class-checks.ts'
 import { CONNECTION_HOOKS } from '../../api/connections.ts'
 import { MeshError } from '../../api/errors.ts'
 import { checkOptions, type OptionRule } from '../../api/option-names.ts'
+import { checkMethodName } from '../call/unfit-values.ts'
 import { type MethodKinds, methodKindsOf, optionsOf } from './class-options.ts'
 import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
@@ -279,6 +280,7 @@ export type InvokedAs = 'call' | 'system' | 'alarm'
 export function checkMethod(info: TypeInfo, method: string, how: InvokedAs): void {
   if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) return
+  checkMethodName(method)
   const known = [...info.methods].sort()
   const available = known.length === 0 ? 'it has none' : `it has ${known.join(', ')}`
   throw new MeshError(

@@ -87,7 +87,7 @@ test('keys of all shards are listed by prefix, sorted', async () => {
 test.each<[string, (kv: KeyValueStore) => Promise<unknown>, string]>([
   ['an empty key', (kv) => kv.get(''), 'BAD_INPUT'],
   ['no text', (kv) => kv.put(5 as never, 1), 'BAD_INPUT'],
-  ['a long key', (kv) => kv.put('é'.repeat(KV_KEY_BYTES / 2 + 1), 1), 'BAD_INPUT'],
+  ['a long key', (kv) => kv.put('é'.repeat(KV_KEY_BYTES / 2 + 1), 1), 'TOO_LARGE'],
   ['half a character', (kv) => kv.put('\ud800', 1), 'BAD_INPUT'],
   ['a large value', (kv) => kv.put('k', new Uint8Array(KV_VALUE_BYTES)), 'TOO_LARGE'],
   ['a function', (kv) => kv.put('k', { f: () => 1 }), 'UNSERIALISABLE_STATE'],

@@ -1,9 +1,10 @@
 // The limits of the key-value store, and the checks before anything leaves this peer. The shards check again, because
 // another peer may have another version.
 
-import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { encodeUserWithin, OversizedValue, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { MeshError } from '../../api/errors.ts'
+import { unfitValue } from '../../kernel/call/unfit-values.ts'
 
 /**
  * Never changes: with another number, stored keys would be looked for in the wrong shards. Enough to spread over the
@@ -28,7 +29,7 @@ export const shardNames: readonly string[] = Array.from({ length: KV_SHARDS }, (
 
 export const shardOf = (key: string): string => shardNames[hash53(key) % KV_SHARDS]!
 
-/** Throws BAD_INPUT. */
+/** Throws BAD_INPUT or TOO_LARGE. */
 export function checkKey(key: unknown): asserts key is string {
   if (typeof key !== 'string' || key === '')
     throw new MeshError(
@@ -40,7 +41,7 @@ export function checkKey(key: unknown): asserts key is string {
   const bytes = bytesOf(key)
   if (bytes > KV_KEY_BYTES)
     throw new MeshError(
-      'BAD_INPUT',
+      'TOO_LARGE',
       `a key of ${bytes} bytes is over the limit of ${KV_KEY_BYTES}. Shorten it, and keep the rest in the value`,
     )
 }
@@ -63,23 +64,19 @@ export function checkVersion(version: unknown, what: string): void {
 
 /** Base64 of the encoded value. Throws TOO_LARGE or UNSERIALISABLE_STATE. */
 export function encodeValue(key: string, value: unknown): string {
-  let bytes: Uint8Array
   try {
-    bytes = encodeUser(value, 'value')
+    const { buffer, byteOffset, length } = encodeUserWithin(value, 'value', KV_VALUE_BYTES)
+    return Buffer.from(buffer, byteOffset, length).toString('base64')
   } catch (error) {
+    const what = `the value of ${JSON.stringify(key)}`
+    if (error instanceof OversizedValue)
+      throw new MeshError(
+        'TOO_LARGE',
+        `${what} takes ${error.bytes} bytes, over the limit of ${KV_VALUE_BYTES}. Keep it in the state of an actor, and here a reference to that`,
+      )
     if (!(error instanceof UnserialisableValue)) throw error
-    throw new MeshError(
-      'UNSERIALISABLE_STATE',
-      `the value of ${JSON.stringify(key)}: ${error.message}, which can't be stored: put plain data`,
-      { path: error.path },
-    )
+    throw unfitValue(error, `${what}: `, ", which can't be stored: put plain data")
   }
-  if (bytes.length > KV_VALUE_BYTES)
-    throw new MeshError(
-      'TOO_LARGE',
-      `the value of ${JSON.stringify(key)} takes ${bytes.length} bytes, over the limit of ${KV_VALUE_BYTES}. Keep it in the state of an actor, and here a reference to that`,
-    )
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')
 }
 
 /** Bytes of a key with its value in base64. */

@@ -15,7 +15,7 @@ import type {
   PoolRetried,
   PoolRetryOptions,
 } from '../../api/pools.ts'
-import { MAX_NAME } from '../../kernel/call/target.ts'
+import { checkLength, MAX_NAME } from '../../kernel/call/unfit-values.ts'
 import { converted, needsConversion, UnfitWork, type WorkReader } from '../../kernel/type/stored-work.ts'
 import { JobActor, type ResultPosition } from './job.ts'
 import { type InputPosition, type ResultChunk, type StoredFailure, workerName } from './job-state.ts'
@@ -49,7 +49,8 @@ export class JobClient {
 
   /** Throws BAD_INPUT. */
   constructor(node: Pick<ActorContext, 'actor'>, name: string, reader?: WorkReader) {
-    if (typeof name !== 'string' || name === '' || name.length > MAX_NAME || !name.isWellFormed())
+    checkLength('the name of a job', name, MAX_NAME)
+    if (typeof name !== 'string' || name === '' || !name.isWellFormed())
       throw new MeshError(
         'BAD_INPUT',
         `the name of a job must be a string of 1 to ${MAX_NAME} whole characters, not ${shown(name)}`,

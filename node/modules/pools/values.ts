@@ -11,6 +11,7 @@ import type { ActorClass, ActorContext } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { argumentsIn } from '../../kernel/call/target.ts'
+import { unfitValue } from '../../kernel/call/unfit-values.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
 import { splitVersion, type WorkReader, workVersionOf } from '../../kernel/type/stored-work.ts'
 import { MAX_VALUE_BYTES } from './limits.ts'
@@ -52,8 +53,7 @@ export function encodeValue(encode: () => Uint8Array, what: () => string): Uint8
         `${what()} takes ${error.bytes} bytes, over the limit of ${MAX_VALUE_BYTES}. Split the work into smaller inputs, or keep the data in a file, and pass its name`,
       )
     if (!(error instanceof UnserialisableValue)) throw error
-    const message = `${what()}: ${error.message}, which can't be stored: use plain data`
-    throw new MeshError('UNSERIALISABLE_STATE', message, { path: error.path })
+    throw unfitValue(error, `${what()}: `, ", which can't be stored: use plain data")
   }
 }
 

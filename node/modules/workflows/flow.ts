@@ -22,6 +22,7 @@ import type {
 import { unlessAborted } from '../../kernel/call/cancellation.ts'
 import { takeKey } from '../../kernel/call/outside-effects.ts'
 import { type CallScope, currentScope } from '../../kernel/call/scope.ts'
+import { checkLength } from '../../kernel/call/unfit-values.ts'
 import { Draft } from '../../kernel/draft/draft.ts'
 import type { Extension, ExtensionInit, Invocation } from '../../kernel/execute/executor.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
@@ -40,7 +41,7 @@ import {
 import { FrozenCopies, storing } from './frozen-copies.ts'
 import { Updates } from './updates.ts'
 
-const MAX_NAME_LENGTH = 256
+export const MAX_NAME_LENGTH = 256
 
 type Closure = (...args: never[]) => unknown
 /** Validates the arguments of a name, and returns its function and options. Throws if the arguments are wrong. */
@@ -361,6 +362,7 @@ const isName = (name: unknown): boolean =>
   typeof name === 'string' && name !== '' && name.length <= MAX_NAME_LENGTH && name.isWellFormed()
 
 function checkName(name: string, used: ReadonlyMap<string, unknown>): void {
+  checkLength('a name in a workflow', name, MAX_NAME_LENGTH)
   if (!isName(name))
     throw new MeshError(
       'BAD_INPUT',

@@ -167,8 +167,8 @@ test('bad requests are refused with BAD_INPUT and leave the server working', asy
     await code(client.send('POST /v1/call', { type: 'A', name: 'a', method: 'm', args: 'x' as never })),
   ).toBe('BAD_INPUT')
   const huge = 'x'.repeat(17 * 1024 * 1024)
-  expect(['BAD_INPUT', 'NO_ANSWER']).toContain(
-    await code(client.send('POST /v1/call', { type: 'A', name: 'a', method: 'm', args: [huge] })),
+  expect(await code(client.send('POST /v1/call', { type: 'A', name: 'a', method: 'm', args: [huge] }))).toBe(
+    'TOO_LARGE',
   )
   expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })

@@ -2,6 +2,10 @@
 // typed array, so a line with a large state stays in bytes, and only its parts are parsed. The functions here find the
 // parts, and check no more than that takes. They throw SyntaxError.
 
+import { MAX_DEPTH } from '../../../checkpoint/records/checked.ts'
+import { MeshError } from '../../api/errors.ts'
+import { FLATTEN } from '../../kernel/call/unfit-values.ts'
+
 const byteOf = (character: string): number => character.charCodeAt(0)
 const QUOTE = byteOf('"')
 const BACKSLASH = byteOf('\\')
@@ -68,6 +72,21 @@ function endOfItem(inner: Buffer, from: number): number {
   }
   if (depth !== 0) throw new SyntaxError('a bracket without its partner')
   return inner.length
+}
+
+/** Tagged JSON has up to three brackets for a level, as in `{"$map":[[`, and a few around a state and its innermost values. */
+const MOST_BRACKETS = 3 * MAX_DEPTH + 16
+
+/** Throws TOO_LARGE for JSON that is deeper than that of any value, before code that recurses runs out of stack. */
+export function checkDepth(json: Buffer): void {
+  let depth = 0
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at]
+    if (byte === QUOTE) at = endOfText(json, at)
+    else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) depth--
+    else if ((byte === OPEN_LIST || byte === OPEN_OBJECT) && ++depth > MOST_BRACKETS)
+      throw new MeshError('TOO_LARGE', `a value is nested more than ${MAX_DEPTH} levels deep. ${FLATTEN}`)
+  }
 }
 
 /** Splits a list or an object into runs of about `runBytes`. An item or member that is longer has a run to itself. */

@@ -3,6 +3,7 @@
 import { MeshError } from '../../api/errors.ts'
 import type { ImportedActor } from '../../api/inspection.ts'
 import { checkNames } from '../../api/option-names.ts'
+import { checkDepth } from './json-bytes.ts'
 import { parseTagged } from './tagged-pieces.ts'
 
 const MEMBERS = {
@@ -21,7 +22,7 @@ export const toLine = ({ name, version, state, args = [], fields }: ImportedActo
     ? { name, deleted: true }
     : { name, version, state, ...(args.length > 0 && { args }), ...(fields && { fields }) }
 
-/** Throws BAD_INPUT. Whether the values fit an actor is checked by `admin.actors.import`. */
+/** Throws BAD_INPUT or TOO_LARGE. Whether the values fit an actor is checked by `admin.actors.import`. */
 export function fromLine(json: Buffer): ImportedActor {
   const line = Object(valueIn(json)) as Readonly<Record<string, unknown>>
   const { name, version, state, args, fields, deleted = false } = line
@@ -37,6 +38,7 @@ export function fromLine(json: Buffer): ImportedActor {
 
 function valueIn(json: Buffer): unknown {
   try {
+    checkDepth(json)
     return parseTagged(json)
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error

@@ -15,6 +15,7 @@ import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { WrongShape } from '../../../checkpoint/shapes.ts'
+import { shortened } from '../../api/shortened.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
 import {
   connectTo,
@@ -32,6 +33,7 @@ import {
   type FieldReaders,
   fields,
   MAX_BODY_BYTES,
+  tooLargeRequest,
   UPGRADE_PROTOCOL,
   upgraded,
   type WatchLine,
@@ -50,7 +52,7 @@ export class RequestError extends Error {
   readonly code: string
   readonly status: number
   constructor(status: number, code: string, message: string) {
-    super(message)
+    super(shortened(message))
     this.code = code
     this.status = status
   }
@@ -266,13 +268,14 @@ async function respond(table: Routes, request: IncomingMessage, response: Server
 
 async function readBody(request: IncomingMessage, { parse }: RouteHandler): Promise<unknown> {
   const chunks: Buffer[] = []
+  const mostBytes = parse === undefined ? MAX_BODY_BYTES : Number.POSITIVE_INFINITY
   let size = 0
   for await (const chunk of request as AsyncIterable<Buffer>) {
     size += chunk.length
-    if (size > MAX_BODY_BYTES && parse === undefined)
-      throw new RequestError(413, 'BAD_INPUT', `the request is larger than ${MAX_BODY_BYTES} bytes`)
-    chunks.push(chunk)
+    // The rest is read and dropped, because a client that is still writing would see a broken pipe instead of the refusal.
+    if (size <= mostBytes) chunks.push(chunk)
   }
+  if (size > mostBytes) throw tooLargeRequest()
   if (size === 0) return undefined
   try {
     const json = Buffer.concat(chunks)

@@ -3,10 +3,17 @@
 
 import type { Duplex } from 'node:stream'
 import { object, type ShapeFields, type ShapeReader, text, where } from '../../../checkpoint/shapes.ts'
+import { MeshError } from '../../api/errors.ts'
 import { toReadable } from './readable.ts'
 
 /** Limits a call's arguments and result. Larger values belong in an app, not on a command line. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024
+
+export const tooLargeRequest = (): MeshError<'TOO_LARGE'> =>
+  new MeshError(
+    'TOO_LARGE',
+    `the request is larger than ${MAX_BODY_BYTES} bytes. Send the data in parts, or from an app`,
+  )
 
 export type FieldReaders = Readonly<Record<string, (value: unknown) => unknown>>
 type OptionalIn<R extends FieldReaders> = {

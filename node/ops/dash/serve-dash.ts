@@ -18,7 +18,7 @@ import { PACKAGE_ROOT } from '../../entries.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import type { ControlRoute } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
-import { ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
+import { ControlError, errorToWire, MAX_BODY_BYTES, tooLargeRequest } from '../control/wire.ts'
 
 export interface DashOptions {
   /** The data directory of the node, which must serve its control socket. */
@@ -190,11 +190,7 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
   let text = ''
   for await (const chunk of request.setEncoding('utf8') as AsyncIterable<string>) {
     text += chunk
-    if (text.length > MAX_BODY_BYTES)
-      throw new ControlError({
-        code: 'BAD_INPUT',
-        message: `the request is larger than ${MAX_BODY_BYTES} bytes`,
-      })
+    if (text.length > MAX_BODY_BYTES) throw new ControlError(errorToWire(tooLargeRequest()))
   }
   try {
     return text === '' ? undefined : JSON.parse(text)

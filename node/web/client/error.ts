@@ -1,3 +1,4 @@
+import { shortened } from '../../api/shortened.ts'
 import { encodeBody, type Problem } from '../http/protocol.ts'
 
 /** Why a call, watch or connection of a client has failed. */
@@ -24,13 +25,22 @@ export class ClientError extends Error {
   }
 }
 
-export const badInput = (detail: string): ClientError => new ClientError({ code: 'BAD_INPUT', detail })
+export const badInput = (detail: string): ClientError =>
+  new ClientError({ code: 'BAD_INPUT', detail: shortened(detail) })
+
+/** What a gateway would answer. */
+export const tooLarge = (detail: string): Failure => ({ code: 'TOO_LARGE', status: 413, detail })
 
 /** Encodes at once, so that each attempt sends the same, whatever the app does to the value later. */
 export function encoded(value: unknown): string {
   try {
     return encodeBody(value)
   } catch (cause) {
+    // devalue recurses until the stack ends. Firefox has its own class for that error.
+    if (cause instanceof RangeError || (cause as Error | undefined)?.name === 'InternalError')
+      throw new ClientError(
+        tooLarge('a value is nested too deeply, or is too long. Send it flat, or in parts'),
+      )
     throw badInput(`only plain data can be sent: ${cause}`)
   }
 }

@@ -1,7 +1,8 @@
 // Checks the options of a client and of its calls. A page cannot load api/option-names.ts, and its errors are ClientErrors.
 
 import type { OptionRule } from '../../api/option-names.ts'
-import { badInput } from './error.ts'
+import { MAX_KEY } from '../http/protocol.ts'
+import { badInput, ClientError, tooLarge } from './error.ts'
 import type { ClientCallOptions, ClientOptions } from './types.ts'
 
 type Rules<Options> = Readonly<Record<keyof Options, OptionRule | true>>
@@ -39,8 +40,10 @@ export function checkOptions(given: object, rules: Rules<Record<string, unknown>
   }
 }
 
-/** The options after `with(more)`. Throws BAD_INPUT. */
+/** The options after `with(more)`. Throws BAD_INPUT or TOO_LARGE. */
 export function merged(options: ClientCallOptions, more: ClientCallOptions): ClientCallOptions {
+  if ((more?.idempotencyKey?.length ?? 0) > MAX_KEY)
+    throw new ClientError(tooLarge(`options.idempotencyKey has at most ${MAX_KEY} characters`))
   checkOptions(more, CALL_OPTIONS)
   return { ...options, ...more }
 }

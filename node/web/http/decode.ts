@@ -6,16 +6,16 @@ import { COLLIDING, collide } from '../../../checkpoint/collisions.ts'
 import { count, object, optional, text, variants, where } from '../../../checkpoint/shapes.ts'
 import type { CallSession } from '../../kernel/call/internal-options.ts'
 import { RequestRefused } from './problems.ts'
-import { type ClientMessage, SESSION_HEADER, SESSION_ID } from './protocol.ts'
+import { type ClientMessage, MAX_LINE, SESSION_HEADER, SESSION_ID } from './protocol.ts'
 
 export type Encoding = 'json' | 'devalue'
 
 /** Schemas recurse. This also ends a cycle. */
-const MAX_DEPTH = 64
+export const MAX_DEPTH = 64
 /** Shared parts let a short text stand for millions of values, each of which a schema would visit. */
 const VALUES_PER_CHARACTER = 32
 /** The most BigInts, and digits of each. Long ones are slow to read, and many with one hash make a Set slow. */
-const MAX_BIG = 1000
+export const MAX_BIG = 1000
 /** What devalue may build: only what the mesh can store. */
 const TAGS = /^(Date|Map|Set|BigInt|null|ArrayBuffer|(?!Float16)\w+Array)$/
 /** How devalue begins a list with many holes. */
@@ -34,6 +34,13 @@ const protoKey = (): RequestRefused => bad('No key may be __proto__.')
 
 export const tooLarge = (maxBytes: number): RequestRefused =>
   new RequestRefused('TOO_LARGE', `Send at most ${maxBytes} bytes.`)
+
+export function checkLength(what: string, text: string, most: number): void {
+  if (text.length > most) throw new RequestRefused('TOO_LARGE', `${what} has at most ${most} characters.`)
+}
+
+const tooDeep = (): RequestRefused =>
+  new RequestRefused('TOO_LARGE', `A value contains itself, or has more than ${MAX_DEPTH} levels.`)
 
 function attempt<Value>(read: () => Value, detail: string): Value {
   try {
@@ -101,13 +108,17 @@ function ofTable(table: unknown, contents: CollectionContents, maxSlots: number)
     if (typeof row[0] !== 'string') continue
     if (!TAGS.test(row[0])) throw bad('Send only plain data, Map, Set, Date, BigInt and typed arrays.')
     if (row[0] === 'BigInt' && (++bigInts > MAX_BIG || String(row[1]).length > MAX_BIG))
-      throw bad(`Send at most ${MAX_BIG} BigInts, of at most ${MAX_BIG} digits.`)
+      throw new RequestRefused('TOO_LARGE', `Send at most ${MAX_BIG} BigInts, of at most ${MAX_BIG} digits.`)
   }
   const add = (collection: object, ...items: unknown[]): void => {
     if (contents.has(collection)) contents.get(collection)!.push(...items)
     else contents.set(collection, items)
   }
-  return unflatten(table as unknown[], undefined, { operations: { addValue: add, addEntry: add } })
+  try {
+    return unflatten(table as unknown[], undefined, { operations: { addValue: add, addEntry: add } })
+  } catch (error) {
+    throw error instanceof RangeError ? tooDeep() : error // devalue recurses until the stack ends.
+  }
 }
 
 /** Visits a shared part as often as it occurs, as schemas and encoders will. Returns the size in memory. */
@@ -119,7 +130,7 @@ function checkPlain(
   let [values, bytes, slots] = [0, 0, 0]
   const visit = (value: unknown, depth: number): void => {
     bytes += sizeOf(value)
-    if (depth > MAX_DEPTH) throw bad(`A value contains itself, or has more than ${MAX_DEPTH} levels.`)
+    if (depth > MAX_DEPTH) throw tooDeep()
     if (bytes > maxBytes) throw tooLarge(maxBytes)
     if (++values > maxValues) throw new RequestRefused('TOO_LARGE', 'A value repeats its parts too often.')
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return
@@ -153,12 +164,6 @@ function sizeOf(value: unknown): number {
   if (typeof value === 'bigint') return value.toString(16).length
   return ArrayBuffer.isView(value) ? 1 + value.byteLength : 1
 }
-
-/** The characters of an idempotency key. */
-export const MAX_KEY = 255
-
-/** The first line of a message has room for a token as long as Node.js allows all headers to be. */
-export const MAX_LINE = 16_384
 
 const matching = (pattern: RegExp) =>
   where<string>((value) => typeof value === 'string' && pattern.test(value), `like ${pattern}`)

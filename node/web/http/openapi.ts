@@ -3,13 +3,12 @@
 import { hash } from 'node:crypto'
 import { unescape as unescaped } from 'node:querystring'
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
-import { MAX_NAME } from '../../kernel/call/target.ts'
+import { MAX_NAME } from '../../kernel/call/unfit-values.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
-import { MAX_KEY } from './decode.ts'
 import { type Exposed, USER } from './expose.ts'
 import type { ServedList } from './lists.ts'
 import { CODES, isPassing } from './problems.ts'
-import { LISTS } from './protocol.ts'
+import { LISTS, MAX_KEY } from './protocol.ts'
 
 type JsonObject = Record<string, unknown>
 

@@ -6,9 +6,11 @@ import {
   type Executed,
   type HttpAnswer,
   isErrorCode,
+  isLimitCode,
   MeshError,
   PublicError,
 } from '../../api/errors.ts'
+import { shortened } from '../../api/shortened.ts'
 import { STATUS_CODES } from '../../net/http/node-http.ts'
 import type { Problem } from './protocol.ts'
 import { isPassing as isResent } from './protocol.ts'
@@ -33,8 +35,8 @@ export class RequestRefused extends Error {
   readonly problem: Problem
 
   constructor(code: keyof typeof STATUSES, detail: string, more?: Pick<Problem, 'data' | 'retryAfter'>) {
-    super(detail)
-    this.problem = { ...problem(STATUSES[code], code, detail, 'no'), ...more }
+    super(shortened(detail))
+    this.problem = { ...problem(STATUSES[code], code, this.message, 'no'), ...more }
   }
 }
 
@@ -57,6 +59,8 @@ export const forbidden = (): RequestRefused => new RequestRefused('FORBIDDEN', '
 const httpAnswerTo = (code: string): HttpAnswer | undefined =>
   isErrorCode(code) ? ERRORS[code].http : undefined
 
+const mayBeBug = (code: string): boolean => isErrorCode(code) && ERRORS[code].mayBeBug === true
+
 /** Not `UNAVAILABLE`, which clients repeat by themselves: the method has run, and its failure is the result of this call. */
 const DEPENDENCY_AWAY: HttpAnswer = [
   503,
@@ -68,12 +72,16 @@ const DEPENDENCY_AWAY: HttpAnswer = [
 function shownOfNested({ code }: MeshError): HttpAnswer | undefined {
   const answer = httpAnswerTo(code)
   const [status = 500] = answer ?? []
-  if (status === 413 || status === 507) return answer // A limit is the same for the client, whichever actor has met it.
+  if (isLimitCode(code) || mayBeBug(code)) return answer
   if (status === 404 || status === 410) return [status, code, 'Something that this needs does not exist.']
   return isPassing(status) || status === 504 ? DEPENDENCY_AWAY : undefined
 }
 
 export const INTERNAL = 'INTERNAL'
+
+/** Whether the app has to hear of the error that a client sees as `problem`. */
+export const isForApp = (error: unknown, { code }: Problem): boolean =>
+  code === INTERNAL || (mayBeBug(code) && !(error instanceof PublicError))
 
 /** All codes that do not come from the app, with their statuses. */
 export const CODES: ReadonlyMap<string, number> = new Map([
@@ -106,8 +114,10 @@ function shownOf(error: unknown, executed: Executed, called: string | undefined)
     return problem(error.status, error.code, error.message, executed, data)
   }
   if (error instanceof MeshError) {
-    const shown = httpAnswerTo(error.code)
-    const isRefusal = error.executed === 'no' && (error.actor ?? called) === called
+    const shown = mayBeBug(error.code) && error.actor === undefined ? undefined : httpAnswerTo(error.code)
+    // A client resends a call that a passing problem has refused, which must not follow from the problem of a nested call.
+    const isOwn = (error.actor ?? called) === called
+    const isRefusal = error.executed === 'no' && (isOwn || !isPassing(shown?.[0] ?? 500))
     // A value can be taken by a nested call, after others have had their effects.
     if (shown !== undefined && error.code === 'TAKEN')
       return problem(...shown, executed, { index: error.index })

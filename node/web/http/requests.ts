@@ -2,15 +2,7 @@
 
 import { type Budget, BYTES_OF } from './budget.ts'
 import { ServedClient } from './connection.ts'
-import {
-  decodePath,
-  decodeSession,
-  decodeText,
-  type Encoding,
-  MAX_KEY,
-  MAX_LINE,
-  tooLarge,
-} from './decode.ts'
+import { checkLength, decodePath, decodeSession, decodeText, type Encoding, tooLarge } from './decode.ts'
 import { encodeValue } from './encode.ts'
 import { eventStream } from './event-stream.ts'
 import { type GatewayGuard, type Keys, onlyReads } from './guard.ts'
@@ -22,6 +14,8 @@ import {
   ENCODING_HEADER,
   encodeBody,
   isElsewhere,
+  MAX_KEY,
+  MAX_LINE,
   PROTOCOLS_PARAMETER,
   type Problem,
   SESSION_HEADER,
@@ -210,7 +204,8 @@ const encodingOf = ({ headers }: Request): Encoding =>
 function keysOf(headers: Headers): Keys {
   const [idempotencyKey, session] = [headers.get('idempotency-key'), headers.get(SESSION_HEADER)]
   if (idempotencyKey === null) return session === null ? {} : { session: decodeSession(session) }
-  if (session === null && idempotencyKey !== '' && idempotencyKey.length <= MAX_KEY) return { idempotencyKey }
+  checkLength('An Idempotency-Key', idempotencyKey, MAX_KEY)
+  if (session === null && idempotencyKey !== '') return { idempotencyKey }
   throw new RequestRefused(
     'BAD_REQUEST',
     `An Idempotency-Key has 1 to ${MAX_KEY} characters, and no session.`,

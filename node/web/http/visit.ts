@@ -4,7 +4,7 @@ import { type GatewayAnswered, gatewayAnswered } from '../../api/channels.ts'
 import type { Executed } from '../../api/errors.ts'
 import { type RunSpan, type TraceHeaders, tracing } from '../../ports/tracing.ts'
 import type { GatewayGuard, Wish } from './guard.ts'
-import { INTERNAL, problemOf } from './problems.ts'
+import { isForApp, problemOf } from './problems.ts'
 import type { Problem } from './protocol.ts'
 
 export class GatewayVisit {
@@ -67,7 +67,7 @@ export class GatewayVisit {
   /** Returns what `write` makes of the problem. */
   failed<Written>(error: unknown, write: (problem: Problem) => Written): Written {
     const problem = problemOf(error, this.#executed, this.#wish && `${this.#wish.type}/${this.#wish.name}`)
-    if (problem.code === INTERNAL) this.report(error)
+    if (isForApp(error, problem)) this.report(error)
     this.answered(problem)
     try {
       return write(problem)

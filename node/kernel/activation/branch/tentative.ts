@@ -147,7 +147,7 @@ export class Tentative {
     }
     this.bytes = bytes
     if (patches !== undefined) this.#patches.push(patches)
-    this.tasks.push(...tasks)
+    for (const task of tasks) this.tasks.push(task)
     this.isDeleted ||= isDeleted
     this.method = call.method
     this.writes++

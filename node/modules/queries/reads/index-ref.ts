@@ -68,7 +68,7 @@ export function namesIn(type: string, names: Iterable<string>): readonly string[
     .toArray()
   if (some.length > MOST_ROWS)
     throw new MeshError(
-      'BAD_INPUT',
+      'TOO_LARGE',
       `one read has at most ${MOST_ROWS} states. Read them in parts, or all with changes(${type}, { follow: false })`,
     )
   return some.map((name) => makeTarget(type, name, undefined, []).name)
@@ -160,7 +160,7 @@ function prefixesIn({ prefix, prefixes }: IndexRange): readonly string[] {
     throw new MeshError('BAD_INPUT', "query.prefixes must be a list of lists, such as [['ada'], ['bob']]")
   if (prefixes.length > MOST_PREFIXES)
     throw new MeshError(
-      'BAD_INPUT',
+      'TOO_LARGE',
       `a query has at most ${MOST_PREFIXES} prefixes, and this one has ${prefixes.length}. Make several queries`,
     )
   if (prefixes.some(({ length }) => length !== prefixes[0].length))

@@ -13,14 +13,14 @@ export const MOST_CHARACTERS = 1000
 
 export const partsOf = (key: unknown): readonly unknown[] => (Array.isArray(key) ? key : [key])
 
-/** `what` names the key in the BAD_INPUT. */
+/** `what` names the key in the error, which is BAD_INPUT or TOO_LARGE. */
 export function sortable(key: unknown, what: string): string {
   let text = ''
   for (const part of partsOf(key)) {
     text += sortablePart(part, what)
     if (text.length > MOST_CHARACTERS)
       throw new MeshError(
-        'BAD_INPUT',
+        'TOO_LARGE',
         `${what} has more than ${MOST_CHARACTERS} characters. Shorten long strings with slice`,
       )
   }

@@ -1,10 +1,11 @@
 // The indexes that a class declares, and the entries that they make of a state.
 
 import { inspect, types } from 'node:util'
+import { TooDeepValue } from '../../../../checkpoint/records/checked.ts'
 import { checkUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { ActorClass } from '../../../api/actor.ts'
-import { MeshError } from '../../../api/errors.ts'
+import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Index, IndexEntry, IndexKey } from '../../../api/indexes.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { snapshot } from '../../../api/snapshot.ts'
@@ -76,7 +77,7 @@ export type Entries = ReadonlyMap<string, readonly [key: IndexKey, value: unknow
   readonly bytes?: number
 }
 
-/** Runs the app's function. The entries share nothing with the state. Throws BAD_INPUT. */
+/** Runs the app's function. The entries share nothing with the state. Throws BAD_INPUT or TOO_LARGE. */
 export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, name: string): Entries {
   const entries = new Map<string, readonly [IndexKey, unknown]>()
   let bytes = 0
@@ -91,14 +92,18 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
       if (isUnique && partsOf(key).some(isEmpty)) continue
       const valueBytes = bytesOf(value)
       if (valueBytes > VALUE_BYTES)
-        throw new Error(`its value has more than ${VALUE_BYTES} bytes. Keep only what a list shows`)
+        throw new MeshError(
+          'TOO_LARGE',
+          `its value has more than ${VALUE_BYTES} bytes. Keep only what a list shows`,
+        )
       const text = sortable(key, 'its key')
       if (entries.set(text, [key, value]).size > MOST_ENTRIES) throw tooMany(`${MOST_ENTRIES} entries`)
       bytes += Buffer.byteLength(text) + nameBytes + valueBytes
       if (bytes > ENTRIES_BYTES) throw tooMany(`${ENTRIES_BYTES} bytes`, SMALLER_VALUES)
     }
   } catch (cause) {
-    throw new MeshError('BAD_INPUT', `${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, {
+    const code = hasCode(cause, 'TOO_LARGE') || cause instanceof TooDeepValue ? 'TOO_LARGE' : 'BAD_INPUT'
+    throw new MeshError(code, `${title} failed for ${JSON.stringify(name)}: ${reasonOf(cause)}`, {
       cause,
     })
   }
@@ -120,7 +125,8 @@ const SMALLER_VALUES =
   'Each row has its own copy of its value, so leave large ones out, and read pages with { states: true }. Or else make'
 
 const tooMany = (limit: string, advice = 'Make'): Error =>
-  new Error(
+  new MeshError(
+    'TOO_LARGE',
     `it returned more than ${limit}. ${advice} each item an actor of its own. For pairs, such as a user and an article, see docs/guide/relations.md`,
   )
 

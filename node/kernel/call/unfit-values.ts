@@ -1,0 +1,27 @@
+// The errors for what an app passes or stores, if that is too long, too deep, or no plain data.
+
+import { TooDeepValue, type UnserialisableValue } from '../../../checkpoint/records/checked.ts'
+import { MeshError } from '../../api/errors.ts'
+
+/** The characters in the name of an actor, a type or a method. */
+export const MAX_NAME = 512
+
+/** Throws TOO_LARGE, without repeating `text`. Whether `text` is a string at all is left to the caller. */
+export function checkLength(what: string, text: unknown, most: number): void {
+  if (typeof text === 'string' && text.length > most)
+    throw new MeshError(
+      'TOO_LARGE',
+      `${what} has ${text.length} characters, over the limit of ${most}. Shorten it, or use a hash of it`,
+    )
+}
+
+export const checkMethodName = (method: string): void => checkLength('the name of a method', method, MAX_NAME)
+
+export const FLATTEN = 'Keep the parts in a flat list or a Map, and let them name each other by IDs'
+
+/** `before` and `after` surround the description of the value. A value that is too deep has its own code and advice. */
+export function unfitValue(error: UnserialisableValue, before: string, after: string): MeshError {
+  return error instanceof TooDeepValue
+    ? new MeshError('TOO_LARGE', `${before}${error.message}. ${FLATTEN}`)
+    : new MeshError('UNSERIALISABLE_STATE', `${before}${error.message}${after}`, { path: error.path })
+}
