@@ -43,6 +43,8 @@ export const LIMITS = {
   'the arguments of a call, or its result': size(defaultLimits.maxBytes),
   'the number of arguments': count(MAX_ARGUMENTS),
   'the objects in the arguments of a call': 'as much memory as those of a state',
+  'the objects in a result, a watch or a read of states':
+    "twice as much as a state may have on the caller's peer",
   'one request of the command line': size(MAX_BODY_BYTES),
   'the depth of a value': `${MAX_DEPTH} levels, and ${GATEWAY_DEPTH} from a gateway's client`,
   'holes in one list': count(MAX_HOLES),
@@ -51,7 +53,7 @@ export const LIMITS = {
   'an idempotency key': `${count(MAX_KEY_LENGTH)} characters, and ${MAX_KEY} from a gateway's client`,
   'the idempotency keys of one actor, with their results': `a share of its host's memory, up to ${size(defaultLimits.keyBytes)}`,
   'unanswered calls of one peer': `a share of its memory, up to ${size(defaultLimits.pendingBytes)}`,
-  'calls in the trail of one run': count(MAX_TRAIL_CALLS),
+  'the trail of one run': `${count(MAX_TRAIL_CALLS)} calls, and [a share](../guide/calls.md#limits) of its host's memory, up to ${size(defaultLimits.trailBytes)}`,
   'calls that wait for one actor': count(defaultLimits.mailboxLimit),
   'the timeout of a call': days(MAX_TIMEOUT_MS),
   'time for a method to end after its caller has given up': seconds(GRACE_MS),

@@ -49,7 +49,7 @@ export interface ErrorView {
   readonly stack?: string
 }
 
-const oneLine = (text: string): string => text.replace(/\s*\n\s*/g, ' ').trim()
+export const oneLine = (text: string): string => text.replace(/\s*\n\s*/g, ' ').trim()
 
 /** The stacks of the error, its causes and its inner errors. */
 function stackOf({ stack, message, cause, errors = [] }: WireError): string | undefined {

@@ -1,8 +1,10 @@
 // Reads a command line with commander, which also prints the help and says what is wrong.
 
 import { Command, CommanderError } from 'commander'
+import { shortened } from '../../node/api/shortened.ts'
 import { ownRelease } from '../../node/entries.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './command.ts'
+import { oneLine } from './errors.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
 import type { CliServices, Io } from './io.ts'
 import { overview } from './overview.ts'
@@ -54,13 +56,7 @@ function newProgram(io: Io): Command {
     .configureOutput({
       writeOut: (text) => io.out(text),
       writeErr: (text) => io.err(text),
-      outputError: (text, write) =>
-        write(
-          `mesh: ${text
-            .replace(/^error: /, '')
-            .trim()
-            .replace(/\s*\n\s*/g, ' ')}\n`,
-        ),
+      outputError: (text, write) => write(`mesh: ${oneLine(shortened(text).replace(/^error: /, ''))}\n`),
     })
 }
 

@@ -32,6 +32,7 @@ function unknown(
   const quoted = (...words: string[]): string => `"${['mesh', ...subject, ...words].join(' ')}"`
   const distanceTo = (path: readonly string[]): number => {
     const name = path.at(-1)!
+    if (word.length > 2 * name.length) return word.length // Too far to be advised, and slow to compare if huge.
     return Math.min(...[name, ...name.split('-')].map((part) => editDistance(word, part)))
   }
   const least = Math.min(...paths.map(distanceTo))

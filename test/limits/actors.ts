@@ -35,6 +35,9 @@ export class Probe extends Actor<{ value: unknown; entries: { key: string | numb
     return WORKS.get(title)!(this)
   }
   take(..._values: unknown[]): void {}
+  forward(count: number): Promise<void> {
+    return this.other('taker').take(...Array(count).fill(0))
+  }
   read(_value?: unknown): void {}
   count(): number {
     return this.state.entries.length

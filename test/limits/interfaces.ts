@@ -38,17 +38,19 @@ export async function startPeer(): Promise<CappedPeer> {
   const dataDir = mkdtempSync(join(tmpdir(), 'limits-'))
   const child = fork(join(import.meta.dirname, 'peer.ts'), [dataDir], { execArgv: HEAP_FLAGS })
   const ended = once(child, 'exit')
-  const next = <Message>(): Promise<Message> =>
-    Promise.race([
-      once(child, 'message').then(([message]) => message),
-      ended.then((how) => Promise.reject(new Error(`the peer has ended: ${how}`))),
-    ])
+  const failure = ended.then((how) => Promise.reject(new Error(`the peer has ended: ${how}`)))
+  failure.catch(() => {})
+  // Each order has an ID, so that the late answer to a test that has timed out does not fail the next test.
+  const waiting = new Map<number, (refusal: Refusal) => void>()
+  const [url] = await Promise.race([once(child, 'message'), failure])
+  child.on('message', ([id, refusal]: [number, Refusal]) => waiting.get(id)!(refusal))
   return {
-    url: await next<string>(),
+    url,
     mesh: (...argv) => cli(argv, { env: { MESH_DATA_DIR: dataDir } }),
     ask(order) {
-      child.send(order)
-      return next()
+      const id = waiting.size
+      child.send([id, order])
+      return Promise.race([new Promise<Refusal>((resolve) => waiting.set(id, resolve)), failure])
     },
     async close() {
       child.kill('SIGKILL')
@@ -127,18 +129,19 @@ function expected({ code, executed = 'no' }: Scene, through: Interface): Refusal
   return { code, executed, status }
 }
 
-export function expectShort({ text }: Refusal, where: string): void {
-  expect.soft(text?.length, where).toBeLessThan(MOST_CHARACTERS)
+export function expectShort({ text = '' }: Refusal, where: string): void {
+  expect.soft(text.length, where).toBeLessThan(MOST_CHARACTERS)
   expect.soft(text, where).not.toContain('call stack')
 }
 
 export async function expectRefusals(peer: CappedPeer, scene: Scene): Promise<void> {
-  const { title, without = {} } = scene
+  const { title, says = '', without = {} } = scene
   expect(await peer.ask({ step: 'prepare', title })).toEqual({})
   for (const through of INTERFACES.filter((each) => !without[each])) {
     const refusal = await pass(peer, scene, through)
     expect.soft(refusal, `${through}: ${refusal.text?.slice(0, 300)}`).toMatchObject(expected(scene, through))
     expectShort(refusal, through)
+    if (through === 'library') expect.soft(refusal.text).toContain(says)
   }
   expect(await peer.ask({ step: 'undo', title })).toEqual({})
   expect(await peer.mesh('call', 'Probe/bystander', 'take')).toMatchObject({ code: 0 })

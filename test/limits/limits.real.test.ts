@@ -4,9 +4,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { LIMITS } from '../../build/limits.ts'
+import { MAX_DEPTH } from '../../checkpoint/records/checked.ts'
 import { tempDir } from '../../cli/test-support/run-cli.ts'
+import { MAX_ARGUMENTS } from '../../node/kernel/call/target.ts'
+import { MAX_NAME } from '../../node/kernel/call/unfit-values.ts'
 import { type CappedPeer, expectRefusals, expectShort, overHttp, startPeer } from './interfaces.ts'
-import { ALL_SCENES, deepJson, SCENES, text } from './scenes.ts'
+import { ALL_SCENES, deepJson, INTERFACES, SCENES, text } from './scenes.ts'
 
 let peer: CappedPeer
 beforeAll(async () => {
@@ -14,13 +17,30 @@ beforeAll(async () => {
 })
 afterAll(() => peer.close())
 
-test('each limit has a scene, and each scene its own title', () => {
+test('each limit has a scene, and each scene an interface and its own title', () => {
   expect(Object.keys(SCENES)).toEqual(Object.keys(LIMITS))
+  for (const { title, without = {} } of ALL_SCENES)
+    expect(
+      INTERFACES.some((each) => !without[each]),
+      title,
+    ).toBe(true)
   expect(new Set(ALL_SCENES.map(({ title }) => title)).size).toBe(ALL_SCENES.length)
 })
 
 for (const scene of ALL_SCENES.filter(({ isSlow }) => !isSlow))
   test(`${scene.title}: ${scene.code}`, () => expectRefusals(peer, scene))
+
+test('what is just within a limit passes', async () => {
+  const deepestMap = `${'{"$map":[[1,'.repeat(MAX_DEPTH - 1)}0${']]}'.repeat(MAX_DEPTH - 1)}`
+  const file = join(tempDir(), 'lines.jsonl')
+  writeFileSync(file, `{"name":"deepest","version":0,"state":{"entries":[],"value":${deepestMap}}}`)
+  for (const argv of [
+    ['call', `Probe/${text(MAX_NAME)}`, 'take', deepJson(MAX_DEPTH - 1)],
+    ['call', 'Probe/a', 'forward', `${MAX_ARGUMENTS}`],
+    ['import', 'Probe', file],
+  ])
+    expect(await peer.mesh(...argv)).toMatchObject({ code: 0 })
+})
 
 test("a schema's complaints do not repeat a huge key", async () => {
   for (const value of [{ counts: {}, [text(100_000)]: 1 }, { counts: { [text(100_000)]: 'one' } }]) {

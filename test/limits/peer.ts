@@ -74,11 +74,11 @@ async function follow({ step, title }: Order): Promise<void> {
   else await (step === 'pass' ? pass(scene) : undo?.())
 }
 
-process.on('message', (order: Order) =>
+process.on('message', ([id, order]: [number, Order]) =>
   follow(order).then(
-    () => process.send!({}),
+    () => process.send!([id, {}]),
     ({ code, executed, message, path }) =>
-      process.send!({ code, executed, text: `${message} ${path ?? ''}` }),
+      process.send!([id, { code, executed, text: `${message} ${path ?? ''}` }]),
   ),
 )
 process.on('disconnect', () => process.exit())

@@ -25,6 +25,8 @@ export interface Scene {
   readonly code: ErrorCode
   /** Default: `no`. Null for an error that is not that of a call. */
   readonly executed?: Executed | null
+  /** A part of the library's message, where another limit could give the same code. */
+  readonly says?: string
   /** Takes seconds, so it runs only at night. */
   readonly isSlow?: true
   /** The interfaces that cannot pass this limit, each with the reason. */
@@ -46,7 +48,10 @@ const SLOW = { isSlow: true } as const
 
 export const text = (length: number): string => 'x'.repeat(length)
 export const deepJson = (levels: number): string => '['.repeat(levels) + ']'.repeat(levels)
-const deep = (levels = 100_000): unknown => JSON.parse(deepJson(levels))
+/** More levels than the stack has room for. */
+const deep = (): unknown => JSON.parse(deepJson(20_000))
+/** Small for the method and as bytes, but 180 MB for whoever decodes it. */
+const emptyRows = (): object[] => Array(3_000_000).fill({})
 const times = <Made>(count: number, make: (n: number) => Made): Made[] =>
   Array.from({ length: count }, (_, n) => make(n))
 
@@ -91,9 +96,9 @@ const inWorkflow = (
       const probe = node.actor(Probe, title)
       await probe.begin(...args)
       for await (const message of probe.watch.failure())
-        if (message !== undefined) throw { code: message.split(':')[0], message, executed: 'no' }
+        if (message !== undefined) throw { code: message.split(':')[0], message }
     },
-    more,
+    { executed: null, ...more },
   )
 
 const withEntries =
@@ -110,10 +115,15 @@ const keysOfOneShard = (count: number): string[] =>
 const fullShard = (keys: number, bytes: number): More => ({
   async prepare({ kv }) {
     const all = keysOfOneShard(keys)
-    await Promise.all(all.map((key) => kv.put(key, new Uint8Array(bytes))))
-    return () => Promise.all(all.map((key) => kv.delete(key)))
+    const forAll = async (change: (key: string) => Promise<unknown>): Promise<void> => {
+      for (let at = 0; at < all.length; at += 1000) await Promise.all(all.slice(at, at + 1000).map(change))
+    }
+    await forAll((key) => kv.put(key, new Uint8Array(bytes)))
+    return () => forAll((key) => kv.delete(key))
   },
 })
+
+const LARGE_ACTORS = times(4, (n) => `large ${n}`)
 
 const BEYOND_HEADERS = {
   without: { http: "the app's HTTP server answers so long a URL with 431, before the gateway sees it" },
@@ -161,6 +171,14 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
       () => ({ method: 'take', args: [`[${Array(1_300_000).fill('{}')}]`] }),
       SLOW,
     ),
+  ],
+  'the objects in a result, a watch or a read of states': [
+    inMethod('a heavy result', 'TOO_LARGE', emptyRows, {
+      ...SLOW,
+      executed: 'unknown',
+      says: 'this peer allows',
+    }),
+    inWatch('a heavy value of a watch', 'TOO_LARGE', emptyRows, { ...SLOW, says: 'this peer allows' }),
   ],
   'one request of the command line': [
     asked('a large request', 'TOO_LARGE', () => ({ method: 'take', args: [`"${text(17 * MIB)}"`] }), {
@@ -218,7 +236,7 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
     inApp(
       'many keys',
       'TOO_MANY_KEYS',
-      'the command line gives no keys, and a client tries again until its time is over',
+      'the command line gives no keys, and each user of a gateway has a smaller share',
       async (node) => {
         for (let n = 0; n < 1000; n++)
           await node
@@ -238,16 +256,29 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
       SLOW,
     ),
   ],
-  'calls in the trail of one run': [
+  'the trail of one run': [
     inMethod(
-      'a long trail',
+      'a large trail',
       'AMBIGUOUS_RERUN',
       async (probe) => {
-        for (let round = 0; round < 101; round++)
-          await Promise.all(times(1000, () => probe.other('a').count()))
+        for (let n = 0; n < 25; n++) await probe.other('a').answer(4 * MIB)
         await probe.other('a').store(1)
       },
       SLOW,
+    ),
+    inApp(
+      'a long trail',
+      'AMBIGUOUS_RERUN',
+      'on a busy machine, so many calls take longer than a gateway waits',
+      (node) => node.actor(Probe, 'long trail').with({ timeoutMs: 110_000 }).run('a long trail'),
+      {
+        ...SLOW,
+        async work(probe) {
+          for (let round = 0; round < 101; round++)
+            await Promise.all(times(1000, () => probe.other('a').count()))
+          await probe.other('a').store(1)
+        },
+      },
     ),
   ],
   'calls that wait for one actor': [
@@ -297,29 +328,25 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
       'TASK_QUEUE_FULL',
       'it takes a series of sends, which a client cannot make',
       async (node) => {
-        for (let n = 0; n < 100; n++)
-          await node
-            .actor(Probe, 'refuses')
-            .send.refuse(new Uint8Array(MIB))
-            .then(() => sleep(20))
+        const letters = async () => (await node.admin.deadLetters.groups())[0]?.count ?? 0
+        for (let n = 1; n <= 100; n++) {
+          await node.actor(Probe, 'refuses').send.refuse(new Uint8Array(MIB))
+          // Fifteen letters fit. Only further ones may fill the outbox.
+          while ((await letters()) < Math.min(n, 15)) await sleep(20)
+        }
       },
       SLOW,
     ),
   ],
   'the states of one query': [
-    inApp(
-      'large states',
-      'TOO_LARGE',
-      OF_APP,
-      async (node) => {
-        const names = times(4, (n) => `large ${n}`)
-        for (const name of names) await node.actor(Probe, name).store(new Uint8Array(23 * MIB))
-        await node
-          .states(Probe, names)
-          .finally(() => Promise.all(names.map((name) => node.deleteActor(Probe, name))))
+    inMethod('large states', 'TOO_LARGE', (probe) => probe.parts().context.states(Probe, LARGE_ACTORS), {
+      ...SLOW,
+      says: 'besides the largest',
+      async prepare(node) {
+        for (const name of LARGE_ACTORS) await node.actor(Probe, name).store(new Uint8Array(23 * MIB))
+        return () => Promise.all(LARGE_ACTORS.map((name) => node.deleteActor(Probe, name)))
       },
-      SLOW,
-    ),
+    }),
   ],
   'alarms of one actor': [
     inMethod('many alarms', 'TASK_QUEUE_FULL', (probe) =>
@@ -443,6 +470,11 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
     ),
   ],
   'the value of an entry in an index': [
+    inTransaction(
+      'a large value of an entry in a transaction',
+      'TOO_LARGE',
+      withEntries(() => [{ key: 1, value: text(17 * 1024) }]),
+    ),
     inMethod(
       'a large value of an entry',
       'TOO_LARGE',
@@ -463,7 +495,7 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
   'connections of one actor': [
     inApp(
       'many connections',
-      'OVERLOADED',
+      'CALL_CANCELLED',
       'the limit closes a socket, and refuses no call',
       async (node) => {
         const sockets = times(10_001, () => node.actor(Probe, 'crowded').connect())
@@ -471,7 +503,7 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
           sockets.map((socket) => socket.close()),
         )
       },
-      SLOW,
+      { ...SLOW, executed: null, says: 'has 10000 connections' },
     ),
   ],
   'one message of a connection': [

@@ -49,7 +49,7 @@ export const NO_ARGUMENTS = new Uint8Array()
 /** Throws BAD_INPUT or TOO_LARGE. */
 export function checkType(type: string): void {
   checkLength('the name of a type', type, MAX_NAME)
-  if (!/^[^/\s]+$/.test(type))
+  if (typeof type !== 'string' || !/^[^/\s]+$/.test(type))
     throw new MeshError(
       'BAD_INPUT',
       `${JSON.stringify(type)} can't be an actor type: give a string without slashes and spaces`,

@@ -47,7 +47,7 @@ export class JobClient {
   /** The class for which results are converted. An operator has none, and gets them as they are. */
   readonly #reader: WorkReader | undefined
 
-  /** Throws BAD_INPUT. */
+  /** Throws BAD_INPUT or TOO_LARGE. */
   constructor(node: Pick<ActorContext, 'actor'>, name: string, reader?: WorkReader) {
     checkLength('the name of a job', name, MAX_NAME)
     if (typeof name !== 'string' || name === '' || !name.isWellFormed())

@@ -177,7 +177,10 @@ export class Subscription {
       if (frame.error) this.commits = { committed: frame.committed ?? 0, by: stream.owner }
       if (frame.error?.code === 'NOT_FOUND' && frame.error.kind === 'mesh' && this.#origin)
         return this.end(wasDeleted(this.#init.target)) // [watch-targets-incarnation]
-      if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
+      if (frame.error !== undefined) {
+        const { executed = 'no' } = frame.error // A watched method only reads.
+        return this.end(fromFrame({ ...frame.error, executed }, this.#init.services.makeRef))
+      }
       this.#closeStream()
       this.#retryLater(frame.why)
     } else if (frame.after === stream.got) this.#take(frame, stream) // [values-never-go-back]

@@ -6,7 +6,7 @@ import { object, type ShapeFields, type ShapeReader, text, where } from '../../.
 import { MeshError } from '../../api/errors.ts'
 import { toReadable } from './readable.ts'
 
-/** Limits a call's arguments and result. Larger values belong in an app, not on a command line. */
+/** Limits a request, such as a call with its arguments. Larger values belong in an app, not on a command line. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024
 
 export const tooLargeRequest = (): MeshError<'TOO_LARGE'> =>

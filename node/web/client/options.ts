@@ -16,8 +16,8 @@ export const CLIENT_OPTIONS: Rules<ClientOptions> = {
 const CALL_OPTIONS: Rules<ClientCallOptions> = {
   // It must fit into a header.
   idempotencyKey: [
-    (value) => typeof value === 'string' && /^[!-~]{1,255}$/.test(value),
-    '1 to 255 ASCII characters without spaces',
+    (value) => typeof value === 'string' && /^[!-~]+$/.test(value),
+    `1 to ${MAX_KEY} ASCII characters without spaces`,
   ],
   timeoutMs: [(value) => typeof value === 'number' && value > 0, 'a number of milliseconds above 0'],
   signal: [
