@@ -6,6 +6,7 @@
 //                                                     half-broken networks, one at a time (Linux)
 //   node bench/trials.ts rude-user --only 'unread|watches'
 //                                                     the tracker is attacked while 200 use it; see rude-user-attacks.ts
+//   node bench/trials.ts rude-growth --minutes 10     a user grows all that he can reach, and a peer is killed; see rude-growth-attacks.ts
 //   node bench/trials.ts crowd --actors 1000000 --minutes 60 --only table
 //                                                     very many actors, of which few are awake; parts: see crowd.ts
 //   node bench/trials.ts soak --minutes 60 --actors 100000 --rate 300 --times 10
@@ -24,6 +25,7 @@ import { crowd } from './trials/crowd.ts'
 import { damagedFiles } from './trials/damaged-files.ts'
 import { manyPeers } from './trials/many-peers.ts'
 import { pm2 } from './trials/pm2.ts'
+import { rudeGrowth } from './trials/rude-growth.ts'
 import { rudeUser } from './trials/rude-user.ts'
 import { scenarios } from './trials/scenarios.ts'
 import { soak, uptime } from './trials/soak.ts'
@@ -39,6 +41,7 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   'damaged-files': { peers: 3, run: damagedFiles },
   crowd: { peers: 3, run: crowd },
   pm2: { peers: 1, times: 10, run: pm2 },
+  'rude-growth': { peers: 3, actors: 20, run: rudeGrowth },
   'rude-user': { peers: 3, minutes: 1, actors: 200, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },

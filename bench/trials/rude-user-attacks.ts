@@ -3,17 +3,16 @@
 
 import { randomBytes, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, request } from 'node:http'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { constants, setPriority } from 'node:os'
-import { WebSocket } from 'ws'
 import { colliding } from '../../checkpoint/test-support/colliding.ts'
-import { type ClientMessage, encodeBody, encodeMessage, SUBPROTOCOL } from '../../node/web/http/protocol.ts'
+import { type Attacks, connectTo, postTo, repeatAll, SOCKET_MS, type SocketUse } from './rude-client.ts'
 import type { Account } from './rude-user-peer.ts'
 import { sleep } from './trial.ts'
 
+export { answers } from './rude-client.ts'
+
 const FULL = { type: 'Room', name: 'full' }
-const SOCKET_MS = 10_000
 const numbers = colliding(8192)
 const COLLIDING = Buffer.from(
   JSON.stringify([[1], ['Set', ...numbers.map((_, at) => at + 2), ...Array(100_000).fill(2)], ...numbers]),
@@ -26,41 +25,13 @@ const POLITE_MS = 100
 let url: string
 let accounts: Readonly<Record<'floods' | 'rows' | 'workflows', Account>>
 const as = (cookie: string) => ({ authorization: `Bearer ${cookie}` })
-const counts: Record<string, Record<string, number>> = {}
 
-/** Resolves with the status. */
-const post = (path: string, args: unknown[] | Buffer, more = {}): Promise<unknown> =>
-  new Promise((resolve, reject) => {
-    const headers = { ...as(accounts.floods.cookie), 'mesh-encoding': 'devalue', ...more }
-    request(`${url}/${path}`, { method: 'POST', headers }, (response) =>
-      response.resume().on('close', () => resolve(response.statusCode)),
-    )
-      .on('error', reject)
-      .end(Array.isArray(args) ? encodeBody(args) : args)
-  })
+const post = (path: string, args: unknown[] | Buffer, more = {}): Promise<string> =>
+  postTo(`${url}/${path}`, accounts.floods.cookie, args, more)
 
-type Send = (message: ClientMessage, args?: unknown[]) => void
+const connect = (use?: SocketUse, token = accounts.floods.cookie): Promise<string> => connectTo(url, token, use)
 
-/** Without `use`, it stays silent. Resolves with the kind of the first answer. */
-async function connect(
-  use?: (send: Send, socket: WebSocket) => void,
-  token = accounts.floods.cookie,
-): Promise<unknown> {
-  const socket = new WebSocket(url, SUBPROTOCOL).on('error', () => {})
-  const send: Send = (message, args) => socket.send(encodeMessage(message, args && encodeBody(args)))
-  await once(socket, 'open')
-  let kind = 'silent'
-  if (use !== undefined) {
-    send({ kind: 'hello', session: randomUUID(), token })
-    kind = JSON.parse(String(await once(socket, 'message').then(([data]) => data)).split('\n')[0]!).kind
-    if (kind === 'welcome') use(send, socket)
-  }
-  if (kind !== 'closing') await sleep(SOCKET_MS)
-  socket.terminate()
-  return kind
-}
-
-async function writeWords(): Promise<unknown> {
+async function writeWords(): Promise<string> {
   const { id, cookie } = accounts.rows
   await sleep(POLITE_MS)
   return post(
@@ -75,7 +46,7 @@ const tickets: { number: number; changes: number }[] = []
 let opened = 0
 
 /** Each change starts a workflow, whose webhook fails and is retried. */
-async function toggleTicket(n: number): Promise<unknown> {
+async function toggleTicket(n: number): Promise<string> {
   const { team, cookie } = accounts.workflows
   const { number = 0, changes = 0 } = tickets[n] ?? {}
   const isNew = changes % 50 === 0
@@ -83,13 +54,13 @@ async function toggleTicket(n: number): Promise<unknown> {
   const status = await (isNew
     ? post(`Team/${team}/openTicket`, ['again', 'low'], as(cookie))
     : post(`Ticket/${team}_${number}/setStatus`, [changes % 2 === 0 ? 'open' : 'closed'], as(cookie)))
-  if (status === 200) tickets[n] = { number: isNew ? ++opened : number, changes: changes + 1 }
+  if (status === 'ok') tickets[n] = { number: isNew ? ++opened : number, changes: changes + 1 }
   else await sleep(2000) // So its processor time is that of workflows, and not that of refusals.
   return status
 }
 
 /** Each stays far within a user's budget. */
-async function visit(n: number): Promise<unknown> {
+async function visit(n: number): Promise<string> {
   await sleep(Math.random() * SOCKET_MS)
   if (n % 2 === 0) return post('Room/full/search', [randomUUID()], as(`visitor=${n}`))
   return connect((send) => {
@@ -98,7 +69,7 @@ async function visit(n: number): Promise<unknown> {
   }, `visitor=${n}`)
 }
 
-const ATTACKS: Record<string, readonly [connections: number, attempt: (n: number) => Promise<unknown>]> = {
+const ATTACKS: Attacks = {
   collisions: [2, () => post('Room/full/last', COLLIDING)],
   unread: [
     4,
@@ -145,20 +116,5 @@ export async function attack(given: { url: string; only: string; accounts: typeo
     [`http://127.0.0.1:${(failing.address() as AddressInfo).port}`],
     as(cookie),
   )
-  setPriority(constants.priority.PRIORITY_LOW) // A real one has processors of its own.
-  for (const [name, [connections, attempt]] of Object.entries(ATTACKS)) {
-    if (!new RegExp(given.only).test(name)) continue
-    const count: Record<string, number> = {}
-    counts[name] = count
-    const repeat = async (n: number): Promise<never> => {
-      for (;;) {
-        const answer = String(await attempt(n).catch(() => 'broken'))
-        count[answer] = (count[answer] ?? 0) + 1
-      }
-    }
-    for (let n = 0; n < connections; n++) void repeat(n)
-  }
+  repeatAll(ATTACKS, given.only)
 }
-
-/** How often each attack got each answer. */
-export const answers = (): typeof counts => counts

@@ -1,7 +1,7 @@
-// The jobs of a peer in the trial rude-user: the tracker, with a public chat and searchable notes that were written without
-// a thought of attackers.
+// The jobs of a peer in the trials rude-user and rude-growth: the tracker, with a public chat and searchable notes that were
+// written without a thought of attackers.
 
-import { randomBytes, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -14,6 +14,7 @@ import { AppSource } from '../../node/adapters/app-source.ts'
 import { Actor, createNode, index, type MeshNode, type NodeOptions } from '../../node/index.ts'
 import { importModule } from '../../node/loader/import-module.ts'
 import { createGateway, type Gateway, type GatewayOptions, USER } from '../../node/web/http/index.ts'
+import { Article, Board, exposeGrowing, Mailbox } from './rude-growth-app.ts'
 import { sleep } from './trial.ts'
 
 class Room extends Actor {
@@ -66,6 +67,7 @@ const gateway: GatewayOptions = {
   },
   actors: (expose) => ({
     ...ofTracker.actors(expose),
+    ...exposeGrowing(expose),
     Room: expose(Room, {
       allow: (_, { name }) => name !== 'private',
       methods: { say: [USER, text], mark: [text, text], last: [z.int().min(1).max(200)], search: [text] },
@@ -85,25 +87,27 @@ export interface Account {
 }
 
 let node: MeshNode
+let peerName: string | undefined
 let served: Gateway
 let auth: Auth
 const losses: string[] = []
 let peakBytes = 0
 let sampled = process.cpuUsage()
 
-export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void> {
+export async function start({ authSecret, ...options }: Omit<NodeOptions, 'actors'> & { authSecret: string }): Promise<void> {
   process.env['WEBHOOKS_ALLOW_PRIVATE'] = '1'
   process.env['BETTER_AUTH_URL'] = 'http://127.0.0.1'
-  process.env['BETTER_AUTH_SECRET'] = randomBytes(32).toString('hex')
+  process.env['BETTER_AUTH_SECRET'] = authSecret
   // The app's own login would ask Next.js for the peer.
   const { createAuth } = (await importModule(`${TRACKER}server/auth.ts`)).exports
   auth = (createAuth as (peer: () => object) => Auth)(() => ({ node, gateway: served }))
+  peerName = options.name
   node = await createNode({
     keep: true,
     logger: pino({ level: 'error' }), // Each failed webhook is a warning.
     ...options,
     services: { ...(app.services as () => object)(), auth },
-    actors: { ...app.actors, Room, Note },
+    actors: { ...app.actors, Room, Note, Board, Mailbox, Article },
   })
   node.on('peer:lost', ({ name }) => losses.push(`${options.name} lost ${name}`))
   node.on('fenced', () => losses.push(`${options.name} was fenced`))
@@ -125,15 +129,42 @@ export async function signUp(): Promise<Account> {
   return { id, team, cookie: `${authCookies.sessionToken.name}=${signed}` }
 }
 
-/** Resolves with the gateway's URL. The attacker begins with a full room and a full budget. */
+/** So the attacker begins with a full room and a full budget. */
+export async function fillRoom(): Promise<void> {
+  for (let n = 0; n < 200; n++) await node.actor(Room, 'full').say({ id: 'rude' }, `${n}`.padEnd(2000, '<'))
+}
+
+/** Resolves with the gateway's URL. */
 export async function serve(): Promise<string> {
   while (node.admin.status().registryReplicas < 3) await sleep(50)
-  for (let n = 0; n < 200; n++) await node.actor(Room, 'full').say({ id: 'rude' }, `${n}`.padEnd(2000, '<'))
   const server = createServer()
   served = createGateway(node, gateway)
   served.attach(server)
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`
+}
+
+/** The names of the boards that this peer hosts. */
+export async function hostedBoards(): Promise<string[]> {
+  const names: string[] = []
+  let after: string | undefined
+  do {
+    const { actors, next } = await node.admin.actors.list({ type: Board, after, limit: 1000 })
+    names.push(...actors.filter(({ peer }) => peer?.name === peerName).map(({ name }) => name))
+    after = next
+  } while (after !== undefined)
+  return names
+}
+
+/** Unlike `sample`, it collects no garbage. The peak is the system's, since the start, so it misses nothing in a long turn. */
+export function memory(): Record<'nowMb' | 'heapMb' | 'buffersMb' | 'peakMb', number> {
+  const { rss, heapTotal, external } = process.memoryUsage()
+  return {
+    nowMb: rss / 2 ** 20,
+    heapMb: heapTotal / 2 ** 20,
+    buffersMb: external / 2 ** 20,
+    peakMb: process.resourceUsage().maxRSS / 1024,
+  }
 }
 
 /** The peak and the processor time are those since the last sample. `liveMb`: objects and buffers after a garbage collection. */

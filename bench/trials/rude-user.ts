@@ -1,6 +1,7 @@
 // Somebody attacks the tracker's gateway, which has default options, while 200 others work through it. None of their calls
 // may fail, and no peer may be lost. With `--actors 1` there is one other user, so the processor time is the attacker's.
 
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +12,7 @@ import { Worker } from '../harness/worker.ts'
 import type { Account } from './rude-user-peer.ts'
 import { type Outcome, round, sleep, type Trial } from './trial.ts'
 
-type Peer = typeof import('./rude-user-peer.ts')
+export type Peer = typeof import('./rude-user-peer.ts')
 type Attacker = typeof import('./rude-user-attacks.ts')
 
 /** The mean time between two changes by a user. */
@@ -20,32 +21,42 @@ const PAUSE_MS = 5000
 const WARM_UP_MS = 30_000
 const MEMORY_MB = 512
 /** In multiples of the memory budget. */
-const MOST_MEMORY = 1.25
+export const MOST_MEMORY = 1.25
 
-export async function rudeUser(trial: Trial): Promise<Outcome> {
+/** Starts one peer for each budget, in MiB. `flagsFor`: further flags of Node.js. */
+export async function startPeers(
+  trial: Trial,
+  budgets: readonly number[],
+  flagsFor: (memoryMb: number) => readonly string[] = () => [],
+): Promise<readonly Worker<Peer>[]> {
   const directory = mkdtempSync(join(tmpdir(), 'mesh-rude-user-'))
+  const authSecret = randomBytes(32).toString('hex')
   const peers: Worker<Peer>[] = []
-  const attacker = await Worker.start<Attacker>(new URL('./rude-user-attacks.ts', import.meta.url))
   trial.teardown(async () => {
-    await Promise.all([attacker, ...peers].map((worker) => worker.kill()))
+    await Promise.all(peers.map((peer) => peer.kill()))
     rmSync(directory, { recursive: true, force: true })
   })
-  for (let n = 0; n < trial.peers; n++) {
+  for (const [n, memoryMb] of budgets.entries()) {
     const invite = await peers[0]?.run('invite')
-    peers.push(
-      await Worker.start<Peer>(new URL('./rude-user-peer.ts', import.meta.url), [
-        '--expose-gc',
-        ...youngGenerationFlags(),
-      ]),
-    )
+    const flags = ['--expose-gc', ...youngGenerationFlags(), ...flagsFor(memoryMb)]
+    peers.push(await Worker.start<Peer>(new URL('./rude-user-peer.ts', import.meta.url), flags))
     await peers[n]!.run('start', {
       name: `peer-${n}`,
       dataDir: join(directory, `${n}`),
-      memoryBytes: MEMORY_MB * 2 ** 20,
+      memoryBytes: memoryMb * 2 ** 20,
+      authSecret,
       ...(invite && { invite }),
     })
   }
+  return peers
+}
+
+export async function rudeUser(trial: Trial): Promise<Outcome> {
+  const attacker = await Worker.start<Attacker>(new URL('./rude-user-attacks.ts', import.meta.url))
+  trial.teardown(() => attacker.kill())
+  const peers = await startPeers(trial, Array<number>(trial.peers).fill(MEMORY_MB))
   const url = await peers[0]!.run('serve')
+  await peers[0]!.run('fillRoom')
   const signUp = () => peers[0]!.run('signUp')
   const accounts = { floods: await signUp(), rows: await signUp(), workflows: await signUp() }
   const work = await usersAt(url, await Promise.all(Array.from({ length: trial.actors }, signUp)), trial)
@@ -95,7 +106,7 @@ interface TrackerClient {
 }
 
 /** Each user watches a list. Nobody waits for an answer before the next change, so a stall counts for all that it delays. */
-async function usersAt(url: string, accounts: readonly Account[], trial: Trial) {
+export async function usersAt(url: string | string[], accounts: readonly Account[], trial: Trial) {
   const tickets = await Promise.all(
     accounts.map(async ({ team: id, cookie }) => {
       const client = createClient({ url, token: cookie }) as unknown as TrackerClient
@@ -122,7 +133,8 @@ async function usersAt(url: string, accounts: readonly Account[], trial: Trial) 
       slowest[second] = Math.max(slowest[second]!, round(times.at(-1)!))
     }
     const calls = tickets.flatMap((ticket) => Array.from({ length: forMs / PAUSE_MS }, () => change(ticket)))
-    await Promise.allSettled(calls)
+    const errors = (await Promise.allSettled(calls)).filter((call) => call.status === 'rejected')
+    for (const { reason } of errors.slice(0, 5)) trial.say(`a call has failed: ${reason}`)
     trial.say(`the slowest call of each second, in ms: ${slowest.join(' ')}`)
     times.sort((a, b) => a - b)
     const at = (share: number): number => round(quantile(times, share), 1)

@@ -21,7 +21,7 @@ export interface Trial {
   readonly first: number
   readonly clients: number
   readonly pace: number
-  /** For damaged files, scenarios, rude-user and crowd: a regular expression that selects some of them. */
+  /** For damaged files, scenarios, rude-user, rude-growth and crowd: a regular expression that selects some of them. */
   readonly only: string
   readonly say: (line: string) => void
   readonly teardown: (end: () => Promise<void>) => void

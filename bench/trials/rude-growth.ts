@@ -1,0 +1,79 @@
+// A rude user grows all that he can reach through the gateways of three peers of different sizes, while others use the tracker.
+// Halfway, the peer that hosts most of his weight is killed. No other peer may end or get far over its memory budget, and no call
+// of the others may fail. The gateways have default budgets, and the peers the flags of docs/operating/production.md.
+
+import { Worker } from '../harness/worker.ts'
+import { MOST_MEMORY, type Peer, startPeers, usersAt } from './rude-user.ts'
+import { type Outcome, round, sleep, type Trial } from './trial.ts'
+
+type Attacker = typeof import('./rude-growth-attacks.ts')
+
+const MEMORY_MB = [512, 768, 1024]
+/** Of a peer's budget: 320 MiB for 512. */
+const HEAP_SHARE = 5 / 8
+/** Shows how fast the machine is without the rude user. */
+const CALM_MS = 10_000
+const REPORT_MS = 10_000
+
+export async function rudeGrowth(trial: Trial): Promise<Outcome> {
+  const attacker = await Worker.start<Attacker>(new URL('./rude-growth-attacks.ts', import.meta.url))
+  trial.teardown(() => attacker.kill())
+  const peers = await startPeers(trial, MEMORY_MB, (mb) => [`--max-old-space-size=${mb * HEAP_SHARE}`])
+  const urls = await Promise.all(peers.map((peer) => peer.run('serve')))
+  const signUp = () => peers[0]!.run('signUp')
+  const cookie = async (): Promise<string> => (await signUp()).cookie
+  const cookies = { states: await cookie(), tasks: await cookie(), reads: await cookie() }
+  const work = await usersAt(urls, await Promise.all(Array.from({ length: trial.actors }, signUp)), trial)
+
+  const peakMb = MEMORY_MB.map(() => 0)
+  const ended = new Set<number>()
+  const measure = async (): Promise<void> => {
+    const texts = peers.map(async (peer, n) => {
+      const memory = await peer.run('memory').catch(() => void ended.add(n))
+      if (memory === undefined) return 'ended'
+      peakMb[n] = round(memory.peakMb)
+      return `${round(memory.nowMb)} (heap ${round(memory.heapMb)}, buffers ${round(memory.buffersMb)}, peak ${peakMb[n]})`
+    })
+    trial.say(`MiB: ${(await Promise.all(texts)).join(', ')}`)
+  }
+  const killHeaviest = async (): Promise<number> => {
+    const n = await heaviest(peers, await attacker.run('weights'))
+    await measure()
+    await peers[n]!.kill()
+    await attacker.run('avoid', urls[n]!)
+    trial.say(`peer-${n} is killed`)
+    return n
+  }
+
+  const forMs = trial.minutes * 60_000
+  const calm = await work(CALM_MS)
+  await measure()
+  await attacker.run('attack', { urls, cookies, only: trial.only })
+  const reports = setInterval(measure, REPORT_MS)
+  const [others, killed] = await Promise.all([work(forMs), sleep(forMs / 2).then(killHeaviest)]).finally(() =>
+    clearInterval(reports),
+  )
+  await measure()
+  const failures = [
+    others.failed > 0 && 'calls of other users have failed',
+    peakMb.some((mb, n) => mb > MOST_MEMORY * MEMORY_MB[n]!) && 'a peer is far over its memory budget',
+    [...ended].some((n) => n !== killed) && 'another peer has ended',
+  ].filter((failure) => failure !== false)
+  return {
+    ok: failures.length === 0,
+    failures,
+    calm,
+    others,
+    killed: `peer-${killed}`,
+    budgetMb: MEMORY_MB,
+    peakMb,
+    ...(await attacker.run('answers')),
+  }
+}
+
+/** The number of the peer whose boards weigh most. */
+async function heaviest(peers: readonly Worker<Peer>[], weights: ReadonlyMap<string, number>): Promise<number> {
+  const hosted = await Promise.all(peers.map((peer) => peer.run('hostedBoards').catch(() => [])))
+  const sums = hosted.map((names) => names.reduce((sum, name) => sum + (weights.get(name) ?? 0), 0))
+  return sums.indexOf(Math.max(...sums))
+}
