@@ -32,7 +32,9 @@ import { soak, uptime } from './trials/soak.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
 
 /** A trial, with its own defaults. */
-interface Entry extends Pick<Trial, 'peers'>, Partial<Pick<Trial, 'times' | 'minutes' | 'actors'>> {
+interface Entry
+  extends Pick<Trial, 'peers'>,
+    Partial<Pick<Trial, 'times' | 'minutes' | 'actors' | 'clients'>> {
   readonly run: (trial: Trial) => Promise<Outcome>
 }
 
@@ -41,7 +43,7 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   'damaged-files': { peers: 3, run: damagedFiles },
   crowd: { peers: 3, run: crowd },
   pm2: { peers: 1, times: 10, run: pm2 },
-  'rude-growth': { peers: 3, actors: 20, run: rudeGrowth },
+  'rude-growth': { peers: 3, actors: 20, clients: 3, run: rudeGrowth },
   'rude-user': { peers: 3, minutes: 1, actors: 200, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
@@ -62,7 +64,7 @@ async function main(): Promise<void> {
       memory: { type: 'string' },
       first: { type: 'string', default: '1' },
       parallel: { type: 'string', default: '1' },
-      clients: { type: 'string', default: '4' },
+      clients: { type: 'string' },
       pace: { type: 'string', default: '50' },
       only: { type: 'string', default: '' },
       json: { type: 'boolean', default: false },
@@ -92,7 +94,7 @@ async function main(): Promise<void> {
       memoryMb: values.memory === undefined ? undefined : Number(values.memory),
       first: Number(values.first),
       parallel: Number(values.parallel),
-      clients: Number(values.clients),
+      clients: Number(values.clients ?? trial.clients ?? 4),
       pace: Number(values.pace),
       only: values.only,
       say,

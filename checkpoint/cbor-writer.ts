@@ -79,6 +79,19 @@ export const writeValueInPieces = (
   ownForm: OwnForm,
 ): readonly Uint8Array[] => new CborWriter().inPieces(value, leastBytes, ownForm)
 
+/** The bytes of {@link writeValue}. Yields after about `sliceBytes`, between the items of the containers that are `isLarge`. */
+export const writeValueInSlices = (
+  value: unknown,
+  about: number,
+  ownForm: OwnForm,
+  slices: Slices,
+): Generator<undefined, Uint8Array> => new CborWriter().inSlices(value, about, ownForm, slices)
+
+interface Slices {
+  readonly sliceBytes: number
+  readonly isLarge: (value: object) => boolean
+}
+
 function write(value: unknown, about: number, ownForm: OwnForm | undefined): Uint8Array {
   const writer = idle ?? new CborWriter()
   idle = undefined
@@ -120,6 +133,54 @@ class CborWriter {
     this.#apart = { leastBytes, pieces }
     const rest = this.whole(value, 0, ownForm)
     return rest.length === 0 ? pieces : [...pieces, rest]
+  }
+
+  *inSlices(
+    value: unknown,
+    about: number,
+    ownForm: OwnForm,
+    { sliceBytes, isLarge }: Slices,
+  ): Generator<undefined, Uint8Array> {
+    this.#ownForm = ownForm
+    this.#room(about)
+    const open: Iterator<unknown>[] = [[value].values()]
+    let yieldAt = sliceBytes
+    while (open.length > 0) {
+      const { done, value: item } = open.at(-1)!.next()
+      if (done) open.pop()
+      else if (typeof item === 'object' && item !== null && isLarge(item)) open.push(this.#open(item))
+      else this.#value(item)
+      if (this.#at < yieldAt) continue
+      yield
+      yieldAt = this.#at + sliceBytes
+    }
+    return this.#bytes.subarray(0, this.#at)
+  }
+
+  /** Writes the head of a container as `#object` does, and gives the values that follow it. Writes any other object whole. */
+  *#open(value: object): Generator<unknown, void> {
+    const isList = Array.isArray(value)
+    const isRecord = typeOf(value) === Object
+    const form = isRecord || (isList && !value.includes(undefined)) ? undefined : this.#ownForm?.(value)
+    if (form !== undefined) {
+      this.#head(TAG, form[0])
+      yield form[1]
+    } else if (isList) {
+      this.#head(LIST, value.length)
+      yield* value
+    } else if (isRecord) {
+      const keys = Object.keys(value)
+      const kind = this.#kinds.findIndex((known) => areSame(known, keys))
+      if (kind < 0) this.#define(keys)
+      else this.#repeat(kind, keys)
+      for (const key of keys) yield value[key as keyof object]
+    } else if (value instanceof Map) {
+      this.#head(MAP, value.size)
+      for (const pair of value) yield* pair
+    } else if (value instanceof Set) {
+      this.#head(TAG, SET_TAG)
+      yield [...value]
+    } else this.#object(value)
   }
 
   #value(value: unknown): void {
@@ -176,8 +237,7 @@ class CborWriter {
     let kind = 0
     while (kind < kinds.length && !areSame(kinds[kind]!, keys)) kind++
     if (kind < kinds.length) {
-      this.#head(TAG, FIRST_RECORD + kind)
-      this.#head(LIST, keys.length)
+      this.#repeat(kind, keys)
       if (isOrdinary && keys.length <= FEW_KEYS) written = this.#fields(record, keys)
     } else this.#define(keys)
     while (written < keys.length) this.#value(record[keys[written++] as keyof object])
@@ -200,6 +260,11 @@ class CborWriter {
       written++
     }
     return written
+  }
+
+  #repeat(kind: number, keys: readonly string[]): void {
+    this.#head(TAG, FIRST_RECORD + kind)
+    this.#head(LIST, keys.length)
   }
 
   #define(keys: readonly string[]): void {

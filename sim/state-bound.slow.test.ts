@@ -1,7 +1,7 @@
 // The bound on an actor's memory, and the room for large states, in a mesh with one small host.
 
 import { expect, test } from 'vitest'
-import type { PeerId } from '../mesh/ids.ts'
+import type { ActorKey, PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
 import { ofHeavyStates } from '../node/ops/observe/state-warnings.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
@@ -9,6 +9,8 @@ import { code, meshOf } from './actor-stage.ts'
 
 const MIB = 2 ** 20
 const KB = 1000
+
+let held = Promise.withResolvers<void>()
 
 class Room extends Actor {
   static readonly options = { methods: { size: { read: true }, sayTwice: { transaction: true } } }
@@ -36,6 +38,16 @@ class Room extends Actor {
     const other = this.context.actor(Room, 'other')
     await other.say(item)
     await other.say(item)
+  }
+  remind(id: string, text: string): void {
+    this.schedule.with({ id }).after(60_000, this.say, text)
+  }
+  async forward(text: string): Promise<void> {
+    await this.context.actor(Room, 'other').send.say(text)
+  }
+  /** Stays busy until the test lets it go. */
+  async hold(): Promise<void> {
+    await held.promise
   }
   repeated(): string[] {
     return Array(100_000).fill('x'.repeat(MIB))
@@ -123,4 +135,53 @@ test('a value that would fill the memory is refused before it is decoded or enco
   await expect(call('a', 'count', rows)).rejects.toMatchObject({ code: 'TOO_LARGE', executed: 'no' })
   await expect(call('a', 'repeated')).rejects.toMatchObject({ code: 'TOO_LARGE', executed: 'no' })
   expect(await code(call('a', 'count', Array(100_000).fill(text(1000))))).toBe('TOO_LARGE')
+})
+
+test('[state-has-a-bound]: large arguments of alarms and sends are growth, and small ones pass', async () => {
+  const { call } = await stage()
+  await call('a', 'say', text(1000))
+  await call('a', 'remind', 'first', text(60))
+  expect(await code(call('a', 'remind', 'second', text(60)))).toBe('STATE_FULL')
+  expect(await code(call('a', 'forward', text(60)))).toBe('STATE_FULL')
+  await call('a', 'remind', 'first', text(60, 'y'))
+  await call('a', 'forward', 'full')
+})
+
+test('[waiting-load-is-asked]: the callers of a stuck load are refused, and the load goes, but not its alarm', async () => {
+  const limits = { stateBytes: MIB, arrayBytes: 2 * MIB, actorBytes: MIB, idleMs: 1000 }
+  const at = await meshOf(1, { types: [Room], limitsOf: () => limits, describe: () => ({ types: ['Room'] }) })
+  const runtime = at.runtimes.get(nameOf(0))!
+  const begin = (name: string, method: string, ...args: unknown[]) => runtime.call('Room', name, method, args)
+  await at.mesh.await(begin('c', 'remind', 'later', 'rung'))
+  for (const name of ['a', 'b', 'c', 'd']) {
+    await at.mesh.await(begin(name, 'say', text(900)))
+    await at.mesh.clock.run(2000)
+  }
+  held = Promise.withResolvers()
+  const holding = [begin('a', 'hold'), begin('b', 'hold')]
+  await at.mesh.clock.run(1000)
+  const refusals = [begin('c', 'size'), begin('d', 'drop')].map((call) =>
+    call.catch((error: unknown) => error),
+  )
+  for (const error of await at.mesh.await(Promise.all(refusals)))
+    expect(error).toMatchObject({
+      code: 'OVERLOADED',
+      executed: 'unknown', // The actor's answers are not loaded [unchecked-may-have-run].
+      message: expect.stringContaining('fewer large actors'),
+    })
+  await at.mesh.clock.run(2000)
+  expect([...runtime.host.residents.awake.keys()].sort()).toEqual(['Room/a', 'Room/b'])
+  const { sequence } = runtime.host.residents.inMemory('Room/c' as ActorKey)!.last!
+  held.resolve()
+  await at.mesh.await(Promise.all(holding))
+  await at.mesh.clock.run(60_000)
+  expect(runtime.host.residents.inMemory('Room/c' as ActorKey)?.last?.sequence).toBeGreaterThan(sequence)
+  const sizes = await at.mesh.await(Promise.all([begin('c', 'size'), begin('d', 'size')]))
+  expect(sizes).toEqual([2, 1])
+})
+
+test('[heavy-states-load-in-turn]: an actor whose weight is in its alarms counts as heavy', async () => {
+  const { call, warnings } = await stage()
+  for (let n = 0; n < 20; n++) await call('a', 'remind', `${n}`, text(60))
+  expect(warnings()).toMatchObject([{ code: 'STATE_FILLS' }])
 })

@@ -38,14 +38,14 @@ export class Board extends Actor<{ items: unknown[]; fields: Map<string, unknown
   async share(others: string[], item: unknown): Promise<void> {
     for (const other of others) await this.context.actor(Board, other).add(item)
   }
-  remind(text: string): void {
-    this.schedule.after(DAY_MS, this.add, text)
+  remind(texts: string[]): void {
+    for (const text of texts) this.schedule.after(DAY_MS, this.add, text)
   }
   async mail(addresses: string[], text: string): Promise<void> {
     for (const address of addresses) await this.context.actor(Mailbox, address).send.deliver(text)
   }
-  review(id: string, text: string): void {
-    this.workflows.start(id, this._review, text)
+  review(texts: string[]): void {
+    for (const text of texts) this.workflows.start(this.context.randomUUID(), this._review, text)
   }
   async _review(flow: Workflow, text: string): Promise<void> {
     const draft = await flow.step('draft', () => text.toUpperCase())
@@ -54,6 +54,7 @@ export class Board extends Actor<{ items: unknown[]; fields: Map<string, unknown
   }
   protected override onMessage(connection: Connection<Visit>, status: string): void {
     connection.setData(status)
+    this.add(status)
   }
 }
 
@@ -92,9 +93,9 @@ export const exposeGrowing: GatewayOptions['actors'] = (expose) => ({
       page: [z.int()],
       copy: [texts],
       share: [texts, z.unknown()],
-      remind: [text],
+      remind: [texts],
       mail: [texts, text],
-      review: [text, text],
+      review: [texts],
     },
     connect: text,
   }),

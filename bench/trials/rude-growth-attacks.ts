@@ -1,5 +1,5 @@
 // The rude user of the trial rude-growth. He grows all that a call can make grow, at every gateway, as fast as his budgets allow.
-// He has three accounts, so that his large reads and states leave a budget for the rest.
+// With several accounts, each attack has one of them.
 
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
 import { type Attacks, connectTo, postTo, repeatAll, type SocketUse } from './rude-client.ts'
@@ -7,7 +7,9 @@ import { sleep } from './trial.ts'
 
 export { answers } from './rude-client.ts'
 
-type Purpose = 'states' | 'tasks' | 'reads'
+/** The number of the account for each kind of attack, if there are that many. */
+const ACCOUNTS = { states: 0, tasks: 1, reads: 2 } as const
+type Purpose = keyof typeof ACCOUNTS
 
 /** After a refusal. Floods are the subject of the trial rude-user. */
 const PAUSE_MS = 1000
@@ -15,7 +17,7 @@ const PAUSE_MS = 1000
 const MANY = 12
 
 let urls: readonly string[]
-let cookies: Readonly<Record<Purpose, string>>
+let cookies: readonly string[]
 /** The bytes of the arguments that each board has taken. */
 const taken = new Map<string, number>()
 
@@ -23,17 +25,20 @@ const oneOf = <Item>(items: readonly Item[]): Item => items[randomInt(items.leng
 const listOf = <Item>(length: number, make: (n: number) => Item): Item[] =>
   Array.from({ length }, (_, n) => make(n))
 const textOf = (length: number): string => randomBytes((length * 3) / 4).toString('base64')
+const cookieFor = (purpose: Purpose): string => cookies[ACCOUNTS[purpose] % cookies.length]!
 const grownBoard = (): string => oneOf([...taken.keys(), 'text'])
 
 const LONG = textOf(1_000_000)
 const SHORT = textOf(60_000)
 /** As plain JSON, which needs three bytes for an empty object. */
 const EMPTY_OBJECTS = Buffer.from(JSON.stringify([listOf(100_000, () => ({}))]))
+const SEVERAL = listOf(15, () => textOf(SHORT.length))
+const SHARED = listOf(MANY, (n) => `shared-${n}`)
 const EMPTY_MAPS = listOf(20_000, () => new Map())
 const BYTES = new Uint8Array(randomBytes(750_000))
 
 async function post(purpose: Purpose, path: string, args: unknown[] | Buffer, more = {}): Promise<string> {
-  const answer = await postTo(`${oneOf(urls)}/${path}`, cookies[purpose], args, more).catch(() => 'broken')
+  const answer = await postTo(`${oneOf(urls)}/${path}`, cookieFor(purpose), args, more).catch(() => 'broken')
   if (answer !== 'ok') await sleep(PAUSE_MS)
   return answer
 }
@@ -52,7 +57,7 @@ async function grow(
 }
 
 const connect = (use: SocketUse): Promise<string> =>
-  connectTo(oneOf(urls), cookies.reads, use).finally(() => sleep(PAUSE_MS))
+  connectTo(oneOf(urls), cookieFor('reads'), use).finally(() => sleep(PAUSE_MS))
 
 /** The first connection grows one actor, and the second many. */
 const nameFor = (kind: string, n: number): string => (n === 0 ? kind : `${kind}-${randomInt(MANY)}`)
@@ -72,23 +77,24 @@ const ATTACKS: Attacks = {
   maps: [2, (n) => grow('states', nameFor('maps', n), 'set', [randomUUID(), EMPTY_MAPS], 4e6)],
   arrays: [2, (n) => grow('states', nameFor('bytes', n), 'add', [BYTES], BYTES.length)],
   transactions: [
-    1,
-    () => post('states', `Board/${randomInt(MANY)}/share`, [listOf(MANY, (n) => `shared-${n}`), LONG]),
+    2,
+    (n) => post('states', `Board/${randomInt(MANY)}/share`, [SHARED, n === 0 ? LONG : SHORT]),
   ],
-  alarms: [2, (n) => grow('tasks', nameFor('alarms', n), 'remind', [SHORT], SHORT.length)],
+  alarms: [2, (n) => grow('tasks', nameFor('alarms', n), 'remind', [SEVERAL], LONG.length)],
   waitingSends: [2, (n) => mail('slow', n)],
   deadLetters: [2, (n) => mail('unknown', n)],
   keys: [
     2,
     (n) =>
-      grow('tasks', nameFor('keys', n), 'set', ['title', SHORT], SHORT.length, {
+      grow('tasks', nameFor('keys', n), 'set', ['title', LONG], LONG.length, {
         'idempotency-key': randomUUID(),
       }),
   ],
-  workflows: [2, (n) => grow('tasks', nameFor('flows', n), 'review', [randomUUID(), SHORT], 2 * SHORT.length)],
+  workflows: [2, (n) => grow('tasks', nameFor('flows', n), 'review', [SEVERAL], 2 * LONG.length)],
   rows: [
     1,
-    () => post('tasks', `Article/${randomInt(100 * MANY)}/save`, [listOf(200, () => textOf(200)), textOf(1000)]),
+    () =>
+      post('tasks', `Article/${randomInt(100 * MANY)}/save`, [listOf(200, () => textOf(200)), textOf(1000)]),
   ],
   names: [1, () => post('tasks', `Board/${randomUUID().padEnd(200, 'x')}/add`, [0])],
   trails: [1, () => post('reads', `Board/copies-${randomInt(MANY)}/copy`, [listOf(MANY, grownBoard)])],
@@ -110,7 +116,15 @@ const ATTACKS: Attacks = {
     () =>
       connect((send) => {
         for (let id = 0; id < 50; id++) {
-          send({ kind: 'connect', type: 'Board', name: grownBoard(), id, key: id, attempt: 0, wasOpen: false })
+          send({
+            kind: 'connect',
+            type: 'Board',
+            name: grownBoard(),
+            id,
+            key: id,
+            attempt: 0,
+            wasOpen: false,
+          })
           send({ kind: 'send', id }, textOf(2000))
         }
       }),

@@ -1,6 +1,10 @@
 // A rude user grows all that he can reach through the gateways of three peers of different sizes, while others use the tracker.
 // Halfway, the peer that hosts most of his weight is killed. No other peer may end or get far over its memory budget, and no call
 // of the others may fail. The gateways have default budgets, and the peers the flags of docs/operating/production.md.
+//
+// A peer's budget is its `memoryBytes`. That is compared with the peak resident memory of its whole process, as the system has
+// recorded it. Calls time out on a machine that is too busy, and `starvedShare` shows that: it is the part of the attack in which
+// each surviving peer's main thread has waited for a processor.
 
 import { Worker } from '../harness/worker.ts'
 import { MOST_MEMORY, type Peer, startPeers, usersAt } from './rude-user.ts'
@@ -21,8 +25,9 @@ export async function rudeGrowth(trial: Trial): Promise<Outcome> {
   const peers = await startPeers(trial, MEMORY_MB, (mb) => [`--max-old-space-size=${mb * HEAP_SHARE}`])
   const urls = await Promise.all(peers.map((peer) => peer.run('serve')))
   const signUp = () => peers[0]!.run('signUp')
-  const cookie = async (): Promise<string> => (await signUp()).cookie
-  const cookies = { states: await cookie(), tasks: await cookie(), reads: await cookie() }
+  const cookies = await Promise.all(
+    Array.from({ length: trial.clients }, async () => (await signUp()).cookie),
+  )
   const work = await usersAt(urls, await Promise.all(Array.from({ length: trial.actors }, signUp)), trial)
 
   const peakMb = MEMORY_MB.map(() => 0)
@@ -48,13 +53,22 @@ export async function rudeGrowth(trial: Trial): Promise<Outcome> {
   const forMs = trial.minutes * 60_000
   const calm = await work(CALM_MS)
   await measure()
+  const starved = () => Promise.all(peers.map((peer) => peer.run('starvedMs').catch(() => Number.NaN)))
+  const starvedBefore = await starved()
+  const since = performance.now()
   await attacker.run('attack', { urls, cookies, only: trial.only })
   const reports = setInterval(measure, REPORT_MS)
   const [others, killed] = await Promise.all([work(forMs), sleep(forMs / 2).then(killHeaviest)]).finally(() =>
     clearInterval(reports),
   )
   await measure()
+  const starvedShare = (await starved()).map((ms, n) =>
+    round((ms - starvedBefore[n]!) / (performance.now() - since), 2),
+  )
+  const answers = await attacker.run('answers')
+  const hasReachedBound = Object.values(answers).some((counts) => '507 STATE_FULL' in counts)
   const failures = [
+    !hasReachedBound && 'no state has reached its bound, so the trial shows nothing',
     others.failed > 0 && 'calls of other users have failed',
     peakMb.some((mb, n) => mb > MOST_MEMORY * MEMORY_MB[n]!) && 'a peer is far over its memory budget',
     [...ended].some((n) => n !== killed) && 'another peer has ended',
@@ -67,12 +81,16 @@ export async function rudeGrowth(trial: Trial): Promise<Outcome> {
     killed: `peer-${killed}`,
     budgetMb: MEMORY_MB,
     peakMb,
-    ...(await attacker.run('answers')),
+    starvedShare,
+    ...answers,
   }
 }
 
 /** The number of the peer whose boards weigh most. */
-async function heaviest(peers: readonly Worker<Peer>[], weights: ReadonlyMap<string, number>): Promise<number> {
+async function heaviest(
+  peers: readonly Worker<Peer>[],
+  weights: ReadonlyMap<string, number>,
+): Promise<number> {
   const hosted = await Promise.all(peers.map((peer) => peer.run('hostedBoards').catch(() => [])))
   const sums = hosted.map((names) => names.reduce((sum, name) => sum + (weights.get(name) ?? 0), 0))
   return sums.indexOf(Math.max(...sums))

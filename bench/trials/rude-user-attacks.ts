@@ -29,7 +29,8 @@ const as = (cookie: string) => ({ authorization: `Bearer ${cookie}` })
 const post = (path: string, args: unknown[] | Buffer, more = {}): Promise<string> =>
   postTo(`${url}/${path}`, accounts.floods.cookie, args, more)
 
-const connect = (use?: SocketUse, token = accounts.floods.cookie): Promise<string> => connectTo(url, token, use)
+const connect = (use?: SocketUse, token = accounts.floods.cookie): Promise<string> =>
+  connectTo(url, token, use)
 
 async function writeWords(): Promise<string> {
   const { id, cookie } = accounts.rows

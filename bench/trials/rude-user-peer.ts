@@ -3,6 +3,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
+import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
@@ -94,7 +95,10 @@ const losses: string[] = []
 let peakBytes = 0
 let sampled = process.cpuUsage()
 
-export async function start({ authSecret, ...options }: Omit<NodeOptions, 'actors'> & { authSecret: string }): Promise<void> {
+export async function start({
+  authSecret,
+  ...options
+}: Omit<NodeOptions, 'actors'> & { authSecret: string }): Promise<void> {
   process.env['WEBHOOKS_ALLOW_PRIVATE'] = '1'
   process.env['BETTER_AUTH_URL'] = 'http://127.0.0.1'
   process.env['BETTER_AUTH_SECRET'] = authSecret
@@ -165,6 +169,12 @@ export function memory(): Record<'nowMb' | 'heapMb' | 'buffersMb' | 'peakMb', nu
     buffersMb: external / 2 ** 20,
     peakMb: process.resourceUsage().maxRSS / 1024,
   }
+}
+
+/** For how long the main thread was ready to run, but got no processor. Only Linux says that. */
+export function starvedMs(): number {
+  const path = '/proc/self/schedstat'
+  return existsSync(path) ? Number(readFileSync(path, 'utf8').split(' ')[1]) / 1e6 : Number.NaN
 }
 
 /** The peak and the processor time are those since the last sample. `liveMb`: objects and buffers after a garbage collection. */

@@ -19,6 +19,7 @@ export interface Trial {
   readonly parallel: number
   /** For scenarios: the first seed, clients per peer, and milliseconds between two operations of a client. */
   readonly first: number
+  /** For rude-growth: the accounts of the rude user, up to three. */
   readonly clients: number
   readonly pace: number
   /** For damaged files, scenarios, rude-user, rude-growth and crowd: a regular expression that selects some of them. */

@@ -4,7 +4,7 @@
 
 import { REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
 import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
-import { type OwnForm, writeValue, writeValueInPieces } from '../cbor-writer.ts'
+import { type OwnForm, writeValue, writeValueInPieces, writeValueInSlices } from '../cbor-writer.ts'
 import { isBytes } from '../realms.ts'
 import { checkUser, OversizedValue } from './checked.ts'
 import { isPlain } from './patches.ts'
@@ -21,6 +21,13 @@ export const encode = (value: unknown, bytes = 0): Uint8Array => writeValue(valu
 /** The bytes of {@link encode} in pieces. A byte array of at least `leastBytes` is a piece itself, so it must not change. */
 export const encodeInPieces = (value: unknown, leastBytes: number): readonly Uint8Array[] =>
   writeValueInPieces(value, leastBytes, ownForm)
+
+/** Makes the bytes of {@link encode} in slices. The value must not change meanwhile. */
+export const encodeInSlices = (
+  value: unknown,
+  bytes: number,
+  slices: Parameters<typeof writeValueInSlices>[3],
+): Generator<undefined, Uint8Array> => writeValueInSlices(value, bytes, ownForm, slices)
 
 /** Decodes bytes of {@link encode}. Throws on other bytes, which may come from another peer. */
 export const decode = (bytes: Uint8Array): unknown => readValue(bytes, ofOwnTag)

@@ -8,9 +8,10 @@
 import { must } from '../../mesh/invariant.ts'
 import { typeOf } from '../realms.ts'
 import { anything, count, list } from '../shapes.ts'
-import { decodeUser, encode } from './codec.ts'
+import { decodeUser, encode, encodeInSlices } from './codec.ts'
 import { isPlain } from './patches.ts'
 import type { MakeRef } from './reference.ts'
+import type { Sliced } from './slices.ts'
 
 const ITEMS = 0
 const OPEN = 1
@@ -87,14 +88,19 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
 }
 
 /** Whether the encoded value has more than `most` bytes. Encodes no more than that, and copies no large array. */
-export function isLargerThan(value: unknown, most: number): boolean {
+export function* isLargerThan(value: unknown, most: number): Sliced<boolean> {
   let length = 0
   for (const { bytes } of encodePieces(value)) {
     length += bytes.length
     if (length > most) return true
+    yield
   }
   return false
 }
+
+/** The plain bytes of `encode`, for a reader that knows no pieces. `about` estimates their length. */
+export const encodingPlain = (value: unknown, about: number, sliceBytes: number): Sliced<Uint8Array> =>
+  encodeInSlices(value, about, { sliceBytes, isLarge: (item) => weigh(item, sliceBytes) > sliceBytes })
 
 function* typedArray(view: ArrayBufferView): Generator<Piece, void> {
   yield pieceOf([BYTES, (typeOf(view) as { readonly name: string }).name, view.byteLength])

@@ -510,6 +510,7 @@ export class Kernel {
       target: (key, bytes) => ({ ...this.target(typeOfActor(key), nameOfActor(key)), init: bytes }),
       deliver: (call, over, waits) => this.client.deliver(call, over, waits),
       eraseLetters: (actor, signal) => this.deadLetters.eraseWithRetries(actor, signal),
+      deletedAt: (actor) => outside(() => this.directory.deletedAt(actor)),
       withdrawLetter: (name) => outside(() => this.deadLetters.withdraw(name)),
       modules: this.#modules,
       guardsOf: this.#guardsOf,

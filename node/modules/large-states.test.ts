@@ -11,6 +11,7 @@ import { replaceState } from '../kernel/admin/replace-state.ts'
 import { type InternalOptions, NO_HUGE_STATES } from '../kernel/call/internal-options.ts'
 import { IMPORT } from '../kernel/type/reserved.ts'
 import type { RuntimeLimits } from '../limits/runtime-limits.ts'
+import { sleep } from '../ports/timing.ts'
 import { STATES, type StatesRequest } from './queries/query-requests.ts'
 
 const MAX_BYTES = 100_000
@@ -67,6 +68,32 @@ test('[large-state-comes-alone], [parcel-is-let-go]: a feed has huge states, als
   await mesh.await(changes.return!())
   await mesh.clock.run(100)
   expect(hostParcels.bytes).toBe(0)
+})
+
+test('[large-state-in-slices]: an actor changes while its large state is encoded, and the reader gets one record', async () => {
+  class Book extends Actor {
+    override state = { pages: [] as { text: string; edition: number }[] }
+    print(): void {
+      this.state.pages = Array.from({ length: 50 }, () => ({ text: textOf(100_000), edition: 0 }))
+    }
+    revise(): void {
+      for (const page of this.state.pages) page.edition++
+    }
+  }
+  const mesh = runtimeMesh()
+  const { runtime } = await mesh.add('a', [Book], { pause: () => sleep(mesh.node('a').clock, 5) })
+  const book = runtime.ref(Book, 'thick')
+  await mesh.await(book.print())
+  let isRead = false
+  let revisions = 0
+  const revise = async (): Promise<void> => {
+    for (; !isRead; revisions++) await book.revise()
+  }
+  const read = runtime.queries.states(Book, ['thick'], {}).finally(() => (isRead = true))
+  const [[state]] = await mesh.await(Promise.all([read, revise()]))
+  const editions = [...new Set((state as Book['state']).pages.map(({ edition }) => edition))]
+  expect(editions).toHaveLength(1)
+  expect(revisions - editions[0]!).toBeGreaterThan(5)
 })
 
 test('a read takes one huge state beside others, and a page ends before the second', async () => {

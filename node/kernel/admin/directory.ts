@@ -71,6 +71,12 @@ export class Directory {
     }
   }
 
+  /** The wall-clock time of the deletion, if the name's last record is its tombstone. Undefined too if nobody can say at present. */
+  async deletedAt(actor: ActorKey): Promise<number | undefined> {
+    const { last } = (await this.#lastRecordOf(actor, ANSWER_MS).catch(() => undefined)) ?? {}
+    return last?.absence === 'deleted' || last?.absence === 'stopped' ? last.endedAt : undefined
+  }
+
   /** Finds an actor for an inspection, even if its owner is away. Rejects with NOT_FOUND or MESH_UNAVAILABLE. */
   async entryOf(actor: ActorKey): Promise<FoundActor> {
     const found = await this.#find(actor, GLANCE_MS).catch(async (error: unknown) => {
@@ -137,16 +143,23 @@ export class Directory {
   }
 
   async #find(actor: ActorKey, timeoutMs: number): Promise<FoundActor | undefined> {
+    const found = await this.#lastRecordOf(actor, timeoutMs)
+    return found && foundIn(found.shard, actor, found.last)
+  }
+
+  async #lastRecordOf(
+    actor: ActorKey,
+    timeoutMs: number,
+  ): Promise<{ readonly shard: ShardEntry; readonly last: ShardMember | undefined } | undefined> {
     const { mesh, reader } = this.#init
     if (!mesh.registry?.shards.of(actor)?.owner) await mesh.catchUp(timeoutMs)
     const shard = mesh.registry?.shards.of(actor)
     if (shard === undefined) return undefined
-    if (shard.owner === null)
-      return foundIn(shard, actor, await newestOf(reader, actor, shard.segments, shard))
+    if (shard.owner === null) return { shard, last: await newestOf(reader, actor, shard.segments, shard) }
     const member = await mesh
       .ask(peerOfBoot(shard.owner), MEMBER, { actor, epoch: shard.epoch }, timeoutMs)
       .catch((error: unknown) => Promise.reject(new Error(`its host ${reasonOf(error)}`)))
-    return foundIn(shard, actor, member ?? undefined)
+    return { shard, last: member ?? undefined }
   }
 
   /** The actors from the start of the range up to the name `last`. If `last` is undefined, the range has no more. */

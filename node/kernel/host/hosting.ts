@@ -65,7 +65,14 @@ export interface HostingInit
     >,
     Pick<
       TaskQueueServices,
-      'target' | 'deliver' | 'eraseLetters' | 'withdrawLetter' | 'holdAlarm' | 'isLeaving' | 'workflows'
+      | 'target'
+      | 'deliver'
+      | 'eraseLetters'
+      | 'deletedAt'
+      | 'withdrawLetter'
+      | 'holdAlarm'
+      | 'isLeaving'
+      | 'workflows'
     > {
   readonly reachable: ContextServices
   readonly modules: readonly HostedModule[]

@@ -10,6 +10,7 @@ import { rememberedBytes } from '../activation/answers/answered-calls.ts'
 import type { ActivationUse, CallRecipient } from '../activation/life/activation.ts'
 import { SleepingReader } from '../activation/life/sleeping-reader.ts'
 import type { Companion } from '../activation/run/actor-module.ts'
+import { weightOfActor } from '../storage/read/heavy-states.ts'
 import { Lru } from '../storage/read/lru.ts'
 import type { HostParts } from './residents.ts'
 
@@ -83,7 +84,8 @@ export class Passivator implements ActivationUse {
   used(recipient: CallRecipient): void {
     if (this.#stopped) return
     const { limits, clock, heavy } = this.#init
-    if (!(recipient instanceof SleepingReader)) heavy.note(recipient, recipient.log.now?.weight)
+    if (!(recipient instanceof SleepingReader))
+      heavy.note(recipient, recipient.log.now && weightOfActor(recipient.log.now))
     const most = Math.ceil(limits.actorBytes * GIANT_SHARE)
     this.#lru.use(recipient, Math.min(weightOf(recipient), most), clock.now())
     this.#idle.ask()

@@ -459,6 +459,7 @@ export class Residents {
     const wakeAt = log.now?.wakeAt
     awake.delete(key)
     this.#awake.delete(key)
+    if (!log.isLoaded) return // The load was given up, so the actor's wake-up and status still hold.
     if (log.hasWritten) this.#remember(tenure, key, passiveOf(must(log.now, 'a log that was written')))
     this.#setWakeUp(key, wakeAt)
     if (Number.isFinite(log.endedAt)) this.#delegate.deleted()

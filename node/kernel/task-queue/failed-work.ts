@@ -87,6 +87,9 @@ export function deadLetter(n: number, work: FailedWork): TaskQueueChange {
 export const hasLetterToSend = (taskQueue: TaskQueue): boolean =>
   [...taskQueue.sends()].some(({ target }) => target === DEAD_LETTERS)
 
+/** The work in a send that {@link deadLetter} has made. */
+export const workIn = ({ args }: Pick<SendEntry, 'args'>): FailedWork => (decode(args) as [FailedWork])[0]
+
 /** The targets in the encoded letters that wait in outboxes, so that each letter is decoded once. */
 const targetsOfLetters = new WeakMap<Uint8Array, ActorKey>()
 
@@ -97,7 +100,7 @@ export function subjectOf(
 ): ActorKey {
   if (target !== DEAD_LETTERS) return target
   if (method !== 'keep') return sender // An actor withdraws only the letters of its own calls and workflows.
-  const subject = targetsOfLetters.get(args) ?? (decode(args) as [FailedWork])[0].target
+  const subject = targetsOfLetters.get(args) ?? workIn({ args }).target
   targetsOfLetters.set(args, subject)
   return subject
 }

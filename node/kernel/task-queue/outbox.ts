@@ -16,6 +16,8 @@
 //   Only an entry for a deleted actor leaves no letter, and the run of a job while thousands of letters wait.
 // - [letters-wait-apart] The store refuses the letters about a target that has used up its share. So the letters about each target
 //   have a line of their own, and do not hold up those about others. A withdrawal is in the line of the letter that it removes.
+// - [waiting-letters-go-with-actor] A deletion cannot reach the letters that wait at senders. So before a refused letter is offered
+//   again, its outbox asks whether the letter's target was deleted, and drops the letters of the sends from before that.
 // - [send-retry-keeps-number] A retry is another attempt under the same number: the target's state changes once,
 //   whichever attempt succeeds. But it gets no remembered error of the target. After a throw, the target's calls are
 //   new ones, too.
@@ -57,6 +59,7 @@ import {
   nextAttemptAt,
   retryInMs,
   subjectOf,
+  workIn,
 } from './failed-work.ts'
 import {
   DELIVERY_PAUSE_FIRST_MS,
@@ -203,6 +206,7 @@ export class Outbox {
           queue,
           Math.min(retryAt - services.clock.wall(), this.#pauseMs(target, policy, failures)),
         )
+      if (target === DEAD_LETTERS && failures > 0 && (await this.#dropErasedLetters(queue, entry))) return
       const { error, answer } = await this.#deliver(queue, { ...entry, failures, seed })
       queue.askedAt = undefined
       services.sleepers.answered(target, this.#init.stalled?.delete(target) === true)
@@ -241,6 +245,19 @@ export class Outbox {
     // Record the answers soon: until then, the target keeps each result, also in its snapshots [send-open-until-removed].
     if (this.#answered.length >= MAX_UNDER_WAY) this.#commitAnswered()
     else this.#settle.ask()
+  }
+
+  /** Resolves with whether `first` is among the dropped letters [waiting-letters-go-with-actor]. */
+  async #dropErasedLetters(queue: SendQueue, first: SendEntry): Promise<boolean> {
+    const { services, actor } = this.#init
+    const subject = subjectOf(actor, first)
+    const deletedAt = subject === actor ? undefined : await services.deletedAt(subject)
+    if (deletedAt === undefined || this.#stopped) return false
+    // A later send has failed to create a new actor under the name. Only its letter tells anybody of that.
+    const isErased = (letter: SendEntry): boolean => (workIn(letter).seed?.at ?? 0) <= deletedAt
+    const erased = [...[first].filter(isErased), ...queue.takeFollowers(isErased)]
+    await this.#commit(...erased.map(({ n }): TaskQueueChange => ['answered', n]))
+    return erased.includes(first)
   }
 
   /** If the send was a job's run: a send that tells `JOBS` of its end, so that the next run may begin [one-run-at-a-time]. */

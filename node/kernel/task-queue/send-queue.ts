@@ -72,6 +72,14 @@ export class SendQueue {
     invariant(this.#bytes >= 0, 'the bytes in flight are never negative')
   }
 
+  /** Removes some of the entries behind the first, which has failed. So none of them is in flight. */
+  takeFollowers(isTaken: (entry: SendEntry) => boolean): readonly SendEntry[] {
+    invariant(this.#underWay.length === 0, 'followers are taken only between two attempts')
+    const taken: SendEntry[] = []
+    for (const entry of this.#entries.splice(1)) (isTaken(entry) ? taken : this.#entries).push(entry)
+    return taken
+  }
+
   /** Resolves with the answer to the first send, or undefined if none came. `first` is that send with its current `failures`. */
   async answer(first: SendEntry): Promise<DeliveryOutcome | undefined> {
     if (this.#underWay.length === 0) this.#send(first, undefined)

@@ -3,6 +3,8 @@
 //
 // - [stuck-target-leaves-room] A target that hangs or throws cannot take the room that the sends to others need. In an outbox
 //   of the app, whose targets have nothing to do with each other, a target also gets no more of the common room than is still free.
+// - [first-send-gets-whole-share] A target with nothing waiting may take a sixteenth of the whole reserve in one send, until little is
+//   left. Otherwise five stuck targets would make the shares too small for one request of a gateway.
 // - [waiting-letter-counts] A failed send counts against its target until the dead letters have taken it. Otherwise a target that
 //   throws would get a new share after each failure, and fill the outbox for good.
 
@@ -13,6 +15,9 @@ import { isModest, Tally } from '../../limits/shares.ts'
 import { isAppOutbox } from '../type/reserved.ts'
 import { DEAD_LETTERS, subjectOf } from './failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from './limits.ts'
+
+/** The end of the reserve, which stays for small sends [first-send-gets-whole-share]. */
+const KEPT_BYTES = MAX_SEND_BYTES / 8
 
 type NewSend = Omit<SendEntry, 'n'>
 
@@ -47,7 +52,12 @@ export class Loads {
 export function hasRoom(all: Load, own: Load, size: number, isOfApp = false): boolean {
   const fits = (added: number, ofTarget: number, held: number, common: number): boolean =>
     added + (isOfApp ? ofTarget : 0) <= common - held || isModest(ofTarget + added, 2 * common - held)
-  return fits(1, own.count, all.count, MAX_SENDS) && fits(size, own.bytes, all.bytes, MAX_SEND_BYTES)
+  const fitsAsFirst =
+    own.count === 0 && isModest(size, MAX_SEND_BYTES) && all.bytes + size + KEPT_BYTES <= 2 * MAX_SEND_BYTES
+  return (
+    fits(1, own.count, all.count, MAX_SENDS) &&
+    (fitsAsFirst || fits(size, own.bytes, all.bytes, MAX_SEND_BYTES))
+  )
 }
 
 /** The room in the outbox of `actor`, for the sends of one call. */

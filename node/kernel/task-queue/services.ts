@@ -59,6 +59,8 @@ export interface TaskQueueServices extends OldNumbers {
   readonly workflows: ProvidedWorkflows
   /** Removes the dead letters of an actor that is being deleted [letters-go-with-actor]. Rejects only if `signal` is aborted. */
   readonly eraseLetters: (actor: ActorKey, signal: AbortSignal) => Promise<void>
+  /** See `Directory.deletedAt`. */
+  readonly deletedAt: (actor: ActorKey) => Promise<number | undefined>
   /** Removes the dead letter with that name, for an actor that can send nothing any more. */
   readonly withdrawLetter: (name: string) => Promise<void>
   readonly sleepers: Sleepers

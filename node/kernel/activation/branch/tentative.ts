@@ -136,7 +136,8 @@ export class Tentative {
     const patches = change && joined(change) // [large-patch-has-one-owner]
     const isDeleted = tasks.some(([kind]) => kind === 'deleted')
     const soFar = () => ({ state: this.#state, growth: this.#growth })
-    if (!isDeleted) checkGrowth(this.#parts, patches, { bytes: this.bytes, after: soFar })
+    if (!isDeleted)
+      checkGrowth(this.#parts, patches, [...this.tasks, ...tasks], { bytes: this.bytes, after: soFar })
     if (services.guardsOf(info).length > 0) {
       const before = log.absence ? undefined : log.state
       const after = isDeleted

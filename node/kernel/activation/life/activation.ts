@@ -28,6 +28,7 @@ import { isQueued } from '../calls/stages.ts'
 import { type AbsentParts, answerCallbacks, answerQueued, answerWithoutObject } from '../log/absent.ts'
 import { ActivationLog, type ActivationLogInit } from '../log/activation-log.ts'
 import { type Conversion, Converter } from '../log/converter.ts'
+import { tellOfFullMemory } from '../log/full-memory.ts'
 import { expectSuspect } from '../poison/suspects.ts'
 import { deletionOf, isAdminCall } from '../run/system-calls.ts'
 import { haltedByBug } from '../shared/health.ts'
@@ -130,6 +131,7 @@ export class Activation {
       inherited,
       owner: this,
       staysAwake: info.staysAwake,
+      awaitsMemory: (isStuck) => this.#awaitMemory(isStuck),
     })
     const parts = { info, services, modules, log: this.log, pending }
     this.#converter = new Converter(parts, () => this.#outcomes.resolved())
@@ -527,7 +529,7 @@ export class Activation {
   // The tasks
 
   async #load(): Promise<undefined> {
-    await this.log.load()
+    await this.log.loadForOwner()
     if (this.isLeaving) return
     this.#activator.loaded()
     if (this.log.now?.taskQueue.decisions.length) void this.#outcomes.delivered()
@@ -541,6 +543,16 @@ export class Activation {
     // The actor was awake at its last owner, and may have work to do.
     this.#hasPausedWork = !isHalfDone && isPaused
     if (!this.#hasPausedWork) this.#send('due')
+  }
+
+  /** Called while the load waits for memory. The actor falls asleep again if nothing needs it [waiting-load-is-asked]. */
+  #awaitMemory(isStuck: boolean): void {
+    if (this.phase !== 'loading') return
+    tellOfFullMemory(this.pending, this.entry.key, isStuck)
+    if (this.pending.size > 0 || this.log.isAwaited) return
+    this.#send('unneeded')
+    if (this.#life.phase === 'asleep')
+      this.log.fail(new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is asleep`))
   }
 
   async #resolve(): Promise<undefined> {

@@ -69,6 +69,7 @@ function movesOf(world: World): readonly Move[] {
       ['admin', { adminCall }],
       ['kill', { adminCall }],
     ]),
+    ...(world.life.phase === 'loading' && world.isSaved ? [['unneeded'] as const] : []),
     ['passivate'],
     ['requeue'],
     ['leave'],

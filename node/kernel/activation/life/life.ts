@@ -91,7 +91,7 @@ export type LifeEvent =
   /** The task of the current phase has ended. `failed`: a start has thrown, or the object is lost. */
   | 'done'
   | 'failed'
-  /** A start has given up its wait for a worker, because all its callers have. */
+  /** A start has given up its wait for a worker, or a load its wait for memory, because all its callers have. */
   | 'unneeded'
   /** A task or an effect has thrown, or an invariant of this actor is broken. */
   | 'broke'
@@ -173,7 +173,10 @@ function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTran
       // An actor that does not exist yet is tried again only while a call waits for it.
       return enter({ ...life, isDue: situation.log === 'actor' }, 'pausing')
     case 'unneeded':
-      return decide(life, situation)
+      if (phase !== 'loading') return decide(life, situation)
+      return situation.mailbox === 'empty' && !life.isDue && life.copy === 'none'
+        ? enter(life, 'asleep')
+        : stay(life)
     case 'done':
       if (phase !== 'starting') return decide(life, situation)
       return enter({ ...life, isDue: false }, situation.log === 'deleted' ? 'stopping' : 'serving')

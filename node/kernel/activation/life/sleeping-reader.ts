@@ -175,7 +175,8 @@ export class SleepingReader {
     if (found === undefined || found.absence !== undefined) return this.#wake()
     let stored = reader.records.stateOf(entry.key, found)
     if (!stored?.hasNoTasks || pending.all().some(mayBeAnswered)) {
-      this.#estate.replay = { of: found, actor: restore(services, entry.key, found) }
+      // A long wait for memory is left to an activation, which tells the callers why.
+      this.#estate.replay = { of: found, actor: restore(services, entry.key, found, false, () => false) }
       const replayed = await this.#estate.replay.actor
       if (this.#isGone || !replayed.taskQueue.onlyWaits) return this.#wake() // [reader-skips-no-work]
       this.#replayed = replayed

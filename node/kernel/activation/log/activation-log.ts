@@ -23,6 +23,7 @@ import { invariant, must } from '../../../../mesh/invariant.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { Backoff, sleep, within } from '../../../ports/timing.ts'
 import type { Executor } from '../../execute/executor.ts'
+import { LoadGivenUp } from '../../storage/read/heavy-states.ts'
 import { SegmentUnreachable } from '../../storage/read/journal-reader.ts'
 import { isExpired, type PassiveActor } from '../../storage/read/passive.ts'
 import { deltasAfter, type NewestRecords, type RestoredFrom, restore } from '../../storage/read/restore.ts'
@@ -59,6 +60,8 @@ export interface ActivationLogInit extends Required<Pick<ActorLogOptions, 'stays
   readonly find: () => Promise<PassiveActor | NewestRecords | undefined>
   readonly pending: Pick<PendingCalls, 'report' | 'waiting'>
   readonly inherited?: Inheritance | undefined
+  /** Called every second while the load waits for memory [waiting-load-is-asked]. `fail` ends that wait. */
+  readonly awaitsMemory?: (isStuck: boolean) => void
 }
 
 /** The parts of an activation that work with or without an object. */
@@ -85,6 +88,8 @@ export class ActivationLog {
   /** `entry.incarnation` follows that of the current log. */
   entry: ActorEntry
   isLoaded = false
+  /** Somebody besides the owner has asked for the load, so the owner may not give it up. */
+  isAwaited = false
   /** The newest records of the current log, if the load has found them in a segment. */
   found: NewestRecords | undefined
   /** When an actor of the name last ended here, on the monotonic clock. */
@@ -147,6 +152,12 @@ export class ActivationLog {
 
   /** Rejects only after {@link fail}. */
   load(): Promise<void> {
+    this.isAwaited = true
+    return this.loadForOwner()
+  }
+
+  /** Like {@link load}, but leaves {@link isAwaited} as it is. */
+  loadForOwner(): Promise<void> {
     this.#loading ??= this.#load()
     return this.#loading
   }
@@ -325,6 +336,7 @@ export class ActivationLog {
         pending.report('')
       } catch (error) {
         if (this.#failure !== undefined) throw this.#failure.error
+        if (error instanceof LoadGivenUp) continue // That was the load of the reader.
         const problem = isError(error) ? error.message : String(error)
         pending.report(problem) // Wait: an unread segment may have the actor [no-segment-skipped].
         // Logged even if nobody waits: an absent peer can return, but an unreadable record does not repair itself.
@@ -344,7 +356,13 @@ export class ActivationLog {
     const found = await find()
     // Compaction may have given the actor other records since the reader's replay.
     const isReplayed = replay !== undefined && isDeepStrictEqual(replay.of, found)
-    const read = found && (await (isReplayed ? replay.actor : restore(services, this.entry.key, found)))
+    const keepsWaiting = (isStuck: boolean): boolean => {
+      this.#init.awaitsMemory?.(isStuck)
+      return this.#failure === undefined
+    }
+    const read =
+      found &&
+      (await (isReplayed ? replay.actor : restore(services, this.entry.key, found, false, keepsWaiting)))
     read?.taskQueue.sections.readAll(services.sections)
     if (this.#failure !== undefined) throw this.#failure.error
     this.isLoaded = true

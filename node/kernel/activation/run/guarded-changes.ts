@@ -69,7 +69,7 @@ export function checkChange(parts: ActorParts, change: UnrecordedChange): Pendin
   const { info, log, services } = parts
   const { by, work, patches, taskQueue, onCost } = change
   if (taskQueue.some(([kind]) => kind === 'deleted')) return undefined
-  if (by !== 'hook' && !change.isRestore) checkGrowth(parts, patches)
+  if (by !== 'hook' && !change.isRestore) checkGrowth(parts, patches, taskQueue)
   if (services.guardsOf(info).length === 0) return undefined
   const creates = log.absence === 'provisional' && by === 'call'
   if (!creates && (log.absence !== undefined || patches === undefined)) return undefined

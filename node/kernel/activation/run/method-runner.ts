@@ -322,7 +322,7 @@ export class MethodRunner {
     if (!this.#hasGuards && !hasBound(this.#init.services.limits)) return outcome
     if (outcome instanceof Promise) return outcome.then((done) => this.#checked(call, done, draft))
     if ('error' in outcome || this.#init.isOver()) return outcome
-    if (!this.#hasGuards && !mayReachBound(this.#init, outcome.patches)) return outcome
+    if (!this.#hasGuards && !mayReachBound(this.#init, outcome.patches, draft().changes)) return outcome
     invariant(
       call.endClaim === undefined,
       'the claims of a change have ended before those of the next are taken',

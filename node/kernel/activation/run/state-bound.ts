@@ -7,9 +7,9 @@
 //   made smaller, and deleted. Hooks are not checked, because an actor that cannot start could not shrink either. Nor are
 //   restores and imports, which bring stored data back.
 
-import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import { decodePatch } from '../../../../checkpoint/records/large-value.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
+import type { TaskQueue, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import {
   MOST_PER_BYTE,
   NO_WEIGHT,
@@ -22,14 +22,16 @@ import { capabilityAt } from '../../../../mesh/capabilities.ts'
 import { hasLabels } from '../../../../mesh/placement/candidates.ts'
 import { possibleHostsOf } from '../../../../mesh/registry/migrations.ts'
 import { MeshError } from '../../../api/errors.ts'
-import { LEAST_STATE_BYTES, TASK_BYTES } from '../../../limits/runtime-limits.ts'
+import { LEAST_STATE_BYTES } from '../../../limits/runtime-limits.ts'
 import type { CallFrame } from '../../messages/frames.ts'
-import { hasBound, type StateBound, shareOf } from '../../storage/read/heavy-states.ts'
+import { hasBound, type StateBound, shareOf, weightOfActor } from '../../storage/read/heavy-states.ts'
 import type { Declaration } from '../../type/known-types.ts'
 import { isReserved } from '../../type/reserved.ts'
 import type { ActorParts, HostedActor } from '../calls/live-actor-init.ts'
 
 const MIB = 2 ** 20
+/** Sends and alarms with smaller arguments are limited by their number. So a full actor can still report that it is full. */
+const SMALL_TASK_BYTES = 1024
 const LEAST_BOUND: StateBound = { stateBytes: LEAST_STATE_BYTES, arrayBytes: LEAST_STATE_BYTES }
 
 /** `host`: the name of the peer that sets the bound. Undefined for this peer. */
@@ -63,12 +65,16 @@ export function boundOf({
   return least
 }
 
-/** The state with the actor's keys, tasks and index rows. Trails have a room of their own (call/trail-room.ts). */
-export function weightOfActor({ weight, keys, taskQueue, cachedBytes }: ActorLog): Weight {
-  return sumOf(weight, {
-    heap: taskQueue.size * TASK_BYTES + cachedBytes,
-    arrays: (keys?.bytes ?? 0) + taskQueue.bytes,
-  })
+/** The bytes of large arguments that `changes` add to `taskQueue`. */
+function bytesOfNewTasks(changes: readonly TaskQueueChange[], taskQueue: TaskQueue): number {
+  let sum = 0
+  for (const change of changes) {
+    let bytes = 0
+    if (change[0] === 'send') bytes = change[5].length + change[6].length
+    else if (change[0] === 'set') bytes = change[5].length - (taskQueue.alarm(change[1])?.args.length ?? 0)
+    if (bytes > SMALL_TASK_BYTES) sum += bytes
+  }
+  return sum
 }
 
 /** The changes that the earlier calls of a transaction have made. */
@@ -82,22 +88,32 @@ export interface EarlierChanges {
 export function mayReachBound(
   { entry, log, services }: ActorParts,
   patches: Bytes | undefined,
+  tasks: readonly TaskQueueChange[],
   earlierBytes = 0,
 ): boolean {
   if (!hasBound(services.limits)) return false
-  if (patches === undefined && log.absence !== 'provisional') return false
-  const mostHeap = ((patches?.length ?? 0) + earlierBytes) * MOST_PER_BYTE
-  return shareOf(weightOfActor(log), LEAST_BOUND) + mostHeap / LEAST_STATE_BYTES > 1 && !isReserved(entry.key)
+  const taskBytes = bytesOfNewTasks(tasks, log.taskQueue)
+  if (patches === undefined && taskBytes === 0 && log.absence !== 'provisional') return false
+  const mostAdded = ((patches?.length ?? 0) + earlierBytes) * MOST_PER_BYTE + taskBytes
+  return (
+    shareOf(weightOfActor(log), LEAST_BOUND) + mostAdded / LEAST_STATE_BYTES > 1 && !isReserved(entry.key)
+  )
 }
 
 /** Throws STATE_FULL [state-has-a-bound], or OVERLOADED if the host has no room for the growth now. */
-export function checkGrowth(parts: ActorParts, patches: Bytes | undefined, earlier?: EarlierChanges): void {
+export function checkGrowth(
+  parts: ActorParts,
+  patches: Bytes | undefined,
+  tasks: readonly TaskQueueChange[],
+  earlier?: EarlierChanges,
+): void {
   const { entry, log, services } = parts
   const isNew = log.absence === 'provisional'
-  if (!mayReachBound(parts, patches, earlier?.bytes)) return
+  if (!mayReachBound(parts, patches, tasks, earlier?.bytes)) return
   const patch = patches && decodePatch(patches, services.makeRef)
   const base = earlier?.after() ?? { state: log.state, growth: NO_WEIGHT }
-  const growth = patch ? sumOf(base.growth, weightAddedBy(patch, base.state)) : base.growth
+  const ofState = patch ? sumOf(base.growth, weightAddedBy(patch, base.state)) : base.growth
+  const growth = sumOf(ofState, { heap: 0, arrays: bytesOfNewTasks(tasks, log.taskQueue) })
   const after = sumOf(weightOfActor(log), growth)
   const bound = boundOf(parts)
   if (shareOf(growth, bound) <= 0 && !isNew) return // [heavy-state-may-shrink]

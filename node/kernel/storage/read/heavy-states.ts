@@ -4,10 +4,13 @@
 // - [heavy-states-load-in-turn] A large state is decoded only when there is room for it, and waits without its blocks. Otherwise the
 //   calls that follow a failover would load all states of the lost peer at once, and end this peer too.
 // - [one-heavy-state-always-loads] No state counts for more than one share. So a state of any size loads if no other is in use.
+// - [waiting-load-is-asked] A load that waits is asked every second whether it is still wanted, and hears whether the host is stuck.
+//   Otherwise calls that need more heavy states at once than fit would hang, and abandoned loads would take the turns of others.
 
+import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import { PART_BYTES } from '../../../../checkpoint/records/records.ts'
-import { MOST_PER_BYTE, type Weight } from '../../../../checkpoint/records/weight.ts'
-import type { RuntimeLimits } from '../../../limits/runtime-limits.ts'
+import { MOST_PER_BYTE, sumOf, type Weight } from '../../../../checkpoint/records/weight.ts'
+import { type RuntimeLimits, TASK_BYTES } from '../../../limits/runtime-limits.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Debounce } from '../../../ports/timing.ts'
 import { ByteSemaphore } from '../../../scheduling/byte-semaphore.ts'
@@ -30,6 +33,12 @@ const FEW_BLOCKS = 9
 const LOOK_MS = 20
 /** A state that has been loaded counts for this long without a holder, who has noted it by then. */
 const HAND_OVER_MS = 50
+const ASK_MS = 1000
+/** A host is stuck if none of its waiting loads has run for this long. Idle states leave within a fraction of that time. */
+const STUCK_MS = 5000
+
+/** Why a load waits. */
+export const FULL_MEMORY = 'other large states that are in use fill the memory of its host'
 
 export type StateBound = Pick<RuntimeLimits, 'stateBytes' | 'arrayBytes'>
 
@@ -38,6 +47,26 @@ export const hasBound = ({ stateBytes }: StateBound): boolean => stateBytes < Nu
 
 export const shareOf = ({ heap, arrays }: Weight, { stateBytes, arrayBytes }: StateBound): number =>
   heap / stateBytes + arrays / arrayBytes
+
+type WeighedActor = Pick<ActorLog, 'weight' | 'taskQueue'> & {
+  readonly keys?: ActorLog['keys']
+  readonly cachedBytes?: number
+}
+
+/** The state with the actor's keys, tasks and index rows. Trails have a room of their own (call/trail-room.ts). */
+export function weightOfActor({ weight, keys, taskQueue, cachedBytes = 0 }: WeighedActor): Weight {
+  return sumOf(weight, {
+    heap: taskQueue.size * TASK_BYTES + cachedBytes,
+    arrays: (keys?.bytes ?? 0) + taskQueue.bytes,
+  })
+}
+
+/** The rejection of a load whose `keepsWaiting` has said no. */
+export class LoadGivenUp extends Error {
+  constructor() {
+    super(`cannot load a state now, because ${FULL_MEMORY}`)
+  }
+}
 
 /** What keeps a state in memory. */
 interface Holder {
@@ -52,11 +81,13 @@ export interface StateLoad<Loaded> {
   readonly bytesIn: (blocks: readonly Uint8Array[]) => number
   readonly decode: (blocks: readonly Uint8Array[]) => Promise<Loaded>
   readonly weigh: (loaded: Loaded) => Weight
+  /** [waiting-load-is-asked]. Without it, the load waits until there is room. */
+  readonly keepsWaiting?: ((isStuck: boolean) => boolean) | undefined
 }
 
-interface WaitingLoad {
+interface WaitingLoad extends PromiseWithResolvers<void>, Pick<StateLoad<unknown>, 'keepsWaiting'> {
   readonly bytes: number
-  readonly begin: () => void
+  readonly since: number
 }
 
 export class HeavyStates {
@@ -65,11 +96,16 @@ export class HeavyStates {
   readonly #room: number
   readonly #reads: ByteSemaphore
   readonly #look: Debounce
+  readonly #asking: Debounce
   /** The least recently used first. */
   readonly #holders = new Map<Holder, number>()
   readonly #waiting = new Set<WaitingLoad>()
   #held = 0
   #loading = 0
+  /** When a load that had waited last ended. */
+  #movedAt = Number.NEGATIVE_INFINITY
+  /** The loads that have waited, and run now. */
+  #resumed = 0
 
   constructor(limits: RuntimeLimits, clock: Clock) {
     this.#limits = limits
@@ -77,6 +113,7 @@ export class HeavyStates {
     this.#room = Math.max(LEAST_SHARES, limits.actorBytes / limits.stateBytes)
     this.#reads = new ByteSemaphore(limits.readBytes)
     this.#look = new Debounce(clock, LOOK_MS, () => this.#makeRoom())
+    this.#asking = new Debounce(clock, ASK_MS, () => this.#askWaiting())
   }
 
   /** Call it whenever the holder was used. Without `weight`, the holder has left. */
@@ -112,11 +149,18 @@ export class HeavyStates {
       return { loaded: await this.#reserved(load, bytes, () => load.decode(blocks)) }
     })
     if (typeof first !== 'number') return first.loaded
-    await new Promise<void>((begin) => {
-      this.#waiting.add({ bytes: first, begin })
-      this.#admit()
-    })
-    return this.#reserved(load, first, async () => load.decode(await load.read()))
+    const turn = Promise.withResolvers<void>()
+    this.#waiting.add({ ...turn, bytes: first, since: this.#clock.now(), keepsWaiting: load.keepsWaiting })
+    this.#asking.ask()
+    this.#admit()
+    await turn.promise
+    this.#resumed++
+    try {
+      return await this.#reserved(load, first, async () => load.decode(await load.read()))
+    } finally {
+      this.#resumed--
+      this.#movedAt = this.#clock.now()
+    }
   }
 
   #reading<Result>(
@@ -161,7 +205,18 @@ export class HeavyStates {
 
   #admit(): void {
     for (const waiting of this.#waiting)
-      if (this.#reserve(waiting.bytes) && this.#waiting.delete(waiting)) waiting.begin()
+      if (this.#reserve(waiting.bytes) && this.#waiting.delete(waiting)) waiting.resolve()
+  }
+
+  /** [waiting-load-is-asked] */
+  #askWaiting(): void {
+    for (const waiting of [...this.#waiting]) {
+      const stillMs = this.#clock.now() - Math.max(waiting.since, this.#movedAt)
+      if (waiting.keepsWaiting?.(this.#resumed === 0 && stillMs >= STUCK_MS) !== false) continue
+      this.#waiting.delete(waiting)
+      waiting.reject(new LoadGivenUp())
+    }
+    if (this.#waiting.size > 0) this.#asking.ask()
   }
 
   #makeRoom(): void {
@@ -171,5 +226,6 @@ export class HeavyStates {
 
   stop(): void {
     this.#look.stop()
+    this.#asking.stop()
   }
 }

@@ -18,7 +18,7 @@ import { must } from '../../../../mesh/invariant.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import type { RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { PlacedTrace } from '../inventory/cold-segment-inventory.ts'
-import type { HeavyStates } from './heavy-states.ts'
+import { type HeavyStates, type StateLoad, weightOfActor } from './heavy-states.ts'
 import type { JournalReader, NameTraces } from './journal-reader.ts'
 
 /** Restating this many bytes blocks the event loop for tens of milliseconds. Beyond it, a snapshot is made, in slices. */
@@ -154,6 +154,7 @@ export async function restore(
   actor: ActorKey,
   last: ChainFragment & Pick<ActorIdentity, 'incarnation'>,
   isScan = false,
+  keepsWaiting?: StateLoad<unknown>['keepsWaiting'],
 ): Promise<ReplayedActor> {
   const { journal, incarnation, epoch, sequence } = last
   const cached = reader.records.get(actor, last)
@@ -176,7 +177,8 @@ export async function restore(
         .flatMap((block) => headerOf(block).get(actor) ?? [])
         .reduce((sum, { length }) => sum + length, 0),
     decode,
-    weigh: (restored) => (restored.weight = weightOf(restored.state)),
+    weigh: (restored) => weightOfActor(Object.assign(restored, { weight: weightOf(restored.state) })),
+    keepsWaiting,
   })
 }
 

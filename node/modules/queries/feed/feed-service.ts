@@ -4,6 +4,7 @@
 // - [full-answer-makes-nothing] Once an answer is full, no further state is encoded for it, and no further rows are made.
 // - [large-state-comes-alone] A state of any size is answered, and a large one has an answer to itself. If no frame can carry that,
 //   the reader gets a ticket (driver/parcels.ts). Otherwise one actor would stop the feed of its whole type.
+// - [large-state-in-slices] Such a state is encoded in slices, from a held copy. Otherwise each reader would stop all calls at its host.
 // - [large-state-loads-once] Loading a large state outlasts a reader's time-out, so the reader asks again. Such requests share a
 //   load, with each other and with the actor's activation. Otherwise each would take the state's memory once more.
 // - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of crashing hosts.
@@ -11,9 +12,11 @@
 
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
-import { isLargerThan } from '../../../../checkpoint/records/pieces.ts'
+import { encodingPlain, isLargerThan } from '../../../../checkpoint/records/pieces.ts'
 import { isTombstone, readHeader } from '../../../../checkpoint/records/records.ts'
 import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records/replay.ts'
+import { atOnce, inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
+import type { StateCopy } from '../../../../checkpoint/records/state-copies.ts'
 import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, isHashed, type PeerId, typeOfActor } from '../../../../mesh/ids.ts'
 import { downgradeTarget, liveHostsOf } from '../../../../mesh/registry/migrations.ts'
@@ -123,7 +126,11 @@ export function scannedIn(
   return { to: from + blocks.length, mentions }
 }
 
-type Sized = StateAndInit & { readonly bytes: number }
+/** With `copy`, the next change may alter `state` in place. */
+type Sized = StateAndInit & { readonly bytes: number; readonly copy?: StateCopy }
+
+/** A reader asks again, so its load need not wait for a host that is stuck. It would hold up the loads of small states. */
+const unlessStuck = (isStuck: boolean): boolean => !isStuck
 
 /** The actors of a request whose states are loaded at the same time. */
 interface Wave extends StatesRequest {
@@ -149,11 +156,14 @@ function isLeftOut(wave: Wave, key: ActorKey, bytes: number): boolean {
   return left.has(key)
 }
 
-function addTo(wave: Wave, content: Content): Content {
-  const bytes = sizeOf(content)
+function takeRoom(wave: Wave, bytes: number): void {
   wave.room -= bytes
   wave.unsent.add(bytes)
   wave.largest = Math.max(wave.largest, bytes)
+}
+
+function addTo(wave: Wave, content: Content): Content {
+  takeRoom(wave, sizeOf(content))
   return content
 }
 
@@ -325,7 +335,7 @@ export class FeedService {
     let resolved: ReplayedActor | undefined
     if ((isRead || this.#showsRows(key, asked)) && newest !== undefined && newest.wakeAt === undefined) {
       const services = { reader, makeRef, slicing: this.#parts }
-      const stored = await restore(services, key, newest)
+      const stored = await restore(services, key, newest, false, unlessStuck)
       const { prepared } = stored.taskQueue
       if (prepared && (isRead || prepared.moves))
         resolved = await this.#parts.hosting().host.afterOutcome(shard, stored)
@@ -434,7 +444,8 @@ export class FeedService {
     const { reader, makeRef } = this.#parts
     const services = { reader, makeRef, slicing: this.#parts }
     const last = { ...written!, incarnation }
-    const load = () => this.#loads.run(expected, () => restore(services, key, last, want.kind !== 'read'))
+    const load = () =>
+      this.#loads.run(expected, () => restore(services, key, last, want.kind !== 'read', unlessStuck))
     if (!isLongChain(last)) return load()
     const name = `${last.journal} ${last.epoch} ${last.sequence} ${key}`
     const loading = this.#longLoads.get(name) ?? load().finally(() => this.#longLoads.delete(name))
@@ -531,6 +542,8 @@ export class FeedService {
         return { version, unfit: error.message } // The other states of the request are still of use.
       }
     }
+    if (want.kind !== 'rows' && stored.bytes > ANSWER_BYTES)
+      return this.#describeInSlices(stored, asked, { version, unfit, owner: info && mesh.boot })
     if (!isTakenBack || want.kind !== 'rows') return this.#describe(resident, info, stored, asked, unfit)
     const asStored = this.#describe(resident, undefined, stored, asked, undefined)
     return shapes.preview(info, key, stored).then(
@@ -548,6 +561,32 @@ export class FeedService {
     )
   }
 
+  /** [large-state-in-slices]. The answer counts the state from the first slice on, or others would begin beside it. */
+  async #describeInSlices(stored: Sized, wave: Wave, traits: Content): Promise<Content> {
+    const { state, bytes, fields, init } = stored
+    const { clock, pause } = this.#parts
+    const givenUpAt = clock.now() + (wave.ticketWithinMs ?? Number.POSITIVE_INFINITY)
+    const copy = stored.copy?.hold()
+    takeRoom(wave, bytes)
+    try {
+      const encoded = await inSlices(this.#encoding(state, bytes, wave), pause, () => clock.now() < givenUpAt)
+      if (encoded === undefined) return refuse('has not encoded a large state in time')
+      return addTo(wave, { ...traits, state: [encoded, fields, init] })
+    } finally {
+      takeRoom(wave, -bytes)
+      copy?.letGo()
+    }
+  }
+
+  /** Gives no bytes for a state that no frame can carry, if the reader takes no ticket. */
+  *#encoding(state: object, bytes: number, { ticketWithinMs }: Wave): Sliced<Uint8Array> {
+    const { maxBytes, sliceBytes } = this.#parts.limits
+    const most = ticketWithinMs === undefined ? maxBytes : Number.POSITIVE_INFINITY
+    if (bytes > most && (yield* isLargerThan(state, most))) return new Uint8Array()
+    const encoded = bytes > ANSWER_BYTES ? yield* encodingPlain(state, bytes, sliceBytes) : encode(state)
+    return encoded.length > most ? new Uint8Array() : encoded
+  }
+
   /** Encodes the state, or makes its rows with the class `info`, and counts the bytes in `wave`. */
   #describe(
     { key }: Resident,
@@ -557,14 +596,9 @@ export class FeedService {
     unfit: string | undefined,
   ): Content {
     const { want } = wave
-    const { limits, shapes, mesh } = this.#parts
-    const { version } = stored
-    const encoded = (): Content['state'] => {
-      if (wave.ticketWithinMs !== undefined) return [encode(stored.state), stored.fields, stored.init]
-      const isHuge = (stored.bytes ?? 0) > limits.maxBytes && isLargerThan(stored.state, limits.maxBytes)
-      const state = isHuge ? new Uint8Array() : encode(stored.state)
-      return [state.length > limits.maxBytes ? new Uint8Array() : state, stored.fields, stored.init]
-    }
+    const { shapes, mesh } = this.#parts
+    const { version, state, bytes = 0, fields, init } = stored
+    const encoded = (): Content['state'] => [atOnce(this.#encoding(state, bytes, wave)), fields, init]
     if (want.kind !== 'rows')
       return addTo(wave, { version, state: encoded(), unfit, owner: info && mesh.boot })
     if (unfit !== undefined) return { version, unfit, isSkipped: stored.fields.includes(SKIPPED) }
