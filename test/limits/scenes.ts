@@ -328,7 +328,7 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
       'TASK_QUEUE_FULL',
       'it takes a series of sends, which a client cannot make',
       async (node) => {
-        const letters = async () => (await node.admin.deadLetters.groups())[0]?.count ?? 0
+        const letters = async () => (await node.admin.deadLetters.groups())[0]?.ids.length ?? 0
         for (let n = 1; n <= 100; n++) {
           await node.actor(Probe, 'refuses').send.refuse(new Uint8Array(MIB))
           // Fifteen letters fit. Only further ones may fill the outbox.

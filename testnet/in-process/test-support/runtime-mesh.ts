@@ -4,7 +4,9 @@ import { onTestFinished } from 'vitest'
 import { Runtime, type RuntimeInit } from '../../../node/runtime.ts'
 import { KernelMesh, type KernelPeerOptions } from './kernel-mesh.ts'
 
-export type NodeInit = KernelPeerOptions & Pick<RuntimeInit, 'jobs' | 'rows' | 'archivedJournals'>
+export type NodeInit = KernelPeerOptions &
+  Pick<RuntimeInit, 'jobs' | 'rows' | 'archivedJournals'> &
+  Partial<Pick<RuntimeInit, 'pause'>>
 
 export class RuntimeMesh extends KernelMesh<Runtime, NodeInit> {
   constructor(seed = 1) {
