@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { ActorKey, PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
+import type { Workflow } from '../node/api/workflows.ts'
 import { ofHeavyStates } from '../node/ops/observe/state-warnings.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
@@ -44,6 +45,12 @@ class Room extends Actor {
   }
   async forward(text: string): Promise<void> {
     await this.context.actor(Room, 'other').send.say(text)
+  }
+  review(): void {
+    this.workflows.start('review', this._review)
+  }
+  async _review(flow: Workflow): Promise<void> {
+    await flow.sleep('an hour', 3_600_000)
   }
   /** Stays busy until the test lets it go. */
   async hold(): Promise<void> {
@@ -184,4 +191,17 @@ test('[heavy-states-load-in-turn]: an actor whose weight is in its alarms counts
   const { call, warnings } = await stage()
   for (let n = 0; n < 20; n++) await call('a', 'remind', `${n}`, text(60))
   expect(warnings()).toMatchObject([{ code: 'STATE_FILLS' }])
+})
+
+test('[heavy-states-load-in-turn]: a large state loads although a module has stored a section beside it', async () => {
+  const limits = { stateBytes: MIB, arrayBytes: 2 * MIB, idleMs: 1000 }
+  const at = await meshOf(1, { types: [Room], limitsOf: () => limits, describe: () => ({ types: ['Room'] }) })
+  const runtime = at.runtimes.get(nameOf(0))!
+  const call = (method: string, ...args: unknown[]) => at.mesh.await(runtime.call('Room', 'a', method, args))
+  await call('say', text(900))
+  await call('review')
+  await at.mesh.clock.run(5000)
+  expect(runtime.host.residents.awake.size).toBe(0)
+  await call('say', 'again')
+  expect(await call('size')).toBe(2)
 })

@@ -1,6 +1,6 @@
 // A rude user grows all that he can reach through the gateways of three peers of different sizes, while others use the tracker.
 // Halfway, the peer that hosts most of his weight is killed. No other peer may end or get far over its memory budget, and no call
-// of the others may fail. The gateways have default budgets, and the peers the flags of docs/operating/production.md.
+// of the others may fail. The gateways have default budgets, and the peers the settings of docs/operating/production.md.
 //
 // A peer's budget is its `memoryBytes`. That is compared with the peak resident memory of its whole process, as the system has
 // recorded it. Calls time out on a machine that is too busy, and `starvedShare` shows that: it is the part of the attack in which
@@ -22,6 +22,7 @@ const REPORT_MS = 10_000
 export async function rudeGrowth(trial: Trial): Promise<Outcome> {
   const attacker = await Worker.start<Attacker>(new URL('./rude-growth-attacks.ts', import.meta.url))
   trial.teardown(() => attacker.kill())
+  process.env['MALLOC_MMAP_THRESHOLD_'] = '131072' // The peers inherit it.
   const peers = await startPeers(trial, MEMORY_MB, (mb) => [`--max-old-space-size=${mb * HEAP_SHARE}`])
   const urls = await Promise.all(peers.map((peer) => peer.run('serve')))
   const signUp = () => peers[0]!.run('signUp')

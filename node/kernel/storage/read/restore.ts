@@ -177,7 +177,11 @@ export async function restore(
         .flatMap((block) => headerOf(block).get(actor) ?? [])
         .reduce((sum, { length }) => sum + length, 0),
     decode,
-    weigh: (restored) => weightOfActor(Object.assign(restored, { weight: weightOf(restored.state) })),
+    weigh(restored) {
+      const weighed = Object.assign(restored, { weight: weightOf(restored.state) })
+      // Only an activation reads the sections of modules, and it then notes the actor's whole weight.
+      return restored.taskQueue.sections.hasUnread ? weighed.weight : weightOfActor(weighed)
+    },
     keepsWaiting,
   })
 }
