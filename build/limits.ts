@@ -2,17 +2,17 @@
 // test/limits/scenes.ts passes each of them, so a new row needs a scene there.
 
 import { MAX_DEPTH, MAX_HOLES } from '../checkpoint/records/checked.ts'
+import { MAX_NAME } from '../node/api/unfit-values.ts'
 import { MAX_KEY_LENGTH } from '../node/kernel/call/keys.ts'
 import { GRACE_MS } from '../node/kernel/call/nested-calls.ts'
 import { MAX_ARGUMENTS } from '../node/kernel/call/target.ts'
 import { MAX_TRAIL_CALLS } from '../node/kernel/call/trail-lines.ts'
-import { MAX_NAME } from '../node/kernel/call/unfit-values.ts'
 import * as tasks from '../node/kernel/task-queue/limits.ts'
 import * as transactions from '../node/kernel/transaction/limits.ts'
 import { defaultLimits } from '../node/limits/runtime-limits.ts'
 import * as connections from '../node/modules/connections/index.ts'
 import * as kv from '../node/modules/kv/index.ts'
-import { MAX_INPUT_BYTES, MAX_VALUE_BYTES, MAX_WORKERS } from '../node/modules/pools/limits.ts'
+import { MAX_INPUT_BYTES, MAX_VALUE_BYTES, MAX_WORKERS } from '../node/modules/pools/index.ts'
 import {
   ENTRIES_BYTES,
   MOST_CHARACTERS,

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { ActorKey, PeerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
-import type { Workflow } from '../node/api/workflows.ts'
+import type { Workflow } from '../node/api/workflow-types.ts'
 import { ofHeavyStates } from '../node/ops/observe/state-warnings.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { code, meshOf } from './actor-stage.ts'

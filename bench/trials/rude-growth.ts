@@ -17,6 +17,8 @@ const MEMORY_MB = [512, 768, 1024]
 const HEAP_SHARE = 5 / 8
 /** Shows how fast the machine is without the rude user. */
 const CALM_MS = 10_000
+/** The default of a call in the mesh. */
+const TIMEOUT_MS = 30_000
 const REPORT_MS = 10_000
 
 export async function rudeGrowth(trial: Trial): Promise<Outcome> {
@@ -29,7 +31,8 @@ export async function rudeGrowth(trial: Trial): Promise<Outcome> {
   const cookies = await Promise.all(
     Array.from({ length: trial.clients }, async () => (await signUp()).cookie),
   )
-  const work = await usersAt(urls, await Promise.all(Array.from({ length: trial.actors }, signUp)), trial)
+  const accounts = await Promise.all(Array.from({ length: trial.actors }, signUp))
+  const work = await usersAt(urls, accounts, trial, TIMEOUT_MS)
 
   const peakMb = MEMORY_MB.map(() => 0)
   const ended = new Set<number>()

@@ -106,7 +106,12 @@ interface TrackerClient {
 }
 
 /** Each user watches a list. Nobody waits for an answer before the next change, so a stall counts for all that it delays. */
-export async function usersAt(url: string | string[], accounts: readonly Account[], trial: Trial) {
+export async function usersAt(
+  url: string | string[],
+  accounts: readonly Account[],
+  trial: Trial,
+  timeoutMs = 10_000,
+) {
   const tickets = await Promise.all(
     accounts.map(async ({ team: id, cookie }) => {
       const client = createClient({ url, token: cookie }) as unknown as TrackerClient
@@ -114,7 +119,7 @@ export async function usersAt(url: string | string[], accounts: readonly Account
       const team = client.actor('Team', id)
       const ticket = await team.with({}).openTicket('Buy milk', 'normal')
       team.watch.tickets('open').subscribe(() => {})
-      return client.actor('Ticket', ticket).with({ timeoutMs: 10_000 })
+      return client.actor('Ticket', ticket).with({ timeoutMs })
     }),
   )
   return async (forMs: number) => {

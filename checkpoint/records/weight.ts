@@ -91,8 +91,8 @@ const ITEM_BYTES: Readonly<Record<number, number>> = {
   [MAP]: COLLECTION_BYTES,
 }
 
-/** The heap that the items of an encoded value would take, without the characters of its strings. Allocates nothing. */
-export function weightOfItems(encoded: Uint8Array): number {
+/** The heap that the items of an encoded value would take, with the characters of its strings only if asked. Allocates nothing. */
+export function weightOfItems(encoded: Uint8Array, withCharacters = false): number {
   let weight = 0
   for (let at = 0; at < encoded.length; ) {
     const first = encoded[at++] ?? 0
@@ -103,6 +103,7 @@ export function weightOfItems(encoded: Uint8Array): number {
       for (count = 0; at < end; at++) count = count * 256 + (encoded[at] ?? 0)
     }
     if (major === BYTES || major === TEXT) at += count
+    if (major === TEXT && withCharacters) weight += count
     if (major !== TAG) weight += ITEM_BYTES[major] ?? SLOT_BYTES
   }
   return weight

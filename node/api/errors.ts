@@ -101,7 +101,7 @@ export const ERRORS = catalogue({
     http: BUSY,
   },
   OVERLOADED: {
-    when: "this peer or the actor's host has [more calls than it can answer](../operating/production.md#too-much-load), or too many [large values](../operating/production.md#large-values). Call again after a pause",
+    when: "this peer or the actor's host has [more calls than it can answer](../operating/production.md#too-much-load), too many [large values](../operating/production.md#large-values), or a [full heap](../operating/production.md#memory). Call again after a pause",
     executed: 'no',
     http: BUSY,
   },

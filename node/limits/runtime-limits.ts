@@ -29,6 +29,8 @@ export interface RuntimeLimits {
   readonly stateBytes: number
   /** …or for its typed arrays. An actor with both gets a part of each. */
   readonly arrayBytes: number
+  /** Whether the heap has room for so many more bytes now. See ports/heap.ts. */
+  readonly hasHeapFor: (mostBytes: number, weigh?: () => number) => boolean
   /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
   readonly crowd: number
   /** The workers of actors with `isolation`. More wait, or take one of a reserve of the same size (workers/worker-slots.ts). */
@@ -67,6 +69,7 @@ export const defaultLimits: RuntimeLimits = {
   actorBytes: 1024 * 1024 * 1024,
   stateBytes: Number.POSITIVE_INFINITY,
   arrayBytes: Number.POSITIVE_INFINITY,
+  hasHeapFor: () => true,
   crowd: Number.POSITIVE_INFINITY,
   workers: 16,
   workerBytes: 1024 * 1024 * 1024,

@@ -6,11 +6,11 @@ import { performance } from 'node:perf_hooks'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Random } from '../../mesh/env.ts'
 import type { MemoryLimits } from '../limits/memory-budget.ts'
+import { hasHeapFor, heapLimit } from './heap.ts'
 import type { Clock } from './ports.ts'
 import { totalUsage } from './process-usage.ts'
 import { processorTime } from './processor-time.ts'
 import { MAX_TIMEOUT_MS } from './timing.ts'
-import { givenSemiSpaceMiB } from './young-generation.ts'
 
 export const realClock: Clock = {
   now: () => performance.now(),
@@ -26,21 +26,11 @@ export const realClock: Clock = {
 /** Lets other work run, and no more. A timer would give up the processor, which can take long on a busy machine. */
 export const realPause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Of the heap's limit, this much is for young objects only: three semi-spaces, by default of up to 64 MiB. */
-const YOUNG_BYTES = 3 * (givenSemiSpaceMiB(process.execArgv) || 64) * 2 ** 20
-
-const oldLimitOf = (limit: number): number => Math.max(limit - YOUNG_BYTES, limit / 3)
-
-/** The share of the heap that is in use. */
-export function realHeapUsed(): number {
-  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
-  return used / oldLimitOf(limit)
-}
-
 export const realMemoryLimits = (): MemoryLimits => ({
   container: process.constrainedMemory(),
   machine: totalmem(),
-  heap: oldLimitOf(getHeapStatistics().heap_size_limit),
+  heap: heapLimit(),
+  hasHeapFor,
 })
 
 export const realRandom: Random = {

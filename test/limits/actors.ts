@@ -17,6 +17,7 @@ export class Probe extends Actor<{ value: unknown; entries: { key: string | numb
       look: READ,
       read: READ,
       count: READ,
+      rows: READ,
       failure: READ,
       through: READ,
       transact: { transaction: true },
@@ -24,6 +25,7 @@ export class Probe extends Actor<{ value: unknown; entries: { key: string | numb
   }
   static readonly indexes = { all: index((state: Probe['state']) => state.entries) }
   override state = { value: undefined as unknown, entries: [] as { key: string | number; value?: unknown }[] }
+  kept: number[][] = []
 
   run(title: string): unknown {
     return WORKS.get(title)!(this)
@@ -47,6 +49,13 @@ export class Probe extends Actor<{ value: unknown; entries: { key: string | numb
   }
   answer(bytes: number): Uint8Array {
     return new Uint8Array(bytes)
+  }
+  rows(count: number): object[] {
+    return Array(count).fill({})
+  }
+  /** Memory that the mesh knows nothing about. */
+  keepInField(mib: number): void {
+    this.kept = Array.from({ length: mib }, () => Array(2 ** 17).fill(0.5))
   }
   refuse(_value: unknown): never {
     throw new Error('refused')

@@ -72,7 +72,7 @@ export async function overHttp(
     ? fetch(`${path}?args=${encodeURIComponent(body)}`, { headers: { accept: 'text/event-stream' } })
     : fetch(path, { method: 'POST', body, headers: key === undefined ? {} : { 'idempotency-key': key } }))
   const text = await response.text()
-  const { code, executed } = JSON.parse(text)
+  const { code, executed } = JSON.parse(text) ?? {}
   return { code, executed, status: response.status, text }
 }
 

@@ -37,6 +37,7 @@ const gateway = createGateway(node, {
         transact: [z.string()],
         look: [z.string()],
         through: [z.number()],
+        rows: [z.number()],
         take: anything,
         read: anything,
         store: strict,

@@ -73,6 +73,9 @@ spec:
             - --join=mesh:4001
             - --expect=3
             - --secret-file=/secret/mesh.secret
+          # Makes glibc give freed buffers back. With more than 1 GiB of memory, leave it out.
+          env:
+            - { name: MALLOC_MMAP_THRESHOLD_, value: '131072' }
           # PROXIES, MESH_ARCHIVE with its credentials, and your app's own settings.
           envFrom:
             - secretRef: { name: mesh-env }

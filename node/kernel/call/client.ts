@@ -20,7 +20,6 @@ import { CodedError, type Executed, hasCode } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Reachability } from '../../driver/mesh-handle.ts'
 import { checkCaller } from '../../driver/rights.ts'
-import { ifTooHeavy, LEAST_HEAVY_BYTES } from '../../limits/answer-weight.ts'
 import { type RuntimeLimits, weightOfCall } from '../../limits/runtime-limits.ts'
 import { Tally } from '../../limits/shares.ts'
 import { NO_LIMIT_MS, PacedDebounce, sleep } from '../../ports/timing.ts'
@@ -29,6 +28,7 @@ import type { ErrorAnswer } from '../messages/frames.ts'
 import { typeOfError } from '../messages/remote-error.ts'
 import { isBookkeeping, isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type InvokedAs } from '../type/type-info.ts'
+import { ifTooHeavy, LEAST_HEAVY_BYTES } from './answer-weight.ts'
 import {
   about,
   cancelled,
@@ -208,7 +208,7 @@ export class CallClient {
     return result
   }
 
-  /** Throws TOO_LARGE. The method has run by now, so the error must not say `executed: 'no'`. */
+  /** Throws TOO_LARGE or OVERLOADED. The method has run by now, so the error must not say `executed: 'no'`. */
   #admitResult({ key }: Target, method: string, result: Uint8Array): void {
     if (result.length < LEAST_HEAVY_BYTES) return
     const error = ifTooHeavy(this.#limits, [result], () => `the result of ${key}.${method}`, 'unknown')

@@ -8,9 +8,9 @@ import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
+import { checkLength } from '../../api/unfit-values.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { type InternalOptions, SESSION } from './internal-options.ts'
-import { checkLength } from './unfit-values.ts'
 
 /** Room for a user's ID and the key that the user has chosen. */
 export const MAX_KEY_LENGTH = 2048

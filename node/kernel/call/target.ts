@@ -18,12 +18,12 @@ import { hash53 } from '../../../mesh/placement/hash.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { MeshError } from '../../api/errors.ts'
+import { checkLength, checkMethodName, MAX_NAME, unfitValue } from '../../api/unfit-values.ts'
 import { defaultLimits } from '../../limits/runtime-limits.ts'
 import type { VersionRange } from '../type/releases.ts'
 import { OUTBOX_TYPE } from '../type/reserved.ts'
 import { hasArguments, withVersion } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { checkLength, checkMethodName, MAX_NAME, unfitValue } from './unfit-values.ts'
 
 /** The part of a target that can pass to another process. */
 export interface VersionedReferent extends Referent {

@@ -186,9 +186,11 @@ class ViewUnwrapper {
     const mustCopy = this.#copies && isOrdinary(value)
     if (!Array.isArray(value) && !isPlain(value)) return mustCopy ? leafCopy(value) : value
     let copy = mustCopy ? shallowCopy(value as Record<string, unknown>) : undefined
-    // Skip lists of primitives: `Object.keys` would make a string for each index.
-    if (Array.isArray(value) && !Object.values(value).some(isObject)) return copy ?? value
-    for (const key of Object.keys(value)) {
+    const items = Array.isArray(value) ? Object.values(value) : undefined
+    if (items?.some(isObject) === false) return copy ?? value
+    // For a list without holes, `Object.keys` would only make a string for each index.
+    const keys = Array.isArray(value) && items?.length === value.length ? value.keys() : Object.keys(value)
+    for (const key of keys) {
       const member = (value as Readonly<Record<string, unknown>>)[key]
       const made = this.value(member)
       if (Object.is(made, member)) continue

@@ -9,9 +9,9 @@ import { decodeUser, OversizedValue, UnserialisableValue } from '../../../checkp
 import { must } from '../../../mesh/invariant.ts'
 import type { ActorContext, AnyRef } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
+import { unfitValue } from '../../api/unfit-values.ts'
 import { answerOnce } from '../call/outside-effects.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
-import { unfitValue } from '../call/unfit-values.ts'
 import { Draft, encodeResult } from '../draft/draft.ts'
 import { namedCall, throughCall } from './open-calls.ts'
 

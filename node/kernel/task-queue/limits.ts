@@ -1,8 +1,8 @@
 // Limits of an actor's task queue, which is in every snapshot of the actor.
 
 import { MeshError } from '../../api/errors.ts'
+import { checkLength } from '../../api/unfit-values.ts'
 import { encodeArguments } from '../call/target.ts'
-import { checkLength } from '../call/unfit-values.ts'
 
 /**
  * Undelivered sends, without the reserve (send-room.ts). A method may reach thousands of actors, but a target that is away for long

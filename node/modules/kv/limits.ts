@@ -4,7 +4,7 @@
 import { encodeUserWithin, OversizedValue, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { MeshError } from '../../api/errors.ts'
-import { unfitValue } from '../../kernel/call/unfit-values.ts'
+import { unfitValue } from '../../api/unfit-values.ts'
 
 /**
  * Never changes: with another number, stored keys would be looked for in the wrong shards. Enough to spread over the

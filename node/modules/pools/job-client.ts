@@ -15,7 +15,7 @@ import type {
   PoolRetried,
   PoolRetryOptions,
 } from '../../api/pools.ts'
-import { checkLength, MAX_NAME } from '../../kernel/call/unfit-values.ts'
+import { checkLength, MAX_NAME } from '../../api/unfit-values.ts'
 import { converted, needsConversion, UnfitWork, type WorkReader } from '../../kernel/type/stored-work.ts'
 import { JobActor, type ResultPosition } from './job.ts'
 import { type InputPosition, type ResultChunk, type StoredFailure, workerName } from './job-state.ts'

@@ -6,11 +6,13 @@ import { VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import { haveSameEpochs } from '../../api/lineage.ts'
+import { fitsIntoHeap, heapFull } from '../../kernel/call/answer-weight.ts'
 import { difference, encodeResultPatch } from '../../kernel/draft/diff.ts'
 import { type FootprintNode, overlap } from '../../kernel/draft/footprint.ts'
 import type { MethodSuccess } from '../../kernel/execute/executor.ts'
 import { tooLarge } from '../../kernel/execute/method-errors.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
+import type { RuntimeLimits } from '../../limits/runtime-limits.ts'
 import type { TraceHeaders } from '../../ports/tracing.ts'
 import type { AsOfCut } from './recent-commits.ts'
 import { digestOfValue, withPatch } from './values.ts'
@@ -70,7 +72,7 @@ export interface ResultOrigin {
 /** The value or error of one run of the method. */
 export type FeedResult = ResultOrigin & ({ readonly edition: Edition } | { readonly error: ErrorFrame })
 
-export interface FeedLimits {
+export interface FeedLimits extends Pick<RuntimeLimits, 'hasHeapFor'> {
   readonly maxBytes: number
   readonly makeRef: MakeRef
 }
@@ -139,11 +141,11 @@ export class Feed implements WatchQuery {
     return this.#reads === undefined || overlap(this.#reads, changed)
   }
 
-  /** Stores the result of a run on `copy`. Call it before `copy` can change. Throws UnserialisableValue or TOO_LARGE. */
+  /** Stores the result of a run on `copy`. Call it before `copy` can change. Throws UnserialisableValue, TOO_LARGE or OVERLOADED. */
   take(done: MethodSuccess, origin: ResultOrigin, copy: StateCopy, { committed, image }: AsOfCut): void {
     const isAbsent = image ? image.absence !== undefined : this.#isAbsent
     const isEncoded = done.result.length > 0
-    const result = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
+    const result = isEncoded ? decodeUser(this.#within(done.result), this.#limits.makeRef) : done.value
     const value = this.depth ? ({ value: result, isAbsent } satisfies InputValue) : result
     const edition = this.#editionOf(value)
     this.letGo()
@@ -217,6 +219,7 @@ export class Feed implements WatchQuery {
   #within(bytes: Uint8Array): Uint8Array {
     const { maxBytes } = this.#limits
     if (bytes.length > maxBytes) throw tooLarge('result', bytes.length, maxBytes)
+    if (!fitsIntoHeap(this.#limits, [bytes])) throw heapFull(`the value of a watch of ${this.method}`, 'no')
     return bytes
   }
 }

@@ -148,6 +148,7 @@ export class HostedWatches implements HostModule {
       ...this.#queryParts,
       clock: this.#parts.clock,
       maxBytes: this.#parts.limits.maxBytes,
+      hasHeapFor: this.#parts.limits.hasHeapFor,
       entry,
       actor: new Watchable(this.#parts, entry),
       memory: this.#memory,

@@ -4,28 +4,17 @@
 //
 // So a worker asks for collections of the young generation, which visit only the few new objects that are still alive.
 
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { collectGarbage } from '../../ports/heap.ts'
 
 /** Well below the amount at which V8 begins a full collection of a small heap. */
 const COLLECTED_BYTES = 4 * 1024 * 1024
 
 let garbageBytes = 0
-let collect: NodeJS.GCFunction | undefined
 
 /** Counts the large arrays that a method has probably left behind. Call it when the method has ended. */
 export function noteGarbage(bytes: number): void {
   garbageBytes += bytes
   if (garbageBytes < COLLECTED_BYTES) return
   garbageBytes = 0
-  collect ??= globalThis.gc ?? hiddenCollector()
-  collect({ type: 'minor' })
-}
-
-/** V8 gives `gc` to each context that is made while the flag is set. The app's own context stays as it is. */
-function hiddenCollector(): NodeJS.GCFunction {
-  setFlagsFromString('--expose-gc')
-  const collector: NodeJS.GCFunction = runInNewContext('gc')
-  setFlagsFromString('--no-expose-gc')
-  return collector
+  collectGarbage('minor')
 }

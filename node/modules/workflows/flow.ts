@@ -10,6 +10,7 @@ import { MeshError } from '../../api/errors.ts'
 import { checkNames, checkOptions, FLAG, type OptionRule, TIMEOUT } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkNotInSeconds } from '../../api/times.ts'
+import { checkLength } from '../../api/unfit-values.ts'
 import type {
   RaceOptions,
   Step,
@@ -22,7 +23,6 @@ import type {
 import { unlessAborted } from '../../kernel/call/cancellation.ts'
 import { takeKey } from '../../kernel/call/outside-effects.ts'
 import { type CallScope, currentScope } from '../../kernel/call/scope.ts'
-import { checkLength } from '../../kernel/call/unfit-values.ts'
 import { Draft } from '../../kernel/draft/draft.ts'
 import type { Extension, ExtensionInit, Invocation } from '../../kernel/execute/executor.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'

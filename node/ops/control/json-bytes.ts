@@ -4,7 +4,7 @@
 
 import { MAX_DEPTH } from '../../../checkpoint/records/checked.ts'
 import { MeshError } from '../../api/errors.ts'
-import { FLATTEN } from '../../kernel/call/unfit-values.ts'
+import { FLATTEN } from '../../api/unfit-values.ts'
 
 const byteOf = (character: string): number => character.charCodeAt(0)
 const QUOTE = byteOf('"')

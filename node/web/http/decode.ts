@@ -5,7 +5,8 @@ import { unflatten } from 'devalue'
 import { COLLIDING, collide } from '../../../checkpoint/collisions.ts'
 import { count, object, optional, text, variants, where } from '../../../checkpoint/shapes.ts'
 import type { CallSession } from '../../kernel/call/internal-options.ts'
-import { RequestRefused } from './problems.ts'
+import { hasHeapFor } from '../../ports/heap.ts'
+import { gatewayFull, RequestRefused } from './problems.ts'
 import { type ClientMessage, MAX_LINE, SESSION_HEADER, SESSION_ID } from './protocol.ts'
 
 export type Encoding = 'json' | 'devalue'
@@ -14,6 +15,8 @@ export type Encoding = 'json' | 'devalue'
 export const MAX_DEPTH = 64
 /** Shared parts let a short text stand for millions of values, each of which a schema would visit. */
 const VALUES_PER_CHARACTER = 32
+/** The memory that one character of a body can take when it is decoded: `{},` has three. */
+const MOST_PER_CHARACTER = 24
 /** The most BigInts, and digits of each. Long ones are slow to read, and many with one hash make a Set slow. */
 export const MAX_BIG = 1000
 /** What devalue may build: only what the mesh can store. */
@@ -63,6 +66,7 @@ export function decodeValue(
   encoding: Encoding,
   maxBytes: number,
 ): { readonly value: unknown; readonly bytes: number } {
+  if (!hasHeapFor(body.length * MOST_PER_CHARACTER)) throw gatewayFull() // [full-heap-admits-nothing-large]
   const json: unknown = attempt(() => JSON.parse(body), 'This is not valid JSON.')
   const contents: CollectionContents = new Map()
   const maxValues = body.length * VALUES_PER_CHARACTER

@@ -3,15 +3,33 @@
 import { hash } from 'node:crypto'
 import { types } from 'node:util'
 import { isBytes } from '../../../checkpoint/realms.ts'
+import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
+import { weightOf } from '../../../checkpoint/records/weight.ts'
 import type { WatchState } from '../../api/watch.ts'
+import { heapFull } from '../../kernel/call/answer-weight.ts'
 import { difference, isObject } from '../../kernel/draft/diff.ts'
+import { hasHeapFor } from '../../ports/heap.ts'
 import type { Encoding } from './decode.ts'
 import { encodeBody } from './protocol.ts'
+
+/** A value of up to this size is encoded without a look at the heap. */
+const SMALL_BYTES = 64 * 1024
+/** While a text is made, it exists in pieces and whole, and devalue keeps a table of all objects. */
+const HEAP_PER_WEIGHT = 2
 
 /** One line. Throws for a reference to an actor. */
 export const encodeValue = (value: unknown, encoding: Encoding): string =>
   encoding === 'devalue' ? encodeBody(value) : JSON.stringify(value ?? null, forJson)
+
+/** The same for a result or the value of a watch. Also throws OVERLOADED [full-heap-admits-nothing-large]. */
+export function encodeAnswer(value: unknown, encoding: Encoding): string {
+  if (weigh(value, SMALL_BYTES) > SMALL_BYTES) {
+    const { heap, arrays } = weightOf(value)
+    if (!hasHeapFor(HEAP_PER_WEIGHT * (heap + arrays))) throw heapFull('the text of a large value', 'unknown')
+  }
+  return encodeValue(value, encoding)
+}
 
 /** JSON.stringify alone would turn a Map into `{}`, and throw at a BigInt. */
 function forJson(this: Readonly<Record<string, unknown>>, key: string, converted: unknown): unknown {
@@ -52,14 +70,14 @@ function once<Made>(known: WeakMap<object, Made>, state: State, make: () => Made
 }
 
 const wholeText = (state: State, encoding: Encoding): string =>
-  once(recentTexts()[encoding], state, () => encodeValue(state.value, encoding))
+  once(recentTexts()[encoding], state, () => encodeAnswer(state.value, encoding))
 
 /** Undefined if the values are equal. */
 function patchText(before: State, after: State): string | undefined {
   const toAfter = once(recentTexts().patches, after, () => new WeakMap())
   return once(toAfter, before, () => {
     const patch = difference(before.value, after.value)
-    return patch && encodeBody(patch)
+    return patch && encodeAnswer(patch, 'devalue')
   })
 }
 

@@ -1,5 +1,6 @@
 // A watch as server-sent events. An event is made only when the client can take it, from the newest state: nothing queues.
 
+import { hasCode } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { ClientCopy } from './encode.ts'
 import type { Admitted, GatewayGuard } from './guard.ts'
@@ -61,7 +62,9 @@ export async function eventStream(
         send(statusEvent(sent, newest) + (body === undefined ? '' : `data: ${body}\n\n`))
       })
     } catch (error) {
-      fail(error)
+      if (hasCode(error, 'OVERLOADED'))
+        watch.dropValue() // [large-watch-rests]
+      else fail(error)
     }
   }
 

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto'
 import { unescape as unescaped } from 'node:querystring'
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
-import { MAX_NAME } from '../../kernel/call/unfit-values.ts'
+import { MAX_NAME } from '../../api/unfit-values.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import { type Exposed, USER } from './expose.ts'
 import type { ServedList } from './lists.ts'

@@ -8,8 +8,8 @@ const limits = { ...defaultLimits, actorBytes: 25 * MIB, stateBytes: 64 * MIB, a
 const weighing = (mib: number) => ({ heap: mib * MIB, arrays: 0 })
 
 /** Loads a state of that size, whose holder is busy until it is told otherwise. */
-function stage() {
-  const heavy = new HeavyStates(limits, realClock)
+function stage(hasHeapFor = limits.hasHeapFor) {
+  const heavy = new HeavyStates({ ...limits, hasHeapFor }, realClock)
   const loaded: { isBusy: boolean; isHeld: boolean }[] = []
   const load = async (mib: number): Promise<void> => {
     const holder = {
@@ -60,5 +60,17 @@ test('[one-heavy-state-always-loads]: also beside another that is far over the b
   await load(500)
   await load(500)
   expect(loaded).toHaveLength(2)
+  heavy.stop()
+})
+
+test('[full-heap-admits-nothing-large]: a state that has its share waits until an idle one has left the heap', async () => {
+  const { heavy, loaded, load } = stage(() => false)
+  await load(40)
+  const second = load(40)
+  await vi.waitFor(() => expect(heavy.mayGrow(weighing(41), weighing(1))).toBe(false))
+  expect(loaded).toHaveLength(1)
+  loaded[0]!.isBusy = false
+  await second
+  expect(loaded.map(({ isHeld }) => isHeld)).toEqual([false, true])
   heavy.stop()
 })

@@ -106,6 +106,8 @@ export class HeavyStates {
   #movedAt = Number.NEGATIVE_INFINITY
   /** The loads that have waited, and run now. */
   #resumed = 0
+  /** A load has found no room in the heap since the last `#makeRoom` [full-heap-admits-nothing-large]. */
+  #isHeapFull = false
 
   constructor(limits: RuntimeLimits, clock: Clock) {
     this.#limits = limits
@@ -136,7 +138,8 @@ export class HeavyStates {
   /** Whether a state in use may grow by `growth`, to `weight`. */
   mayGrow(weight: Weight, growth: Weight): boolean {
     const isLight = shareOf(weight, this.#limits) <= LIGHT_SHARE
-    return isLight || this.#held + shareOf(growth, this.#limits) <= this.#room + 1
+    const hasShare = this.#held + shareOf(growth, this.#limits) <= this.#room + 1
+    return isLight || (hasShare && this.#limits.hasHeapFor(growth.heap))
   }
 
   /** [heavy-states-load-in-turn] */
@@ -180,9 +183,19 @@ export class HeavyStates {
   #reserve(bytes: number): boolean {
     const mayBeLight = bytes <= LIGHT_SHARE * this.#limits.stateBytes
     const hasRoom = this.#held <= this.#room + (mayBeLight ? LIGHT_SHARES : 0)
-    if (!hasRoom || this.#loading + this.#mostShareOf(bytes) > LOADING_SHARES) return false
-    this.#loading += this.#mostShareOf(bytes)
+    const loading = this.#loading + this.#mostShareOf(bytes)
+    if (!hasRoom || loading > LOADING_SHARES) return false
+    const isAlone = this.#held + this.#loading <= LIGHT_SHARES // [one-heavy-state-always-loads]
+    if (!isAlone && !this.#limits.hasHeapFor(loading * this.#limits.stateBytes)) return this.#lacksHeap()
+    this.#loading = loading
     return true
+  }
+
+  /** Idle states leave although they are within their room, and the next `#askWaiting` tries again. */
+  #lacksHeap(): false {
+    this.#isHeapFull = true
+    this.#look.ask()
+    return false
   }
 
   /** Runs `work`, and then replaces its reservation by the state's real weight. */
@@ -210,6 +223,7 @@ export class HeavyStates {
 
   /** [waiting-load-is-asked] */
   #askWaiting(): void {
+    this.#admit()
     for (const waiting of [...this.#waiting]) {
       const stillMs = this.#clock.now() - Math.max(waiting.since, this.#movedAt)
       if (waiting.keepsWaiting?.(this.#resumed === 0 && stillMs >= STUCK_MS) !== false) continue
@@ -220,7 +234,9 @@ export class HeavyStates {
   }
 
   #makeRoom(): void {
-    for (const holder of [...this.#holders.keys()]) if (this.#held > this.#room) holder.freeMemory()
+    const room = this.#isHeapFull ? LIGHT_SHARES : this.#room
+    this.#isHeapFull = false
+    for (const holder of [...this.#holders.keys()]) if (this.#held > room) holder.freeMemory()
     if (this.#held > this.#room) this.#look.ask()
   }
 

@@ -38,13 +38,13 @@ import type {
   RestoreFailure,
   SendBetween,
 } from '../../../api/restoring.ts'
+import { MAX_NAME } from '../../../api/unfit-values.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/run/system-calls.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
 import { replaceState } from '../../../kernel/admin/replace-state.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import type { Target } from '../../../kernel/call/target.ts'
-import { MAX_NAME } from '../../../kernel/call/unfit-values.ts'
 import { KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
 import { closedByRestore } from '../../connections/connection-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'

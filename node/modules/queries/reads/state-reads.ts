@@ -11,10 +11,10 @@ import { type ActorKey, actorKey } from '../../../../mesh/ids.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { QueryOptions } from '../../../api/indexes.ts'
 import { checkOptions, SIGNAL, TIMEOUT } from '../../../api/option-names.ts'
+import { ifTooHeavy } from '../../../kernel/call/answer-weight.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { type InternalOptions, NO_HUGE_STATES, ON_COST } from '../../../kernel/call/internal-options.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
-import { ifTooHeavy } from '../../../limits/answer-weight.ts'
 import { currentReading, type WatchReading } from '../../watches/reading.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
 import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction } from '../feed/changes.ts'
@@ -143,7 +143,7 @@ export async function attemptStates(
   return read
 }
 
-/** Throws TOO_LARGE. As in {@link fetch}, the largest state does not count. */
+/** Throws TOO_LARGE or OVERLOADED. As in {@link fetch}, the largest state does not count. */
 function admitStates({ limits }: QueryParts, type: string, found: ReadonlyMap<ActorKey, Latest>): void {
   const states = [...found.values()].flatMap(([, , content]) => (content?.state ? [content.state[0]] : []))
   const others = states.sort((a, b) => b.length - a.length).slice(1)

@@ -1,7 +1,7 @@
 // The errors for what an app passes or stores, if that is too long, too deep, or no plain data.
 
-import { TooDeepValue, type UnserialisableValue } from '../../../checkpoint/records/checked.ts'
-import { MeshError } from '../../api/errors.ts'
+import { TooDeepValue, type UnserialisableValue } from '../../checkpoint/records/checked.ts'
+import { MeshError } from './errors.ts'
 
 /** The characters in the name of an actor, a type or a method. */
 export const MAX_NAME = 512

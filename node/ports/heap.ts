@@ -1,0 +1,65 @@
+// V8's heap of this process: how full it is, and whether something large still fits.
+//
+// - [full-heap-admits-nothing-large] States, answers, watches and requests each have a bound, but those bounds together are more
+//   than a small heap, and the app's own objects come on top. So whoever is about to make many objects asks `hasHeapFor` first.
+
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { givenSemiSpaceMiB } from './young-generation.ts'
+
+/** Of the heap's limit, this much is for young objects only: three semi-spaces, by default of up to 64 MiB. */
+const YOUNG_BYTES = 3 * (givenSemiSpaceMiB(process.execArgv) || 64) * 2 ** 20
+/** Large things may fill this share of the heap. The rest is for small calls, and for the errors of estimates. */
+const FULL = 0.8
+/** Less always fits, so that a full heap stops only heavy users. */
+const SMALL_BYTES = 2 ** 20
+/** After a collection that has freed too little, the next one waits this many times as long as that one took. */
+const PAUSE_PER_COLLECTION = 10
+
+let collector: NodeJS.GCFunction | undefined
+let lastCollection = { liveBytes: 0, pausesUntil: 0 }
+
+const oldLimitOf = (limit: number): number => Math.max(limit - YOUNG_BYTES, limit / 3)
+
+/** The limit of the old generation, in bytes. */
+export const heapLimit = (): number => oldLimitOf(getHeapStatistics().heap_size_limit)
+
+/** The share of the heap that is in use, with its garbage. */
+export function realHeapUsed(): number {
+  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
+  return used / oldLimitOf(limit)
+}
+
+/**
+ * [full-heap-admits-nothing-large]. `weigh` gives a closer figure than `mostBytes`, and runs only if that matters.
+ * Garbage is no reason to refuse, so a heap that seems full is collected first.
+ */
+export function hasHeapFor(mostBytes: number, weigh?: () => number): boolean {
+  if (mostBytes < SMALL_BYTES) return true
+  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
+  const room = FULL * oldLimitOf(limit)
+  if (used + mostBytes <= room) return true
+  const bytes = weigh?.() ?? mostBytes
+  if (bytes < SMALL_BYTES || used + bytes <= room) return true
+  const since = performance.now()
+  if (lastCollection.liveBytes + bytes > room && since < lastCollection.pausesUntil) return false
+  collectGarbage()
+  const now = performance.now()
+  const liveBytes = getHeapStatistics().used_heap_size
+  lastCollection = { liveBytes, pausesUntil: now + PAUSE_PER_COLLECTION * (now - since) }
+  return liveBytes + bytes <= room
+}
+
+export function collectGarbage(type: 'major' | 'minor' = 'major'): void {
+  collector ??= globalThis.gc ?? hiddenCollector()
+  if (type === 'minor') collector({ type })
+  else collector()
+}
+
+/** V8 gives `gc` to each context that is made while the flag is set. The app's own context stays as it is. */
+function hiddenCollector(): NodeJS.GCFunction {
+  setFlagsFromString('--expose-gc')
+  const hidden: NodeJS.GCFunction = runInNewContext('gc')
+  setFlagsFromString('--no-expose-gc')
+  return hidden
+}
